@@ -5,13 +5,16 @@ use std::path::PathBuf;
 use std::{env, fs};
 
 fn main() -> Result<(), Box<dyn Error>> {
-    // The folder, not the files: a new .proto must trigger a rebuild too.
-    println!("cargo:rerun-if-changed=proto");
     let mut files: Vec<PathBuf> = fs::read_dir("proto")?
         .map(|entry| entry.map(|entry| entry.path()))
         .collect::<Result<_, _>>()?;
     files.retain(|path| path.extension().is_some_and(|extension| extension == "proto"));
     files.sort();
+    // Not the folder, whose tests would rebuild every package. A new .proto comes with a change of `lib.rs`, or is imported by another.
+    println!("cargo:rerun-if-changed=proto/lib.rs");
+    for file in &files {
+        println!("cargo:rerun-if-changed={}", file.display());
+    }
 
     let descriptors = protox::compile(&files, ["proto"])?;
     let out_dir = PathBuf::from(env::var("OUT_DIR")?);
