@@ -1,4 +1,4 @@
-//! Tests of `chaos` from outside: its commands, its proxies, and whole runs.
+//! Tests of `chaos` from outside: its commands, its proxies, the simulator, and one short run. The other runs are in `cluster`.
 //!
 //! One program: to build one for each file takes three times as long.
 
@@ -6,25 +6,18 @@
 
 mod built_in_scenarios;
 mod check_command;
-mod end_to_end;
-mod etcd;
-mod foreign;
-mod machine_faults;
+mod exit_codes;
+mod kubernetes_answers;
 mod mutants;
-mod old_reads;
-mod operators;
-mod own_disks;
-mod places;
-mod postgres;
+mod place_refusals;
 mod proxy_api;
 mod proxy_conformance;
 mod proxy_embedded;
 mod proxy_remote;
+#[allow(dead_code, reason = "shared with the tests in `cluster`")]
 mod runs;
 mod scenario_errors;
 mod scenario_files;
 mod scenario_schema;
+mod short_run;
 mod simulator;
-mod suites;
-mod unplugged;
-mod up;

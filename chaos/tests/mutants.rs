@@ -22,7 +22,8 @@ fn mutants(out: &Path, arguments: &[&str]) -> Output {
 }
 
 #[test]
-fn planted_bugs_are_found_by_generic_and_aimed_scenarios() {
+#[ignore = "takes long: `cargo test-proofs` runs it"]
+fn long_proof_planted_bugs_are_found_by_generic_and_aimed_scenarios() {
     let folder = tempfile::tempdir().unwrap();
     let table = folder.path().join("table.md");
     let output = mutants(

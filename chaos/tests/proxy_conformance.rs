@@ -1,7 +1,7 @@
 //! Requirements for every fault proxy.
 //!
 //! The same cases run against the embedded proxy with direct calls, against the embedded proxy through its HTTP API
-//! and the remote client, and, if requested (`cargo test -- --ignored`), against a real toxiproxy-server. Times are
+//! and the remote client, and, if requested (`.ci/run toxiproxy`), against a real toxiproxy-server. Times are
 //! only checked against the injected minimum; the only maximum is one generous timeout for all cases.
 
 mod control;

@@ -278,3 +278,11 @@ fn a_saved_file_gives_the_same_scenario_or_the_same_error() {
         "{error}"
     );
 }
+
+#[test]
+fn the_example_scenario_has_no_warnings() {
+    let file = Path::new(env!("CARGO_MANIFEST_DIR")).join("examples/one-file-store.yaml");
+    let scenario = Scenario::load(&file).unwrap_or_else(|error| panic!("{error}"));
+    assert_eq!(scenario.warnings(), []);
+    assert_eq!(scenario.workload.watches.value, 0);
+}

@@ -12,7 +12,7 @@ use loadgen::export::schema::{Document, schema};
 use loadgen::export::{bmf, csv, ndjson};
 use loadgen::{HistoryTarget, Outputs};
 use proptest::prelude::*;
-use proptest::test_runner::{Config, RngAlgorithm, TestRng, TestRunner};
+use proptest::test_runner::TestRunner;
 use reports::hgrm;
 use reports::hlog::IntervalLog;
 use reports::record::{Load, LoadVerdict, Measure, Percentiles};
@@ -362,14 +362,7 @@ fn every_format_supports_an_empty_run() {
 
 #[test]
 fn any_distribution_survives_a_round_trip() {
-    let mut bytes = [0; 32];
-    bytes[..8].copy_from_slice(&seed().to_le_bytes());
-    let config = Config {
-        cases: 64,
-        failure_persistence: None,
-        ..Config::default()
-    };
-    let mut runner = TestRunner::new_with_rng(config, TestRng::from_seed(RngAlgorithm::ChaCha, &bytes));
+    let mut runner = TestRunner::new(testkit::properties(64));
     let any = (prop::collection::vec(0_u64..1 << 40, 0..200), 1_u32..20);
     runner
         .run(&any, |(values, ticks)| reads_back(&values, ticks))

@@ -4,11 +4,12 @@
 use std::fs;
 use std::time::Duration;
 
-use crate::common::runs::{poisson, seed_or};
+use crate::common::runs::poisson;
 use loadgen::schedule::{Arrival, Replay, Spacing, parse_arrival, parse_stages};
 use loadgen::{Arrivals, Rate, Schedule};
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::{Rng, SeedableRng};
+use testkit::seed_or;
 
 const DAY: Duration = Duration::from_secs(86_400);
 

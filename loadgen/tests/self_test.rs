@@ -3,13 +3,13 @@
 
 use std::time::Duration;
 
-use crate::common::runs::seed_or;
 use loadgen::recorder::{Class, Ended, Recorder};
 use loadgen::{Arrivals, Rate};
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::SeedableRng;
 use rand_distr::{Distribution, Exp1};
 use reports::record::{Operation, OutcomeKind, Percentiles};
+use testkit::seed_or;
 
 const MS: u64 = 1_000_000;
 const S: u64 = 1_000 * MS;
@@ -112,7 +112,8 @@ fn sequential_requests_hide_the_stall_from_the_service_time_only() {
 
 /// M/M/1 queue: response times are exponential with the mean 1 / (mu - lambda).
 #[test]
-fn an_mm1_queue_has_the_theoretical_response_times() {
+#[ignore = "takes long: `cargo test-proofs` runs it"]
+fn long_proof_an_mm1_queue_has_the_theoretical_response_times() {
     const MU: f64 = 1000.0;
     for (load, tolerance) in [(0.5, 0.04), (0.8, 0.12)] {
         let lambda = MU * load;

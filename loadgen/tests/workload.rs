@@ -2,10 +2,10 @@
 
 use std::collections::{BTreeMap, HashSet};
 
-use crate::common::runs::seed;
 use loadgen::workload::Inspected;
 use loadgen::{Inserts, Mix, Preset, ValueSize, Workload, WorkloadConfig};
 use reports::record::Operation;
+use testkit::seed;
 
 fn everything() -> WorkloadConfig {
     WorkloadConfig {

@@ -6,7 +6,8 @@ mod chromium;
 use std::fs;
 use std::path::PathBuf;
 
-use crate::common::{several, *};
+use crate::common::*;
+use crate::several;
 use chromium::Browser;
 use reports::detail::Detail;
 use reports::record::*;
@@ -182,7 +183,7 @@ fn the_page_verifies_a_witness() {
 }
 
 /// Takes the screenshots of the README from the run in `WHITEWATER_PICTURES`: `WHITEWATER_PICTURES=RUN cargo test -p reports --test
-/// browser pictures`.
+/// integration pictures -- --ignored`.
 #[test]
 #[ignore = "needs a browser (Debian: chromium)"]
 fn pictures_can_be_taken_in_light_in_the_dark_and_from_close_by() {

@@ -3,8 +3,8 @@
 use std::fs;
 use std::process::{Command, Output};
 
-use crate::common::several::copied;
 use crate::common::*;
+use crate::several::copied;
 use reports::record::{FaultRuns, Outcome, Recoveries, ScenarioRuns, Suite};
 
 fn reports(arguments: &[&str]) -> Output {

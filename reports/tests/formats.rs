@@ -8,7 +8,7 @@ use std::fs;
 use std::path::Path;
 
 use crate::common::fixture;
-use crate::common::several::{changed, copied, reports_in};
+use crate::several::{changed, copied, reports_in};
 use own_format::Gnuplot;
 use reports::formats::prometheus::{self, Labels};
 use reports::formats::{FORMATS, FinishedRun, Format, Selection};

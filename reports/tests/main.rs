@@ -10,6 +10,7 @@ mod common;
 mod formats;
 mod page;
 mod record;
+mod several;
 mod several_runs;
 mod site;
 mod summary;

@@ -6,7 +6,7 @@ use std::os::unix::ffi::OsStrExt as _;
 use std::process::Command;
 
 use crate::common::golden;
-use crate::common::several::*;
+use crate::several::*;
 
 #[test]
 fn comparisons_and_indexes_match_their_golden_files() {

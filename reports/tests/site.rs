@@ -7,7 +7,7 @@ use std::process::Output;
 
 use tempfile::TempDir;
 
-use crate::common::several::{copied, reports_in};
+use crate::several::{copied, reports_in};
 
 const SITE: [&str; 3] = [".nojekyll", "index.html", "site.json"];
 const ONE: &str = "runs/one/index.html";

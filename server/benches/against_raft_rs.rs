@@ -14,7 +14,7 @@
 //! `MsgPropose`, which spares it an append per entry. What is not the same: our core keeps its log itself, so handing
 //! entries to the disk costs nothing here, where theirs has them copied to the storage; that is how each is used.
 //!
-//! `cargo bench -p server --bench against_raft_rs`
+//! `cargo bench -p server-benches --bench against_raft_rs`
 //!
 //! Instructions of one unit of the work, the first of a new leader; `cargo bench` prints the path of the program:
 //!

@@ -1,7 +1,7 @@
 //! What the state machine costs: puts of committed entries, values of 256 bytes, and gets, on keys drawn at random out of
 //! 1,000 and out of 1,000,000 that are all there.
 //!
-//! `cargo bench -p server --bench apply`
+//! `cargo bench -p server-benches --bench apply`
 //!
 //! Instructions of one put (of one get: `'*Store::get'`); `cargo bench` prints the path of the program:
 //!

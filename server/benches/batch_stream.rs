@@ -1,7 +1,7 @@
 //! Durable puts of 256 bytes over the batched streaming call: three real nodes on this machine, whose leader is sent batches
 //! on a few streams, each as full as the service allows. A put is counted when it is acknowledged.
 //!
-//! `cargo bench -p server --bench batch_stream`; the elements a second that it prints are puts.
+//! `cargo bench -p server-benches --bench batch_stream`; the elements a second that it prints are puts.
 
 #![allow(clippy::unwrap_used)]
 
@@ -13,11 +13,15 @@
 #[path = "../tests/common/mod.rs"]
 mod common;
 
+use std::env;
+use std::path::PathBuf;
+use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
 use common::calls::batch_put;
 use common::{Client, Cluster, channel};
-use criterion::{Criterion, Throughput, criterion_group, criterion_main};
+use criterion::{Criterion, Throughput, criterion_group};
+use mimalloc::MiMalloc;
 use proto::raft::{BatchRequest, BatchResponse};
 use tokio::runtime::{Builder, Runtime};
 use tokio::sync::mpsc;
@@ -112,4 +116,21 @@ fn puts(criterion: &mut Criterion) {
 }
 
 criterion_group!(benches, puts);
-criterion_main!(benches);
+
+/// The allocator of the `server` program.
+#[global_allocator]
+static ALLOCATOR: MiMalloc = MiMalloc;
+
+/// The nodes are this program again.
+fn server_program() -> PathBuf {
+    env::current_exe().unwrap()
+}
+
+fn main() -> ExitCode {
+    if env::args().any(|argument| argument == "--node-id") {
+        return server::cli::main();
+    }
+    benches();
+    Criterion::default().configure_from_args().final_summary();
+    ExitCode::SUCCESS
+}

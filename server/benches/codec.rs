@@ -1,6 +1,6 @@
 //! What the wire costs: encoding and decoding a frame between nodes with 64 entries of 256 bytes, and a client's write.
 //!
-//! `cargo bench -p server --bench codec`
+//! `cargo bench -p server-benches --bench codec`
 //!
 //! Instructions of one message (one decoded: `'codec::decode'`); `cargo bench` prints the path of the program:
 //!

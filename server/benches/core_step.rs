@@ -4,7 +4,7 @@
 //! * `commit_on_all`: the same until all three have applied them, of which a heartbeat tells the followers.
 //! * `read_index`: a read round, asked for on the leader or on a follower, until it is confirmed there.
 //!
-//! `cargo bench -p server --bench core_step`
+//! `cargo bench -p server-benches --bench core_step`
 //!
 //! Instructions of one unit of the work, the first of a new leader; `cargo bench` prints the path of the program:
 //!

@@ -10,7 +10,7 @@
 //! cache, but for the last two segments of 16 MiB: opening syncs these and asks the system to read them from the device, as
 //! it does at every start. The allocator is the server's.
 //!
-//! `cargo bench -p server --bench replay`; with `-- --test` the log is a small one.
+//! `cargo bench -p server-benches --bench replay`; with `-- --test` the log is a small one.
 //!
 //! Instructions of one open of the small log; `cargo bench` prints the path of the program:
 //!

@@ -4,7 +4,7 @@
 //! segment prepared in the background. One writer waits for each group, so the time is that of one group, and nothing
 //! gathers meanwhile. The disk is the one under `target/tmp`; a memory file system there would measure nothing.
 //!
-//! `cargo bench -p server --bench wal_append`
+//! `cargo bench -p server-benches --bench wal_append`
 //!
 //! Instructions of encoding one group, the first into an empty buffer; `cargo bench` prints the path of the program:
 //!

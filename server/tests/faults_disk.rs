@@ -101,7 +101,7 @@ fn act(file: &dyn DiskFile, acts: &[Act]) -> (Vec<u8>, Vec<u8>) {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(500))]
+    #![proptest_config(testkit::properties(500))]
 
     #[test]
     fn a_power_cut_leaves_of_a_file_exactly_what_was_synced(acts in acts()) {
@@ -203,7 +203,7 @@ fn change_names(disk: &dyn Disk, acts: &[NameAct]) -> Vec<Contents> {
 
 #[test]
 fn a_log_keeps_what_it_acknowledged_whenever_the_power_fails() {
-    let mut rng = Rng::from_env(21);
+    let mut rng = Rng::new(testkit::seed_or(21));
     let options = small(512, 8 << 10);
     let (mut lost, mut survived) = (0, 0);
     for round in 0..60 {
@@ -227,9 +227,7 @@ fn a_log_keeps_what_it_acknowledged_whenever_the_power_fails() {
         // The power fails while something is written and not synced.
         trouble(&faults, STALL);
         after.iter().for_each(|io| handle.submit(io.clone()));
-        while faults.obey(Command::Look).unwrap().disk.syncs_held == 0 {
-            std::thread::yield_now();
-        }
+        wait_for_a_held_sync(&faults);
         let loss = cut(&faults, rng.chance(50).then(|| rng.next()));
         // Its thread waits for ever for a power that does not come back.
         mem::forget(handle);
@@ -314,9 +312,7 @@ fn a_stalled_sync_returns_when_the_stall_ends_and_was_counted_until_then() {
     let (done, returned) = channel();
     std::thread::scope(|scope| {
         scope.spawn(|| done.send(file.sync_data()).unwrap());
-        while faults.obey(Command::Look).unwrap().disk.syncs_held == 0 {
-            std::thread::yield_now();
-        }
+        wait_for_a_held_sync(&faults);
         assert!(returned.try_recv().is_err());
         trouble(&faults, NONE);
         returned.recv_timeout(DEADLINE).unwrap().unwrap();
@@ -338,9 +334,7 @@ fn a_disk_has_every_trouble_that_it_was_told_and_a_stall_holds_until_it_ends_its
     let (done, returned) = channel();
     std::thread::scope(|scope| {
         scope.spawn(|| done.send(file.sync_data()).unwrap());
-        while faults.obey(Command::Look).unwrap().disk.syncs_held == 0 {
-            std::thread::yield_now();
-        }
+        wait_for_a_held_sync(&faults);
         trouble(&faults, STALL.and(IO_ERRORS));
         assert!(returned.try_recv().is_err());
         trouble(&faults, IO_ERRORS);
@@ -383,7 +377,7 @@ fn a_slow_disk_takes_as_long_as_it_was_told() {
 
 #[test]
 fn damage_is_where_the_answer_says_and_the_log_notices() {
-    let mut rng = Rng::from_env(22);
+    let mut rng = Rng::new(testkit::seed_or(22));
     let options = small(512, 8 << 10);
     let ios = workload(&mut rng, 60, 900);
     let state = wal_support::written(&ios, &options);
@@ -429,4 +423,11 @@ fn the_server_program_has_no_way_to_any_of_this() {
     let (code, help) = server(&["--help"]);
     assert_eq!(code, Some(0));
     assert!(help.contains("--data-dir") && !help.contains("obey"), "{help}");
+}
+
+fn wait_for_a_held_sync(faults: &Faults) {
+    testkit::eventually("a sync to be held", || {
+        let disk = faults.obey(Command::Look).unwrap().disk;
+        (disk.syncs_held > 0).then_some(()).ok_or(disk)
+    });
 }

@@ -191,7 +191,7 @@ fn a_snapshot_that_was_cut_short_or_grew_is_noticed() {
 
 /// Power cuts of every moment in `images`: the newest snapshot is always one of these.
 fn cuts(images: Vec<DiskState>, allowed: &[Option<u64>], seed: u64) {
-    let mut rng = Rng::from_env(seed);
+    let mut rng = Rng::new(testkit::seed_or(seed));
     let mut seen = vec![false; allowed.len()];
     for (moment, image) in images.into_iter().enumerate() {
         for percent in [0, 30, 70, 100] {
@@ -361,7 +361,7 @@ fn holds(data: Vec<u8>) -> bool {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 300, failure_persistence: None, ..ProptestConfig::default() })]
+    #![proptest_config(testkit::properties(300))]
 
     #[test]
     fn no_bytes_at_all_are_taken_for_a_snapshot_by_chance(data in prop::collection::vec(any::<u8>(), 0..3000)) {

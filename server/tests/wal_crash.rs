@@ -102,7 +102,7 @@ fn run_threaded(ios: &[Io], options: &WalOptions) -> Vec<(DiskState, usize)> {
 
 #[test]
 fn no_power_cut_loses_what_was_acknowledged_while_segments_are_prepared_ahead() {
-    let mut rng = Rng::from_env(7);
+    let mut rng = Rng::new(testkit::seed_or(7));
     let mut options = small(512, 8 << 10);
     options.group_bytes_max = 1500;
     let ios = workload(&mut rng, 100, 900);
@@ -117,7 +117,7 @@ fn no_power_cut_loses_what_was_acknowledged_while_segments_are_prepared_ahead() 
 }
 
 fn every_power_cut(align_bytes: u32, segment_bytes: u64, payload_max: u64, seed: u64) {
-    let mut rng = Rng::from_env(seed);
+    let mut rng = Rng::new(testkit::seed_or(seed));
     let options = small(align_bytes, segment_bytes);
     let ios = workload(&mut rng, 100, payload_max);
     let mut torn = 0;
@@ -152,7 +152,7 @@ fn no_power_cut_loses_what_was_acknowledged_when_frames_outgrow_the_segments() {
 
 #[test]
 fn a_power_cut_during_recovery_loses_nothing_and_recovery_goes_on_after_it() {
-    let mut rng = Rng::from_env(4);
+    let mut rng = Rng::new(testkit::seed_or(4));
     let options = small(512, 8 << 10);
     let ios = workload(&mut rng, 16, 900);
     let mut second_cuts = 0;
@@ -192,7 +192,7 @@ fn a_power_cut_during_recovery_loses_nothing_and_recovery_goes_on_after_it() {
 fn a_killed_process_loses_nothing_that_it_wrote_even_if_the_power_goes_after_the_restart() {
     // kill -9 leaves the system's cache alone: the last frame is read back although it was never synced. What is read
     // back is built upon, so opening must make it durable.
-    let mut rng = Rng::from_env(5);
+    let mut rng = Rng::new(testkit::seed_or(5));
     let options = small(512, 8 << 10);
     let ios = workload(&mut rng, 12, 900);
     for (at, (state, _)) in run(&ios, &options, &mut rng).into_iter().enumerate() {
@@ -218,7 +218,7 @@ fn a_torn_tail_is_reported_with_its_place() {
     let written = disk.take_images().into_iter().next().unwrap();
     assert_eq!(written.sectors_at_risk(), 4);
     let mut nth = 0;
-    let image = written.power_cut(&mut Rng::from_env(6), |_| {
+    let image = written.power_cut(&mut Rng::new(testkit::seed_or(6)), |_| {
         nth += 1;
         nth == 2
     });

@@ -101,7 +101,7 @@ fn the_only_frame_of_a_log_without_its_beginning_is_never_taken_for_torn() {
 
 /// Opens `damaged` and every power cut of every state that this passes through.
 fn comes_to_the_same_after_every_power_cut(damaged: DiskState, snapshot: Position, whole: &Recovered) {
-    let mut rng = Rng::from_env(21);
+    let mut rng = Rng::new(testkit::seed_or(21));
     let disk = MemDisk::of(damaged);
     disk.record_images();
     drop(open_behind(&disk, snapshot).unwrap());

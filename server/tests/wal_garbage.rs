@@ -56,7 +56,7 @@ fn records() -> impl Strategy<Value = Vec<u8>> {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 400, failure_persistence: None, ..ProptestConfig::default() })]
+    #![proptest_config(testkit::properties(400))]
 
     #[test]
     fn a_segment_of_random_bytes(number in 1_u64..4, bytes in prop::collection::vec(any::<u8>(), 0..9000)) {

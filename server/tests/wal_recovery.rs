@@ -11,7 +11,7 @@ use server::wal::{Wal, WalError, WalOptions, WalThread};
 
 #[test]
 fn what_was_committed_is_read_back_after_every_prefix() {
-    let mut rng = Rng::from_env(11);
+    let mut rng = Rng::new(testkit::seed_or(11));
     for (align, segment_bytes) in [(512, 4 << 10), (4096, 16 << 10)] {
         let options = small(align, segment_bytes);
         let ios = workload(&mut rng, 60, 700);
@@ -30,7 +30,7 @@ fn what_was_committed_is_read_back_after_every_prefix() {
 
 #[test]
 fn random_requests_in_random_groups_with_random_restarts_match_the_model() {
-    let mut rng = Rng::from_env(12);
+    let mut rng = Rng::new(testkit::seed_or(12));
     for round in 0..60 {
         let align = [512, 1024, 4096][rng.below(3) as usize];
         let options = small(align, u64::from(align) * (2 + rng.below(12)));
@@ -70,8 +70,9 @@ fn the_options_may_change_between_two_openings() {
 }
 
 #[test]
-fn every_flipped_byte_is_mended_or_known_and_never_shortens_the_log_in_silence() {
-    let mut rng = Rng::from_env(13);
+#[ignore = "takes long: `cargo test-proofs` runs it"]
+fn long_proof_every_flipped_byte_is_mended_or_known_and_never_shortens_the_log_in_silence() {
+    let mut rng = Rng::new(testkit::seed_or(13));
     let options = small(1024, 8 << 10);
     let ios = workload(&mut rng, 14, 900);
     let state = written(&ios, &options);
@@ -251,7 +252,7 @@ fn damage_is_outlived_knowing_what_may_be_missing_and_the_damaged_files_are_kept
 /// Applied to every state that opening a damaged log passes through.
 #[test]
 fn a_power_cut_while_damage_is_dealt_with_changes_nothing_of_what_is_known() {
-    let mut rng = Rng::from_env(14);
+    let mut rng = Rng::new(testkit::seed_or(14));
     let options = small(1024, 4 << 10);
     let ios: Vec<Io> = (1..=9).map(|seq| append(seq, &[9; 600])).collect();
     let mut image = written(&ios, &options);

@@ -198,7 +198,7 @@ fn configurations_resets_and_trust_are_read_back() {
 /// Releases and resets at every moment of a power cut: what is found is the log before or after.
 #[test]
 fn a_power_cut_while_segments_are_released_leaves_the_log_whole() {
-    let mut rng = Rng::from_env(15);
+    let mut rng = Rng::new(testkit::seed_or(15));
     let options = small(1024, 4 << 10);
     let ios: Vec<Io> = (1..=12).map(|seq| append(seq, &[seq as u8; 600])).collect();
     let disk = MemDisk::of(written(&ios, &options));

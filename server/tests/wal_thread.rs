@@ -179,11 +179,7 @@ fn a_poisoned_log_refuses_everything_even_if_the_disk_has_recovered() {
 
 /// Waits for something that other threads bring about.
 fn until(what: &str, mut holds: impl FnMut() -> bool) {
-    let end = std::time::Instant::now() + DEADLINE;
-    while !holds() {
-        assert!(std::time::Instant::now() < end, "{what}");
-        std::thread::yield_now();
-    }
+    testkit::eventually(what, || holds().then_some(()).ok_or("not yet"));
 }
 
 #[test]
@@ -251,7 +247,7 @@ fn a_huge_request_is_written_in_groups_that_fit_into_ordinary_segments() {
         "no segment is larger than the others"
     );
 
-    let mut rng = Rng::from_env(31);
+    let mut rng = Rng::new(testkit::seed_or(31));
     let mut lengths = BTreeSet::new();
     for image in disk.take_images() {
         let cut = MemDisk::of(image.power_cut(&mut rng, |rng| rng.chance(50)));

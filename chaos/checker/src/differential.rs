@@ -5,6 +5,7 @@
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 use reports::record::{Event, EventKind, Function, Value, Witness};
+use testkit::seed;
 
 use crate::history::History;
 
@@ -108,19 +109,6 @@ fn event(process: u64, f: Function, value: Value, time: u64) -> Event {
     let key = String::from("k");
     let kind = EventKind::Invoke;
     Event::bare(process, kind, f, key, value, time)
-}
-
-/// The seed of a randomised test, from `WHITEWATER_SEED` or the clock. It is printed, so that a failure can be reproduced.
-pub(super) fn seed() -> u64 {
-    let now = std::time::SystemTime::now()
-        .duration_since(std::time::UNIX_EPOCH)
-        .unwrap();
-    let seed = match std::env::var("WHITEWATER_SEED") {
-        Ok(text) => text.parse().expect("WHITEWATER_SEED is a number"),
-        Err(_) => now.as_nanos() as u64,
-    };
-    println!("WHITEWATER_SEED={seed}");
-    seed
 }
 
 fn json_lines(events: &[Event]) -> String {

@@ -2,12 +2,13 @@
 
 use std::collections::HashMap;
 
-use crate::support::{Simulation, seed, simulate};
+use crate::support::{Simulation, simulate};
 use checker::{IndexFault, IndexOrder, Options, check_history, outcome};
 use rand::seq::IteratorRandom;
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 use reports::record::{Event, EventKind, Function, Outcome, Value};
+use testkit::seed;
 
 /// The first event that contradicts earlier ones.
 fn first_fault(events: &[Event]) -> Option<(usize, IndexFault)> {

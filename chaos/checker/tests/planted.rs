@@ -2,12 +2,13 @@
 
 use std::collections::HashSet;
 
-use crate::support::{Simulated, Simulation, seed, simulate};
+use crate::support::{Simulated, Simulation, simulate};
 use checker::{Options, check_history, outcome};
 use rand::seq::IndexedRandom;
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 use reports::record::{CheckStatus, Event, EventKind, Function, Outcome, Value};
+use testkit::seed;
 
 /// The event numbers of an invocation and its completion.
 #[derive(Clone, Copy)]

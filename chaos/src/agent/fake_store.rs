@@ -2,7 +2,6 @@
 
 #![allow(clippy::unwrap_used)]
 
-use std::env;
 use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 
@@ -10,6 +9,7 @@ use axum::Router;
 use loadgen::target::Ports;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
+use testkit::{Deadline, Program};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
@@ -18,17 +18,14 @@ use super::listener::Listener;
 use super::running_process::RunningProcess;
 use crate::remote::{Blueprint, RunningStore, SeatPorts};
 
-/// Marks the process of a store; its value are the ports.
-const PORTS: &str = "WHITEWATER_TEST_PORTS";
 /// In case that nobody ends it.
 const LIFETIME: Duration = Duration::from_secs(5 * 60);
 
-/// Not a test, but the process of the store.
-#[tokio::test]
-async fn process_that_listens() {
-    let Ok(ports) = env::var(PORTS) else { return };
+/// The process of the store.
+#[tokio::main(flavor = "current_thread")]
+async fn listen(ports: &[&str]) {
     let mut servers = JoinSet::new();
-    for port in ports.split(' ') {
+    for port in ports {
         let listener = TcpListener::bind(format!("127.0.0.1:{port}")).await.unwrap();
         let answer_everything = Router::new().fallback(|| async {});
         servers.spawn(async move { axum::serve(listener, answer_everything).await });
@@ -40,18 +37,23 @@ async fn process_that_listens() {
 pub(super) struct FakeStore {
     pub(super) ports: Vec<u16>,
     process: Child,
+    /// The shell command that starts it.
+    command: String,
     _claims: Ports,
 }
 
 impl FakeStore {
-    /// Starts it, and waits until it listens.
+    /// Starts it, and waits until it listens. A test calls this first: see [`Program::new`].
     pub(super) async fn start() -> FakeStore {
+        let program = Program::new(listen);
         let mut claims = Ports::default();
         let ports = claims.take(2).unwrap();
-        let process = start(&ports).await;
+        let command = program.exec(&format!("{} {}", ports[0], ports[1]));
+        let process = start(&command, &ports).await;
         FakeStore {
             ports,
             process,
+            command,
             _claims: claims,
         }
     }
@@ -69,12 +71,12 @@ impl FakeStore {
     /// Starts it again after its end, as a supervisor does.
     pub(super) async fn come_back(&mut self) {
         self.process.wait().unwrap();
-        self.process = start(&self.ports).await;
+        self.process = start(&self.command, &self.ports).await;
     }
 
     /// The command with which its owner starts it again.
     pub(super) fn restart(&self) -> String {
-        command(&self.ports)
+        self.command.clone()
     }
 
     /// The store as a node with the name `n1`.
@@ -122,27 +124,19 @@ impl Drop for FakeStore {
     }
 }
 
-async fn start(ports: &[u16]) -> Child {
+async fn start(command: &str, ports: &[u16]) -> Child {
     let mut process = Command::new("sh")
-        .args(["-c", &command(ports)])
+        .args(["-c", command])
         .stdin(Stdio::null())
         .stdout(Stdio::null())
         .spawn()
         .unwrap();
+    let deadline = Deadline::start();
     for port in ports {
-        while TcpStream::connect(("127.0.0.1", *port)).await.is_err() {
+        while let Err(error) = TcpStream::connect(("127.0.0.1", *port)).await {
             assert!(process.try_wait().unwrap().is_none(), "it has ended");
-            sleep(Duration::from_millis(5)).await;
+            sleep(deadline.pause("the store to listen", &error)).await;
         }
     }
     process
-}
-
-fn command(ports: &[u16]) -> String {
-    let ports: Vec<String> = ports.iter().map(u16::to_string).collect();
-    format!(
-        "exec env {PORTS}='{}' '{}' --exact agent::fake_store::process_that_listens",
-        ports.join(" "),
-        env::current_exe().unwrap().display()
-    )
 }

@@ -48,8 +48,6 @@ mod tests {
     #![allow(clippy::unwrap_used)]
 
     use std::path::Path;
-    use std::thread::yield_now;
-    use std::time::{Duration, Instant};
 
     use super::*;
 
@@ -62,10 +60,7 @@ mod tests {
         called_off.call_off();
         assert!(!needed.exists() && !needless.exists());
         drop(kept);
-        let deadline = Instant::now() + Duration::from_secs(10);
-        while !needed.exists() && Instant::now() < deadline {
-            yield_now();
-        }
+        testkit::eventually("the command to run", || needed.metadata());
         assert!(needed.exists() && !needless.exists());
     }
 }

@@ -20,7 +20,7 @@ use serde_json::json;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::mpsc;
-use tokio::time::{Instant, sleep, timeout};
+use tokio::time::{sleep, timeout};
 use tonic::Code;
 use tonic::codegen::tokio_stream::wrappers::ReceiverStream;
 use tonic::transport::{Channel, Endpoint};
@@ -220,19 +220,21 @@ async fn a_node_that_runs_is_not_started_again() {
 #[tokio::test]
 async fn a_node_that_has_ended_is_not_waited_for() {
     with_agent(async |mut client, _| {
-        let started = Instant::now();
         start_node(&mut client, "echo the port is in use; exit 5").await;
         // `chaos` asks this all the time.
-        let mut end = json!(null);
-        while end.is_null() {
-            end = order_node(&mut client, NodeOrder::EndedByItself)
-                .await
-                .result
-                .unwrap();
+        let deadline = testkit::Deadline::start();
+        while order_node(&mut client, NodeOrder::EndedByItself)
+            .await
+            .result
+            .unwrap()
+            .is_null()
+        {
+            sleep(deadline.pause("the node to exit", &"it runs")).await;
         }
-        let report = order_node(&mut client, NodeOrder::Ready).await;
+        let report = timeout(SOON, order_node(&mut client, NodeOrder::Ready))
+            .await
+            .unwrap();
         let error = report.result.unwrap_err();
-        assert!(started.elapsed() < SOON);
         assert!(!error.is_crash, "exit code 5 blames the host");
         assert!(
             error.what.contains("exit code 5") && error.what.contains("in use"),
@@ -245,13 +247,13 @@ async fn a_node_that_has_ended_is_not_waited_for() {
 #[tokio::test]
 async fn an_order_that_only_waits_ends_with_its_caller() {
     with_agent(async |mut client, _| {
-        let started = Instant::now();
         let process = start_node(&mut client, IDLE).await;
         let ready = order_node(&mut client, NodeOrder::Ready);
         timeout(Duration::from_millis(100), ready).await.unwrap_err();
-        let killed = order_node(&mut client, NodeOrder::Kill).await;
+        let killed = timeout(SOON, order_node(&mut client, NodeOrder::Kill))
+            .await
+            .unwrap();
         assert_eq!(killed.result.unwrap(), process);
-        assert!(started.elapsed() < SOON);
     })
     .await;
 }

@@ -198,7 +198,7 @@ mod tests {
         freezer.freeze();
         let deadline = Instant::now() + Duration::from_secs(10);
         while !pid.is_stopped() && Instant::now() < deadline {
-            std::thread::yield_now();
+            std::thread::sleep(Duration::from_millis(10));
         }
         let was_stopped = pid.is_stopped();
         pid.signal_all(Signal::SIGKILL).unwrap();

@@ -108,7 +108,7 @@ fn in_tests(cards: &[Card]) -> String {
 /// Bugs that only a benchmark finds.
 fn performance(cards: &[Card]) -> String {
     let mut text = "\n## Found by benchmarks\n\nThese bugs only make the store slower, so no check can find them. A comparison of six alternating runs with and without the bug \
-        can. It reported a regression for each of them on the date given:\n\n```sh\ncargo run --release -p loadgen --features mutants -- compare --target raft --target raft \
+        can. It reported a regression for each of them on the date given:\n\n```\ncargo run --release -p loadgen --features mutants -- compare --target raft --target raft \
         --new-node-arg=--mutant=P1 -- OPTIONS\n```\n\n| bug | description | options | result |\n|---|---|---|---|\n"
         .to_owned();
     for card in cards.iter().filter(|card| !card.is_for_checks()) {

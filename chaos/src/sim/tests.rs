@@ -15,13 +15,6 @@ fn scenario(faults: &str) -> Scenario {
     Scenario::parse("short.yaml", &text).unwrap_or_else(|problems| panic!("{problems}"))
 }
 
-/// The first seed of each test, from `WHITEWATER_SEED` or 1.
-fn first_seed() -> u64 {
-    let seed = std::env::var("WHITEWATER_SEED").map_or(1, |text| text.parse().unwrap());
-    println!("WHITEWATER_SEED={seed}");
-    seed
-}
-
 const ISOLATED: &str = "- partition: { shape: isolate, mode: drop, target: leader, at: 1s, for: 1500ms }\n";
 const POWER_LOSS: &str = "- power-loss: { target: all, at: 1500ms, for: 300ms }\n";
 
@@ -29,7 +22,7 @@ const POWER_LOSS: &str = "- power-loss: { target: all, at: 1500ms, for: 300ms }\
 fn the_correct_store_passes() {
     let kills = "- kill: { target: leader, at: 1s, for: 400ms, every: 1s, times: 3 }\n";
     for faults in [ISOLATED, POWER_LOSS, kills] {
-        for seed in first_seed()..first_seed() + 4 {
+        for seed in (testkit::seed_or(1)..).take(4) {
             let run = simulate(&scenario(faults), seed, false);
             assert_eq!(
                 run.verdict.outcome,
@@ -46,7 +39,7 @@ fn the_correct_store_passes() {
 fn first_violation(faults: &str, mutant: Mutant) -> Verdict {
     plant_here(&[mutant]);
     let scenario = scenario(faults);
-    let runs = (first_seed()..)
+    let runs = (testkit::seed_or(1)..)
         .take(10)
         .map(|seed| simulate(&scenario, seed, false).verdict);
     let found = runs
@@ -84,7 +77,7 @@ fn the_same_seed_gives_the_same_run_and_another_seed_another() {
 /// The faults of a run, with their evidence.
 fn windows(faults: &str) -> Vec<FaultWindow> {
     let scenario = without_unsupported_clients(&scenario(faults));
-    let mut run = Run::prepare(&scenario, first_seed(), None);
+    let mut run = Run::prepare(&scenario, testkit::seed_or(1), None);
     run.run();
     run.into_record().windows
 }

@@ -131,6 +131,7 @@ mod tests {
              cluster: {{ target: lines, nodes: 1, with: {settings} }}\n\
              workload: {{ mix: {{ put: 1, get: 1 }}, rate: 200/s }}\n\
              duration: 4s\n\
+             checks: {{ recovers_within: false }}\n\
              faults:\n\
              - kill: {{ target: leader, at: 1s, for: 300ms }}\n\
              - latency: {{ target: n1, links: clients, delay: 50ms, at: 2s, for: 1s }}\n"

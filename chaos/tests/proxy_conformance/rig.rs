@@ -7,6 +7,8 @@ use std::panic::AssertUnwindSafe;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
+#[cfg(feature = "toxiproxy")]
+use crate::runs::toxiproxy::Server;
 use chaos::proxy::{Embedded, FaultProxy, Stream, Toxic, ToxicKind};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpListener, TcpStream};
@@ -14,48 +16,6 @@ use tokio::task::JoinSet;
 
 /// The only maximum time. No case takes nearly as long.
 const CASE_MAX: Duration = Duration::from_secs(60);
-
-/// Killed at the end of the test.
-#[cfg(feature = "toxiproxy")]
-struct Server(std::process::Child);
-
-#[cfg(feature = "toxiproxy")]
-impl Drop for Server {
-    fn drop(&mut self) {
-        let _ = self.0.kill();
-        let _ = self.0.wait();
-    }
-}
-
-/// Starts the installed toxiproxy-server on a port that was free a moment ago.
-#[cfg(feature = "toxiproxy")]
-fn installed_server() -> (String, Server) {
-    let free = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
-    let port = free.local_addr().unwrap().port();
-    drop(free);
-    let mut command = std::process::Command::new("toxiproxy-server");
-    command
-        .args(["-host", "127.0.0.1", "-port", &port.to_string()])
-        .stdout(std::process::Stdio::null())
-        .stderr(std::process::Stdio::null());
-    let child = command
-        .spawn()
-        .expect("a toxiproxy-server is installed, or TOXIPROXY_URL names one");
-    (format!("http://127.0.0.1:{port}"), Server(child))
-}
-
-/// Waits until a new server accepts connections.
-#[cfg(feature = "toxiproxy")]
-async fn connected(url: &str) -> FaultProxy {
-    let deadline = std::time::Instant::now() + CASE_MAX;
-    loop {
-        match FaultProxy::remote(url).await {
-            Ok(proxy) => return proxy,
-            Err(error) => assert!(std::time::Instant::now() < deadline, "{error}"),
-        }
-        tokio::time::sleep(Duration::from_millis(10)).await;
-    }
-}
 
 pub(crate) struct Rig {
     pub(crate) proxy: FaultProxy,
@@ -101,12 +61,12 @@ impl Rig {
         let (url, server) = match named {
             Some(url) => (url, None),
             None => {
-                let (url, server) = installed_server();
-                (url, Some(server))
+                let server = Server::start();
+                (server.url.clone(), Some(server))
             }
         };
         Self {
-            proxy: connected(&url).await,
+            proxy: FaultProxy::remote(&url).await.unwrap(),
             host: None,
             _server: server,
             _turn: Some(turn),
@@ -133,13 +93,9 @@ impl Rig {
     }
 }
 
-/// `WHITEWATER_SEED` repeats a run. Toxicity is 1 in these cases, so only jitter and slicing depend on the seed.
+/// Toxicity is 1 in these cases, so only jitter and slicing depend on the seed.
 pub(crate) fn seed() -> u64 {
-    let seed = std::env::var("WHITEWATER_SEED")
-        .ok()
-        .map_or(42, |text| text.parse().unwrap());
-    println!("WHITEWATER_SEED={seed}");
-    seed
+    testkit::seed_or(42)
 }
 
 /// Runs a case and cleans up, even if it fails.

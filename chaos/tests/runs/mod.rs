@@ -1,17 +1,19 @@
 //! Helpers to run the `chaos` program, each time in a new folder.
 
+#[cfg(feature = "toxiproxy")]
+pub(crate) mod toxiproxy;
+
 use std::fs;
 use std::io::{BufRead, BufReader};
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Output, Stdio};
-use std::time::{Duration, Instant};
 
 use chaos::cluster::{Cluster, ClusterSpec};
 use chaos::proxy::FaultProxy;
 use chaos::scenario::Store;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
-use reports::record::{FaultWindow, RunFolder, Verdict};
+use reports::record::{CheckStatus, FaultWindow, RunFolder, Verdict};
 
 pub(crate) fn chaos(arguments: &[&str]) -> Command {
     let mut command = Command::new(env!("CARGO_BIN_EXE_chaos"));
@@ -21,11 +23,35 @@ pub(crate) fn chaos(arguments: &[&str]) -> Command {
     command
 }
 
-pub(crate) fn leader_kill() -> String {
-    Path::new(env!("CARGO_MANIFEST_DIR"))
-        .join("scenarios/leader-kill.yaml")
-        .display()
-        .to_string()
+/// The text of a built-in scenario.
+pub(crate) fn built_in(name: &str) -> String {
+    read_scenario("scenarios", name)
+}
+
+/// The text of a scenario of the gallery.
+pub(crate) fn from_gallery(name: &str) -> String {
+    read_scenario("gallery", name)
+}
+
+fn read_scenario(folder: &str, name: &str) -> String {
+    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join(folder);
+    fs::read_to_string(folder.join(name).with_extension("yaml")).unwrap()
+}
+
+/// The scenario without the deadlines that a correct store misses on a busy machine. It still has to serve and converge in the end.
+pub(crate) fn without_deadlines(scenario: &str) -> String {
+    let mut scenario: serde_yaml::Value = serde_yaml::from_str(scenario).unwrap();
+    scenario["checks"]["recovers_within"] = false.into();
+    scenario["checks"]["converges"] = "60s".into();
+    serde_yaml::to_string(&scenario).unwrap()
+}
+
+/// Asserts the exit code, and returns what was printed.
+#[track_caller]
+pub(crate) fn printed(output: &Output, code: i32) -> String {
+    let printed = text(&output.stdout) + &text(&output.stderr);
+    assert_eq!(output.status.code(), Some(code), "{printed}");
+    printed
 }
 
 /// A temporary folder for one run and its scenario.
@@ -44,14 +70,43 @@ impl Scratch {
         self.folder.path().join("run")
     }
 
-    pub(crate) fn scenario(&self, duration: &str) -> String {
-        let path = self.folder.path().join("short.yaml");
-        let text = format!(
-            "name: short\nduration: {duration}\nworkload: {{ rate: 300/s, clients: 16 }}\nfaults:\n  - kill: {{ target: leader, \
-             at: 1s, for: 500ms }}\n"
-        );
-        fs::write(&path, text).unwrap();
+    /// Writes a scenario, and returns its path.
+    pub(crate) fn write(&self, scenario: &str) -> String {
+        let path = self.folder.path().join("scenario.yaml");
+        fs::write(&path, scenario).unwrap();
         path.display().to_string()
+    }
+
+    /// Writes a scenario that kills the leader once.
+    pub(crate) fn scenario(&self, duration: &str) -> String {
+        self.write(&without_deadlines(&format!(
+            "name: short
+duration: {duration}
+workload: {{ rate: 300/s, clients: 16 }}
+faults:
+  - kill: {{ target: leader, \
+             at: 1s, for: 500ms }}
+"
+        )))
+    }
+
+    /// Asserts that the reference store passes a scenario: with its deadlines in the simulator, and without them on real processes.
+    pub(crate) fn pass_in_time(&self, scenario: &str, more: &[&str]) {
+        let simulated = Scratch::new();
+        let arguments = ["--engine", "sim", "--seed", "7"];
+        printed(&simulated.run(&simulated.write(scenario), &arguments), 0);
+        assert_eq!(simulated.status_of("recovers_within"), CheckStatus::Pass);
+        let file = self.write(&without_deadlines(scenario));
+        printed(&self.run(&file, &[&["--seed", "7"], more].concat()), 0);
+    }
+
+    /// The status of a check in the verdict.
+    pub(crate) fn status_of(&self, name: &str) -> CheckStatus {
+        let verdict = self.verdict();
+        let check = verdict.checks.iter().find(|check| check.name == name);
+        check
+            .unwrap_or_else(|| panic!("no check `{name}`: {verdict:#?}"))
+            .status
     }
 
     pub(crate) fn run(&self, scenario: &str, more: &[&str]) -> Output {
@@ -101,11 +156,10 @@ impl Scratch {
     }
 
     pub(crate) fn wait_until_gone(&self) {
-        let deadline = Instant::now() + Duration::from_secs(20);
-        while !self.processes().is_empty() {
-            assert!(Instant::now() < deadline, "left behind: {:?}", self.processes());
-            std::thread::yield_now();
-        }
+        testkit::eventually("all processes of the run to exit", || {
+            let left = self.processes();
+            left.is_empty().then_some(()).ok_or(left)
+        });
     }
 }
 

@@ -64,6 +64,8 @@ mod tests {
     use super::*;
 
     proptest! {
+        #![proptest_config(testkit::properties(256))]
+
         /// The error bound holds for any delays.
         #[test]
         fn the_true_offset_is_within_the_error(

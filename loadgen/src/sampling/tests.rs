@@ -2,11 +2,12 @@
 
 #![allow(clippy::unwrap_used)]
 
-use std::env;
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::{SocketAddr, TcpListener};
 use std::process::{Child, Command, Stdio};
 use std::sync::Arc;
+
+use testkit::Program;
 
 use super::accumulators::Accumulators;
 use super::sampler::Pages;
@@ -14,18 +15,9 @@ use super::watched::Watched;
 
 const S: u64 = 1_000_000_000;
 
-/// Marks the child process; its value is the address to listen on.
-const LISTEN: &str = "WHITEWATER_TEST_LISTEN";
-
-/// Marks a process that works for a server; its value says whether it `stays` afterwards.
-const WORK: &str = "WHITEWATER_TEST_WORK";
-
-/// Not a test, but the process that the other tests sample. It listens, uses some CPU time, and exits when its standard
-/// input ends.
-#[test]
-fn child_that_listens() {
-    let Ok(address) = env::var(LISTEN) else { return };
-    let listener = TcpListener::bind(address).unwrap();
+/// The process that the tests sample. It listens at an address, uses some CPU time, and exits when its standard input ends.
+fn listen(arguments: &[&str]) {
+    let listener = TcpListener::bind(arguments[0]).unwrap();
     use_cpu_time();
     let mut output = std::io::stdout();
     writeln!(output, "\nlistens at {}", listener.local_addr().unwrap()).unwrap();
@@ -40,15 +32,13 @@ fn use_cpu_time() {
     }
 }
 
-/// Not a test, but a process that works for a server, as those of PostgreSQL do for each connection.
-#[test]
-fn child_that_works() {
-    let Ok(then) = env::var(WORK) else { return };
+/// A process that works for a server, as those of PostgreSQL do for each connection. Afterwards it `ends` or `stays`.
+fn work(arguments: &[&str]) {
     use_cpu_time();
     let mut output = std::io::stdout();
     writeln!(output, "\nhas worked").unwrap();
     output.flush().unwrap();
-    if then == "stays" {
+    if arguments == ["stays"] {
         std::io::stdin().read_to_end(&mut Vec::new()).unwrap();
     }
 }
@@ -59,10 +49,9 @@ struct Server {
 }
 
 impl Server {
-    fn start(address: &str) -> Server {
-        let mut child = Command::new(env::current_exe().unwrap())
-            .args(["--exact", "sampling::tests::child_that_listens", "--nocapture"])
-            .env(LISTEN, address)
+    fn start(program: &Program, address: &str) -> Server {
+        let mut child = program
+            .command(&[address])
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
             .spawn()
@@ -92,7 +81,8 @@ fn open(watched: Vec<Watched>) -> Accumulators {
 
 #[test]
 fn a_server_is_found_by_its_port_even_after_a_restart() {
-    let one = Server::start("127.0.0.1:0");
+    let program = Program::new(listen);
+    let one = Server::start(&program, "127.0.0.1:0");
     let address = one.address.to_string();
     let first_pid = one.child.id();
     let mut accumulators = open(vec![Watched::this_process(), Watched::server("node1", &address)]);
@@ -102,7 +92,7 @@ fn a_server_is_found_by_its_port_even_after_a_restart() {
     accumulators.sample(2 * S);
     // No process listens, and the next search is due one second later, in sample time.
     accumulators.sample(2 * S + S / 4);
-    let two = Server::start(&address);
+    let two = Server::start(&program, &address);
     accumulators.sample(3 * S);
     accumulators.sample(4 * S);
     accumulators.sample(5 * S);
@@ -141,12 +131,13 @@ fn a_server_is_found_by_its_port_even_after_a_restart() {
 
 #[test]
 fn a_late_process_is_sampled_from_its_start() {
+    let program = Program::new(listen);
     let socket = TcpListener::bind("127.0.0.1:0").unwrap();
     let address = socket.local_addr().unwrap().to_string();
     drop(socket);
     let mut accumulators = open(vec![Watched::server("node1", &address)]);
     accumulators.sample(0);
-    let server = Server::start(&address);
+    let server = Server::start(&program, &address);
     accumulators.sample(S);
     let resources = accumulators.close(S, 0);
     assert_eq!(resources.processes[0].pids, [server.child.id()]);
@@ -155,7 +146,8 @@ fn a_late_process_is_sampled_from_its_start() {
 
 #[test]
 fn a_process_without_a_port_is_not_searched_again() {
-    let one = Server::start("127.0.0.1:0");
+    let program = Program::new(listen);
+    let one = Server::start(&program, "127.0.0.1:0");
     let watched = Watched {
         name: "node1".into(),
         pid: Some(one.child.id()),
@@ -179,11 +171,14 @@ fn a_process_without_a_port_is_not_searched_again() {
 /// The server only starts others: one that ends, and one that is still there at the end.
 #[test]
 fn processes_that_a_server_has_started_are_part_of_it() {
-    let script = format!("read start; {WORK}=ends \"$0\" \"$@\"; {WORK}=stays \"$0\" \"$@\"; exit");
+    let program = Program::new(work);
+    let script = format!(
+        "read start; ({}); ({}); exit",
+        program.exec("ends"),
+        program.exec("stays")
+    );
     let mut server = Command::new("sh")
         .args(["-c", &script])
-        .arg(env::current_exe().unwrap())
-        .args(["--exact", "sampling::tests::child_that_works", "--nocapture"])
         .stdin(Stdio::piped())
         .stdout(Stdio::piped())
         .spawn()
@@ -221,7 +216,8 @@ fn processes_that_a_server_has_started_are_part_of_it() {
 #[test]
 fn a_sample_costs_little() {
     const SAMPLES: u64 = 200;
-    let server = Server::start("127.0.0.1:0");
+    let program = Program::new(listen);
+    let server = Server::start(&program, "127.0.0.1:0");
     let watched = vec![
         Watched::this_process(),
         Watched::server("node1", &server.address.to_string()),

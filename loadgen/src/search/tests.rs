@@ -13,9 +13,7 @@ use super::*;
 mod undecided;
 
 fn seed() -> u64 {
-    let seed = std::env::var("WHITEWATER_SEED").map_or(1, |text| text.parse().unwrap());
-    println!("WHITEWATER_SEED={seed}");
-    seed
+    testkit::seed_or(1)
 }
 
 /// Polls a future that is ready at once, like those of a simulation.
@@ -83,7 +81,8 @@ fn assert_capacity(result: &SearchResult, truth: f64, within: f64) {
 }
 
 #[test]
-fn mm1_capacity_is_found_within_five_percent() {
+#[ignore = "takes long: `cargo test-proofs` runs it"]
+fn long_proof_mm1_capacity_is_found_within_five_percent() {
     let mut server = Server::new(3000.0, true, seed());
     let result = run(&mut server, &config(400));
     assert_capacity(&result, mm1_limit(3000.0, 0.01), 0.05);
@@ -411,7 +410,8 @@ fn an_objective_without_data_is_not_the_fault_of_the_store() {
 }
 
 #[test]
-fn the_budget_excludes_recovery_checks_and_the_final_probe() {
+#[ignore = "takes long: `cargo test-proofs` runs it"]
+fn long_proof_the_budget_excludes_recovery_checks_and_the_final_probe() {
     for probes_max in 1..30 {
         let mut server = Server::new(3000.0, true, seed());
         server.generator_limit = Some(1500.0);

@@ -192,6 +192,8 @@ mod tests {
     use crate::target::local::EchoMessage;
 
     proptest! {
+        #![proptest_config(testkit::properties(256))]
+
         #[test]
         fn the_server_decodes_requests_and_its_answers_are_valid(key in ".*", value in ".*") {
             let put = Call::Put { key: key.as_str().into(), value: value.clone() };

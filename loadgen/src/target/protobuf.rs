@@ -158,6 +158,8 @@ mod tests {
     use super::*;
 
     proptest! {
+        #![proptest_config(testkit::properties(256))]
+
         #[test]
         fn fields_round_trip(key in ".*", value: Vec<u8>, number: u64) {
             let mut message = Vec::new();

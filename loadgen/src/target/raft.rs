@@ -287,6 +287,8 @@ mod tests {
     }
 
     proptest! {
+        #![proptest_config(testkit::properties(256))]
+
         #[test]
         fn requests_match_the_generated_code(key in ".*", value in ".*", expected: Option<String>, limit: u32) {
             let name: std::sync::Arc<str> = key.as_str().into();

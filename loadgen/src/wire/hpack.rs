@@ -471,6 +471,8 @@ mod tests {
     }
 
     proptest! {
+        #![proptest_config(testkit::properties(256))]
+
         #[test]
         fn arbitrary_bytes_do_not_panic(block: Vec<u8>) {
             let _ = read(&block);

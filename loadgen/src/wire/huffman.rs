@@ -393,6 +393,8 @@ mod tests {
     }
 
     proptest! {
+        #![proptest_config(testkit::properties(256))]
+
         #[test]
         fn any_bytes_round_trip(text: Vec<u8>) {
             let mut out = Vec::new();

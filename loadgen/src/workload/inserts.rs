@@ -97,7 +97,6 @@ mod tests {
     use proptest::prelude::*;
 
     use super::*;
-    use crate::workload::statistics::properties;
 
     #[test]
     fn keys_become_known_in_order_and_gaps_are_skipped() {
@@ -155,7 +154,7 @@ mod tests {
     }
 
     proptest! {
-        #![proptest_config(properties())]
+        #![proptest_config(testkit::properties(256))]
 
         /// Compares with a model that stores everything.
         #[test]

@@ -178,7 +178,6 @@ mod tests {
     use proptest::prelude::*;
 
     use super::*;
-    use crate::workload::statistics::properties;
 
     #[test]
     fn the_displayed_form_round_trips() {
@@ -203,7 +202,7 @@ mod tests {
     }
 
     proptest! {
-        #![proptest_config(properties())]
+        #![proptest_config(testkit::properties(256))]
 
         #[test]
         fn any_valid_parameters_round_trip(theta in 1e-9_f64..1e9, keys in 1e-9_f64..0.999, operations in 0.0..=1.0) {

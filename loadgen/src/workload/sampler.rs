@@ -100,7 +100,7 @@ mod tests {
 
     use super::*;
     use crate::workload::random::{Random, Stream};
-    use crate::workload::statistics::{chi_square_z, properties, z_of_share};
+    use crate::workload::statistics::{chi_square_z, z_of_share};
 
     const DRAWS: u64 = 300_000;
 
@@ -208,7 +208,7 @@ mod tests {
     }
 
     proptest! {
-        #![proptest_config(properties())]
+        #![proptest_config(testkit::properties(256))]
 
         #[test]
         fn sampled_keys_always_exist(

@@ -63,7 +63,6 @@ mod tests {
     use proptest::prelude::*;
 
     use super::*;
-    use crate::workload::statistics::properties;
 
     #[test]
     fn it_is_a_bijection_for_every_small_limit() {
@@ -91,7 +90,7 @@ mod tests {
     }
 
     proptest! {
-        #![proptest_config(properties())]
+        #![proptest_config(testkit::properties(256))]
 
         #[test]
         fn neighbours_never_collide(limit in 1_u64..=1 << 53, at in any::<u64>()) {

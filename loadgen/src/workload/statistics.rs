@@ -2,22 +2,6 @@
 //!
 //! Results are z-scores. With a fixed seed, a test with the limit 5 either always passes or always fails.
 
-use proptest::prelude::ProptestConfig;
-use proptest::test_runner::RngSeed;
-
-/// Configuration of property tests, with the seed from `WHITEWATER_SEED` or a new one, which is printed.
-pub(super) fn properties() -> ProptestConfig {
-    let given = std::env::var("WHITEWATER_SEED").ok();
-    let seed = given.map(|text| text.parse().expect("WHITEWATER_SEED is a number"));
-    let seed = seed.unwrap_or_else(|| super::mix_bits(u64::from(std::process::id())) & 0xffff_ffff);
-    println!("WHITEWATER_SEED={seed}");
-    ProptestConfig {
-        failure_persistence: None,
-        rng_seed: RngSeed::Fixed(seed),
-        ..ProptestConfig::default()
-    }
-}
-
 /// Cells with fewer expected samples are pooled, because the statistic would no longer be chi-square distributed.
 const EXPECTED_MIN: f64 = 10.0;
 

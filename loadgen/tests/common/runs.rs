@@ -12,18 +12,6 @@ use loadgen::{
 /// One millisecond in nanoseconds.
 pub const MS: u64 = 1_000_000;
 
-/// The seed of a randomised test, which is printed; `WHITEWATER_SEED` overrides it.
-pub fn seed() -> u64 {
-    seed_or(Instant::now().elapsed().as_nanos() as u64 ^ u64::from(std::process::id()))
-}
-
-/// The usual seed of a test, or the one in `WHITEWATER_SEED`, which is printed.
-pub fn seed_or(usual: u64) -> u64 {
-    let seed = std::env::var("WHITEWATER_SEED").map_or(usual, |text| text.parse().unwrap());
-    println!("WHITEWATER_SEED={seed}");
-    seed
-}
-
 pub fn everything() -> Mix {
     Mix::new([
         (Function::Write, 40),
@@ -45,7 +33,7 @@ pub fn config(arrivals: Arrivals, duration_ms: u64) -> LoadConfig {
         arrivals,
         duration: Duration::from_millis(duration_ms),
         drain: TEST_TIMEOUT,
-        seed: seed(),
+        seed: testkit::seed(),
         ..LoadConfig::default()
     }
 }

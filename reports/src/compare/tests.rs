@@ -21,9 +21,7 @@ mod dead;
 const P99: Metric = Metric::Latency(Measure::Response, 990);
 
 fn seed() -> u64 {
-    let seed = std::env::var("WHITEWATER_SEED").map_or(1, |text| text.parse().unwrap());
-    println!("WHITEWATER_SEED={seed}");
-    seed
+    testkit::seed_or(1)
 }
 
 /// A simulated store whose runs vary by `noise` (standard deviation of the logarithm). Its latencies are correlated.

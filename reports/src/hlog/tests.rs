@@ -5,6 +5,7 @@ use std::time::{Duration, SystemTime};
 use hdrhistogram::Histogram;
 use hdrhistogram::serialization::{Serializer, V2Serializer};
 use proptest::prelude::*;
+use proptest::test_runner::TestRunner;
 
 use super::*;
 
@@ -286,30 +287,8 @@ fn log_of(entries: &[(Option<String>, i64, Vec<u64>)]) -> IntervalLog {
     log
 }
 
-/// Runs property tests with a seed that is printed; set `WHITEWATER_SEED` to repeat it.
-fn seeded(check: impl Fn(&mut proptest::test_runner::TestRunner)) {
-    use proptest::test_runner::{Config, RngAlgorithm, TestRng, TestRunner};
-    let given = std::env::var("WHITEWATER_SEED")
-        .ok()
-        .and_then(|seed| seed.parse::<u64>().ok());
-    let seed = given.unwrap_or_else(rand_seed);
-    println!("WHITEWATER_SEED={seed}");
-    let mut bytes = [0; 32];
-    bytes[..8].copy_from_slice(&seed.to_le_bytes());
-    let config = Config {
-        cases: 64,
-        failure_persistence: None,
-        ..Config::default()
-    };
-    check(&mut TestRunner::new_with_rng(
-        config,
-        TestRng::from_seed(RngAlgorithm::ChaCha, &bytes),
-    ));
-}
-
-fn rand_seed() -> u64 {
-    use std::hash::{BuildHasher, RandomState};
-    RandomState::new().hash_one("seed")
+fn seeded(check: impl Fn(&mut TestRunner)) {
+    check(&mut TestRunner::new(testkit::properties(64)));
 }
 
 #[test]

@@ -11,9 +11,7 @@ use rand_distr::{Distribution, Exp1, StandardNormal};
 use super::*;
 
 fn seed() -> u64 {
-    let seed = std::env::var("WHITEWATER_SEED").map_or(1, |text| text.parse().unwrap());
-    println!("WHITEWATER_SEED={seed}");
-    seed
+    testkit::seed_or(1)
 }
 
 fn random(stream: u64) -> ChaCha8Rng {

@@ -1,7 +1,5 @@
 //! Artificial runs for tests and benches.
 
-pub(crate) mod several;
-
 use std::collections::BTreeMap;
 use std::fs;
 use std::path::PathBuf;

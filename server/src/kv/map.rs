@@ -164,6 +164,8 @@ mod tests {
     }
 
     proptest! {
+        #![proptest_config(testkit::properties(256))]
+
         /// In every state (frozen, thawed, partly merged) the map equals a plain one.
         #[test]
         fn equals_a_plain_map_in_every_state(

@@ -409,7 +409,7 @@ fn recent_digests_are_kept() {
 fn freezing_restoring_and_retrying_at_any_moment_change_nothing() {
     use proptest::prelude::*;
     let step = (0_u8..12, 0_u64..4, 0_u64..6, 0_u64..5);
-    proptest!(|(steps in prop::collection::vec(step, 1..120))| {
+    proptest!(testkit::properties(256), |(steps in prop::collection::vec(step, 1..120))| {
         let (mut plain, mut store) = (Store::default(), Store::default());
         let mut frozen: Option<Frozen> = None;
         let mut done: BTreeMap<(u64, u64), Applied> = BTreeMap::new();

@@ -54,6 +54,8 @@ mod tests {
     }
 
     proptest! {
+        #![proptest_config(testkit::properties(256))]
+
         /// Compares with brute force: the largest value that enough voters have reached.
         #[test]
         fn equals_counting_by_hand(mut reached in prop::collection::vec(0_u64..20, 0..9), silent in 0_usize..5) {

@@ -311,6 +311,8 @@ mod tests {
     }
 
     proptest! {
+        #![proptest_config(testkit::properties(256))]
+
         #[test]
         fn bytes_leave_in_order(
             room_bytes in 1_usize..50_000,

@@ -378,7 +378,7 @@ mod tests {
     }
 
     proptest::proptest! {
-        #![proptest_config(proptest::prelude::ProptestConfig { failure_persistence: None, ..Default::default() })]
+        #![proptest_config(testkit::properties(256))]
 
         /// No bytes from a peer may cause a panic, as in the fuzz target.
         #[test]

@@ -12,7 +12,7 @@ use std::fs::{self, File};
 use std::io::Write as _;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, ExitStatus, Output, Stdio};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
@@ -20,6 +20,8 @@ use proto::metadata;
 use proto::raft::key_value_service_client::KeyValueServiceClient;
 use proto::raft::{GetClusterStatusRequest, GetClusterStatusResponse, Role};
 use tempfile::TempDir;
+use testkit::Deadline;
+use tokio::time::sleep;
 use tonic::transport::{Channel, Endpoint};
 use tonic::{Request, Status};
 
@@ -44,7 +46,7 @@ pub(crate) struct Node {
 impl Node {
     /// Starts the binary with these flags and `--exit-with-stdin`; output goes to files beside `data_dir`.
     pub(crate) fn start(name: &str, data_dir: &Path, flags: &str) -> Node {
-        Node::start_by(Command::new(env!("CARGO_BIN_EXE_server")), name, data_dir, flags)
+        Node::start_by(Command::new(crate::server_program()), name, data_dir, flags)
     }
 
     /// The same with a file system of `bytes` bytes at `data_dir`, which is there already. It ends with the node.
@@ -55,7 +57,7 @@ impl Node {
             .arg("mount -t tmpfs -o size=\"$1\" small \"$2\" && shift 2 && exec \"$@\"")
             .args(["sh", &bytes.to_string()])
             .arg(data_dir)
-            .arg(env!("CARGO_BIN_EXE_server"));
+            .arg(crate::server_program());
         Node::start_by(command, name, data_dir, flags)
     }
 
@@ -348,7 +350,7 @@ pub(crate) struct Everybody {
 impl Everybody {
     /// One write, no second attempt once it may have happened. `None` if nobody can say whether it did.
     pub(crate) async fn put_once(&mut self, key: &str, value: &str) -> Option<u64> {
-        let waiting = Waiting::new();
+        let deadline = Deadline::start();
         loop {
             let request = timed(calls::put(key, value));
             match self.clients[self.leader].put(request).await {
@@ -358,9 +360,7 @@ impl Everybody {
                     if outcome(&status) != Some(metadata::NOT_EXECUTED) {
                         return None;
                     }
-                    waiting
-                        .again(&format!("an outcome of writing {key}"), &status)
-                        .await;
+                    sleep(deadline.pause(&format!("an outcome of writing {key}"), &status)).await;
                 }
             }
         }
@@ -377,7 +377,7 @@ impl Everybody {
 
     /// Reads until somebody answers.
     pub(crate) async fn get(&mut self, key: &str) -> Option<String> {
-        let waiting = Waiting::new();
+        let deadline = Deadline::start();
         loop {
             let request = timed(calls::get(key));
             match self.clients[self.leader].get(request).await {
@@ -387,9 +387,7 @@ impl Everybody {
                 }
                 Err(status) => {
                     self.leader = (self.leader + 1) % self.clients.len();
-                    waiting
-                        .again(&format!("an answer to reading {key}"), &status)
-                        .await;
+                    sleep(deadline.pause(&format!("an answer to reading {key}"), &status)).await;
                 }
             }
         }
@@ -452,7 +450,7 @@ pub(crate) fn copy_dir(from: &Path, to: &Path) {
 
 /// Runs the program with the words of this line, to its end.
 pub(crate) fn server(line: &str) -> Output {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_server"));
+    let mut command = Command::new(crate::server_program());
     command.args(line.split_whitespace()).output().unwrap()
 }
 
@@ -465,38 +463,16 @@ pub(crate) fn leads(status: &GetClusterStatusResponse) -> bool {
     status.role() == Role::Leader
 }
 
-/// Asks again and again until the answer is `Ok`, and then returns it. Panics after [`WAIT_LIMIT`] with the last `Err`.
+/// Asks again and again until the answer is `Ok`, and then returns it. Panics at the deadline with the last `Err`.
 pub(crate) async fn eventually<T, E: std::fmt::Debug>(
     what: &str,
     mut ask: impl AsyncFnMut() -> Result<T, E>,
 ) -> T {
-    let waiting = Waiting::new();
+    let deadline = Deadline::start();
     loop {
         match ask().await {
             Ok(answer) => return answer,
-            Err(error) => waiting.again(what, &error).await,
+            Err(error) => sleep(deadline.pause(what, &error)).await,
         }
-    }
-}
-
-/// The deadline of one wait.
-struct Waiting {
-    deadline: Instant,
-}
-
-impl Waiting {
-    fn new() -> Waiting {
-        Waiting {
-            deadline: Instant::now() + WAIT_LIMIT,
-        }
-    }
-
-    /// Makes room for the others before the next attempt, unless there is none.
-    async fn again(&self, what: &str, last: &impl std::fmt::Debug) {
-        assert!(
-            Instant::now() < self.deadline,
-            "waited {WAIT_LIMIT:?} for {what} in vain; last seen: {last:?}"
-        );
-        tokio::time::sleep(Duration::from_millis(20)).await;
     }
 }

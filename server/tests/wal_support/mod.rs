@@ -17,11 +17,7 @@ pub(crate) const SECTOR: usize = 512;
 pub(crate) struct Rng(u64);
 
 impl Rng {
-    /// From `WHITEWATER_SEED` or the given default; prints what it took, so that a failure can be repeated.
-    pub(crate) fn from_env(default: u64) -> Rng {
-        let seed = std::env::var("WHITEWATER_SEED")
-            .map_or(default, |text| text.parse().expect("WHITEWATER_SEED is a number"));
-        println!("WHITEWATER_SEED={seed}");
+    pub(crate) fn new(seed: u64) -> Rng {
         Rng(seed)
     }
 

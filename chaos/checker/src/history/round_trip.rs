@@ -8,23 +8,11 @@ use std::fs::File;
 use proptest::collection::vec;
 use proptest::option;
 use proptest::prelude::*;
-use proptest::test_runner::RngSeed;
 use reports::record::EventKind;
 
 use super::read::{self, ReadError};
 use super::write::{Format, Writer, clock};
 use super::{Event, Function, Value};
-use crate::differential::seed;
-
-/// The configuration of property tests.
-pub(super) fn properties(cases: u32) -> ProptestConfig {
-    ProptestConfig {
-        cases,
-        failure_persistence: None,
-        rng_seed: RngSeed::Fixed(seed()),
-        ..ProptestConfig::default()
-    }
-}
 
 /// An owned [`Event`].
 #[derive(Debug, Clone, PartialEq)]
@@ -155,7 +143,7 @@ fn write_and_read(events: &[OwnedEvent], format: Format) -> Vec<OwnedEvent> {
 }
 
 proptest! {
-    #![proptest_config(properties(64))]
+    #![proptest_config(testkit::properties(64))]
 
     #[test]
     fn events_come_back_from_json_lines(events in vec(event(), 1..20)) {

@@ -11,7 +11,7 @@ use reports::record::{CheckStatus, NodeLog, NodeSample, Role};
 
 use super::raft_model::{Cluster, FAULTS, Fault};
 use super::{BrokenInvariant, Invariants};
-use crate::differential::seed;
+use testkit::seed;
 
 /// Samples of a cluster in order of arrival, which is the order of time for each node, but not between nodes. `fault` is injected
 /// repeatedly from a random step on.

@@ -5,9 +5,9 @@ use std::fmt::Debug;
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 
-use crate::differential::seed;
 use crate::general::brute_force::{is_linearizable, known_at};
 use crate::general::{Call, Model, NEVER, SearchResult};
+use testkit::seed;
 
 const HISTORIES: usize = 10_000;
 const BUDGET: usize = 1_000_000;

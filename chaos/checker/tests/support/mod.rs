@@ -42,19 +42,6 @@ pub(crate) struct Simulated {
     pub final_reads_from: u64,
 }
 
-/// The seed of a randomised test, from `WHITEWATER_SEED` or the clock. It is printed, so that a failure can be reproduced.
-pub(crate) fn seed() -> u64 {
-    let now = std::time::SystemTime::now()
-        .duration_since(std::time::UNIX_EPOCH)
-        .unwrap();
-    let seed = match std::env::var("WHITEWATER_SEED") {
-        Ok(text) => text.parse().expect("WHITEWATER_SEED is a number"),
-        Err(_) => now.as_nanos() as u64,
-    };
-    println!("WHITEWATER_SEED={seed}");
-    seed
-}
-
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 enum Step {
     /// A client invokes its next operation.

@@ -155,6 +155,8 @@ fn flaky_failures_are_minimized_with_more_runs() {
 }
 
 proptest! {
+    #![proptest_config(testkit::properties(256))]
+
     /// Exactly the needed faults remain, and no time can be halved.
     #[test]
     fn the_result_is_minimal(

@@ -130,7 +130,7 @@ fn bare(mut load: Load) -> Load {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(6))]
+    #![proptest_config(testkit::properties(6))]
 
     /// Merged parts equal the whole run: counts, percentiles, minimum, maximum and mean, intervals, terms, and every
     /// histogram of the log.

@@ -179,6 +179,8 @@ fn range(key: &str, range_end: &str, limit: i64) -> pb::RangeRequest {
 }
 
 proptest! {
+    #![proptest_config(testkit::properties(256))]
+
     #[test]
     fn requests_match_etcds_messages(
         key in ".{1,40}", value in ".{0,300}", expected: Option<String>, limit in 1..=1000_u32,

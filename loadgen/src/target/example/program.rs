@@ -15,24 +15,19 @@ use std::{env, thread};
 
 use nix::sys::prctl::set_pdeathsig;
 use nix::sys::signal::Signal;
+use testkit::Program;
 
-/// Marks a process of the store; its value are the arguments, one in each line.
-const ARGUMENTS: &str = "LINE_STORE_ARGUMENTS";
 /// Marks a test that finds the store in `PATH`; its value is the launcher.
 const LAUNCHER: &str = "LINE_STORE_LAUNCHER";
 
 /// Runs the calling test again with `line-store` in its `PATH`, which a running test cannot change. There, this returns a program that
 /// starts others like `node-exec`. In the first process, it returns `None` once the test has passed.
 pub(super) fn install() -> Option<String> {
+    let store = Program::new(line_store).exec(r#""$@""#);
     if let Ok(launcher) = env::var(LAUNCHER) {
         return Some(launcher);
     }
     let (folder, tests) = (tempfile::tempdir().unwrap(), env::current_exe().unwrap());
-    let (_, module) = module_path!().split_once("::").unwrap();
-    let store = format!(
-        "{ARGUMENTS}=$(printf '%s\\n' \"$@\") exec '{}' --exact {module}::process_of_the_store --nocapture",
-        tests.display()
-    );
     let launcher = folder.path().join("launcher");
     write_script(&folder.path().join("line-store"), &store);
     write_script(&launcher, "shift 4; exec \"$@\"");
@@ -57,14 +52,10 @@ fn write_script(path: &Path, line: &str) {
     assert!(written.unwrap().success());
 }
 
-/// Not a test, but the process of the store.
-#[test]
-fn process_of_the_store() {
-    let Ok(arguments) = env::var(ARGUMENTS) else {
-        return;
-    };
+/// The process of the store.
+fn line_store(arguments: &[&str]) {
     set_pdeathsig(Signal::SIGKILL).unwrap();
-    let (address, file) = match arguments.lines().collect::<Vec<_>>()[..] {
+    let (address, file) = match *arguments {
         [address, file] => (address, file),
         [address, _, "--data=memory"] => (address, "/dev/null"),
         _ => panic!("usage: line-store ADDRESS FILE [--data=memory]"),

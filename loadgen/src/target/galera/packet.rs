@@ -243,6 +243,8 @@ mod tests {
     }
 
     proptest! {
+        #![proptest_config(testkit::properties(256))]
+
         #[test]
         fn any_bytes_are_read_or_refused(first in prop::sample::select(&b"\x00\x03\x0a\xfb\xfc\xfd\xfe\xff"[..]), bytes in prop::collection::vec(any::<u8>(), 0..50)) {
             let body = [&[first], &bytes[..]].concat();

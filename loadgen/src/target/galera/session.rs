@@ -379,6 +379,8 @@ mod tests {
     }
 
     proptest! {
+        #![proptest_config(testkit::properties(256))]
+
         #[test]
         fn any_packets_are_read_or_refused(connected: bool, packets in prop::collection::vec((prop::sample::select(&b"\x00\x01\x03\x0a\xfb\xfc\xfe\xff"[..]), prop::collection::vec(any::<u8>(), 0..12)), 0..12)) {
             let mut session = match connected {

@@ -43,6 +43,8 @@ mod tests {
     use super::*;
 
     proptest! {
+        #![proptest_config(testkit::properties(256))]
+
         #[test]
         fn any_bytes_are_decoded_or_refused(body in prop::collection::vec(any::<u8>(), 0..20)) {
             match Entry::decode(&body) {

@@ -210,6 +210,8 @@ mod tests {
     }
 
     proptest! {
+        #![proptest_config(testkit::properties(256))]
+
         #[test]
         fn any_answer_is_read_or_refused(
             headers in prop_oneof![Just(String::new()), "NATS/1.0[ 0-9\r\n]{0,9}(Nats-Sequence:)?.{0,9}"],

@@ -129,6 +129,8 @@ mod tests {
     }
 
     proptest! {
+        #![proptest_config(testkit::properties(256))]
+
         #[test]
         fn any_bytes_are_read_or_refused(
             kind in prop_oneof![Just("MSG "), Just("HMSG "), Just("INFO "), Just("")],

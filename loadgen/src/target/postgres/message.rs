@@ -215,6 +215,8 @@ mod tests {
     }
 
     proptest! {
+        #![proptest_config(testkit::properties(256))]
+
         #[test]
         fn any_bytes_are_read_or_refused(kind in prop::sample::select(&b"R1DCENZSK"[..]), length in 0..40u8, bytes in prop::collection::vec(prop_oneof![Just(0), any::<u8>()], 0..40)) {
             let bytes = [&[kind, 0, 0, 0, length][..], &bytes].concat();

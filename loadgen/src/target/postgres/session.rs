@@ -358,6 +358,8 @@ mod tests {
     }
 
     proptest! {
+        #![proptest_config(testkit::properties(256))]
+
         #[test]
         fn any_messages_are_read_or_refused(messages in prop::collection::vec((prop::sample::select(&b"R1DCENZS"[..]), prop::collection::vec(prop_oneof![Just(0), 0..13u8, any::<u8>()], 0..12)), 0..12)) {
             let mut session = sent(put());

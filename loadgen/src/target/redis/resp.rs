@@ -317,6 +317,8 @@ mod tests {
     }
 
     proptest! {
+        #![proptest_config(testkit::properties(256))]
+
         /// Whatever arrives, in whatever pieces: no panic, and a value is only read once it is complete.
         #[test]
         fn any_bytes_are_read_or_refused(bytes in prop::collection::vec(prop_oneof![Just(b'\r'), Just(b'\n'), Just(b'$'), Just(b'*'), Just(b':'), b'0'..=b'9', any::<u8>()], 0..60)) {

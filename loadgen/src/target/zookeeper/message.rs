@@ -285,6 +285,8 @@ mod tests {
     }
 
     proptest! {
+        #![proptest_config(testkit::properties(256))]
+
         #[test]
         fn every_key_has_a_valid_path_of_its_own(given in prop_oneof![".*", "[./%a]{0,4}"]) {
             let path = path(&given);

@@ -270,8 +270,7 @@ fn at_most_one_healthy_run_in_twenty_is_aborted() {
 /// `counts` gives the numbers of fast and slow operations in a second, from the random number of the second before and
 /// its own.
 fn assert_few_false_alarms(texts: &[&str], counts: fn(u64, u64) -> [u64; 2]) {
-    let seed: u64 = std::env::var("WHITEWATER_SEED").map_or(1, |text| text.parse().unwrap());
-    println!("WHITEWATER_SEED={seed}");
+    let seed = testkit::seed_or(1);
     let mut random = ChaCha8Rng::seed_from_u64(seed);
     // Tiny latencies keep the histograms small.
     let (fast, slow) = (1, 3);

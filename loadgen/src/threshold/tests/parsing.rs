@@ -190,8 +190,7 @@ fn the_caret_is_aligned_after_multibyte_characters() {
 
 #[test]
 fn the_parser_never_panics() {
-    let seed: u64 = std::env::var("WHITEWATER_SEED").map_or(7, |text| text.parse().unwrap());
-    println!("WHITEWATER_SEED={seed}");
+    let seed = testkit::seed();
     let pieces = [
         "response",
         "errors",

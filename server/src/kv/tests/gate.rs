@@ -63,7 +63,7 @@ fn only_writes_may_have_a_session_stamp() {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { failure_persistence: None, ..Default::default() })]
+    #![proptest_config(testkit::properties(256))]
 
     /// Applies random valid payloads, then restores the state from a frozen copy.
     #[test]

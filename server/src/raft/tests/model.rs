@@ -6,7 +6,7 @@
 //! there are none: any node that may campaign does so at any time, without a pre-vote. A [`Budget`] keeps the number of states
 //! finite.
 //!
-//! `WHITEWATER_MODEL=2,1,1 cargo test --release -p server small_cluster -- --nocapture` allows two elections, one command and one
+//! `WHITEWATER_MODEL=2,1,1 cargo test --release -p server small_cluster -- --ignored --nocapture` allows two elections, one command and one
 //! crash, which takes minutes.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -301,7 +301,8 @@ fn budgets() -> Vec<Budget> {
 }
 
 #[test]
-fn no_state_of_a_small_cluster_violates_safety() {
+#[ignore = "takes long: `cargo test-proofs` runs it"]
+fn long_proof_no_state_of_a_small_cluster_violates_safety() {
     let mut reached = BTreeSet::new();
     for budget in budgets() {
         let checked = check(SmallCluster {

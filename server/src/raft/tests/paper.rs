@@ -1,14 +1,14 @@
 //! The claims of the Raft paper (Ongaro and Ousterhout, extended version, 2014), with one test for each that has none elsewhere.
 //! The others are:
 //!
-//! * §5.1, an outdated leader or candidate becomes a follower: `stale::a_leader_of_the_past_is_told_the_present_term`;
-//! * §5.2, one vote per term: `elections::nobody_votes_twice_in_a_term_not_even_after_a_crash`; a candidate follows the leader of
+//! * §5.1, an outdated leader or candidate becomes a follower: `stale::an_outdated_leader_learns_the_current_term`;
+//! * §5.2, one vote per term: `elections::a_node_votes_once_per_term_even_after_a_crash`; a candidate follows the leader of
 //!   its term, and a split vote ends with the next term: two of the scripts in `scripts/`;
 //! * §5.3, a late append removes nothing: `log::tests::a_late_shorter_append_removes_nothing`; Figure 7: a script;
 //! * §5.4.1, the voter compares logs: `elections::a_node_with_a_shorter_log_is_not_elected`;
 //! * §5.4.2 and Figure 8: `stale::copies_of_an_entry_of_an_earlier_term_commit_nothing` and two scripts;
 //! * Figure 3 as a whole (election safety, log matching, leader completeness, state machine safety), after every step of
-//!   thousands of schedules: `random::random_schedules_break_no_promise`;
+//!   random schedules: `random::random_schedules_preserve_safety`;
 //! * §6 and §7: `membership` and `snapshots`; §8, a leader answers reads only after a round of heartbeats:
 //!   `replication::a_read_is_confirmed_by_a_majority_after_it_arrived`.
 

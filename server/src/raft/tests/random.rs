@@ -4,7 +4,8 @@
 //! safety properties of the Raft paper (Figure 3) must hold after every step. When the faults stop, the cluster must recover with
 //! all committed entries.
 //!
-//! `WHITEWATER_SEED=… cargo test -p server random_schedules` repeats one schedule.
+//! `WHITEWATER_SEED=… cargo test -p server random_schedules` begins with the schedule of that seed; `WHITEWATER_ROUNDS` says how
+//! many are run.
 
 use std::collections::BTreeMap;
 
@@ -272,10 +273,10 @@ fn run(seed: u64, voters: u64, steps: u64, reached: &mut BTreeMap<&'static str, 
 
 #[test]
 fn random_schedules_preserve_safety() {
-    let seeds: Vec<u64> = match std::env::var("WHITEWATER_SEED") {
-        Ok(seed) => vec![seed.parse().expect("WHITEWATER_SEED is a number")],
-        Err(_) => (1..=120).collect(),
-    };
+    let first = testkit::seed();
+    let seeds: Vec<u64> = (0..testkit::rounds(120))
+        .map(|round| first.wrapping_add(round))
+        .collect();
     let (mut committed, mut reads, mut reached) = (0, 0, BTreeMap::new());
     for seed in &seeds {
         let (entries, answered) = run(*seed, [3, 5, 1, 3, 2][*seed as usize % 5], 4000, &mut reached);

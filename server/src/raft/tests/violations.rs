@@ -246,7 +246,7 @@ fn turn(core: &mut Core) -> Index {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { failure_persistence: None, ..Default::default() })]
+    #![proptest_config(testkit::properties(256))]
 
     #[test]
     fn no_valid_message_crashes_a_node(

@@ -173,7 +173,6 @@ mod tests {
 
     use super::super::scan::scan;
     use super::*;
-    use crate::history::round_trip::properties;
 
     /// Values with and without escapes.
     fn value() -> impl Strategy<Value = record::Value> {
@@ -236,7 +235,7 @@ mod tests {
     }
 
     proptest! {
-        #![proptest_config(properties(256))]
+        #![proptest_config(testkit::properties(256))]
 
         #[test]
         fn scanner_and_parser_agree_on_serialised_events(event in event()) {

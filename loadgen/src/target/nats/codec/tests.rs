@@ -236,6 +236,8 @@ fn the_status_creates_a_missing_bucket() {
 }
 
 proptest! {
+    #![proptest_config(testkit::properties(256))]
+
     #[test]
     fn keys_are_single_words_and_differ(one in ".*", two in ".*") {
         let [first, second] = [&one, &two].map(|key| subject(key));

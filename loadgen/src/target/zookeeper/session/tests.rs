@@ -253,6 +253,8 @@ fn a_session_begins_with_the_password() {
 }
 
 proptest! {
+    #![proptest_config(testkit::properties(256))]
+
     /// Whatever arrives after requests of all kinds: no panic.
     #[test]
     fn any_answer_is_read_or_refused(answers in prop::collection::vec((prop_oneof![Just(OK), Just(NO_NODE), Just(BAD_VERSION), any::<i32>()], prop::collection::vec(prop_oneof![Just(0), any::<u8>()], 0..90)), 0..12)) {

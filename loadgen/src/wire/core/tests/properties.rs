@@ -338,6 +338,8 @@ fn five_calls(parts: &[usize], choices: &[usize]) -> (Core<u64>, Vec<u8>) {
 }
 
 proptest! {
+    #![proptest_config(testkit::properties(256))]
+
     #[test]
     fn every_call_ends_once_with_a_correct_result(
         streams_max in prop_oneof![Just(1u32), 1u32..6, Just(1000)],

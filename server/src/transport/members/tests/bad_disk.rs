@@ -27,9 +27,7 @@ fn a_renewed_incarnation_is_on_disk_before_peers_learn_of_it() {
     faults.obey(Command::Disk(stalled)).unwrap();
     let while_stalled = std::thread::scope(|scope| {
         let renewing = scope.spawn(|| members.renew_incarnation());
-        while faults.obey(Command::Look).unwrap().disk.syncs_held == 0 {
-            std::thread::yield_now();
-        }
+        wait_for_a_held_sync(&faults);
         let known = *members.renewals().borrow();
         faults.obey(Command::Disk(DiskFaults::default())).unwrap();
         renewing.join().unwrap().unwrap();
@@ -105,4 +103,11 @@ async fn a_full_disk_keeps_out_only_peers_that_are_not_on_it_yet() {
     assert!(members.names_saved(new).await.is_err());
     faults.obey(Command::Disk(DiskFaults::default())).unwrap();
     members.names_saved(new).await.unwrap();
+}
+
+fn wait_for_a_held_sync(faults: &Faults) {
+    testkit::eventually("a sync to be held", || {
+        let disk = faults.obey(Command::Look).unwrap().disk;
+        (disk.syncs_held > 0).then_some(()).ok_or(disk)
+    });
 }

@@ -1,0 +1,115 @@
+//! Runs of the `chaos` program on real etcd, with the same scenarios and checks as for the reference store.
+//!
+//! * etcd survives the loss and the isolation of its leader with linearizable reads.
+//! * Stale reads are caught with serializable reads, which each member answers from its local state.
+//! * The nodes exit with the program, even if it is killed.
+//!
+//! These tests need etcd, so they are ignored by default (`.ci/lab` runs them).
+
+use std::process::Stdio;
+
+use crate::runs::{Scratch, chaos, signal, text, wait_for_line, without_deadlines};
+use nix::sys::signal::Signal;
+use reports::record::{CheckStatus, RunFolder};
+
+/// Writes a scenario that names no store, like the included ones.
+fn scenario(scratch: &Scratch, rest: &str) -> String {
+    scratch.write(&without_deadlines(&format!(
+        "name: etcd
+{rest}"
+    )))
+}
+
+#[test]
+#[ignore = "needs etcd (Debian: etcd-server)"]
+fn etcd_survives_the_loss_of_its_leader_and_of_its_links() {
+    let scratch = Scratch::new();
+    let file = scenario(
+        &scratch,
+        "duration: 12s\nworkload: { rate: 200/s, clients: 16, mix: { put: 45, get: 40, cas: 10, delete: 5 } }\nfaults:\n  \
+         - kill: { target: leader, at: 1s, for: 1s }\n  \
+         - partition: { shape: isolate, mode: drop, target: leader, at: 5s, for: 2s }\n  \
+         - latency: { target: follower, delay: 40ms, at: 9s, for: 1s }\n",
+    );
+    let output = scratch.run(&file, &["--target", "etcd", "--seed", "7"]);
+    let printed = text(&output.stdout) + &text(&output.stderr);
+    assert_eq!(output.status.code(), Some(0), "{printed}");
+    let verdict = scratch.verdict();
+    for name in [
+        "linearizable",
+        "index_order",
+        "one_leader_per_term",
+        "same_state",
+        "converges",
+        "faults_effective",
+    ] {
+        let check = verdict.checks.iter().find(|check| check.name == name);
+        assert_eq!(
+            check.map(|check| check.status),
+            Some(CheckStatus::Pass),
+            "{name}: {printed}"
+        );
+    }
+    assert!(
+        verdict.reason.contains("not checked: log_matching"),
+        "{}",
+        verdict.reason
+    );
+    let folder = RunFolder::open(scratch.out()).unwrap();
+    let command = folder.read_manifest().unwrap().unwrap().command.join(" ");
+    assert!(command.contains("--target etcd"), "{command}");
+    let history = folder.read_history().unwrap().unwrap();
+    assert!(
+        history
+            .events
+            .iter()
+            .any(|event| event.node.as_deref() == Some("n2"))
+    );
+    scratch.wait_until_gone();
+}
+
+/// With few operations, a member that is slightly behind is rarely asked for a key that has just changed.
+#[test]
+#[ignore = "needs etcd (Debian: etcd-server)"]
+fn stale_reads_from_an_isolated_member_are_caught() {
+    for target in ["leader", "follower"] {
+        let scratch = Scratch::new();
+        let file = scenario(
+            &scratch,
+            &format!(
+                "duration: 10s\nworkload: {{ rate: 30/s, clients: 16, keys: 4, reads: serializable }}\nfaults:\n  \
+                 - partition: {{ shape: isolate, mode: drop, target: {target}, at: 1s, for: 5s }}\n"
+            ),
+        );
+        // After failed writes, a client may avoid a member for the rest of the run, so not every seed reads stale
+        // values.
+        let output = scratch.run(&file, &["--target", "etcd", "--repeat", "4", "--fail-fast"]);
+        let printed = text(&output.stdout) + &text(&output.stderr);
+        assert_eq!(output.status.code(), Some(1), "{target}: {printed}");
+        assert!(
+            printed.contains("\nVIOLATION") || printed.starts_with("VIOLATION"),
+            "{printed}"
+        );
+        scratch.wait_until_gone();
+    }
+}
+
+#[test]
+#[ignore = "needs etcd (Debian: etcd-server)"]
+fn paused_members_do_not_outlive_a_killed_run() {
+    let scratch = Scratch::new();
+    let out = scratch.out().display().to_string();
+    let file = scenario(
+        &scratch,
+        "duration: 60s\nfaults:\n  - pause: { target: n2, at: 500ms, for: 50s }\n",
+    );
+    let mut child = chaos(&["run", "--target", "etcd", &file, "--out", &out])
+        .stdout(Stdio::null())
+        .stderr(Stdio::piped())
+        .spawn()
+        .unwrap();
+    wait_for_line(&mut child, "injected: pause n2");
+    signal(&child, Signal::SIGKILL);
+    child.wait().unwrap();
+    scratch.wait_until_gone();
+}

@@ -1,0 +1,25 @@
+//! Whole runs of `chaos` on real processes. `cargo test-cluster` runs them, and `.ci/lab` those that are ignored.
+//!
+//! They assert safety, and that faults prove their effect. Deadlines depend on the machine, so the simulator asserts them
+//! (`Scratch::pass_in_time`).
+
+#![allow(clippy::unwrap_used, reason = "a failed unwrap fails the test")]
+
+#[path = "../runs/mod.rs"]
+mod runs;
+
+mod end_to_end;
+mod etcd;
+mod foreign;
+mod machine_faults;
+mod old_reads;
+mod operators;
+mod own_disks;
+mod places;
+mod postgres;
+mod redis;
+mod suites;
+#[cfg(feature = "toxiproxy")]
+mod toxiproxy;
+mod unplugged;
+mod up;

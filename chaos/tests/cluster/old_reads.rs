@@ -1,0 +1,46 @@
+//! Stores that answer with old values or lose updates although nothing fails, and the settings that prevent it: the scenarios of the gallery.
+//!
+//! These tests need the stores, so they are ignored by default (`.ci/lab` runs them).
+
+use std::fs::{self, Permissions};
+use std::os::unix::fs::PermissionsExt;
+use std::path::Path;
+
+use crate::runs::{Scratch, text};
+use reports::record::CheckStatus;
+
+/// Runs a scenario of the gallery, which must pass, and returns whether its history was linearizable.
+fn run(name: &str) -> CheckStatus {
+    let scratch = Scratch::new();
+    // A store may run as another user.
+    fs::set_permissions(scratch.folder.path(), Permissions::from_mode(0o755)).unwrap();
+    let file = Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("gallery/{name}.yaml"));
+    let output = scratch.run(&file.display().to_string(), &["--seed", "7"]);
+    let printed = text(&output.stdout) + &text(&output.stderr);
+    assert_eq!(output.status.code(), Some(0), "{name}: {printed}");
+    scratch.wait_until_gone();
+    let checks = scratch.verdict().checks;
+    let check = checks.iter().find(|check| check.name == "linearizable");
+    check.unwrap().status
+}
+
+#[test]
+#[ignore = "needs ZooKeeper (Debian: zookeeperd)"]
+fn zookeeper_returns_old_values_unless_a_write_precedes_reads() {
+    assert_eq!(run("zookeeper-old-reads"), CheckStatus::NotPromised);
+    assert_eq!(run("zookeeper-old-reads-quorum"), CheckStatus::Pass);
+}
+
+#[test]
+#[ignore = "needs MariaDB Galera Cluster (Debian: mariadb-server, galera-4 and rsync)"]
+fn galera_returns_old_values_unless_reads_wait() {
+    assert_eq!(run("galera-old-reads"), CheckStatus::NotPromised);
+    assert_eq!(run("galera-old-reads-synced"), CheckStatus::Pass);
+}
+
+#[test]
+#[ignore = "needs MariaDB Galera Cluster 10.11.8 or later (Debian: mariadb-server, galera-4 and rsync)"]
+fn galera_loses_updates_without_snapshot_isolation() {
+    assert_eq!(run("galera-lost-updates"), CheckStatus::NotPromised);
+    assert_eq!(run("galera-lost-updates-isolated"), CheckStatus::Pass);
+}

@@ -1,0 +1,194 @@
+//! Operator faults on real processes: a node is restored from an old backup, or moves to another address.
+//!
+//! * A fault only counts if the node lost data, or really moved.
+//! * Links to a moved node still lead through their proxies.
+//! * Copies of data are deleted at the end of the run, even if it is interrupted.
+//! * The store passes the included scenarios with these faults.
+
+use std::fs;
+use std::net::TcpStream;
+use std::process::Stdio;
+
+use crate::runs::{Scratch, block_on, built_in, chaos, faults, signal, text, wait_for_line};
+use chaos::mutants::cards;
+use chaos::symptom::Symptom;
+use nix::sys::signal::Signal;
+use reports::record::{FaultWindow, Outcome};
+
+/// Writes a scenario with these faults.
+fn scenario(scratch: &Scratch, duration: &str, rest: &str) -> String {
+    let path = scratch.folder.path().join("operator.yaml");
+    fs::write(&path, format!("name: operator\nduration: {duration}\n{rest}")).unwrap();
+    path.display().to_string()
+}
+
+fn has_evidence(fault: &FaultWindow, words: &str) -> bool {
+    fault.evidence.iter().any(|seen| seen.what.contains(words))
+}
+
+/// Names of the data copies left in the folders of the nodes.
+fn data_copies(scratch: &Scratch) -> Vec<String> {
+    let nodes = fs::read_dir(scratch.out().join("nodes")).into_iter().flatten();
+    let inside = nodes
+        .flatten()
+        .flat_map(|node| fs::read_dir(node.path()).into_iter().flatten());
+    let names = inside
+        .flatten()
+        .map(|entry| entry.file_name().into_string().unwrap());
+    names.filter(|name| name.starts_with("copy")).collect()
+}
+
+#[test]
+fn a_restored_follower_loses_entries_and_catches_up() {
+    let scratch = Scratch::new();
+    let file = scenario(
+        &scratch,
+        "9s",
+        "workload: { rate: 300/s, clients: 16 }\nfaults:\n  - backup-restore: { target: follower, at: 1s, for: 2s }\n",
+    );
+    let output = scratch.run(&file, &["--keep-data"]);
+    let printed = text(&output.stdout) + &text(&output.stderr);
+    assert_eq!(output.status.code(), Some(0), "{printed}");
+    let faults = faults(&scratch);
+    assert!(has_evidence(&faults[0], "and was set back to"), "{faults:#?}");
+    assert_eq!(data_copies(&scratch), [""; 0]);
+    scratch.wait_until_gone();
+}
+
+#[test]
+fn a_restore_that_loses_nothing_is_inconclusive() {
+    let scratch = Scratch::new();
+    let file = scenario(
+        &scratch,
+        "9s",
+        "workload: { rate: 300/s, clients: 16, mix: { put: 0, get: 1 }, sessions: 0 }\nfaults:\n  \
+         - backup-restore: { target: follower, at: 2s, for: 1s }\n",
+    );
+    let output = scratch.run(&file, &[]);
+    let verdict = scratch.verdict();
+    assert_eq!(output.status.code(), Some(4), "{}", verdict.reason);
+    assert!(
+        has_evidence(&faults(&scratch)[0], "it has lost nothing"),
+        "{}",
+        verdict.reason
+    );
+    scratch.wait_until_gone();
+}
+
+#[test]
+fn an_interrupted_run_restores_nothing_and_leaves_no_copy() {
+    let scratch = Scratch::new();
+    let out = scratch.out().display().to_string();
+    let file = scenario(
+        &scratch,
+        "60s",
+        "faults:\n  - backup-restore: { target: n2, at: 500ms, for: 50s }\n",
+    );
+    let mut child = chaos(&["run", &file, "--out", &out])
+        .stdout(Stdio::null())
+        .stderr(Stdio::piped())
+        .spawn()
+        .unwrap();
+    wait_for_line(&mut child, "injected: backup-restore n2");
+    assert_eq!(data_copies(&scratch).len(), 1);
+    signal(&child, Signal::SIGINT);
+    assert_eq!(child.wait().unwrap().code(), Some(130));
+    assert_eq!(scratch.verdict().outcome, Outcome::Interrupted);
+    assert!(has_evidence(&faults(&scratch)[0], "the run ended before"));
+    assert_eq!(data_copies(&scratch), [""; 0]);
+    scratch.wait_until_gone();
+}
+
+#[test]
+fn a_moved_node_is_reached_through_its_proxies_and_not_at_its_old_address() {
+    let scratch = Scratch::new();
+    block_on(async {
+        let mut cluster = scratch.cluster().await;
+        // Twice, because only the second move has a listening port to close.
+        for _ in 0..2 {
+            let old_address = cluster.nodes()[1].address();
+            cluster.node_mut(1).stop().await.unwrap();
+            cluster.relocate(1).await.unwrap();
+            cluster.node_mut(1).start().await.unwrap();
+            cluster.node_mut(1).ready().await.unwrap();
+            let new_address = cluster.nodes()[1].address();
+            assert_ne!(new_address, old_address);
+            let former = cluster.former_addresses(1);
+            assert!(former.contains(&old_address.parse().unwrap()), "{former:?}");
+            assert!(
+                former.iter().all(|former| TcpStream::connect(former).is_err()),
+                "{former:?}"
+            );
+            for link in cluster.links().iter().filter(|link| link.to == 1) {
+                let proxy = cluster.proxy().proxy(&link.name).await.unwrap();
+                assert_eq!(
+                    (proxy.listen, proxy.upstream),
+                    (link.address.to_string(), new_address.clone())
+                );
+                assert!(proxy.enabled && !former.contains(&link.address));
+            }
+        }
+        assert_eq!(cluster.client_endpoints().len(), 3);
+        assert_eq!(cluster.shutdown().await.len(), 0);
+    });
+    scratch.wait_until_gone();
+}
+
+/// The fault takes effect whether or not the cluster finds the moved node.
+#[test]
+fn a_move_has_evidence_of_the_new_address() {
+    let scratch = Scratch::new();
+    let file = scenario(
+        &scratch,
+        "6s",
+        "workload: { rate: 300/s, clients: 16 }\nfaults:\n  - move: { target: n2, at: 1s, for: 300ms }\n  \
+         - latency: { target: n2, delay: 20ms, at: 3s, for: 1s }\n",
+    );
+    scratch.run(&file, &["--keep-going"]);
+    let faults = faults(&scratch);
+    assert!(has_evidence(&faults[0], "n2 listens at"), "{faults:#?}");
+    assert_eq!(faults[0].doubt(), None, "{faults:#?}");
+    scratch.wait_until_gone();
+}
+
+fn expect_pass(scenario: &str) {
+    let scratch = Scratch::new();
+    scratch.pass_in_time(&built_in(scenario), &[]);
+    scratch.wait_until_gone();
+}
+
+#[test]
+fn an_old_backup_loses_no_acknowledged_write() {
+    expect_pass("old-backup");
+}
+
+#[test]
+fn a_node_at_a_new_address_is_found_by_the_others() {
+    expect_pass("new-address");
+}
+
+/// Runs the scenario on the card of a planted bug, and expects that one of the checks on the card fails.
+fn expect_bug_found(id: &str) {
+    let card = cards().into_iter().find(|card| card.id == id).unwrap();
+    assert!(card.on_processes, "the simulator finds it sooner");
+    let scratch = Scratch::new();
+    let bug = format!("--node-arg=--mutant={id}");
+    let output = scratch.run(&card.scenario.unwrap(), &["--seed", "7", &bug]);
+    let symptom = Symptom::of(&scratch.verdict());
+    assert!(
+        symptom.is_broken_promise() && symptom.checks.iter().any(|check| card.checks.contains(check)),
+        "{symptom:#?}: {}",
+        text(&output.stderr)
+    );
+    scratch.wait_until_gone();
+}
+
+#[test]
+fn a_cluster_that_trusts_an_old_backup_is_caught() {
+    expect_bug_found("M48");
+}
+
+#[test]
+fn a_cluster_that_does_not_find_a_moved_node_is_caught() {
+    expect_bug_found("M49");
+}

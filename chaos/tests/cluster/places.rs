@@ -1,0 +1,168 @@
+//! Runs of the `chaos` program on other machines: hosts that `ssh` reaches, containers, and pods.
+//!
+//! * Built-in scenarios pass there, also on etcd (`matrix`), and a planted bug is found.
+//! * A killed run leaves nothing behind, nor does a killed agent or a broken connection (`agents`).
+//! * Machines that cannot be used are errors.
+//! * Clusters that somebody else has started survive all of this (`running`).
+//! * The store that `chaos manifests` prints serves (`store_pods`).
+//!
+//! All of them are inside of this machine, in namespaces of their own. A stand-in for `kubectl` uses the hosts as pods,
+//! and Podman runs the store. The tests in `kubernetes` start a real cluster instead.
+
+mod agents;
+mod kubernetes;
+mod lab;
+mod matrix;
+mod running;
+mod running_pods;
+mod store_pods;
+mod verdicts;
+
+use std::process::{Child, Stdio};
+
+use crate::runs::{Scratch, built_in, printed, text, wait_for_line, without_deadlines};
+use lab::{Lab, end_run};
+use nix::sys::signal::Signal;
+use verdicts::expect_safe;
+
+/// All machines of a lab.
+const ALL: &str = "lab.yaml";
+/// The first three, with a folder for the data.
+const IN_FOLDER: &str = "folder.yaml";
+/// The hosts as pods.
+const PODS: &str = "pods.yaml";
+
+/// Writes a scenario, and returns its path.
+fn scenario(scratch: &Scratch, rest: &str) -> String {
+    scratch.write(&without_deadlines(&format!(
+        "name: elsewhere
+{rest}"
+    )))
+}
+
+/// Writes a built-in scenario with a load that an unoptimised `chaos` can send on a busy machine, and returns its path.
+fn with_light_load(scratch: &Scratch, name: &str) -> String {
+    let built_in = built_in(name);
+    let lines = built_in
+        .lines()
+        .map(|line| match line.trim_start().split_once(':') {
+            Some(("rate", _)) => "  rate: 100/s\n".to_owned(),
+            Some(("min_acknowledged", _)) => "  min_acknowledged: 100\n".to_owned(),
+            _ => format!("{line}\n"),
+        });
+    scratch.write(&without_deadlines(&lines.collect::<String>()))
+}
+
+/// The store acknowledges writes before a majority has them.
+fn find_planted_bug(lab: &Lab, place: &str) {
+    let scratch = Scratch::new();
+    let file = scenario(
+        &scratch,
+        "duration: 20s\nworkload: { mix: { put: 1 }, rate: 100/s, keys: 1000 }\nfaults:\n  \
+         - partition: { shape: isolate, target: leader, at: 1s, for: 2s, every: 4s, times: 3 }\n",
+    );
+    let arguments = [file.as_str(), "--seed", "3", "--node-arg=--mutant=M45"];
+    let output = lab.run(place, &scratch, &arguments).output().unwrap();
+    println!("{}", text(&output.stdout));
+    let printed = printed(&output, 1);
+    for node in ["n1", "n2", "n3"] {
+        let data = scratch.out().join("nodes").join(node).join("data");
+        assert!(data.is_dir(), "{} is missing: {printed}", data.display());
+    }
+    lab.wait_until_clean();
+}
+
+#[test]
+#[ignore = "needs root and sshd (Debian: openssh-server)"]
+fn a_planted_bug_is_found_on_hosts_and_the_data_is_kept_here() {
+    find_planted_bug(&Lab::with_hosts(), IN_FOLDER);
+}
+
+#[test]
+#[ignore = "needs root and Podman with crun"]
+fn a_planted_bug_is_found_in_containers_and_the_data_is_kept_here() {
+    find_planted_bug(&Lab::with_test_build_in_containers(&[]), ALL);
+}
+
+/// Runs a short scenario, which has to pass.
+fn pass_short_scenario(lab: &Lab, place: &str) {
+    let scratch = Scratch::new();
+    let file = scenario(
+        &scratch,
+        "duration: 12s\nworkload: { rate: 100/s }\nfaults:\n  \
+         - kill: { target: leader, at: 1s, for: 1s }\n  \
+         - partition: { shape: isolate, mode: drop, target: leader, at: 5s, for: 3s }\n",
+    );
+    let output = lab.run(place, &scratch, &[&file]).output().unwrap();
+    expect_safe(&scratch.out(), &output);
+    let told = text(&output.stderr);
+    assert!(told.contains("round trips between the hosts: from "), "{told}");
+    lab.wait_until_clean();
+}
+
+#[test]
+#[ignore = "needs root and sshd (Debian: openssh-server)"]
+fn a_scenario_passes_on_hosts() {
+    pass_short_scenario(&Lab::with_hosts(), ALL);
+}
+
+/// Starts a run with a single fault, and returns when that is in force.
+fn run_until_injected(lab: &Lab, place: &str, scratch: &Scratch, fault: &str, more: &[&str]) -> Child {
+    let file = scenario(scratch, &format!("duration: 60s\nfaults:\n  - {fault}\n"));
+    let mut run = lab
+        .run(place, scratch, &[&[file.as_str()][..], more].concat())
+        .stdout(Stdio::null())
+        .stderr(Stdio::piped())
+        .spawn()
+        .unwrap();
+    wait_for_line(&mut run, "injected: ");
+    run
+}
+
+/// Kills `chaos` while a node is cut off from the others. Nobody is there then to end the partition.
+fn kill_during_partition(lab: &Lab, place: &str) {
+    let scratch = Scratch::new();
+    let partition = "partition: { shape: isolate, mode: drop, target: leader, at: 1s, for: 50s }";
+    let run = run_until_injected(lab, place, &scratch, partition, &[]);
+    // `chaos`, and for each node a connection, an agent and the store.
+    let traces = lab.traces();
+    assert!(traces.len() >= 10, "{traces:?}");
+    end_run(run, Signal::SIGKILL);
+    lab.wait_until_clean();
+}
+
+#[test]
+#[ignore = "needs root and sshd (Debian: openssh-server)"]
+fn a_killed_run_leaves_nothing_on_its_hosts() {
+    kill_during_partition(&Lab::with_hosts(), ALL);
+}
+
+#[test]
+#[ignore = "needs root and sshd (Debian: openssh-server)"]
+fn a_host_that_refuses_the_login_is_named_and_the_others_are_left_clean() {
+    let (lab, scratch) = (Lab::with_hosts(), Scratch::new());
+    let output = lab.run("stranger.yaml", &scratch, &["leader-kill"]).output();
+    let printed = printed(&output.unwrap(), 5);
+    assert!(
+        printed.contains("cannot use stranger") && printed.contains("`ssh-copy-id -F "),
+        "{printed}"
+    );
+    lab.wait_until_clean();
+}
+
+#[test]
+#[ignore = "needs root, Podman with crun, and a static `chaos`, whose path is in WHITEWATER_STATIC_CHAOS"]
+fn a_scenario_passes_in_containers_and_a_killed_run_leaves_none() {
+    let lab = Lab::with_containers();
+    pass_short_scenario(&lab, ALL);
+    kill_during_partition(&lab, ALL);
+    assert_eq!(lab.containers(), [""; 0]);
+}
+
+#[test]
+#[ignore = "needs root, Python 3.10 and sshd (Debian: openssh-server)"]
+fn a_scenario_passes_in_pods_and_a_killed_run_leaves_none() {
+    let lab = Lab::with_hosts();
+    pass_short_scenario(&lab, PODS);
+    kill_during_partition(&lab, PODS);
+}
