@@ -15,10 +15,10 @@ fn read(path: impl AsRef<Path>) -> String {
     fs::read_to_string(&path).unwrap_or_else(|error| panic!("{}: {error}", path.display()))
 }
 
-/// All files below the five packages with this ending.
+/// All files below the folders of the repository with this ending.
 fn files(ending: &str) -> Vec<PathBuf> {
     let mut found = Vec::new();
-    let mut folders: Vec<PathBuf> = ["proto", "server", "loadgen", "chaos", "reports"]
+    let mut folders: Vec<PathBuf> = [".github", "proto", "server", "loadgen", "chaos", "reports"]
         .map(PathBuf::from)
         .into();
     while let Some(folder) = folders.pop() {
@@ -40,8 +40,11 @@ fn files(ending: &str) -> Vec<PathBuf> {
 #[test]
 fn the_top_level_holds_nothing_else() {
     let allowed = [
+        ".cargo",
         ".ci",
+        ".config",
         ".git",
+        ".github",
         ".gitignore",
         ".rustfmt.toml",
         "Cargo.lock",
@@ -68,26 +71,31 @@ fn the_top_level_holds_nothing_else() {
     }
 }
 
-/// Manuals whose shell blocks hold commands for a fresh clone.
-const MANUALS: [&str; 5] = [
-    "README.md",
-    "chaos/README.md",
-    "loadgen/README.md",
-    "reports/README.md",
-    "server/README.md",
-];
+fn manuals() -> impl Iterator<Item = PathBuf> {
+    files("md").into_iter().chain([PathBuf::from("README.md")])
+}
 
+/// The scripts of the tiers of tests.
+const TIERS: [&str; 4] = [".ci/run", ".ci/lab", ".ci/release", ".ci/soak"];
+
+/// A block marked `sh` holds commands for a fresh clone. Other blocks may hold placeholders.
 #[test]
-fn every_command_in_the_manuals_is_run_by_ci() {
-    let ci = read(".ci/run");
+fn every_command_in_the_manuals_is_run_by_a_tier() {
+    let scripts = TIERS.map(read).concat();
+    let commands = scripts
+        .lines()
+        .map(|line| line.trim_start().trim_start_matches("check "));
+    let commands: Vec<&str> = commands.collect();
     let mut count = 0;
-    for manual in MANUALS {
-        for block in read(manual).split("```sh\n").skip(1) {
+    for manual in manuals() {
+        for block in read(&manual).split("```sh\n").skip(1) {
             for command in block.split("```").next().unwrap().lines() {
-                let run = ci.lines().any(|line| line.trim_start().starts_with(command));
+                // A script may add options.
+                let is_run = |line: &&str| *line == command || line.starts_with(&format!("{command} "));
                 assert!(
-                    run,
-                    "{manual} shows a command that .ci/run does not run: {command}"
+                    commands.iter().any(is_run),
+                    "{} shows a command that none of {TIERS:?} runs: {command}",
+                    manual.display()
                 );
                 count += 1;
             }
@@ -96,9 +104,68 @@ fn every_command_in_the_manuals_is_run_by_ci() {
     assert!(count > 20, "only {count} commands found");
 }
 
+/// A step that is defined and not listed would never run, and one that is not documented would not be found.
+#[test]
+fn every_step_of_a_tier_is_listed_and_documented() {
+    let manual = read(".github/CONTRIBUTING.md");
+    for tier in TIERS {
+        let script = read(tier);
+        let defined = script
+            .lines()
+            .filter_map(|line| line.strip_prefix("step_")?.strip_suffix("() {"));
+        let defined: Vec<String> = defined.map(|name| name.replace('_', "-")).collect();
+        let listed = format!("run_steps '{}' \"$@\"\n", defined.join(" "));
+        assert!(script.ends_with(&listed), "{tier} has to end with: {listed}");
+        let documented = format!("| `{tier}` | `{}` |", defined.join("`, `"));
+        assert!(
+            manual.contains(&documented),
+            "CONTRIBUTING.md lacks: {documented}"
+        );
+    }
+}
+
+/// Under `set -e`, a script goes on if a command fails before `&&` or after `!`, and `|| [ $? …` accepts a failure.
+#[test]
+fn no_check_of_a_tier_is_unable_to_fail() {
+    for tier in TIERS {
+        for line in read(tier).lines().map(str::trim) {
+            let is_toothless = line.starts_with("! ")
+                || (line.contains(" && ") && !line.starts_with('('))
+                || line.contains("|| true")
+                || line.contains("$?");
+            assert!(
+                !is_toothless,
+                "{tier}: use `check`, `lacks` or `exits_with`: {line}"
+            );
+        }
+    }
+}
+
+#[test]
+fn only_the_testkit_reads_seeds() {
+    // Put together here, so that this file does not find itself.
+    let variable = ["\"WHITEWATER", "_SEED"].concat();
+    for path in files("rs")
+        .into_iter()
+        .filter(|path| !path.starts_with("proto/testkit"))
+    {
+        let text = read(&path);
+        assert!(
+            !text.contains(&variable),
+            "{}: use `testkit::seed`",
+            path.display()
+        );
+        assert!(
+            text.matches(&["proptest", "!"].concat()).count() <= text.matches("testkit::properties(").count(),
+            "{}: configure each property test with `testkit::properties`",
+            path.display()
+        );
+    }
+}
+
 #[test]
 fn links_in_the_manuals_lead_somewhere() {
-    for manual in files("md").into_iter().chain([PathBuf::from("README.md")]) {
+    for manual in manuals() {
         let folder = manual.parent().unwrap();
         for link in read(&manual).split("](").skip(1) {
             let link = link.split(')').next().unwrap();
@@ -175,7 +242,10 @@ fn every_file_of_tests_is_part_of_a_test_program() {
         let folder = path.parent().unwrap();
         let name = path.file_stem().unwrap().to_str().unwrap();
         let program = folder.join("main.rs");
-        if folder.ends_with("tests") && name != "main" && root().join(&program).is_file() {
+        if (folder.ends_with("tests") || folder.ends_with("tests/cluster"))
+            && name != "main"
+            && root().join(&program).is_file()
+        {
             let declared = read(&program).lines().any(|line| line == format!("mod {name};"));
             assert!(declared, "{} lacks `mod {name};`", program.display());
         }
@@ -184,10 +254,18 @@ fn every_file_of_tests_is_part_of_a_test_program() {
 
 #[test]
 fn no_crate_opts_out_of_the_lints() {
-    for package in ["server", "loadgen", "chaos", "chaos/checker", "reports"] {
+    // The fuzzer is a workspace of its own.
+    for manifest in files("toml")
+        .into_iter()
+        .filter(|path| !path.starts_with("server/fuzz"))
+    {
         assert!(
-            read(format!("{package}/Cargo.toml")).contains("[lints]\nworkspace = true"),
-            "{package}"
+            read(&manifest).contains(
+                "[lints]
+workspace = true"
+            ),
+            "{}",
+            manifest.display()
         );
     }
     assert!(read("Cargo.toml").contains("unsafe_code = \"forbid\""));

@@ -9,7 +9,7 @@ use std::fs;
 use std::io::{BufRead, BufReader};
 use std::process::Stdio;
 
-use crate::runs::{Scratch, block_on, built_in, chaos, signal, text, wait_for_line};
+use crate::runs::{Scratch, block_on, built_in, chaos, signal, text, wait_for_line, without_deadlines};
 use chaos::proxy::Embedded;
 use nix::sys::signal::Signal;
 use reports::record::{CheckStatus, NodeSample, Outcome, RunFolder, Timeline, Verdict};
@@ -154,11 +154,14 @@ fn repeated_runs_end_with_a_table_and_the_most_severe_exit_code() {
     scratch.wait_until_gone();
 }
 
-/// Runs `leader-kill` on a store with a planted bug, and expects a safety violation with a witness.
-fn expect_violation(mutant: &str) {
+/// Runs a store with a planted bug under a repeated fault, and expects a safety violation with a witness.
+fn expect_violation(mutant: &str, fault: &str) {
     let scratch = Scratch::new();
+    let scenario = format!(
+        "name: planted\nduration: 13s\nworkload: {{ rate: 400/s, clients: 32, keys: 16 }}\nfaults:\n  - {fault}\n"
+    );
     let output = scratch.run(
-        "leader-kill",
+        &scratch.write(&without_deadlines(&scenario)),
         &[
             "--seed",
             "7",
@@ -197,12 +200,18 @@ fn expect_violation(mutant: &str) {
 
 #[test]
 fn acknowledging_before_the_log_is_durable_is_caught() {
-    expect_violation("M30");
+    expect_violation(
+        "M30",
+        "kill: { target: all, at: 1s, for: 300ms, every: 2s, times: 5 }",
+    );
 }
 
 #[test]
 fn acknowledging_before_replication_to_a_majority_is_caught() {
-    expect_violation("M45");
+    expect_violation(
+        "M45",
+        "partition: { shape: isolate, target: leader, at: 1s, for: 2s, every: 4s, times: 3 }",
+    );
 }
 
 #[test]
