@@ -30,7 +30,7 @@ use super::packet_filter::PacketFilter;
 use super::running_store;
 use crate::cluster::Freezer;
 use crate::proxy::{Embedded, ProxyError, carry_out};
-use crate::remote::{NodeOrder, NodeReport, Order, SEGMENTS_QUEUED_MAX, carry};
+use crate::remote::{NodeOrder, NodeReport, Order, SEGMENTS_QUEUED_MAX, carry, with_version};
 use crate::testbed::StallMonitor;
 
 /// Clients may give up many connections at once. By default, 20 of them end the connection of the agent.
@@ -182,7 +182,7 @@ impl HostService for Host {
         let order = serde_json::from_slice(&request.into_inner().json);
         let order = order.map_err(|error| unreadable(&error))?;
         let result = self.carry_out(order).await?;
-        Ok(Response::new(wire::Result {
+        Ok(with_version(wire::Result {
             json: result.to_string().into(),
         }))
     }

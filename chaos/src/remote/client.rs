@@ -24,9 +24,9 @@ use tonic::codegen::tokio_stream::wrappers::ReceiverStream;
 use tonic::transport::Channel;
 use tonic::{Code, Status};
 
-use super::Order;
 use super::relay::accept_connections;
 use super::tunnel::{SEGMENTS_QUEUED_MAX, carry};
+use super::{Order, version};
 
 /// Time for an agent to end its nodes and remove their files.
 const CLEANUP_TIMEOUT: Duration = Duration::from_secs(30);
@@ -65,6 +65,7 @@ impl Agent {
             runtime: Handle::current(),
         };
         // The connection begins with the first order. Until then, the agent hears nothing, and would soon give up.
+        // Every version knows this order, and its answer shows whether the agent has another one.
         agent.execute::<u64>(Order::ReadClock).await?;
         Ok(agent)
     }
@@ -78,8 +79,9 @@ impl Agent {
         let json = serde_json::to_vec(&order).expect("an order can be written as JSON");
         let order = proto::chaos::Order { json: json.into() };
         let answer = self.client.clone().execute(order).await;
-        let answer = self.check(answer).await?.into_inner();
-        serde_json::from_slice(&answer.json)
+        let answer = self.check(answer).await?;
+        version::check(&answer).map_err(|what| self.refused(what))?;
+        serde_json::from_slice(&answer.get_ref().json)
             .map_err(|error| self.refused(format!("its answer cannot be read: {error}")))
     }
 

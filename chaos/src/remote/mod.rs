@@ -25,6 +25,7 @@ mod order;
 mod random;
 mod relay;
 mod tunnel;
+mod version;
 
 pub use client::AgentError;
 pub(crate) use client::{Agent, ForwardedPort};
@@ -33,3 +34,4 @@ pub(crate) use order::*;
 pub(crate) use random::random_bytes;
 pub(crate) use relay::{accept_connections, join_connections};
 pub(crate) use tunnel::{SEGMENTS_QUEUED_MAX, carry};
+pub(crate) use version::with_version;
