@@ -79,13 +79,7 @@ fn unexpected(order: Option<&order::Order>) -> Status {
 }
 
 async fn prepare(order: &Prepare, clock: RunClock) -> Result<Prepared, Status> {
-    let own = env!("CARGO_PKG_VERSION");
-    if order.version != own {
-        return Err(Status::failed_precondition(format!(
-            "this agent has version {own}, but the coordinator has {}: use the same version",
-            order.version
-        )));
-    }
+    check_compatible(order)?;
     let share = Share {
         index: order.index,
         of: order.of,
@@ -119,6 +113,24 @@ async fn prepare(order: &Prepare, clock: RunClock) -> Result<Prepared, Status> {
         history,
         keep_history: order.history,
     })
+}
+
+/// Refuses the order of a coordinator that would mean another plan by it.
+fn check_compatible(order: &Prepare) -> Result<(), Status> {
+    let own = env!("CARGO_PKG_VERSION");
+    if order.version != own {
+        return Err(Status::failed_precondition(format!(
+            "this agent has version {own}, but the coordinator has {}: use the same version",
+            order.version
+        )));
+    }
+    if order.run.is_empty() {
+        return Err(Status::invalid_argument(
+            "`prepare` has no `run`: agents no longer execute `arguments`, `seed` and `name`; \
+             use `loadgen coordinate` of the agent's version",
+        ));
+    }
+    Ok(())
 }
 
 /// A clock whose origin is at `origin` on `clock`.
@@ -167,5 +179,73 @@ async fn watch(orders: &mut Streaming<Order>, stop_sender: oneshot::Sender<()>) 
             // The receiver is gone if the run has just ended.
             let _ = sender.send(());
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used)]
+
+    use prost::Message;
+    use proto::agent::agent_service_client::AgentServiceClient;
+    use tokio::net::TcpListener;
+    use tokio_stream::{StreamExt, once, pending};
+    use tonic::Code;
+
+    use super::*;
+
+    /// `Prepare` with the fields that 6301846 had for the run.
+    #[derive(Clone, PartialEq, Message)]
+    struct CommandLine {
+        #[prost(string, tag = "1")]
+        version: String,
+        #[prost(string, repeated, tag = "2")]
+        arguments: Vec<String>,
+        #[prost(uint64, tag = "3")]
+        seed: u64,
+        #[prost(string, tag = "4")]
+        name: String,
+        #[prost(uint64, tag = "6")]
+        of: u64,
+    }
+
+    /// What an agent answers if a coordinator of this version sends it a command line.
+    async fn refusal(version: &str) -> Status {
+        let sent = CommandLine {
+            version: version.into(),
+            arguments: vec!["--target=null://".into()],
+            seed: 7,
+            name: "run".into(),
+            of: 1,
+        };
+        let prepare = Prepare::decode(sent.encode_to_vec().as_slice()).unwrap();
+        let order = Some(order::Order::Prepare(prepare));
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let address = format!("http://{}", listener.local_addr().unwrap());
+        let agent = tokio::spawn(crate::agents::serve(listener, RunClock::start()));
+        let mut client = AgentServiceClient::connect(address).await.unwrap();
+        let reports = client.run(once(Order { order }).chain(pending())).await;
+        let refusal = reports.unwrap().into_inner().message().await.unwrap_err();
+        agent.abort();
+        refusal
+    }
+
+    #[tokio::test]
+    async fn an_agent_names_both_versions_if_they_differ() {
+        let refusal = refusal("0.1.0").await;
+        let own = env!("CARGO_PKG_VERSION");
+        assert_eq!(refusal.code(), Code::FailedPrecondition);
+        assert_eq!(
+            refusal.message(),
+            format!("this agent has version {own}, but the coordinator has 0.1.0: use the same version")
+        );
+    }
+
+    #[tokio::test]
+    async fn an_agent_says_why_it_refuses_a_command_line() {
+        let refusal = refusal(env!("CARGO_PKG_VERSION")).await;
+        assert_eq!(refusal.code(), Code::InvalidArgument);
+        let reason = "no longer execute `arguments`, `seed` and `name`";
+        assert!(refusal.message().contains(reason), "{refusal}");
     }
 }
