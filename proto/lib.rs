@@ -5,6 +5,8 @@
 //! [`agent`] how load generators work together (`agent.proto`), [`chaos`] how the fault suite runs nodes on other machines
 //! (`host.proto`).
 //! The `.proto` files are the documentation: read those.
+//!
+//! Compatibility: every service, field and public Rust item of a release stays; `.github/UPGRADING.md` lists the exceptions.
 
 // Generated code answers to its generator, not to the lints of this house.
 #![allow(missing_docs, unreachable_pub, clippy::all)]

@@ -31,11 +31,15 @@
 //! To this crate, nodes are processes behind a network interface. Nothing that a node reports about itself can make a
 //! run pass: its reports only select targets and reveal violations. There is one exception: no progress is required
 //! while the leader has bad links.
+//!
+//! Compatibility: every public item of a release stays, with its signature. Earlier names are deprecated and hidden from this
+//! documentation; `.github/UPGRADING.md` lists their successors.
 
 mod agent;
 pub mod cli;
 pub mod clients;
 pub mod cluster;
+mod compat;
 pub mod fault;
 mod gallery;
 pub mod monitor;
@@ -58,4 +62,4 @@ mod verdict;
 pub use checker;
 pub use checker::history;
 #[doc(hidden)]
-pub use monitor as watch;
+pub use compat::root::*;

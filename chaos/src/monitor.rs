@@ -16,11 +16,8 @@ use crate::cluster::{Cluster, NodeNames, SharedPid};
 use crate::store::Observer;
 use crate::syntax::{Condition, Quantity};
 
-// The names of the first release.
 #[doc(hidden)]
-pub use self::{
-    Monitor as Watch, MonitorGuard as Watching, OnSample as OnLook, SAMPLE_INTERVAL as LOOK_EVERY,
-};
+pub use crate::compat::monitor::*;
 
 /// Time between two polls of a node.
 pub const SAMPLE_INTERVAL: Duration = Duration::from_millis(50);

@@ -6,6 +6,7 @@
 
 mod built_in_scenarios;
 mod check_command;
+mod compat;
 mod end_to_end;
 mod etcd;
 mod foreign;

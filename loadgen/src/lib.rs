@@ -23,6 +23,9 @@
 //!
 //! This crate knows nothing of faults. They belong to `chaos`, which calls [`run()`] in-process on a shared
 //! [`RunClock`].
+//!
+//! Compatibility: every public item of a release stays, with its signature. Earlier names are deprecated and hidden from this
+//! documentation; `.github/UPGRADING.md` lists their successors.
 
 pub mod agents;
 mod call;
@@ -30,6 +33,7 @@ pub mod cli;
 pub mod client;
 mod clock;
 pub mod compare;
+mod compat;
 pub mod export;
 pub mod history;
 mod known_keys;
@@ -56,6 +60,8 @@ pub mod yaml;
 
 pub use client::{Call, Client, ClientError, ClientOptions, Reads, Route};
 pub use clock::RunClock;
+#[doc(hidden)]
+pub use compat::root::*;
 pub use history::{EventWatch, FinalReads, final_reads};
 pub use known_keys::KnownKeys;
 pub use outcome::{Answer, Failure, OperationResult, Outcome};
@@ -68,7 +74,3 @@ pub use workload::{
     Inserts, KeyChoice, Mix, Planned, Preset, ValueSize, Workload, WorkloadConfig, WorkloadError,
 };
 pub use writer::{EventSink, HistoryTarget, INTERVALS_KEPT_MAX, IntervalSink, Outputs};
-
-/// The earlier name of [`RunData`].
-#[doc(hidden)]
-pub type LoadOutcome = RunData;

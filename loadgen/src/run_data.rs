@@ -49,6 +49,16 @@ pub struct RunData {
     pub aborted: Option<String>,
     /// The lowest process identifier that the history does not use.
     pub next_process: u64,
+    #[doc(hidden)]
+    #[deprecated(since = "0.2.0", note = "use `plan_start`")]
+    pub begins: Nanos,
+    #[doc(hidden)]
+    #[deprecated(since = "0.2.0", note = "use `last_operation_end`")]
+    pub ended: Nanos,
+    /// A copy of `latencies` in the results of agents; empty otherwise.
+    #[doc(hidden)]
+    #[deprecated(since = "0.2.0", note = "use `latencies`")]
+    pub log: IntervalLog,
     /// The histograms from which the latencies in `load` were computed.
     pub(crate) latency_totals: LatencyTotals,
     /// Input of the verdict.
@@ -133,7 +143,11 @@ impl RunData {
     /// A result made from a recorder's totals alone.
     pub(crate) fn bare(load: Load, latencies: IntervalLog, latency_totals: LatencyTotals) -> RunData {
         let workload = Workload::new(crate::WorkloadConfig::default(), 0).expect("the default makes sense");
+        #[expect(deprecated, reason = "fills in the earlier names of three fields")]
         RunData {
+            begins: 0,
+            ended: 0,
+            log: IntervalLog::empty(latencies.start),
             lateness: load.lag.as_ref().map(|lag| lag.pacer.clone()),
             latency: latency_totals.headline(),
             plan_start: load.intervals.first().map_or(0, |interval| interval.start),

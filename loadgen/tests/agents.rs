@@ -11,9 +11,9 @@ use std::time::{Duration, Instant};
 use crate::common::runs::*;
 use crate::common::*;
 use loadgen::agents::{
-    CoordinateError, Coordinated, Merged, PROCESSES_PER_AGENT, SharedPlan, SharedRun, coordinate, serve,
+    CoordinateError, Coordinated, PROCESSES_PER_AGENT, SharedPlan, SharedRun, coordinate, serve,
 };
-use loadgen::{Arrivals, ClientOptions, LoadConfig, Mix, RunClock, WorkloadConfig};
+use loadgen::{Arrivals, ClientOptions, LoadConfig, Mix, RunClock, RunData, WorkloadConfig};
 use reports::record::{EventKind, Operation, Run, RunFolder};
 use tempfile::TempDir;
 use tokio::io::{AsyncBufReadExt, BufReader};
@@ -91,16 +91,16 @@ async fn run_to_the_end(plan: &SharedPlan) -> Coordinated {
     timeout(TEST_TIMEOUT, run).await.unwrap().unwrap()
 }
 
-fn merged(coordinated: Coordinated) -> Merged {
+fn merged(coordinated: Coordinated) -> RunData {
     let parts = coordinated
         .agents
         .into_iter()
         .filter_map(|(agent, _, result)| Some((agent, result?)));
-    Merged::of(parts.collect(), 100 * MS, TEST_TIMEOUT).unwrap()
+    RunData::of(parts.collect(), 100 * MS, TEST_TIMEOUT).unwrap()
 }
 
 /// The invocations in the history, and how often each occurs.
-fn asked(merged: &Merged) -> BTreeMap<String, u64> {
+fn asked(merged: &RunData) -> BTreeMap<String, u64> {
     let mut asked = BTreeMap::new();
     let invocations = merged.history.iter().filter(|e| e.kind == EventKind::Invoke);
     for event in invocations {

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use crate::common::runs::*;
 use crate::common::*;
 use loadgen::{
-    Arrivals, Client, ClientOptions, HistoryTarget, LoadConfig, LoadOutcome, Mix, Outputs, Progress, RunClock,
+    Arrivals, Client, ClientOptions, HistoryTarget, LoadConfig, Mix, Outputs, Progress, RunClock, RunData,
 };
 use reports::record::{Event, EventKind, Function, LoadVerdict, LoopKind, Operation, Value};
 
@@ -194,7 +194,7 @@ async fn a_stall_past_the_end_leaves_unknown_and_unsent_operations() {
 }
 
 /// Runs a load, and freezes the store once there are enough operations for a verdict.
-async fn run_into_stall(stub: &Stub, config: LoadConfig) -> LoadOutcome {
+async fn run_into_stall(stub: &Stub, config: LoadConfig) -> RunData {
     let on_progress = |progress: &Progress| {
         if progress.counts.ok >= 100 {
             stub.freeze(true);
@@ -386,7 +386,7 @@ async fn compare_and_swap_expects_the_last_seen_value() {
 }
 
 /// Runs a load on a target that responds immediately, and stops it at this report of its progress.
-async fn run_without_store(arrivals: Arrivals, last_report: u32) -> LoadOutcome {
+async fn run_without_store(arrivals: Arrivals, last_report: u32) -> RunData {
     let none: [&str; 0] = [];
     let target = std::sync::Arc::new(loadgen::target::Null);
     let client = Client::of(target, &none, ClientOptions::default()).unwrap();

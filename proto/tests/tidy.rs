@@ -42,6 +42,7 @@ fn the_top_level_holds_nothing_else() {
     let allowed = [
         ".ci",
         ".git",
+        ".github",
         ".gitignore",
         ".rustfmt.toml",
         "Cargo.lock",
@@ -221,8 +222,9 @@ fn top_modules_have_no_cycle_of_imports() {
         };
         let top = within.split(['/', '.']).next().unwrap();
         let root = read(Path::new(package).join("src/lib.rs"));
-        // Tests may look at everything.
-        if root.contains(&format!("#[cfg(test)]\nmod {top};"))
+        // Tests may look at everything, and so may the earlier names, which modules only re-export.
+        if top == "compat"
+            || root.contains(&format!("#[cfg(test)]\nmod {top};"))
             || within
                 .split('/')
                 .any(|part| ["tests", "tests.rs"].contains(&part))

@@ -11,11 +11,15 @@
 //!
 //! This crate has no network access and no async code. Rendering is a pure function of records: no clock, no disk, no
 //! randomness. A page is complete without its script, and the script contains no text from a record.
+//!
+//! Compatibility: every public item of a release stays, with its signature. Earlier names are deprecated and hidden from this
+//! documentation; `.github/UPGRADING.md` lists their successors.
 
 mod causes;
 pub mod cli;
 mod colour;
 pub mod compare;
+mod compat;
 pub mod detail;
 mod format;
 pub mod formats;

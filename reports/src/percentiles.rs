@@ -116,11 +116,6 @@ impl Latencies {
         self.percentiles_among(self.count(), ess_ratio)
     }
 
-    #[doc(hidden)]
-    pub fn percentiles_worth(&self, ess_ratio: impl Into<EssRatio>) -> Percentiles {
-        self.percentiles_with_intervals(ess_ratio)
-    }
-
     /// The same for `total` values, where those that were not recorded here count as infinite.
     pub fn percentiles_among(&self, total: u64, ess_ratio: impl Into<EssRatio>) -> Percentiles {
         let total = total.max(self.count());

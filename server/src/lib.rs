@@ -27,6 +27,9 @@
 //! What a node guarantees: an acknowledged write is on the disks of a majority. Every response is linearizable unless
 //! the request allows less, and then it says so. An error says whether the operation was executed. Damage on a node's
 //! disk is never taken for the end of its log, and never changes the cluster's responses.
+//!
+//! Compatibility: every public item of a release stays, with its signature. Earlier names are deprecated and hidden from this
+//! documentation; `.github/UPGRADING.md` lists their successors.
 
 #[macro_use]
 pub mod mutants;
@@ -34,6 +37,7 @@ pub mod mutants;
 mod causes;
 pub mod cli;
 pub mod clock;
+mod compat;
 pub mod config;
 mod counters;
 mod ctl;
@@ -61,7 +65,8 @@ mod token;
 mod transport;
 pub mod wal;
 
-pub use replica::waiting;
+#[doc(hidden)]
+pub use compat::root::*;
 
 /// Largest frame accepted from a peer.
 const FRAME_BYTES_MAX: usize = 16 << 20;

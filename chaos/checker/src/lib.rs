@@ -14,8 +14,12 @@
 //!
 //! Every check is a pure function of events and samples: it uses no clock, network or randomness, and its result does not depend on
 //! the number of processors. A check that cannot decide is inconclusive, never a pass.
+//!
+//! Compatibility: every public item of a release stays, with its signature. Earlier names are deprecated and hidden from this
+//! documentation; `.github/UPGRADING.md` lists their successors.
 
 mod budget;
+mod compat;
 mod convergence;
 mod data_type;
 mod general;
@@ -45,9 +49,9 @@ use reports::record::{Event, Nanos, Observation};
 use crate::history::History;
 use linearizable::Parameters;
 
-pub use convergence::{converges, converges_while_others_write};
 #[doc(hidden)]
-pub use data_type::TypeMismatch as Misfit;
+pub use compat::root::*;
+pub use convergence::{converges, converges_while_others_write};
 pub use data_type::{TypeMismatch, data_type};
 pub use index::{IndexFault, IndexOrder};
 pub use invariants::{BrokenInvariant, Invariants};

@@ -25,9 +25,8 @@ use tokio::time::Instant;
 use self::nodes::Nodes;
 use self::session::Session;
 
-// The names of the first release.
 #[doc(hidden)]
-pub use self::{ClientsConfig as Crew, EventSink as Notebook, FinishedSessions as Calm};
+pub use crate::compat::clients::*;
 
 /// The number of clients of each kind, and their common options.
 #[derive(Debug, Clone)]

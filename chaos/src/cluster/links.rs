@@ -62,11 +62,6 @@ impl Cluster {
         links.map(|link| link.address.port()).collect()
     }
 
-    #[doc(hidden)]
-    pub fn doors(&self) -> Vec<u16> {
-        self.proxy_ports()
-    }
-
     /// The ports of a node to which other nodes connect through proxies.
     pub(super) fn ports_for_peers<'a>(&self, node_spec: &'a NodeSpec) -> &'a [u16] {
         &node_spec.ports[node_spec.ports.len() - self.peer_ports.len()..]

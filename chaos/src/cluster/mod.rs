@@ -373,11 +373,6 @@ impl Cluster {
         self.kind.unsupported_checks()
     }
 
-    #[doc(hidden)]
-    pub fn untold(&self) -> &'static [(&'static str, &'static str)] {
-        self.unsupported_checks()
-    }
-
     /// Whether a node that does not exit in time after SIGTERM is killed, as a service manager would do. Only the reference store
     /// promises a time for that.
     pub(crate) fn kills_after_stop_timeout(&self) -> bool {

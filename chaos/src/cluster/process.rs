@@ -255,26 +255,6 @@ impl NodeProcess {
         }
     }
 
-    #[doc(hidden)]
-    pub async fn tell(&mut self, command: faults::Command) -> Result<(), ClusterError> {
-        self.send_command(command).await
-    }
-
-    #[doc(hidden)]
-    pub async fn dark(&mut self) -> Result<(i32, Loss), ClusterError> {
-        self.await_power_off().await
-    }
-
-    #[doc(hidden)]
-    pub fn excuse(&mut self, exit_code: Option<i32>) {
-        self.allow_exit(exit_code);
-    }
-
-    #[doc(hidden)]
-    pub async fn excused_end(&mut self, wait: bool) -> Result<Option<Exit>, ClusterError> {
-        self.allowed_exit(wait).await
-    }
-
     /// The contents of its log. Empty if it cannot be read, and for a node on another host.
     pub fn said(&self) -> String {
         match &self.process {

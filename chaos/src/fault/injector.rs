@@ -10,6 +10,7 @@ use reports::record::{FaultWindow, Nanos, Recovery};
 use super::target::{TargetPicker, needs_leader};
 use super::{Fault, PlannedFault};
 use crate::cluster::ClusterError;
+use crate::monitor::Monitor;
 use crate::syntax::Condition;
 use crate::testbed::{Injection, Result, Testbed, evidence_of, neutral_evidence};
 
@@ -54,8 +55,8 @@ impl Injector {
     }
 
     /// Whether the target can be resolved now. Some targets need a leader.
-    pub(crate) fn has_target(testbed: &impl Testbed, fault: &PlannedFault) -> bool {
-        !needs_leader(fault.target) || testbed.monitor().leader().is_some()
+    pub(crate) fn has_target(monitor: &Monitor, fault: &PlannedFault) -> bool {
+        !needs_leader(fault.target) || monitor.leader().is_some()
     }
 
     /// Injects a fault, and returns its label. `plan_index` identifies it for [`Injector::heal`].
@@ -74,10 +75,10 @@ impl Injector {
         };
         if names.is_empty() {
             let why = format!("no node matches `{}`; nothing was done", fault.target);
-            return Ok(self.give_up(testbed, plan_index, fault, why));
+            return Ok(self.give_up(testbed.now(), plan_index, fault, why));
         }
         let window = self.open(plan_index, fault, names, injecting);
-        if fault.action.needs_process() {
+        if fault.action.needs_running_node() {
             for node in nodes.extract_if(.., |node| !running[*node]) {
                 let (name, window) = (testbed.name(node), &mut self.windows[window].1);
                 let what = format!("{name} was not running; nothing was done to it");
@@ -104,12 +105,12 @@ impl Injector {
     /// Records a fault that could not be injected, and why. Returns its label.
     pub(crate) fn give_up(
         &mut self,
-        testbed: &impl Testbed,
+        now: Nanos,
         plan_index: usize,
         fault: &PlannedFault,
         why: String,
     ) -> String {
-        let window = self.open(plan_index, fault, Vec::new(), testbed.now());
+        let window = self.open(plan_index, fault, Vec::new(), now);
         let window = &mut self.windows[window].1;
         window.evidence.push(evidence_of(false, why));
         window.label.clone()
@@ -193,13 +194,7 @@ impl Injector {
     }
 
     /// Records whether the `until` condition of a fault held, before it is healed.
-    pub(crate) fn ended_by(
-        &mut self,
-        testbed: &impl Testbed,
-        plan_index: usize,
-        until: Condition,
-        held: bool,
-    ) {
+    pub(crate) fn ended_by(&mut self, now: Nanos, plan_index: usize, until: Condition, held: bool) {
         let Some(active) = self.active.iter().find(|active| active.plan_index == plan_index) else {
             return;
         };
@@ -208,7 +203,7 @@ impl Injector {
         if window.healing.is_some() {
             return;
         }
-        let lasted = Duration::from_nanos(testbed.now().saturating_sub(window.injecting));
+        let lasted = Duration::from_nanos(now.saturating_sub(window.injecting));
         // That the condition held does not prove that the fault had an effect.
         window.evidence.push(match held {
             true => neutral_evidence(format!("ended {lasted:.1?} after it began, when {until}")),
@@ -270,7 +265,7 @@ impl Injector {
 
 impl Fault {
     /// Whether it has no effect on a node that is not running.
-    pub(crate) fn needs_process(&self) -> bool {
+    pub(crate) fn needs_running_node(&self) -> bool {
         self.on_links().is_none() && !self.nature().adds_member
     }
 }

@@ -28,7 +28,7 @@ mod effects;
 #[cfg(test)]
 pub mod example;
 mod fields;
-mod injector;
+pub(crate) mod injector;
 mod limits;
 mod planned;
 mod random;
@@ -45,6 +45,8 @@ use crate::syntax::{Place, Placed, Problem, Target};
 use crate::testbed::{Injection, LinkFault, Result, Route, Testbed};
 use fields::Fields;
 
+#[doc(hidden)]
+pub use crate::compat::fault::*;
 pub use disk::Effect;
 pub(crate) use effects::{Data, Impact, NodeEffects, Process};
 pub use fields::Timing;
@@ -306,7 +308,7 @@ impl Fault {
         each!(self, fault => fault.effective_target(target))
     }
 
-    fn steps(&self, nodes: u8) -> Option<Vec<Fault>> {
+    pub(crate) fn steps(&self, nodes: u8) -> Option<Vec<Fault>> {
         each!(self, fault => fault.steps(nodes))
     }
 

@@ -67,7 +67,7 @@ impl FaultRunner {
                 Next::Do(action, number) => {
                     let fault = &plan[number];
                     if action == FaultAction::Inject
-                        && !Injector::has_target(testbed, fault)
+                        && !Injector::has_target(testbed.monitor(), fault)
                         && schedule.retry_targeting(number, now)
                     {
                         continue;
@@ -93,7 +93,7 @@ impl FaultRunner {
         }
         for number in schedule.waiting() {
             let why = condition_never_held(&plan[number]);
-            self.injector.give_up(testbed, number, &plan[number], why);
+            self.injector.give_up(testbed.now(), number, &plan[number], why);
         }
     }
 
@@ -116,11 +116,11 @@ impl FaultRunner {
             FaultAction::Inject => self.injector.inject(testbed, number, fault).await.map(Some),
             FaultAction::GiveUp => {
                 let why = condition_never_held(fault);
-                Ok(Some(self.injector.give_up(testbed, number, fault, why)))
+                Ok(Some(self.injector.give_up(testbed.now(), number, fault, why)))
             }
             FaultAction::Heal { early } => {
                 if let Some(until) = fault.until {
-                    self.injector.ended_by(testbed, number, until, early);
+                    self.injector.ended_by(testbed.now(), number, until, early);
                 }
                 self.injector.heal(testbed, number).await
             }

@@ -65,9 +65,9 @@ mod parse;
 mod plan;
 mod random;
 
-pub use crate::fault::*;
 #[doc(hidden)]
-pub use crate::fault::{Fault as Action, Kill as Outage};
+pub use crate::compat::scenario::*;
+pub use crate::fault::*;
 pub use crate::store::{Feature, Placeholder, Store};
 pub use crate::syntax::{
     ByteRate, Comparison, Condition, Drift, Jump, Links, Mode, Place, Placed, Problem, Quantity, Rate,

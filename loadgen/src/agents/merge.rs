@@ -45,10 +45,16 @@ impl RunData {
         parts.iter().for_each(|(_, part)| warmup += part.warmup);
         let verdict = |(agent, part): &(String, RunData)| (agent.clone(), part.load.verdict.clone());
         let verdicts = parts.iter().map(verdict).collect();
+        let latencies = latencies(&mut parts);
+        let ended = parts.iter().map(|(_, part)| part.last_operation_end).max()?;
+        #[expect(deprecated, reason = "fills in the earlier names of three fields")]
         let merged = RunData {
+            begins,
+            ended,
+            log: latencies.clone(),
             lateness: load.lag.as_ref().map(|lag| lag.pacer.clone()),
             load,
-            latencies: latencies(&mut parts),
+            latencies,
             manifest: None,
             resources: None,
             workload,
@@ -56,7 +62,7 @@ impl RunData {
             warmup,
             queued: parts.iter().map(|(_, part)| part.queued).sum(),
             plan_start: begins,
-            last_operation_end: parts.iter().map(|(_, part)| part.last_operation_end).max()?,
+            last_operation_end: ended,
             stopped: parts.iter().any(|(_, part)| part.stopped),
             aborted: parts
                 .iter()

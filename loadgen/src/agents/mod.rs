@@ -32,14 +32,8 @@ pub use offset::{ClockOffset, Exchange};
 pub use service::{serve, serve_connection};
 pub use transfer::RESULT_BYTES_MAX;
 
-use crate::run_data::RunData;
-
-/// The result of one agent, by its earlier name.
 #[doc(hidden)]
-pub type AgentResult = RunData;
-/// The merged result of several agents, by its earlier name.
-#[doc(hidden)]
-pub type Merged = RunData;
+pub use crate::compat::agents::*;
 
 /// Maximum number of agents in a run.
 pub const AGENTS_MAX: usize = 64;

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use reports::hlog::IntervalLog;
 use reports::record::{EndpointLoad, Load, LoadPhase, Nanos};
 
 use super::driver::{Baseline, Driver};
@@ -60,7 +61,11 @@ impl Driver {
         if events_sent.is_err() {
             return Err(LoadError::OutputBehind);
         }
+        #[expect(deprecated, reason = "fills in the earlier names of three fields")]
         Ok(RunData {
+            begins: self.begins,
+            ended,
+            log: IntervalLog::empty(written.latencies.start),
             lateness: load.lag.as_ref().map(|lag| lag.pacer.clone()),
             load,
             latencies: written.latencies,

@@ -25,6 +25,5 @@ pub use live::{Closed, Live, Picture};
 pub use mode::{ColorMode, DisplayMode, DisplayPreferences, ScreenMode, TerminalEnvironment};
 pub use snapshot::{EndpointRow, LagRow, LatencyRow, OperationRow, OutcomeRow, Snapshot};
 
-// The names of the first release.
 #[doc(hidden)]
-pub use self::{DisplayPreferences as Wishes, TerminalEnvironment as Surroundings};
+pub use crate::compat::screen::*;

@@ -67,11 +67,6 @@ impl TerminalEnvironment {
             ColorMode::Auto => is_terminal && !self.no_color && !self.dumb,
         }
     }
-
-    #[doc(hidden)]
-    pub fn look() -> TerminalEnvironment {
-        TerminalEnvironment::detect()
-    }
 }
 
 /// The type of display.

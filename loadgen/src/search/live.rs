@@ -19,9 +19,6 @@ use crate::writer::{HistoryTarget, Outputs};
 /// Length of the intervals of a probe.
 pub const SLICE: Duration = Duration::from_millis(100);
 
-/// The load of a probe could not be run.
-pub type LoadProberError = LoadError;
-
 /// Probes a store through a client.
 #[derive(Debug)]
 pub struct LoadProber {

@@ -36,9 +36,12 @@ pub use algorithm::{
 };
 pub use capacity::{Capacity, Unknown};
 pub use config::{SearchConfig, SearchConfigError};
-pub use live::{LoadProber, LoadProberError, SLICE};
+pub use live::{LoadProber, SLICE};
 pub use probe::{
     ACHIEVED_SHARE_MIN, GROWTH_SHARE_MAX, Judgement, Limits, Probe, ProbeRecord, ProbeVerdict, Prober,
     Purpose, backlog_growth, judge,
 };
 pub use sweep::{RATES_MAX, Sweep, SweepPoint, geometric, knee, order, sweep, sweep_until};
+
+#[doc(hidden)]
+pub use crate::compat::search::*;

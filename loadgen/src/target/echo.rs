@@ -135,6 +135,10 @@ impl Launch for Echo {
         false
     }
 
+    fn elects(&self) -> bool {
+        self.has_leader()
+    }
+
     fn command(&self, plan: &Plan, node: usize) -> NodeCommand {
         let port = plan.seats[node].ports[0];
         NodeCommand {

@@ -72,9 +72,8 @@ pub use local::{
     NodeSpec, Package, Plan, Ports, Program, TemporaryFolder, node_name,
 };
 
-// The names of the first release.
 #[doc(hidden)]
-pub use self::{NodeSpec as Seat, NodeStatus as Presence};
+pub use crate::compat::target::*;
 pub(crate) use local::{serve_echo, stop_all};
 
 /// Exports each type from its module, and defines [`targets`] with the values in brackets: one for each scheme.

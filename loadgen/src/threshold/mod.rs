@@ -56,9 +56,5 @@ pub use recorded::{evidence, evidence_for};
 pub(crate) use recorded::{evidence_with_windows, results};
 pub use reports::statistics::BEYOND_MIN;
 
-/// [`TimeWindow`], by its earlier name.
 #[doc(hidden)]
-pub type Stretch = TimeWindow;
-/// [`PlanCheck`], by its earlier name.
-#[doc(hidden)]
-pub type Foresight = PlanCheck;
+pub use crate::compat::threshold::*;

@@ -35,11 +35,6 @@ impl PlanCheck {
         Some(format!("`{threshold}` cannot be evaluated: {reason}"))
     }
 
-    #[doc(hidden)]
-    pub fn objection(&self, threshold: &Threshold) -> Option<String> {
-        self.rejection_reason(threshold)
-    }
-
     fn unknown_phase(&self, threshold: &Threshold) -> Option<String> {
         let phase = threshold.selector.phase.as_ref()?;
         (!self.phases.contains(phase))

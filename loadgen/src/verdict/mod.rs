@@ -54,6 +54,8 @@ use crate::clock::nanos;
 use crate::run_data::RunData;
 use reports::statistics::share_interval;
 
+#[doc(hidden)]
+pub use crate::compat::verdict::*;
 pub use crate::run_data::Stall;
 pub use background_load::OTHERS_SHARE_MAX;
 pub(crate) use steadiness::window_medians;
@@ -73,15 +75,6 @@ pub const LATE_SHARE_MAX: f64 = 0.01;
 pub const STALL_MIN: Duration = Duration::from_secs(1);
 /// Stalls below this share of the run are ignored.
 pub const STALL_SHARE_MAX: f64 = 0.1;
-/// [`STALL_MIN`], by its earlier name.
-#[doc(hidden)]
-pub const SILENCE_MIN: Duration = STALL_MIN;
-/// [`STALL_SHARE_MAX`], by its earlier name.
-#[doc(hidden)]
-pub const SILENCE_SHARE_MAX: f64 = STALL_SHARE_MAX;
-/// [`Stall`], by its earlier name.
-#[doc(hidden)]
-pub type Silence = Stall;
 /// Maximum share of the client's cores that the generator may use.
 pub const CPU_SHARE_MAX: f64 = 0.8;
 /// Accepted share of throttled periods of a container; the Kubernetes monitoring mixin warns at the same value.

@@ -6,7 +6,7 @@ use std::io::{self, Write};
 
 use super::*;
 use loadgen::{
-    Arrivals, LoadConfig, LoadError, LoadOutcome, Mix, Outputs, Progress, Rate, RunClock, WorkloadConfig,
+    Arrivals, LoadConfig, LoadError, Mix, Outputs, Progress, Rate, RunClock, RunData, WorkloadConfig,
 };
 
 /// One millisecond in nanoseconds.
@@ -62,7 +62,7 @@ pub fn poisson(rate: u64) -> Arrivals {
     }
 }
 
-pub async fn run(stub: &Stub, config: LoadConfig) -> LoadOutcome {
+pub async fn run(stub: &Stub, config: LoadConfig) -> RunData {
     run_with(stub, config, Outputs::in_memory(), |_| {})
         .await
         .unwrap()
@@ -74,7 +74,7 @@ pub async fn run_with(
     config: LoadConfig,
     outputs: Outputs,
     on_progress: impl FnMut(&Progress) + Send,
-) -> Result<LoadOutcome, LoadError> {
+) -> Result<RunData, LoadError> {
     let clock = RunClock::start();
     loadgen::run(config, stub.client(), clock, outputs, on_progress, pending()).await
 }
@@ -94,7 +94,7 @@ impl Write for SharedFile {
 }
 
 /// Checks that every planned operation is accounted for, and that totals and history agree.
-pub fn check_totals(outcome: &LoadOutcome) {
+pub fn check_totals(outcome: &RunData) {
     let load = &outcome.load;
     let counts = load.counts;
     assert_eq!(load.planned, counts.total(), "{counts:?}");

@@ -23,9 +23,8 @@ pub(crate) use witness_context::{seen, written};
 use crate::hlog::{HlogProblem, IntervalLog};
 use crate::record::{HISTORY_FILE, LATENCY_FILE, LoopKind, Run, RunFolder};
 
-/// The earlier name of [`WitnessContext`].
 #[doc(hidden)]
-pub type Surroundings = WitnessContext;
+pub use crate::compat::detail::*;
 
 /// Page content that comes from the large files.
 #[derive(Debug, Clone, Default, PartialEq)]

@@ -6,6 +6,7 @@
 
 use std::borrow::Cow;
 use std::io::{Read, Write};
+use std::sync::Arc;
 
 use base64::Engine;
 use base64::alphabet::STANDARD;
@@ -57,9 +58,9 @@ pub enum PayloadError {
     Damaged(#[source] DeserializeError),
 }
 
-/// A valid histogram in the plain encoding.
+/// A valid histogram in the plain encoding. Copies of a log share it.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct Payload(Box<[u8]>);
+pub(super) struct Payload(Arc<[u8]>);
 
 impl Payload {
     pub(super) fn pack(histogram: &Histogram<u64>) -> Payload {

@@ -422,11 +422,6 @@ impl Confidence {
             .map(|effective| (effective / count.max(1) as f64).min(1.0))
     }
 
-    #[doc(hidden)]
-    pub fn worth(&self, count: u64) -> EssRatio {
-        self.ess_ratio(count)
-    }
-
     /// Effective sample size for a quantile.
     pub fn effective_count_at(&self, quantile: f64) -> f64 {
         self.effective().at(quantile)

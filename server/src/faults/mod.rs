@@ -70,9 +70,8 @@ use crate::run::Machine;
 use clock::FaultyClock;
 use disk::FaultyDisk;
 
-// The names of the first release.
 #[doc(hidden)]
-pub use self::{DamageKind as Rot, DiskFaults as Trouble};
+pub use crate::compat::faults::*;
 
 /// A command, written as one JSON object per line.
 #[derive(Debug, Clone, Copy, PartialEq, Serialize, Deserialize)]

@@ -21,10 +21,10 @@ use super::ticks::Ticks;
 use crate::clock::Clock;
 use crate::counters::Counters;
 use crate::raft::{Epoch, Index, Message, NodeId, Violation};
+use crate::replica::waiting::Fate;
 use crate::replica::{Bootstrap, Clocks, Effects, Refusal, Replica};
 use crate::seed::random;
 use crate::transport::{Link, Members};
-use crate::waiting::Fate;
 use crate::wal::{WalError, WalHandle};
 
 /// The resources of the node's task.

@@ -246,11 +246,6 @@ impl Core {
         self.min_election_timeout_ms.insert(peer, timeout_ms);
     }
 
-    #[doc(hidden)]
-    pub fn set_loyalty(&mut self, peer: NodeId, timeout_ms: u64) {
-        self.set_min_election_timeout(peer, timeout_ms);
-    }
-
     /// The id of a node's store, which the next configuration records for nodes that have not connected to it yet.
     pub fn set_store(&mut self, node: NodeId, store_id: u64) {
         self.stores.insert(node, store_id);

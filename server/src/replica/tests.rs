@@ -14,7 +14,7 @@ use proto::storage::{Command, Put, command::Kind};
 use super::*;
 use crate::kv::Store;
 use crate::raft::{Config, Core, IoSeq, NodeId, Position, Recovered, SnapshotMeta};
-use crate::waiting::Fate;
+use crate::replica::waiting::Fate;
 
 /// Requests are identified by names.
 struct TestWaiters;

@@ -48,7 +48,7 @@ use super::witness::seconds;
 pub const SAMPLES_MIN: usize = 30;
 
 #[doc(hidden)]
-pub use self::SAMPLES_MIN as LOOKS_MIN;
+pub use crate::compat::invariants::*;
 
 /// Checks the invariants of one cluster, sample by sample.
 pub struct Invariants(Vec<Box<dyn Monitor + Send>>);

@@ -77,7 +77,7 @@ fn conflict(
         let message = format!("`{later}` ends the process while `{earlier}` acts on it");
         return Some(Problem::error(place, message).note("let one end before the other begins"));
     }
-    if !earlier.is_outage() || !later.action.needs_process() {
+    if !earlier.is_outage() || !later.action.needs_running_node() {
         return (intersect && same_links(&earlier.action, &later.action)).then(|| {
             let message = format!("`{later}` meets `{earlier}` on the same links");
             Problem::error(place, message).note("let one end before the other begins")

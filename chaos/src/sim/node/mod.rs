@@ -14,11 +14,11 @@ use server::kv::{Frozen, Store, Versioned};
 use server::raft::{
     Change, Config, Core, Epoch, Index, Io, IoSeq, Message, NodeId, RoleKind, SnapshotMeta, Term, Violation,
 };
+use server::replica::waiting::Fate;
 use server::replica::{
     Bootstrap, Clocks, Effects, PeerInfo, PendingRequest, Refusal, Replica, RequestIds, SnapshotLimits,
 };
 use server::snapshot::{SnapshotDir, Stored};
-use server::waiting::Fate;
 use server::wal::{Wal, WalError, WalOptions};
 
 use super::disk::SimDisk;

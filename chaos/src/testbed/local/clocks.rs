@@ -56,7 +56,8 @@ pub(super) async fn skew(
     clocks: &mut Vec<ClockFault>,
     injection: &mut Injection<'_>,
 ) -> Result<(), ClusterError> {
-    let before = send_commands(cluster, injection.nodes.iter().map(|node| (*node, Command::Look))).await?;
+    let looks = injection.nodes.iter().map(|node| (*node, Command::Look));
+    let before = send_commands(cluster, looks.collect()).await?;
     clocks.extend(before.iter().map(|reply| ClockFault {
         jump,
         drift,
@@ -75,7 +76,7 @@ pub(super) async fn skew(
             },
         )
     });
-    let after = send_commands(cluster, set).await?;
+    let after = send_commands(cluster, set.collect()).await?;
     for (((before, after), others_drift), clock) in before.iter().zip(after).zip(others_drift).zip(clocks) {
         let name = cluster.nodes()[before.node].name();
         if jump.ms != 0 {
@@ -117,7 +118,9 @@ async fn correct_one(
         evidence.push(evidence_of(false, what));
         return Ok(());
     }
-    let now = send_commands(cluster, [(node, Command::Look)]).await?.remove(0);
+    let now = send_commands(cluster, vec![(node, Command::Look)])
+        .await?
+        .remove(0);
     let others_drift = total_drift(others, &now);
     let all_drift = Drift::together([others_drift, clock.drift]);
     if clock.drift.0 != 0.0 {
@@ -137,7 +140,7 @@ async fn correct_one(
             drift: others_drift.0 / 100.0,
         },
     };
-    let after = send_commands(cluster, [(node, command)]).await?.remove(0);
+    let after = send_commands(cluster, vec![(node, command)]).await?.remove(0);
     restart_observations(others, &name, &now, &after, all_drift);
     evidence.push(match is_last {
         true => evidence_of(

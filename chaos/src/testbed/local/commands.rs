@@ -26,10 +26,11 @@ impl NodeReply {
     }
 }
 
-/// Sends commands to several nodes at once, and returns their replies.
+/// Sends commands to several nodes at once, and returns their replies. No iterator: its closure would keep the future
+/// from being `Send`.
 pub(super) async fn send_commands(
     cluster: &mut Cluster,
-    commands: impl IntoIterator<Item = (usize, Command)>,
+    commands: Vec<(usize, Command)>,
 ) -> Result<Vec<NodeReply>, ClusterError> {
     let mut nodes = Vec::new();
     for (node, command) in commands {

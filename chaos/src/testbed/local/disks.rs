@@ -32,7 +32,8 @@ impl DiskFault {
         nodes: &[usize],
         trouble: DiskFaults,
     ) -> Result<DiskFault, ClusterError> {
-        let before = send_commands(cluster, nodes.iter().map(|node| (*node, Command::Look))).await?;
+        let looks = nodes.iter().map(|node| (*node, Command::Look));
+        let before = send_commands(cluster, looks.collect()).await?;
         if trouble.io_errors {
             for &node in nodes {
                 cluster.node_mut(node).allow_exit(Some(EXIT_DISK_ERROR));
@@ -52,7 +53,7 @@ impl DiskFault {
             let trouble = self.trouble.and(combined_trouble(others, reply));
             (reply.node, Command::Disk(trouble))
         });
-        send_commands(cluster, all).await?;
+        send_commands(cluster, all.collect()).await?;
         if self.trouble.full {
             // The log may not need more space for minutes, because it is preallocated. A snapshot needs it at once.
             for reply in &self.before {

@@ -15,7 +15,9 @@ mod process;
 mod relocation;
 
 use std::collections::BTreeMap;
+use std::ops::DerefMut;
 use std::time::Duration;
+use std::vec;
 
 use loadgen::RunClock;
 use reports::record::Nanos;
@@ -36,9 +38,9 @@ use membership::JoiningNode;
 
 const CRASH_CHECK_INTERVAL: Duration = Duration::from_millis(100);
 
-/// A running cluster and the faults that are in force on it.
-pub(crate) struct Local {
-    cluster: Cluster,
+/// A running cluster and the faults that are in force on it. `C` owns or borrows the cluster.
+pub(crate) struct Local<C = Box<Cluster>> {
+    cluster: C,
     /// Without samples until the load begins.
     monitor: Monitor,
     _guard: Option<MonitorGuard>,
@@ -50,6 +52,8 @@ pub(crate) struct Local {
     errors: RunErrors,
     /// Whether the nodes must not run again.
     is_held: bool,
+    /// Whether waiting takes note of crashes. If not, they are left for the owner of the cluster.
+    notices_crashes: bool,
     // What has to be undone, keyed by the fault's index in the plan.
     disks: BTreeMap<usize, DiskFault>,
     clocks: BTreeMap<usize, Vec<ClockFault>>,
@@ -69,15 +73,31 @@ struct ActiveLinkFault {
 impl Local {
     /// A testbed for a cluster that was just started. The run ends early when `interrupt` becomes true.
     fn new(cluster: Cluster, interrupt: watch::Receiver<bool>) -> Local {
+        let monitor = Monitor::of(cluster.nodes().len(), Box::new(|_| {}));
         Local {
-            monitor: Monitor::of(cluster.nodes().len(), Box::new(|_| {})),
+            notices_crashes: true,
+            ..Local::without_cluster(monitor, RunClock::start(), interrupt).with_cluster(Box::new(cluster))
+        }
+    }
+}
+
+impl Local<()> {
+    /// A testbed without faults that still needs [a cluster](Local::with_cluster).
+    pub(crate) fn without_cluster(
+        monitor: Monitor,
+        clock: RunClock,
+        interrupt: watch::Receiver<bool>,
+    ) -> Local<()> {
+        Local {
+            cluster: (),
+            monitor,
             _guard: None,
             host_monitor: None,
-            clock: RunClock::start(),
-            cluster,
+            clock,
             interrupt,
             errors: RunErrors::default(),
             is_held: false,
+            notices_crashes: false,
             disks: BTreeMap::new(),
             clocks: BTreeMap::new(),
             copies: BTreeMap::new(),
@@ -85,7 +105,31 @@ impl Local {
             links: BTreeMap::new(),
         }
     }
+}
 
+impl<C> Local<C> {
+    /// Replaces the handle of the cluster, and keeps the faults that are in force.
+    pub(crate) fn with_cluster<D>(self, cluster: D) -> Local<D> {
+        Local {
+            cluster,
+            monitor: self.monitor,
+            _guard: self._guard,
+            host_monitor: self.host_monitor,
+            clock: self.clock,
+            interrupt: self.interrupt,
+            errors: self.errors,
+            is_held: self.is_held,
+            notices_crashes: self.notices_crashes,
+            disks: self.disks,
+            clocks: self.clocks,
+            copies: self.copies,
+            joining_nodes: self.joining_nodes,
+            links: self.links,
+        }
+    }
+}
+
+impl<C: DerefMut<Target = Cluster>> Local<C> {
     /// Records full disks that hold data of nodes.
     fn check_free_space(&mut self) {
         if self.cluster.hosts().is_none() {
@@ -123,8 +167,10 @@ impl Local {
     }
 
     /// The changes of all link faults in force.
-    fn changes(&self) -> impl Iterator<Item = &Change> {
-        self.links.values().flat_map(|other| &other.changes)
+    fn changes(&self) -> vec::IntoIter<&Change> {
+        // Collected, because the compiler cannot prove that a future is `Send` if it holds this closure.
+        let changes = self.links.values().flat_map(|other| &other.changes);
+        changes.collect::<Vec<_>>().into_iter()
     }
 }
 
@@ -135,7 +181,7 @@ pub(crate) async fn wait_for_interrupt(interrupt: &mut watch::Receiver<bool>) {
     }
 }
 
-impl Testbed for Local {
+impl<C: DerefMut<Target = Cluster>> Testbed for Local<C> {
     /// What only some stores can do is checked with the scenario.
     fn supports(capability: Capability) -> bool {
         capability != Capability::ManySeeds
@@ -157,7 +203,9 @@ impl Testbed for Local {
                 () = sleep_until(time.min(next_check)) => {}
                 () = wait_for_interrupt(&mut self.interrupt) => return false,
             }
-            self.check_for_crashes();
+            if self.notices_crashes {
+                self.check_for_crashes();
+            }
             if Instant::now() >= time {
                 return true;
             }

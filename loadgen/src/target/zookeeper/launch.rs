@@ -54,6 +54,10 @@ impl Launch for Zookeeper {
         false
     }
 
+    fn elects(&self) -> bool {
+        self.has_leader()
+    }
+
     fn command(&self, plan: &Plan, node: usize) -> NodeCommand {
         let node_spec = &plan.seats[node];
         let arguments = [

@@ -1,0 +1,51 @@
+//! The names of earlier releases. Each module here is re-exported by the one whose name it has.
+
+use crate::compare::{Metric, Recovered};
+use crate::percentiles::Latencies;
+use crate::record::{Confidence, Measure, Percentiles};
+use crate::statistics::EssRatio;
+
+pub(crate) mod detail {
+    #[deprecated(since = "0.2.0", note = "use `WitnessContext`")]
+    #[doc(hidden)]
+    pub type Surroundings = crate::detail::WitnessContext;
+}
+
+#[doc(hidden)]
+impl Metric {
+    #[deprecated(
+        since = "0.2.0",
+        note = "use `Metric::all()`, which has the newer metrics as well"
+    )]
+    pub const ALL: [Metric; 13] = [
+        Metric::Throughput,
+        Metric::Latency(Measure::Response, 500),
+        Metric::Latency(Measure::Response, 990),
+        Metric::Latency(Measure::Response, 999),
+        Metric::Latency(Measure::Service, 500),
+        Metric::Latency(Measure::Service, 990),
+        Metric::Latency(Measure::Service, 999),
+        Metric::ClientCpu,
+        Metric::ServerCpu,
+        Metric::Recovery(Recovered::NewLeader),
+        Metric::Recovery(Recovered::FirstWrite),
+        Metric::Recovery(Recovered::WriteGap),
+        Metric::Recovery(Recovered::ThroughputBack),
+    ];
+}
+
+#[doc(hidden)]
+impl Latencies {
+    #[deprecated(since = "0.2.0", note = "use `percentiles_with_intervals`")]
+    pub fn percentiles_worth(&self, ess_ratio: impl Into<EssRatio>) -> Percentiles {
+        self.percentiles_with_intervals(ess_ratio)
+    }
+}
+
+#[doc(hidden)]
+impl Confidence {
+    #[deprecated(since = "0.2.0", note = "use `ess_ratio`")]
+    pub fn worth(&self, count: u64) -> EssRatio {
+        self.ess_ratio(count)
+    }
+}
