@@ -337,7 +337,7 @@ mod tests {
                 machines,
             ),
             (
-                "latency: { target: n1, delay: 1s",
+                "latency: { target: n1, delay: 20ms",
                 [false, false, false, false, true],
                 None,
             ),
