@@ -299,8 +299,9 @@ fn top_modules_have_no_cycle_of_imports() {
         };
         let top = within.split(['/', '.']).next().unwrap();
         let root = read(Path::new(package).join("src/lib.rs"));
-        // Tests may look at everything.
-        if root.contains(&format!("#[cfg(test)]\nmod {top};"))
+        // Tests may look at everything, and so may the earlier names, which modules only re-export.
+        if top == "compat"
+            || root.contains(&format!("#[cfg(test)]\nmod {top};"))
             || within
                 .split('/')
                 .any(|part| ["tests", "tests.rs"].contains(&part))

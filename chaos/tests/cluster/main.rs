@@ -8,6 +8,7 @@
 #[path = "../runs/mod.rs"]
 mod runs;
 
+mod compat;
 mod end_to_end;
 mod etcd;
 mod foreign;
