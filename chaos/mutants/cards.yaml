@@ -299,7 +299,7 @@
   class: safety
   source: our first release; etcd and Kafka give each cluster an identity against it
   needs: a node with entries of its own that is started as a member of another cluster
-  test: process_clusters
+  test: cluster/process_clusters
 - id: M51
   class: liveness
   source: our first release
@@ -309,7 +309,7 @@
   class: liveness
   source: our first release
   needs: a snapshot that is corrupted on the leader's disk, and a follower that needs it
-  test: process_rotten_snapshot
+  test: cluster/process_rotten_snapshot
 - id: M53
   class: durability
   source: our first release
@@ -319,7 +319,7 @@
   class: liveness
   source: our first release
   needs: a graceful stop while the disk hangs
-  test: ops_stop
+  test: cluster/ops_stop
 
 - id: M55
   class: safety

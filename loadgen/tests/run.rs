@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::future::pending;
+use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
 use crate::common::runs::*;
@@ -130,8 +131,13 @@ async fn response_time_shows_a_stall_that_service_time_hides() {
     config.timeout = TEST_TIMEOUT;
     config.lateness_limit = TEST_TIMEOUT;
     let stall = async {
-        tokio::time::sleep(Duration::from_millis(1000)).await;
+        let deadline = testkit::Deadline::start();
+        let executed = || stub.cluster.executed.load(Ordering::Relaxed);
+        while executed() < 300 {
+            tokio::time::sleep(deadline.pause("a third of the operations", &executed())).await;
+        }
         stub.freeze(true);
+        // The stall itself; a longer one only adds to the difference.
         tokio::time::sleep(Duration::from_millis(1000)).await;
         stub.freeze(false);
         pending().await

@@ -260,10 +260,7 @@ fn no_crate_opts_out_of_the_lints() {
         .filter(|path| !path.starts_with("server/fuzz"))
     {
         assert!(
-            read(&manifest).contains(
-                "[lints]
-workspace = true"
-            ),
+            read(&manifest).contains("[lints]\nworkspace = true"),
             "{}",
             manifest.display()
         );

@@ -93,8 +93,8 @@ fn on_processes(cards: &[Card]) -> String {
 
 /// Bugs that only tests of the store find.
 fn in_tests(cards: &[Card]) -> String {
-    let mut text = "\n## Found by tests of the store\n\nNo scenario creates the conditions of these bugs. A test of the store does, and shows the damage with the bug planted: \
-        `cargo test -p server --features mutants`.\n\n| bug | description | test |\n|---|---|---|\n"
+    let mut text = "\n## Found by tests of the store\n\nNo scenario creates the conditions of these bugs. A test of the store does, and shows the damage with the bug planted. \
+        `cargo test` and `cargo test-cluster` run them.\n\n| bug | description | test |\n|---|---|---|\n"
         .to_owned();
     for card in cards {
         if let Some(test) = &card.test {

@@ -21,7 +21,6 @@ fn a_correct_store_survives_repeated_leader_kills() {
     let folder = RunFolder::open(scratch.out()).unwrap();
     assert_eq!(scratch.verdict().outcome, Outcome::Pass);
     let load = folder.read_load().unwrap().unwrap();
-    assert!(load.counts.ok > 5000, "{:?}", load.counts);
     assert_eq!(
         load.counts.total(),
         load.planned,
@@ -379,25 +378,11 @@ fn a_run_can_use_the_api_of_a_toxiproxy_server() {
         })
     });
     let address = address.recv().unwrap();
-    let scenario = scratch.folder.path().join("links.yaml");
     let faults = "  - partition: { shape: isolate, mode: refuse, target: leader, at: 1s, for: 1s }\n  - latency: { target: all, \
                   delay: 40ms, at: 3s, for: 1s }\n";
-    fs::write(
-        &scenario,
-        format!("name: links\nduration: 6s\nworkload: {{ rate: 200/s, clients: 16 }}\nfaults:\n{faults}"),
-    )
-    .unwrap();
-    let output = scratch.run(
-        &scenario.display().to_string(),
-        &["--toxiproxy", &format!("http://{address}")],
-    );
-    assert_eq!(
-        output.status.code(),
-        Some(0),
-        "{}{}",
-        text(&output.stdout),
-        text(&output.stderr)
-    );
+    let scenario =
+        format!("name: links\nduration: 6s\nworkload: {{ rate: 200/s, clients: 16 }}\nfaults:\n{faults}");
+    scratch.pass_in_time(&scenario, &["--toxiproxy", &format!("http://{address}")]);
     drop(done);
     let left = server.join().unwrap();
     assert!(

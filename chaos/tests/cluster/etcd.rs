@@ -14,10 +14,7 @@ use reports::record::{CheckStatus, RunFolder};
 
 /// Writes a scenario that names no store, like the included ones.
 fn scenario(scratch: &Scratch, rest: &str) -> String {
-    scratch.write(&without_deadlines(&format!(
-        "name: etcd
-{rest}"
-    )))
+    scratch.write(&without_deadlines(&format!("name: etcd\n{rest}")))
 }
 
 #[test]

@@ -7,7 +7,7 @@ mod one_file_store;
 use std::fs;
 use std::process::Stdio;
 
-use crate::runs::{Scratch, chaos, signal, text, wait_for_line};
+use crate::runs::{Scratch, chaos, signal, text, wait_for_line, without_deadlines};
 use nix::sys::signal::Signal;
 use reports::record::{CheckStatus, Outcome};
 use testkit::Program;
@@ -27,15 +27,16 @@ fn run_with_kills(scratch: &Scratch, command: &[&str]) -> (Option<i32>, String) 
 }
 
 fn run_with(scratch: &Scratch, command: &[&str], duration: &str, fault: &str) -> (Option<i32>, String) {
-    let path = scratch.folder.path().join("foreign.yaml");
     let command = serde_json::to_string(command).unwrap();
     let text_of_scenario = format!(
         "name: foreign\nduration: {duration}\ncluster: {{ nodes: 1, target: {{ command: {command} }} }}\n\
          workload: {{ rate: 200/s, keys: 8, mix: {{ put: 45, get: 45, cas: 5, delete: 5 }} }}\n\
          faults:\n  - {fault}\n"
     );
-    fs::write(&path, text_of_scenario).unwrap();
-    let output = scratch.run(&path.display().to_string(), &["--seed", "7"]);
+    let output = scratch.run(
+        &scratch.write(&without_deadlines(&text_of_scenario)),
+        &["--seed", "7"],
+    );
     (output.status.code(), text(&output.stdout) + &text(&output.stderr))
 }
 

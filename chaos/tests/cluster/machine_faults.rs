@@ -4,17 +4,21 @@
 //! * Neither does one that acknowledges writes that are only in its own memory.
 //! * The correct store survives all faults, and each fault has evidence of its effect.
 
-use std::fs;
-
-use crate::runs::{Scratch, faults, text};
+use crate::runs::{Scratch, faults, text, without_deadlines};
 use reports::record::Outcome;
+
+fn scenario(duration: &str, faults: &str) -> String {
+    format!(
+        "name: machine\nduration: {duration}\nworkload: {{ rate: 300/s, clients: 16 }}\nfaults:\n{faults}"
+    )
+}
 
 /// Runs a short scenario with these faults, and returns the exit code.
 fn run(scratch: &Scratch, duration: &str, faults: &str, more: &[&str]) -> Option<i32> {
-    let path = scratch.folder.path().join("machine.yaml");
-    let head = format!("name: machine\nduration: {duration}\nworkload: {{ rate: 300/s, clients: 16 }}\n");
-    fs::write(&path, format!("{head}faults:\n{faults}")).unwrap();
-    let output = scratch.run(&path.display().to_string(), more);
+    let output = scratch.run(
+        &scratch.write(&without_deadlines(&scenario(duration, faults))),
+        more,
+    );
     println!("{}{}", text(&output.stdout), text(&output.stderr));
     scratch.wait_until_gone();
     output.status.code()
@@ -50,8 +54,8 @@ fn acknowledging_writes_in_memory_is_caught_by_power_loss() {
 fn the_correct_store_survives_power_loss_with_lost_writes() {
     let scratch = Scratch::new();
     let torn = "  - power-loss: { target: leader, torn: true, at: 7500ms, for: 500ms }\n";
-    let code = run(&scratch, "11s", &format!("{POWER_LOSS_ALL}{torn}"), &[]);
-    assert_eq!(code, Some(0));
+    scratch.pass_in_time(&scenario("11s", &format!("{POWER_LOSS_ALL}{torn}")), &[]);
+    scratch.wait_until_gone();
     for fault in faults(&scratch) {
         let reports_loss =
             |what: &str| what.contains("unsynced bytes lost") || what.contains("unsynced bytes survived");
@@ -63,8 +67,7 @@ fn the_correct_store_survives_power_loss_with_lost_writes() {
 #[test]
 fn the_correct_store_survives_disk_and_clock_faults_that_took_effect() {
     let scratch = Scratch::new();
-    let code = run(
-        &scratch,
+    let scenario = scenario(
         "16s",
         "  - disk: { target: leader, effect: io-error, at: 1500ms, for: 500ms }\n  \
          - disk: { target: leader, effect: stall, at: 4s, for: 1500ms }\n  \
@@ -73,9 +76,9 @@ fn the_correct_store_survives_disk_and_clock_faults_that_took_effect() {
          - disk: { target: n2, effect: bit-flip, at: 8s, for: 200ms }\n  \
          - clock: { target: n1, drift: 50%, at: 10s, for: 1s }\n  \
          - clock: { target: all, jump: -5s, at: 10500ms, for: 1s }\n",
-        &[],
     );
-    assert_eq!(code, Some(0), "{}", scratch.verdict().reason);
+    scratch.pass_in_time(&scenario, &[]);
+    scratch.wait_until_gone();
     let faults = faults(&scratch);
     for (fault, expected) in faults.iter().zip([
         "exited unexpectedly with exit code 5",

@@ -9,7 +9,9 @@ use std::fs;
 use std::net::TcpStream;
 use std::process::Stdio;
 
-use crate::runs::{Scratch, block_on, built_in, chaos, faults, signal, text, wait_for_line};
+use crate::runs::{
+    Scratch, block_on, built_in, chaos, faults, signal, text, wait_for_line, without_deadlines,
+};
 use chaos::mutants::cards;
 use chaos::symptom::Symptom;
 use nix::sys::signal::Signal;
@@ -17,9 +19,9 @@ use reports::record::{FaultWindow, Outcome};
 
 /// Writes a scenario with these faults.
 fn scenario(scratch: &Scratch, duration: &str, rest: &str) -> String {
-    let path = scratch.folder.path().join("operator.yaml");
-    fs::write(&path, format!("name: operator\nduration: {duration}\n{rest}")).unwrap();
-    path.display().to_string()
+    scratch.write(&without_deadlines(&format!(
+        "name: operator\nduration: {duration}\n{rest}"
+    )))
 }
 
 fn has_evidence(fault: &FaultWindow, words: &str) -> bool {

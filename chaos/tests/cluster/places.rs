@@ -34,10 +34,7 @@ const PODS: &str = "pods.yaml";
 
 /// Writes a scenario, and returns its path.
 fn scenario(scratch: &Scratch, rest: &str) -> String {
-    scratch.write(&without_deadlines(&format!(
-        "name: elsewhere
-{rest}"
-    )))
+    scratch.write(&without_deadlines(&format!("name: elsewhere\n{rest}")))
 }
 
 /// Writes a built-in scenario with a load that an unoptimised `chaos` can send on a busy machine, and returns its path.
@@ -47,7 +44,6 @@ fn with_light_load(scratch: &Scratch, name: &str) -> String {
         .lines()
         .map(|line| match line.trim_start().split_once(':') {
             Some(("rate", _)) => "  rate: 100/s\n".to_owned(),
-            Some(("min_acknowledged", _)) => "  min_acknowledged: 100\n".to_owned(),
             _ => format!("{line}\n"),
         });
     scratch.write(&without_deadlines(&lines.collect::<String>()))

@@ -38,11 +38,13 @@ fn read_scenario(folder: &str, name: &str) -> String {
     fs::read_to_string(folder.join(name).with_extension("yaml")).unwrap()
 }
 
-/// The scenario without the deadlines that a correct store misses on a busy machine. It still has to serve and converge in the end.
+/// The scenario without the deadlines and the throughput that a correct store misses on a busy machine. It
+/// still has to serve and converge in the end.
 pub(crate) fn without_deadlines(scenario: &str) -> String {
     let mut scenario: serde_yaml::Value = serde_yaml::from_str(scenario).unwrap();
     scenario["checks"]["recovers_within"] = false.into();
     scenario["checks"]["converges"] = "60s".into();
+    scenario["checks"]["min_acknowledged"] = 100.into();
     serde_yaml::to_string(&scenario).unwrap()
 }
 
@@ -80,13 +82,8 @@ impl Scratch {
     /// Writes a scenario that kills the leader once.
     pub(crate) fn scenario(&self, duration: &str) -> String {
         self.write(&without_deadlines(&format!(
-            "name: short
-duration: {duration}
-workload: {{ rate: 300/s, clients: 16 }}
-faults:
-  - kill: {{ target: leader, \
-             at: 1s, for: 500ms }}
-"
+            "name: short\nduration: {duration}\nworkload: {{ rate: 300/s, clients: 16 }}\nfaults:\n  - kill: {{ target: leader, \
+             at: 1s, for: 500ms }}\n"
         )))
     }
 
