@@ -44,8 +44,7 @@ fn a_seed_gives_the_same_run_with_any_number_of_threads() {
 
 /// Without a leader for longer than the check allows, the only fault that matters is the one that kills it.
 #[test]
-#[ignore = "takes long: `cargo test-proofs` runs it"]
-fn long_proof_shrink_finds_the_fault_that_causes_the_failure() {
+fn shrink_finds_the_fault_that_causes_the_failure() {
     let folder = folder();
     let scenario = "name: slow\nduration: 20s\nworkload: { rate: 100/s }\nchecks: { recovers_within: 50ms }\nfaults:\n\
                     - latency: { target: all, delay: 2ms, at: 1s, for: 2s, every: 4s, times: 3 }\n\
@@ -61,6 +60,10 @@ fn long_proof_shrink_finds_the_fault_that_causes_the_failure() {
     assert_eq!(
         (&recorded["faults"], &smallest["faults"]),
         (&4.into(), &1.into()),
+        "{result}"
+    );
+    assert!(
+        smallest["duration"].as_u64() < recorded["duration"].as_u64(),
         "{result}"
     );
     assert_eq!(

@@ -129,7 +129,7 @@ fn run_with_violation(scratch: &Scratch) -> PathBuf {
 }
 
 #[test]
-fn a_violation_is_reproduced_by_replay_and_by_a_smaller_scenario() {
+fn a_violation_is_reproduced_by_replay_and_by_shrink() {
     let scratch = Scratch::new();
     let run = run_with_violation(&scratch).display().to_string();
     let folder = |name: &str| scratch.folder.path().join(name);
@@ -156,9 +156,12 @@ fn a_violation_is_reproduced_by_replay_and_by_a_smaller_scenario() {
     assert_eq!(output.status.code(), Some(0), "{}", all_output(&output));
     let result = lines(&output).pop().unwrap();
     let smallest = Scenario::load(&folder("small").join("scenario.yaml")).unwrap();
-    // How small it gets depends on the time that runs take. What was measured must have reproduced the failure.
-    assert!(
-        smallest.expand().len() < 4 && smallest.duration.0.as_secs() < 20,
+    // How small it gets within the budget depends on the machine, so `shrink_finds_the_fault_that_causes_the_failure` asserts that in the
+    // simulator. Here, the result is the scenario that was written, and what was measured has reproduced the failure.
+    assert_eq!(result["smallest"]["faults"], smallest.expand().len(), "{result}");
+    assert_eq!(
+        result["smallest"]["duration"],
+        smallest.duration.0.as_nanos() as u64,
         "{result}"
     );
     let shows = &result["smallest"]["shows"];
