@@ -46,9 +46,9 @@ fn a_seed_gives_the_same_run_with_any_number_of_threads() {
 #[test]
 fn shrink_finds_the_fault_that_causes_the_failure() {
     let folder = folder();
-    let scenario = "name: slow\nduration: 20s\nworkload: { rate: 100/s }\nchecks: { recovers_within: 50ms }\nfaults:\n\
-                    - latency: { target: all, delay: 2ms, at: 1s, for: 2s, every: 4s, times: 3 }\n\
-                    - kill: { target: leader, at: 14s, for: 1s }\n";
+    let scenario = "name: slow\nduration: 9s\nworkload: { rate: 40/s }\nchecks: { recovers_within: 50ms }\nfaults:\n\
+                    - latency: { target: all, delay: 2ms, at: 1s, for: 500ms, every: 1s, times: 3 }\n\
+                    - kill: { target: leader, at: 5s, for: 1s }\n";
     fs::write(folder.path().join("slow.yaml"), scenario).unwrap();
     let output = chaos(folder.path(), "run --engine sim slow.yaml --seed 7 --out run");
     assert_eq!(output.status.code(), Some(3), "{output:?}");
