@@ -72,7 +72,8 @@ pub struct Options {
     pub linearizable: bool,
     /// The data type of every key, one of [`DATA_TYPES`]; by default it is inferred from the history.
     pub model: Option<String>,
-    /// The initial value of every register or counter; by default a register is absent and a counter is 0.
+    /// The initial value of every register or counter; by default a register is absent and a counter is 0. For a history from a file
+    /// that has other values than texts, it is written as in that file: `0` is the number, and `"0"` the text.
     pub initial: Option<String>,
     /// Check registers for lost writes: reads invoked at this time or later return the final values.
     pub final_reads_from: Option<Nanos>,
@@ -161,7 +162,11 @@ pub fn check(history: &History, options: &Options) -> Vec<Check> {
             return vec![Check::new("history", CheckStatus::Inconclusive, detail)];
         }
     };
-    let initial = options.initial.as_deref();
+    let initial = options
+        .initial
+        .as_ref()
+        .and_then(|given| history.initial_value(given));
+    let initial = initial.as_deref();
     let mut checks = Vec::new();
     if options.linearizable {
         let parameters = Parameters {

@@ -145,7 +145,10 @@ pub(super) fn check_keys(history: &History, parameters: Parameters<'_>) -> Vec<K
                 }
                 _ => objects::check_key(history, operations, parameters),
             };
-            let (result, steps) = general::steps_of(check_one);
+            let (mut result, steps) = general::steps_of(check_one);
+            if let KeyResult::NotLinearizable(witness) = &mut result {
+                witness.sentence += &history.type_hint(witness, operations, parameters.initial);
+            }
             taken = Budget::counted(operations.len(), steps);
             results.push((key, result, taken));
         }

@@ -6,7 +6,7 @@ use super::general::{Call, NEVER, SearchResult};
 use super::linearizable::{KeyResult, Parameters, RAISE_BUDGET};
 use super::models::{self, RecordedCall};
 use super::witness::{display_result, display_time, display_value};
-use crate::history::{ABSENT, History, NOT_REPORTED, Operation};
+use crate::history::{ABSENT, History, NOT_REPORTED, Operation, ValueId};
 
 /// Checks one key. Ignores failed operations and reads of unknown outcome.
 pub(super) fn check_key(history: &History, operations: &[u32], parameters: Parameters<'_>) -> KeyResult {
@@ -25,9 +25,10 @@ pub(super) fn check_key(history: &History, operations: &[u32], parameters: Param
     };
     let mut kept: Vec<u32> = operations.iter().copied().filter(counts).collect();
     kept.sort_by_key(|number| all[*number as usize].start);
+    let operand = history.operands(parameters.data_type, operations);
     let values: Vec<_> = kept
         .iter()
-        .map(|number| CallValues::new(history, &all[*number as usize]))
+        .map(|number| CallValues::new(history, &all[*number as usize], &operand))
         .collect();
     let calls = kept.iter().zip(&values);
     let calls = calls.map(|(number, values)| values.call(&all[*number as usize]));
@@ -70,13 +71,17 @@ struct CallValues<'a> {
 }
 
 impl<'a> CallValues<'a> {
-    fn new(history: &'a History, operation: &Operation) -> CallValues<'a> {
-        let mut arguments = vec![history.value(operation.argument)];
-        arguments.extend((operation.new_value != NOT_REPORTED).then(|| history.value(operation.new_value)));
+    fn new(
+        history: &'a History,
+        operation: &Operation,
+        operand: impl Fn(ValueId) -> Option<&'a str>,
+    ) -> CallValues<'a> {
+        let mut arguments = vec![operand(operation.argument)];
+        arguments.extend((operation.new_value != NOT_REPORTED).then(|| operand(operation.new_value)));
         let results = match operation.result {
             NOT_REPORTED => Vec::new(),
             _ if operation.is_list => history.list(operation).map(Some).collect(),
-            seen => vec![history.value(seen)],
+            seen => vec![operand(seen)],
         };
         CallValues { arguments, results }
     }
@@ -106,7 +111,7 @@ fn witness(history: &History, conflict: &[u32], data_type: &str) -> Witness {
             operation.f.as_str(),
             display_value(history.value(operation.argument))
         ),
-        seen if data_type == "text" => format!("returned {}", text_end(history.value(seen))),
+        seen if data_type == "text" => format!("returned {}", text_end(history, seen)),
         _ => format!("returned {}", display_result(history, operation)),
     };
     let contradictions = contradictions(history, operation, &conflict[1..]);
@@ -129,11 +134,11 @@ fn contradictions(history: &History, operation: &Operation, others: &[u32]) -> S
         let ended = |end: &Nanos| other.outcome == EventKind::Ok && Some(*end) <= operation.end();
         let end = other.end().filter(ended)?;
         let what = match other.f {
-            Function::Read => format!("{} had been returned", text_end(history.value(other.result))),
+            Function::Read => format!("{} had been returned", text_end(history, other.result)),
             f => format!(
                 "{} of {} had been acknowledged",
                 f.as_str(),
-                text_end(history.value(other.argument))
+                text_end(history, other.argument)
             ),
         };
         Some(format!("{what} at {}", display_time(history, end)))
@@ -146,9 +151,12 @@ fn contradictions(history: &History, operation: &Operation, others: &[u32]) -> S
 }
 
 /// The end of a text for a message, since texts often start alike.
-fn text_end(text: Option<&str>) -> String {
+fn text_end(history: &History, value: ValueId) -> String {
     const CHARS_MAX: usize = 24;
-    let text = text.unwrap_or_default();
+    if history.is_literal(value) {
+        return display_value(history.value(value));
+    }
+    let text = history.characters(value).unwrap_or_default();
     match text.char_indices().rev().nth(CHARS_MAX) {
         Some((start, _)) => format!("\"…{}\"", &text[start..]),
         None => format!("\"{text}\""),

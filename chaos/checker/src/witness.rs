@@ -37,7 +37,7 @@ pub(super) fn seconds(time: Nanos) -> String {
 pub(super) fn display_value(value: Option<&str>) -> String {
     match value {
         None => String::from("absent"),
-        Some("") => String::from("\"\""),
+        Some(text @ ("" | "nil" | "null" | "absent")) => format!("\"{text}\""),
         Some(text) if text.chars().count() > VALUE_CHARS_MAX => {
             let start: String = text.chars().take(VALUE_CHARS_MAX).collect();
             format!("{start}…")
@@ -110,10 +110,12 @@ impl<'a> Explainer<'a> {
         match self.observed(seen_by) {
             None => String::new(),
             Some("") => String::from("; if keys are texts, which are initially empty, use --model text"),
-            value => format!(
-                "; if it is the initial value, use --initial {}",
-                display_value(value)
-            ),
+            value => {
+                let value = display_value(value);
+                // A shell would remove the quotes of a text.
+                let quote = if value.starts_with('"') { "'" } else { "" };
+                format!("; if it is the initial value, use --initial {quote}{value}{quote}")
+            }
         }
     }
 

@@ -13,3 +13,4 @@ mod planted;
 mod recorder;
 mod saved_files;
 mod support;
+mod value_types;

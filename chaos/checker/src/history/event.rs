@@ -1,6 +1,6 @@
 //! An event of a history in any format. It borrows from the text it was read from.
 //!
-//! Values are compared as strings: the number `4` and the string `"4"` are equal.
+//! Its keys and values are strings without a type. Only [`super::load()`] tells the number `4` from the text `"4"`.
 
 use std::borrow::Cow;
 

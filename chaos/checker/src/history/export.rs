@@ -6,15 +6,17 @@ use std::path::Path;
 
 use reports::record::EventKind;
 
-use super::read;
 use super::write::{Format, WriteError, Writer};
-use super::{Event, Function, History};
+use super::{Event, Function, History, read, scalar};
 
 /// The exported error of a compare-and-swap that failed without an error. In Jepsen's histories, a missing error means that it found
 /// another value than expected.
 const NO_REASON: &str = "no-reason-told";
 
 /// Writes Jepsen's `history.edn`, or porcupine's key-value text if the history was read from one.
+///
+/// Keys and values keep the types that they had in their file, with two exceptions. If a history of JSON has only texts, as that of a run,
+/// integers become numbers. Porcupine reads only texts, so everything becomes one unless that could make different values equal.
 ///
 /// The file is replaced atomically: if the export fails, an existing file stays unchanged.
 pub fn export(history: &History, path: &Path) -> Result<(), WriteError> {
@@ -41,7 +43,15 @@ fn write<W: Write>(history: &History, out: W) -> Result<W, WriteError> {
         Some(read::Format::Porcupine) => Format::Porcupine,
         _ => Format::Edn,
     };
+    let keeps_types = match history.format {
+        Some(read::Format::Edn | read::Format::Log) => true,
+        Some(read::Format::Porcupine) => history.needs_types(),
+        Some(read::Format::Jsonl) | None => history.has_literals(),
+    };
     let mut writer = Writer::new(out, format);
+    if keeps_types {
+        writer = writer.marked();
+    }
     let mut event = history.blank_event();
     for (number, is_end) in history.in_order() {
         history.fill(number, is_end, &mut event);
@@ -49,7 +59,14 @@ fn write<W: Write>(history: &History, out: W) -> Result<W, WriteError> {
         if is_failed_cas && event.error.is_none() && !history.is_mismatch(number) {
             event.error = Some(NO_REASON.to_owned());
         }
-        writer.append(&Event::from(&event))?;
+        let named = Event::from(&event);
+        if keeps_types {
+            let key = history.key_types.marked(&history.keys, named.key.into());
+            let value = |name| history.value_types.marked(&history.values, name);
+            writer.append(&scalar::map_event(named, &key, value))?;
+        } else {
+            writer.append(&named)?;
+        }
     }
     writer.finish()
 }

@@ -39,6 +39,18 @@ impl Interner {
         number
     }
 
+    /// The number of a string, if it is there.
+    pub(super) fn find(&self, text: &str) -> Option<u32> {
+        let hash = self.hasher.hash_one(text) as u32;
+        let same = |(other, number): &(u32, u32)| *other == hash && self.get(*number) == text;
+        self.numbers.find(spread(hash), same).map(|(_, number)| *number)
+    }
+
+    /// Whether any string has this character.
+    pub(super) fn contains(&self, character: char) -> bool {
+        self.text.contains(character)
+    }
+
     /// Reserves memory: `missing` returns the expected number of additional elements for a current number. Failures are ignored.
     pub(crate) fn reserve(&mut self, missing: impl Fn(usize) -> usize) {
         let _ = self.text.try_reserve_exact(missing(self.text.len()));

@@ -4,6 +4,7 @@ use std::cell::Cell;
 use std::path::{Path, PathBuf};
 
 use super::read::{self, Format, ReadError, Summary};
+use super::types::Types;
 use super::{Builder, History, HistoryError};
 
 /// The line at which the length of the history is estimated from the size of the file.
@@ -27,7 +28,7 @@ pub enum LoadError {
     },
 }
 
-/// Reads a history. Without `format`, the format is detected.
+/// Reads a history. Without `format`, the format is detected. Keys and values keep their types: the number `4` is not the text `"4"`.
 ///
 /// `progress` gets the number of bytes read so far and the total, before decompression. A pipe has no total.
 pub fn load(
@@ -41,7 +42,7 @@ pub fn load(
         read.set((now, total));
         progress(now, total);
     };
-    let summary = read::open(path, format)?.for_each(note, |line, event| {
+    let summary = read::open(path, format)?.for_each_marked(note, |line, event| {
         if let (ESTIMATE_AT_LINE, (now, Some(total))) = (line, read.get()) {
             builder.expect(now, total);
         }
@@ -52,6 +53,8 @@ pub fn load(
         })
     })?;
     let mut history = builder.finish();
+    history.key_types = Types::take_from(&mut history.keys);
+    history.value_types = Types::take_from(&mut history.values);
     history.set_format(summary.format);
     Ok((history, summary))
 }

@@ -12,6 +12,8 @@ mod interner;
 mod load;
 pub mod read;
 mod recorder;
+mod scalar;
+mod types;
 pub mod write;
 
 #[cfg(test)]
@@ -30,6 +32,7 @@ pub(crate) use interner::Interner;
 pub use load::{LoadError, load};
 pub use recorder::{Client, PendingRead, PendingSwap, PendingWrite, Recorder};
 pub use reports::record::Function;
+use types::Types;
 
 /// The number of a value in its history.
 pub type ValueId = u32;
@@ -50,6 +53,8 @@ pub struct History {
     keys: Interner,
     /// Value `v` is string `v - 1`.
     values: Interner,
+    key_types: Types,
+    value_types: Types,
     nodes: Interner,
     /// The errors of operations that failed or are of unknown outcome, as numbers in `error_texts`, by the number of the operation.
     errors: HashMap<u32, u32, DefaultHashBuilder>,
@@ -136,6 +141,9 @@ impl History {
     }
 
     /// A value by its number; `None` for [`ABSENT`].
+    ///
+    /// Different values have different strings. If a file has other values than texts, a text that looks like one of those is in quotes:
+    /// `4` is the number, and `"4"` the text. The same goes for keys.
     pub fn value(&self, value: ValueId) -> Option<&str> {
         Some(self.values.get(value.checked_sub(1)?))
     }

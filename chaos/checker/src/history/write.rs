@@ -1,8 +1,8 @@
 //! Writes histories for other tools: Jepsen's `history.edn`, and our own `history.jsonl`.
 //!
 //! *EDN.* For Jepsen and Knossos, the order of events is the clock. So events must be in order of time, with invocations first among
-//! equal times ([`clock`] returns the sort key). With keys, values are written as `[key value]`, for `jepsen.independent`. Integers are
-//! written as numbers. The registers of Knossos support `read`, `write` and `cas`, and ignore the result of a read if it is nil. So a
+//! equal times ([`clock`] returns the sort key). With keys, values are written as `[key value]`, for `jepsen.independent`. Texts that are
+//! integers are written as numbers, unless an export knows their types. The registers of Knossos support `read`, `write` and `cas`, and ignore the result of a read if it is nil. So a
 //! delete of a register is a `write` of nil, marked with `:delete true`. A failed operation must repeat the value of its invocation, so
 //! the value that a failed compare-and-swap found is written as `:found`.
 //!
@@ -17,6 +17,7 @@ use std::io::{self, BufWriter, Write};
 use reports::record::{EventKind, Nanos};
 
 use super::event::kind_name;
+use super::scalar::Scalar;
 use super::{Event, Function, Value};
 
 const BUFFER_BYTES: usize = 256 * 1024;
@@ -67,10 +68,22 @@ pub fn clock(event: &Event<'_>) -> (Option<Nanos>, bool) {
     (event.time, event.kind != EventKind::Invoke)
 }
 
+/// How keys and values are written in EDN.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Notation {
+    /// They have no types. Integers become numbers, which counters need, and all others texts.
+    Guessed,
+    /// They have no types, and all become texts.
+    Texts,
+    /// They are marked with their types.
+    Marked,
+}
+
 /// Writes a history event by event.
 pub struct Writer<W: Write> {
     out: BufWriter<W>,
     format: Format,
+    notation: Notation,
     line: Vec<u8>,
     events: u64,
     clock: (Option<Nanos>, bool),
@@ -85,12 +98,22 @@ impl<W: Write> Writer<W> {
         Writer {
             out: BufWriter::with_capacity(BUFFER_BYTES, out),
             format,
+            notation: match format {
+                Format::Edn => Notation::Guessed,
+                Format::Jsonl | Format::Porcupine => Notation::Texts,
+            },
             line: Vec::with_capacity(256),
             events: 0,
             clock: (None, false),
             keyed: false,
             expected: HashMap::new(),
         }
+    }
+
+    /// Takes keys and values that are marked with their types.
+    pub(super) fn marked(mut self) -> Writer<W> {
+        self.notation = Notation::Marked;
+        self
     }
 
     /// Writes an event.
@@ -101,9 +124,15 @@ impl<W: Write> Writer<W> {
             Format::Edn => {
                 self.check(event)?;
                 let expected = self.expected_by(event);
-                edn(&mut self.line, event, expected.as_ref(), self.events)?;
+                edn(
+                    &mut self.line,
+                    self.notation,
+                    event,
+                    expected.as_ref(),
+                    self.events,
+                )?;
             }
-            Format::Porcupine => porcupine(&mut self.line, event)?,
+            Format::Porcupine => porcupine(&mut self.line, self.notation, event)?,
         }
         self.line.push(b'\n');
         self.out.write_all(&self.line)?;
@@ -196,6 +225,7 @@ fn json_text(line: &mut Vec<u8>, text: &str) -> io::Result<()> {
 /// Writes an event as EDN. `expected` is the expected value of a failed compare-and-swap that found another one.
 fn edn(
     line: &mut Vec<u8>,
+    notation: Notation,
     event: &Event<'_>,
     expected: Option<&Option<String>>,
     number: u64,
@@ -221,12 +251,12 @@ fn edn(
         event.process
     )?;
     if event.key.is_empty() {
-        edn_value(line, value);
+        edn_value(line, notation, value);
     } else {
         line.push(b'[');
-        edn_scalar(line, event.key);
+        edn_scalar(line, notation, event.key);
         line.push(b' ');
-        edn_value(line, value);
+        edn_value(line, notation, value);
         line.push(b']');
     }
     if event.f == Function::Delete && event.value == Value::Absent {
@@ -236,7 +266,7 @@ fn edn(
         line.extend_from_slice(b", :found ");
         match found {
             None => line.extend_from_slice(b"nil"),
-            Some(found) => edn_scalar(line, found),
+            Some(found) => edn_scalar(line, notation, found),
         }
     }
     if let Some(index) = event.index {
@@ -255,7 +285,7 @@ fn edn(
     Ok(())
 }
 
-fn porcupine(line: &mut Vec<u8>, event: &Event<'_>) -> io::Result<()> {
+fn porcupine(line: &mut Vec<u8>, notation: Notation, event: &Event<'_>) -> io::Result<()> {
     let f = match event.f {
         Function::Read => "get",
         Function::Write => "put",
@@ -263,12 +293,9 @@ fn porcupine(line: &mut Vec<u8>, event: &Event<'_>) -> io::Result<()> {
     };
     let (process, kind) = (event.process, kind_name(event.kind));
     write!(line, "{{:process {process}, :type :{kind}, :f :{f}, :key ")?;
-    edn_text(line, event.key);
+    edn_scalar(line, notation, event.key);
     line.extend_from_slice(b", :value ");
-    match &event.value {
-        Value::One(value) => edn_text(line, value),
-        value => edn_value(line, value),
-    }
+    edn_value(line, notation, &event.value);
     if let Some(error) = event.error {
         line.extend_from_slice(b", :error ");
         edn_text(line, error);
@@ -277,18 +304,22 @@ fn porcupine(line: &mut Vec<u8>, event: &Event<'_>) -> io::Result<()> {
     Ok(())
 }
 
-fn edn_value(line: &mut Vec<u8>, value: &Value<'_>) {
+fn edn_value(line: &mut Vec<u8>, notation: Notation, value: &Value<'_>) {
     match value {
         Value::Absent => line.extend_from_slice(b"nil"),
-        Value::One(value) => edn_scalar(line, value),
+        Value::One(value) => edn_scalar(line, notation, value),
         Value::Pair(expected, new) => {
-            edn_vector(line, [expected, new].into_iter().map(|side| side.as_deref()));
+            edn_vector(
+                line,
+                notation,
+                [expected, new].into_iter().map(|side| side.as_deref()),
+            );
         }
-        Value::List(elements) => edn_vector(line, elements.iter().map(|element| Some(&**element))),
+        Value::List(elements) => edn_vector(line, notation, elements.iter().map(|element| Some(&**element))),
     }
 }
 
-fn edn_vector<'a>(line: &mut Vec<u8>, elements: impl Iterator<Item = Option<&'a str>>) {
+fn edn_vector<'a>(line: &mut Vec<u8>, notation: Notation, elements: impl Iterator<Item = Option<&'a str>>) {
     line.push(b'[');
     for (number, element) in elements.enumerate() {
         if number > 0 {
@@ -296,24 +327,29 @@ fn edn_vector<'a>(line: &mut Vec<u8>, elements: impl Iterator<Item = Option<&'a 
         }
         match element {
             None => line.extend_from_slice(b"nil"),
-            Some(element) => edn_scalar(line, element),
+            Some(element) => edn_scalar(line, notation, element),
         }
     }
     line.push(b']');
 }
 
-/// Writes a number if the text is a 64-bit integer in canonical form, otherwise a string.
-fn edn_scalar(line: &mut Vec<u8>, text: &str) {
-    let digits = text.strip_prefix('-').unwrap_or(text);
-    let canonical = text == "0"
-        || digits
-            .bytes()
-            .next()
-            .is_some_and(|first| (b'1'..=b'9').contains(&first));
-    match canonical && text.parse::<i64>().is_ok() {
-        true => line.extend_from_slice(text.as_bytes()),
-        false => edn_text(line, text),
+fn edn_scalar(line: &mut Vec<u8>, notation: Notation, text: &str) {
+    let scalar = match notation {
+        Notation::Marked => Scalar::of(text),
+        Notation::Guessed if is_integer(text) => Scalar::Literal(text),
+        Notation::Guessed | Notation::Texts => Scalar::Text(text),
+    };
+    match scalar {
+        Scalar::Literal(spelling) => line.extend_from_slice(spelling.as_bytes()),
+        Scalar::Text(text) => edn_text(line, text),
     }
+}
+
+/// Whether the text is a 64-bit integer in canonical form.
+fn is_integer(text: &str) -> bool {
+    let digits = text.strip_prefix('-').unwrap_or(text);
+    let canonical = text == "0" || digits.starts_with(|first| matches!(first, '1'..='9'));
+    canonical && text.parse::<i64>().is_ok()
 }
 
 fn edn_text(line: &mut Vec<u8>, text: &str) {

@@ -7,6 +7,7 @@
 use std::borrow::Cow;
 
 use super::error::{ParseError, excerpt};
+use crate::history::scalar;
 
 /// A no-break space in UTF-8.
 const NO_BREAK_SPACE: [u8; 2] = [0xC2, 0xA0];
@@ -152,6 +153,19 @@ impl<'a> Forms<'a> {
     }
 }
 
+/// Marks a value that a user gave; `None` for `nil`. What is not one value of EDN is a text.
+pub(in crate::history) fn edn_value(given: &str) -> Option<Cow<'_, str>> {
+    let mut forms = Forms::new(given, 0);
+    let form = forms.next().ok().flatten();
+    let is_whole = forms.at == given.len() && space_length(given.as_bytes()) == 0;
+    match form.filter(|_| is_whole) {
+        Some(form) if form.kind == Kind::Nil => None,
+        form => form
+            .and_then(|form| form.marked().ok())
+            .or_else(|| Some(scalar::text(given.into()))),
+    }
+}
+
 /// The length of the whitespace and comments at the start of a text.
 pub(super) fn space_length(text: &[u8]) -> usize {
     let mut length = 0;
@@ -185,8 +199,21 @@ impl<'a> Form<'a> {
         })
     }
 
-    /// The value of a number, string or keyword as text.
-    pub(super) fn scalar(&self) -> Result<Cow<'a, str>, ParseError> {
+    /// A key or value with its type.
+    pub(super) fn marked(&self) -> Result<Cow<'a, str>, ParseError> {
+        let text = self.untyped()?;
+        let marked = match self.kind {
+            Kind::Text => scalar::text(text),
+            _ => scalar::edn_literal(&text).into(),
+        };
+        Ok(match self.tag {
+            "" => marked,
+            tag => scalar::tagged(tag, &marked).into(),
+        })
+    }
+
+    /// A number, string or keyword as text.
+    pub(super) fn untyped(&self) -> Result<Cow<'a, str>, ParseError> {
         match self.kind {
             Kind::Keyword | Kind::Atom => Ok(Cow::Borrowed(self.text)),
             Kind::Text if !self.text.contains('\\') => Ok(Cow::Borrowed(self.text)),

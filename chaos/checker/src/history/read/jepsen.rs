@@ -84,7 +84,7 @@ impl JepsenParser {
         let (key, value, inline_error) = match fields.key {
             Some(key) => {
                 let (value, inline_error) = self.value(f, kind, fields.value)?;
-                (key.scalar()?, value, inline_error)
+                (key.marked()?, value, inline_error)
             }
             None => self.subject(process, kind, f, fields.value)?,
         };
@@ -103,7 +103,7 @@ impl JepsenParser {
             index: fields.index.map(|index| index.number()).transpose()?,
             // Clients may use these two names for other purposes, so values of other types are ignored.
             term: fields.term.and_then(|term| term.number().ok()),
-            node: fields.node.and_then(|node| node.scalar().ok()),
+            node: fields.node.and_then(|node| node.untyped().ok()),
             error: fields
                 .error
                 .and_then(reason)
@@ -161,7 +161,7 @@ impl JepsenParser {
         };
         match (pair, form) {
             (Some((key, inner)), _) => {
-                let key = key.scalar()?;
+                let key = key.marked()?;
                 if kind == EventKind::Invoke {
                     self.open.insert(process, key.clone().into_owned());
                 }
@@ -254,7 +254,7 @@ fn reason(form: Form<'_>) -> Option<Cow<'_, str>> {
     match form.kind {
         Kind::Nil => None,
         Kind::Keyword => Some(form.text[1..].into()),
-        _ => Some(form.scalar().unwrap_or(form.text.into())),
+        _ => Some(form.untyped().unwrap_or(form.text.into())),
     }
 }
 
@@ -305,7 +305,7 @@ fn value<'a>(
             Value::Pair(side(&expected)?, side(&new)?)
         }
         Kind::Vector | Kind::Collection => Value::List(elements(form.forms())?),
-        Kind::Keyword | Kind::Atom | Kind::Text => Value::One(form.scalar()?),
+        Kind::Keyword | Kind::Atom | Kind::Text => Value::One(form.marked()?),
         Kind::Map => return Err(form.unexpected("a value, or a list of values")),
     };
     Ok((value, None))
@@ -314,14 +314,14 @@ fn value<'a>(
 fn side<'a>(form: &Form<'a>) -> Result<Option<Cow<'a, str>>, ParseError> {
     match form.kind {
         Kind::Nil => Ok(None),
-        _ => form.scalar().map(Some),
+        _ => form.marked().map(Some),
     }
 }
 
 fn elements(mut forms: Forms<'_>) -> Result<Vec<Cow<'_, str>>, ParseError> {
     let mut elements = Vec::new();
     while let Some(form) = forms.next()? {
-        elements.push(form.scalar()?);
+        elements.push(form.marked()?);
     }
     Ok(elements)
 }

@@ -11,7 +11,7 @@ use serde_json::value::RawValue;
 use super::error::{ParseError, excerpt};
 use super::{Parsed, ParsedEvent, in_any_case};
 use crate::history::event::kind_named;
-use crate::history::{Function, Value};
+use crate::history::{Function, Value, scalar};
 
 /// The raw fields of an event.
 ///
@@ -107,7 +107,8 @@ pub(super) fn parse(line: &str) -> Result<Parsed<'_>, ParseError> {
         let number = part.get().parse::<u64>().ok();
         number.ok_or_else(|| expected(part, "a non-negative integer"))
     };
-    let text = |part| scalar(part).ok_or_else(|| expected(part, "a string or number"));
+    let text = |part| untyped(part).ok_or_else(|| expected(part, "a string or number"));
+    let key = |part| marked(part).ok_or_else(|| expected(part, "a string or number"));
 
     if text(process)? == "nemesis" {
         return Ok(Parsed::Nemesis);
@@ -122,7 +123,7 @@ pub(super) fn parse(line: &str) -> Result<Parsed<'_>, ParseError> {
         process: number(process)?,
         kind: in_any_case(&text(kind)?, kind_named).ok_or_else(one_of)?,
         f,
-        key: parts.key.map(text).transpose()?.unwrap_or_default(),
+        key: parts.key.map(key).transpose()?.unwrap_or_default(),
         value,
         time: parts.time.map(number).transpose()?,
         index: parts.index.map(number).transpose()?,
@@ -133,7 +134,7 @@ pub(super) fn parse(line: &str) -> Result<Parsed<'_>, ParseError> {
 }
 
 /// The text of a string, or the source text of a number or boolean.
-fn scalar(part: &RawValue) -> Option<Cow<'_, str>> {
+fn untyped(part: &RawValue) -> Option<Cow<'_, str>> {
     #[derive(Deserialize)]
     struct Text<'a>(#[serde(borrow)] Cow<'a, str>);
 
@@ -144,15 +145,24 @@ fn scalar(part: &RawValue) -> Option<Cow<'_, str>> {
     }
 }
 
+/// A key or value with its type.
+fn marked(part: &RawValue) -> Option<Cow<'_, str>> {
+    let text = untyped(part)?;
+    Some(match part.get().starts_with('"') {
+        true => scalar::text(text),
+        false => scalar::json_literal(&text).into(),
+    })
+}
+
 /// Parses the value of an event. The error says what was expected.
 fn value(f: Function, part: &RawValue) -> Result<Value<'_>, &'static str> {
-    if let Some(text) = scalar(part) {
+    if let Some(text) = marked(part) {
         return Ok(Value::One(text));
     }
     const EXPECTED: &str = "a value, a list of values or null";
     let elements: Vec<Option<&RawValue>> = serde_json::from_str(part.get()).map_err(|_| EXPECTED)?;
     if f != Function::Cas {
-        let elements = elements.into_iter().map(|element| element.and_then(scalar));
+        let elements = elements.into_iter().map(|element| element.and_then(marked));
         return elements.collect::<Option<_>>().map(Value::List).ok_or(EXPECTED);
     }
     match elements[..] {
@@ -162,7 +172,7 @@ fn value(f: Function, part: &RawValue) -> Result<Value<'_>, &'static str> {
 }
 
 fn side(part: Option<&RawValue>) -> Result<Option<Cow<'_, str>>, &'static str> {
-    part.map(|part| scalar(part).ok_or("a value or null")).transpose()
+    part.map(|part| marked(part).ok_or("a value or null")).transpose()
 }
 
 #[cfg(test)]
@@ -246,7 +256,7 @@ mod tests {
                 prop_assert!(line.contains('\\') || listed, "not scanned: {}", line);
                 return Ok(());
             };
-            same(&scanned.event(&line), &line)?;
+            scanned.with_event(&line, |event| same(&event, &line))?;
         }
 
         /// If the scanner accepts a line with one changed byte, the parser returns the same event.
@@ -258,7 +268,7 @@ mod tests {
                 line.replace_range(at..at + 1, &byte);
             }
             if let Some(scanned) = scan(&line, 0, line.len()) {
-                same(&scanned.event(&line), &line)?;
+                scanned.with_event(&line, |event| same(&event, &line))?;
             }
         }
     }

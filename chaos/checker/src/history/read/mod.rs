@@ -34,8 +34,9 @@ use std::path::Path;
 use reports::record::{EventKind, Nanos};
 use reports::text_file::INVALID_TEXT;
 
-use super::{Event, Function, Value};
+use super::{Event, Function, Value, scalar};
 use collect::Collector;
+pub(super) use edn::edn_value;
 pub use error::ReadError;
 use error::{ParseError, text_before};
 use input::Input;
@@ -112,7 +113,19 @@ impl Reader {
     /// Passes every event to `take` with its line number, counted from one. Stops at the first error.
     ///
     /// `progress` gets the number of bytes read so far and the total, before decompression. A pipe has no total.
+    ///
+    /// An [`Event`] has no types, so the number `4` and the text `"4"` arrive as the same string. To check a file, use
+    /// [`load`](super::load()), which keeps them apart.
     pub fn for_each<E: From<ReadError>>(
+        self,
+        progress: impl FnMut(u64, Option<u64>),
+        mut take: impl FnMut(u64, Event<'_>) -> Result<(), E>,
+    ) -> Result<Summary, E> {
+        self.for_each_marked(progress, |line, event| take(line, scalar::unmarked(event)))
+    }
+
+    /// Like [`Reader::for_each`], but keys and values are marked with their types.
+    pub(super) fn for_each_marked<E: From<ReadError>>(
         mut self,
         mut progress: impl FnMut(u64, Option<u64>),
         mut take: impl FnMut(u64, Event<'_>) -> Result<(), E>,
@@ -157,7 +170,7 @@ impl Reader {
                 return Err(self.malformed(ParseError::new(0, MIXED_TIMES)).into());
             }
             self.summary.events += 1;
-            return take(number, event.event(text));
+            return event.with_event(text, |event| take(number, event));
         }
         let text = match self.lines.text() {
             Ok(text) => text,
@@ -394,7 +407,7 @@ enum Parsed<'a> {
     Nemesis,
 }
 
-/// An event that owns the strings that had escapes.
+/// An event with a marked key and marked values. It owns the strings that are not in the text as they are.
 #[derive(Debug, Clone, PartialEq, Eq)]
 struct ParsedEvent<'a> {
     process: u64,

@@ -8,7 +8,7 @@ use std::num::NonZeroU64;
 
 use reports::record::{EventKind, Nanos};
 
-use crate::history::{Event, Function, NONE, Value};
+use crate::history::{Event, Function, NONE, Value, scalar};
 
 /// An event with spans for its strings.
 #[derive(Debug, Clone)]
@@ -24,6 +24,8 @@ pub(super) struct ScannedEvent {
     error: Option<Span>,
     kind: EventKind,
     f: Function,
+    /// Whether the key or a value is a number. Our own writer has only texts.
+    has_numbers: bool,
 }
 
 #[derive(Debug, Clone, Copy)]
@@ -67,9 +69,21 @@ impl Span {
 }
 
 impl ScannedEvent {
+    /// Passes on the event with its marks.
+    #[inline]
+    pub(super) fn with_event<T>(&self, text: &str, take: impl FnOnce(Event<'_>) -> T) -> T {
+        if !self.has_numbers {
+            return take(self.event(text));
+        }
+        let key = marked(text, self.key.of(text).into());
+        take(scalar::map_event(self.event(text), &key, |value| {
+            marked(text, value)
+        }))
+    }
+
     /// The event, with strings from the scanned `text`.
     #[inline]
-    pub(super) fn event<'a>(&self, text: &'a str) -> Event<'a> {
+    fn event<'a>(&self, text: &'a str) -> Event<'a> {
         let cow = |span: Span| Cow::Borrowed(span.of(text));
         // The event is built in every arm, because moving the value once more costs as much as scanning it.
         let event = |value| Event {
@@ -90,6 +104,15 @@ impl ScannedEvent {
             ScannedValue::Pair(expected, new) => event(Value::Pair(expected.map(cow), new.map(cow))),
             ScannedValue::List(all) => event(Value::List(elements(text, all))),
         }
+    }
+}
+
+/// Marks a slice of the scanned text. It is a number unless it follows a quote.
+fn marked<'a>(text: &str, slice: Cow<'a, str>) -> Cow<'a, str> {
+    let begin = slice.as_ptr() as usize - text.as_ptr() as usize;
+    match text.as_bytes()[begin - 1] {
+        b'"' => slice,
+        _ => scalar::json_literal(&slice).into(),
     }
 }
 
@@ -149,6 +172,7 @@ pub(super) fn scan(text: &str, begin: usize, end: usize) -> Option<ScannedEvent>
         error,
         kind,
         f,
+        has_numbers: scan.has_numbers,
     })
 }
 
@@ -157,12 +181,17 @@ struct Scanner<'a> {
     rest: &'a [u8],
     /// The offset of the end of the line in the text.
     end: usize,
+    has_numbers: bool,
 }
 
 impl<'a> Scanner<'a> {
     fn new(text: &'a str, begin: usize, end: usize) -> Scanner<'a> {
         let rest = &text.as_bytes()[begin..end];
-        Scanner { rest, end }
+        Scanner {
+            rest,
+            end,
+            has_numbers: false,
+        }
     }
 
     #[inline]
@@ -245,6 +274,7 @@ impl<'a> Scanner<'a> {
         }
         let length = self.rest.iter().position(|byte| !byte.is_ascii_digit())?;
         self.ends_number(length)?;
+        self.has_numbers = true;
         let span = self.span(length)?;
         self.rest = &self.rest[length..];
         Some(span)

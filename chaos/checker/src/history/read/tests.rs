@@ -77,7 +77,7 @@ fn json_lines_from_our_writer_and_from_others() {
         ),
         &[
             "1: 3 Invoke write \"k7\" <c3-41> time=12",
-            "3: 3 Ok write \"7\" <1.50> time=14",
+            "3: 3 Ok write \"7\" <1.5> time=14",
             "5: 4 Fail cas \"ä\\n\" a->nil time=16 error=no",
             "6: 5 Ok read \"l\" [\"1\", \"x\"] time=17 index=9 term=2 node=n1",
         ],
