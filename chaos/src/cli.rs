@@ -83,7 +83,7 @@ enum Command {
     Mutants(mutants::MutantArgs),
     /// Remove what a killed run left behind: nodes, and proxies on a toxiproxy-server.
     Heal {
-        /// Run folders [default: all in target/runs that left something behind].
+        /// Runs: their folders, their names, or `latest` [default: all in target/runs that left something behind].
         runs: Vec<PathBuf>,
     },
     /// Print the JSON Schema of scenario files, for editors that complete and check them.

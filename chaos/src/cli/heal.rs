@@ -9,6 +9,7 @@ use super::{EXIT_FAILED, print_stdout, usage_error};
 use crate::runner::{Healed, heal, unhealed};
 
 pub(super) fn main(mut runs: Vec<PathBuf>) -> ExitCode {
+    runs = runs.iter().map(|run| reports::cli::run_path(run)).collect();
     if let Some(absent) = runs.iter().find(|run| !run.is_dir()) {
         return usage_error(format!(
             "error: {} is not a folder; name the folder of a run",

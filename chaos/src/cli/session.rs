@@ -225,6 +225,10 @@ impl<'a> Session<'a> {
             Ok(options) => options,
             Err(error) => return (Vec::new(), Err(error.into())),
         };
+        // At the start, because the run may be killed. If the folder is not free, the run says so.
+        if RunFolder::create(folder).is_ok() {
+            reports::cli::mark_latest(folder, self.layout.root());
+        }
         let display = RunDisplay::new(
             &self.arguments.show,
             self.arguments.json,
@@ -251,12 +255,6 @@ impl<'a> Session<'a> {
             }
             Err(error) => return Err(error.into()),
         };
-        // `latest` is only a convenience, so file systems without links are fine.
-        let _ = self
-            .layout
-            .root()
-            .parent()
-            .map(|root| folder.mark_latest_in(root));
         let run = Run::read(&folder)?;
         let report = folder.file(REPORT_FILE);
         let report = match report.exists() {

@@ -168,6 +168,7 @@ fn record_run(
         interrupt.clone(),
         &|_| {},
     ))?;
+    reports::cli::mark_latest_in_default_root(&result.folder);
     Ok((result.folder.display().to_string(), result.verdict))
 }
 

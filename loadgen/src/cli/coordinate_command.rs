@@ -180,6 +180,7 @@ async fn measure(
     manifest.partial = data.stopped || lost.is_some();
     data.manifest = Some(manifest);
     data.load.thresholds = threshold::results(&args.output.threshold, &data);
+    reports::cli::mark_latest_in_default_root(folder.path());
     let mut recorded = record(folder, data, plan.history);
     let code = finish_run(&args.output, &mut recorded)?;
     match lost {

@@ -179,6 +179,7 @@ async fn record(
     let configuration = configuration(&args.target, &target, &config, history, unreachable);
     let mut manifest = manifest(name, &config, configuration, nodes_then, disk, now_ms);
     folder.write_manifest(&manifest)?;
+    reports::cli::mark_latest_in_default_root(folder.path());
     let write_errors = WriteErrors::default();
     let monitor = Monitor::start(args, &config).await?;
     let (outputs, operations) = outputs(&folder, &args.output, monitor.sink(), &write_errors)?;
@@ -296,10 +297,6 @@ pub(super) fn finish_run(output: &OutputArgs, recorded: &mut Recorded) -> Result
             write_errors.ok_or_note(folder.write_file(REPORT_FILE, reports::render(&run, &detail).as_bytes()))
         }
     };
-    if output.out.is_none() {
-        // A convenience: a file system without links is no reason to fail a finished run.
-        let _ = folder.mark_latest();
-    }
     let finished = summary::RunSummary {
         run: &run,
         data,

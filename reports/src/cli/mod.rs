@@ -27,7 +27,7 @@ use crate::{Manual, OutputFile, printable, render, render_index, summary, with_c
 pub use error::CommandError;
 pub use export::ExportArgs;
 pub use list::ListArgs;
-pub use recorded::run_path;
+pub use recorded::{mark_latest, mark_latest_in_default_root, run_path};
 pub use show::ShowArgs;
 pub use sides::{ComparisonArgs, RUNS_MAX, RecordedRun, Sides};
 

@@ -1,10 +1,16 @@
 //! Finds recorded runs for commands.
 //!
-//! An argument is a folder, or else a name in the default folder for runs, such as `latest`.
+//! An argument is a folder, or else a name in the default folder for runs. `latest` is the newest run, whatever has become of the link.
 
+use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 
+use crate::record::latest::{self, LATEST};
 use crate::record::{DEFAULT_RUNS_ROOT, RecordError, RunFolder};
+use crate::{printable, with_causes};
+
+#[cfg(test)]
+mod tests;
 
 /// Opens the run that the argument names.
 pub(super) fn open(given: &Path) -> Result<RunFolder, RecordError> {
@@ -12,32 +18,94 @@ pub(super) fn open(given: &Path) -> Result<RunFolder, RecordError> {
 }
 
 /// Path of the run or suite that an argument names: a path, or else a name in the default folder for runs.
+///
+/// `latest` and `target/runs/latest` stand for the run that started last, also at the start of a longer path.
 pub fn run_path(given: &Path) -> PathBuf {
-    run_path_in(given, Path::new(DEFAULT_RUNS_ROOT))
+    run_path_in(given, Path::new(""), Path::new(DEFAULT_RUNS_ROOT))
 }
 
-fn run_path_in(given: &Path, root: &Path) -> PathBuf {
-    let named = root.join(given);
+/// Points the link `latest` to a run that begins, and says on standard error if that fails. `top` is the folder of the run, or of its
+/// suite; the link is beside it.
+pub fn mark_latest(run: &Path, top: &Path) {
+    for line in mark_and_describe(run, top) {
+        // The run does not depend on standard error.
+        let _ = writeln!(io::stderr(), "{}", printable(&line));
+    }
+}
+
+/// Like [`mark_latest`], but only for a run in the default folder for runs.
+pub fn mark_latest_in_default_root(run: &Path) {
+    if run.parent().is_some_and(latest::is_default_root) {
+        mark_latest(run, run);
+    }
+}
+
+fn mark_and_describe(run: &Path, top: &Path) -> Vec<String> {
+    let mut lines = Vec::new();
+    let Some(root) = top.parent() else {
+        return lines;
+    };
+    let link = root.join(LATEST);
+    let link = link.display();
+    let moved = |to: &Path| {
+        lines.push(format!(
+            "note: {link} was not a link, and is now {}",
+            to.display()
+        ))
+    };
+    if let Err(error) = latest::mark(run, root, moved) {
+        let (error, run) = (with_causes(&error), run.display());
+        lines.push(format!(
+            "warning: {error}; {link} does not lead to this run, so open its files in {run}"
+        ));
+    }
+    lines
+}
+
+/// `here` is the working directory.
+fn run_path_in(given: &Path, here: &Path, root: &Path) -> PathBuf {
+    let (path, named) = (here.join(given), root.join(given));
+    if let Ok(rest) = given.strip_prefix(LATEST) {
+        // A run with `--out NAME` leaves a link here, which must not hide later runs.
+        let local = here.join(LATEST);
+        let is_ours = latest::is_default_root(here)
+            || (local.is_symlink() && RunFolder::open(&local).is_ok())
+            || latest::is_copy(here);
+        let newest = match (is_ours, local.exists()) {
+            (true, _) => latest::newest(&[here, root]),
+            (false, false) => latest::newest(&[root]),
+            (false, true) => None,
+        };
+        if let Some(run) = newest.filter(|run| !run.starts_with(root.join(LATEST))) {
+            return below(run, rest);
+        }
+    } else if let Some(resolved) = through_latest(&path) {
+        return resolved;
+    }
     // An existing path has priority, because that is what a shell completes.
-    match given.exists() || !named.is_dir() {
-        true => given.to_owned(),
+    match path.exists() || !named.is_dir() {
+        true => path,
         false => named,
     }
 }
 
-#[cfg(test)]
-mod tests {
-    #![allow(clippy::unwrap_used)]
+/// A path with the newest run in the place of its `latest`. Outside of the default folder for runs, that name may be the user's own, so it
+/// is replaced only if it leads nowhere or is the copy of a run.
+fn through_latest(path: &Path) -> Option<PathBuf> {
+    let link = path.ancestors().find(|part| part.ends_with(LATEST))?;
+    let root = link.parent()?;
+    if !(latest::is_default_root(root) || !link.exists() || latest::is_copy(root)) {
+        return None;
+    }
+    // With `--out`, a run or suite may really have this name.
+    let run = latest::newest(&[root]).filter(|run| !run.starts_with(link))?;
+    Some(below(run, path.strip_prefix(link).ok()?))
+}
 
-    use super::*;
-
-    #[test]
-    fn paths_have_priority_over_names_in_the_root() {
-        let root = tempfile::tempdir().unwrap();
-        let run = root.path().join("latest");
-        std::fs::create_dir(&run).unwrap();
-        assert_eq!(run_path_in(Path::new("latest"), root.path()), run);
-        assert_eq!(run_path_in(&run, root.path()), run);
-        assert_eq!(run_path_in(Path::new("absent"), root.path()), Path::new("absent"));
+fn below(run: PathBuf, rest: &Path) -> PathBuf {
+    // Joining an empty path would leave a trailing slash.
+    match rest.as_os_str().is_empty() {
+        true => run,
+        false => run.join(rest),
     }
 }

@@ -40,7 +40,7 @@ pub const VERDICT_FILE: &str = "verdict.json";
 pub const REPORT_FILE: &str = "report.html";
 
 /// A folder with any of these files is a run.
-const RUN_FILES: [&str; 5] = [
+pub(super) const RUN_FILES: [&str; 5] = [
     MANIFEST_FILE,
     HISTORY_FILE,
     LOAD_FILE,
@@ -199,33 +199,6 @@ impl RunFolder {
         let path = self.file(name);
         write_atomically(&path, content)?;
         Ok(path)
-    }
-
-    /// Points the symbolic link `latest`, next to this folder, to it.
-    pub fn mark_latest(&self) -> Result<(), RecordError> {
-        match self.path.parent() {
-            Some(root) => self.mark_latest_in(root),
-            None => Ok(()),
-        }
-    }
-
-    /// Points the symbolic link `latest` in `root`, a parent of this folder, to it.
-    #[cfg(unix)]
-    pub fn mark_latest_in(&self, root: &Path) -> Result<(), RecordError> {
-        let Ok(name) = self.path.strip_prefix(root) else {
-            return Ok(());
-        };
-        if name.as_os_str().is_empty() {
-            return Ok(());
-        }
-        let link = root.join("latest");
-        let new_link = root.join(format!(".latest-{}", std::process::id()));
-        std::os::unix::fs::symlink(name, &new_link).map_err(io_error("link", &new_link))?;
-        fs::rename(&new_link, &link).map_err(|error| {
-            // Do not leave the temporary link behind.
-            let _ = fs::remove_file(&new_link);
-            io_error("link", &link)(error)
-        })
     }
 
     fn write_json<T: Serialize>(&self, name: &str, value: &T) -> Result<(), RecordError> {

@@ -27,6 +27,7 @@ mod gallery;
 mod history;
 mod identity;
 mod journal;
+pub(crate) mod latest;
 mod load;
 mod manifest;
 mod messages;
