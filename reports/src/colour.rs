@@ -46,11 +46,13 @@ impl ColorMode {
 const GOOD: &str = "32";
 const BAD: &str = "31";
 const UNSURE: &str = "33";
+const ALLOWED: &str = "35";
 const FAINT: &str = "2";
 
 /// Prefixes of lines, and their colours.
-const PREFIXES: [(&str, &str); 20] = [
+const PREFIXES: [(&str, &str); 21] = [
     ("PASS", GOOD),
+    ("ALLOWED ANOMALY", ALLOWED),
     ("VALID", GOOD),
     ("VIOLATION", BAD),
     ("LIVENESS VIOLATION", BAD),
@@ -67,7 +69,7 @@ const PREFIXES: [(&str, &str); 20] = [
     ("  violation ", BAD),
     ("  liveness violation ", BAD),
     ("  inconclusive ", UNSURE),
-    ("  not promised ", UNSURE),
+    ("  allowed ", ALLOWED),
     ("  note:", UNSURE),
     ("  rerun:", FAINT),
 ];

@@ -135,6 +135,12 @@ pub(crate) fn three_digits(value: f64) -> String {
     }
 }
 
+/// Whether text from a record may be the target of a link.
+pub(crate) fn is_link(text: &str) -> bool {
+    let is_plain = |c: char| c.is_ascii_alphanumeric() || "-._/#:".contains(c);
+    text.starts_with("https://") && text.chars().all(is_plain)
+}
+
 /// The name of a role.
 pub(crate) fn role(role: Role) -> &'static str {
     match role {
@@ -155,7 +161,7 @@ pub(crate) fn check_status(status: CheckStatus) -> &'static str {
         CheckStatus::Liveness => "liveness violation",
         CheckStatus::Inconclusive => "inconclusive",
         CheckStatus::Skipped => "skipped",
-        CheckStatus::NotPromised => "not promised",
+        CheckStatus::NotPromised => "allowed",
     }
 }
 

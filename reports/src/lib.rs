@@ -52,6 +52,7 @@ pub use html::{ComparedRuns, ComparisonHeadline, render, render_comparison, rend
 pub use manual::Manual;
 pub use output_file::OutputFile;
 pub use record::statistic;
+pub use view::JudgedRun;
 
 use detail::Detail;
 use record::{REPORT_FILE, RecordError, Run, RunFolder};
@@ -64,5 +65,5 @@ pub fn render_folder(folder: &RunFolder) -> Result<PathBuf, RecordError> {
 /// Writes `report.html` for a run that is already in memory; returns its path.
 pub fn write_report(folder: &RunFolder, run: &Run) -> Result<PathBuf, RecordError> {
     let detail = Detail::read(folder, run);
-    folder.write_file(REPORT_FILE, render(run, &detail).as_bytes())
+    folder.write_file(REPORT_FILE, JudgedRun::read(folder, run).page(&detail).as_bytes())
 }

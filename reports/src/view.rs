@@ -3,6 +3,7 @@
 //! Both use this module, so they agree. Contradictions in a record become notes, so that no run looks better than its
 //! record. Pure: no clock, no disk.
 
+mod findings;
 mod headline;
 mod notes;
 
@@ -15,7 +16,9 @@ use crate::record::{
     OutcomeKind, Percentiles, Role, Run,
 };
 
-pub(crate) use headline::{Headline, Tone, doubt, headline, load_headline};
+pub use findings::JudgedRun;
+pub(crate) use findings::{Finding, PROOF_COLUMNS, claim, operation_text, proof_rows, shortened};
+pub(crate) use headline::{ALLOWED_ANOMALY, Opening, Tone, doubt, headline, load_headline};
 pub(crate) use notes::{notes, notes_without_latencies};
 
 /// Totals of the load, from `load.json` or else from the history.

@@ -238,7 +238,9 @@ fn markdown_lists_failed_checks_with_escaped_text() {
     let text = String::from_utf8(output.stdout).unwrap();
     assert!(text.starts_with("### stale-leader: violation\n"), "{text}");
     assert!(
-        text.contains("**violation**: linearizable") && text.contains("| **not shown** |"),
+        text.contains("**proof:** key k7: ")
+            && !text.contains("inconclusive")
+            && text.contains("| **not shown** |"),
         "{text}"
     );
 }

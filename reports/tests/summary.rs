@@ -344,35 +344,24 @@ fn a_write_gap_after_the_first_write_counts_as_well() {
 #[test]
 fn a_failed_run_shows_what_failed_and_its_proof_once() {
     let mut run = Run::read(&fixture("chaos-violation")).unwrap();
-    let witness = "Process 11 read “c3-41” from n2 at 8.137 s, but the write of “c5-12” was acknowledged by n1 at \
-                   8.120 s, before that read began, and nobody wrote “c3-41” again.";
-    let proof = format!("  witness: {witness}");
+    let lines = brief(&run, "");
     let expected = [
         "VIOLATION  A read on k7 returned a value that had been overwritten before the read began.",
-        "  violation    linearizable: k7 is not linearizable; 15 other keys are.",
-        "  inconclusive recovers_within: One fault was never confirmed healed.",
-        proof.as_str(),
+        "  proof:   key k7: Process 11 read ",
+        "              invoked   completed  node  operation ",
+        "           8.",
+    ];
+    for (line, beginning) in lines.iter().zip(expected) {
+        assert!(line.starts_with(beginning), "{lines:#?}");
+    }
+    let expected = [
         "  load:   289/s ok of 300/s offered; 4,342 ok, 97 failed, 61 unknown",
         "  faults: 1 of 2 took effect; until the end of the load, no write that began after latency +20 ms to n3 succeeded",
         "  rerun:  chaos run scenarios/stale-leader.yaml --seed 7",
     ];
-    assert_eq!(brief(&run, ""), expected);
-    // The reason of a run is usually its first failed check, or the proof of it.
-    for (reason, missing) in [
-        (format!("linearizable: {witness} (k7)"), "witness:"),
-        (
-            "recovers_within: One fault was never confirmed healed.".to_owned(),
-            "inconclusive",
-        ),
-    ] {
-        run.verdict.as_mut().unwrap().reason = reason;
-        let lines = brief(&run, "");
-        assert_eq!(lines.len(), expected.len() - 1, "{lines:#?}");
-        assert!(
-            !lines.iter().any(|line| line.trim_start().starts_with(missing)),
-            "{lines:#?}"
-        );
-    }
+    assert_eq!(lines[lines.len() - 3..], expected);
+    // `recovers_within` could not decide.
+    assert!(!lines.concat().contains("inconclusive"), "{lines:#?}");
     // There is no recovery from a fault that never happened.
     run.timeline.as_mut().unwrap().faults[1].injected = None;
     let recovered = "  faults: 1 of 2 took effect; slowest recovery: 655 ms to the first write after isolate leader n2 (drop)";
@@ -381,18 +370,14 @@ fn a_failed_run_shows_what_failed_and_its_proof_once() {
     assert!(brief(&run, "").contains(&"  faults: 1 of 2 took effect".to_owned()));
 }
 
-/// If the run passes, its reason says so. Otherwise the reason is something else.
 #[test]
-fn a_broken_guarantee_that_is_not_promised_is_shown_once() {
+fn an_allowed_anomaly_is_shown_beside_another_outcome() {
     let mut run = Run::read(&fixture("chaos-violation")).unwrap();
     let verdict = run.verdict.as_mut().unwrap();
     verdict.outcome = Outcome::Inconclusive;
     verdict.reason = "recovers_within: One fault was never confirmed healed.".to_owned();
     let check = &mut verdict.checks[0];
     (check.status, check.witness) = (CheckStatus::NotPromised, None);
-    let line = "  not promised linearizable: k7 is not linearizable; 15 other keys are.".to_owned();
+    let line = "  allowed      linearizable: k7 is not linearizable; 15 other keys are.".to_owned();
     assert!(brief(&run, "").contains(&line), "{:#?}", brief(&run, ""));
-    run.verdict.as_mut().unwrap().reason =
-        "linearizable: k7 is not linearizable; 15 other keys are. …".to_owned();
-    assert!(!brief(&run, "").contains(&line));
 }

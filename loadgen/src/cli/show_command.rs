@@ -16,7 +16,7 @@ pub(super) fn show(args: &ShowArgs) -> Result<u8, CommandError> {
         let page = finished.folder.file(REPORT_FILE);
         lines.extend(page.is_file().then(|| format!("  page:   {}", page.display())));
         let lines = lines.iter().map(|line| reports::printable(line) + "\n");
-        reports::full_summary(&finished.run) + &lines.collect::<String>()
+        finished.judged().full_summary() + &lines.collect::<String>()
     })?;
     Ok(0)
 }

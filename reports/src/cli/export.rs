@@ -48,7 +48,11 @@ impl ExportArgs {
         }
         // Most formats have no place for it.
         if let Some(doubt) = view::doubt(&run.run) {
-            note(&format!("{}: {}", doubt.word.to_lowercase(), doubt.reason));
+            note(&format!(
+                "{}: {}",
+                doubt.word.to_lowercase(),
+                doubt.reason.lines().next().unwrap_or_default()
+            ));
         }
         for caveat in self.format.caveats(&run) {
             note(&caveat);

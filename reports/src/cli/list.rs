@@ -53,6 +53,8 @@ struct Row {
     headline: &'static str,
     /// Whether the record is incomplete; unknown if only the manifest is missing.
     partial: Option<bool>,
+    /// Whether the verdict is a pass only because the manual of the store allows what was found.
+    allowed_anomaly: bool,
 }
 
 impl ListArgs {
@@ -158,6 +160,7 @@ fn row(path: &Path, notes: &mut Vec<String>) -> Result<Row, RecordError> {
             .map(|(statistic, point)| (statistic.name, latencies.and_then(|all| all.at(point))))
             .collect(),
         verdict: headline.name,
+        allowed_anomaly: headline.tone == view::Tone::Allowed,
         headline: headline.word,
         partial: match headline.name {
             "partial" => Some(true),

@@ -22,7 +22,7 @@ use crate::detail::Detail;
 use crate::formats::{FinishedRun, Selection, named};
 use crate::index::{Index, benchmarks};
 use crate::record::{DEFAULT_RUNS_ROOT, Run, io_error};
-use crate::{Manual, OutputFile, printable, render, render_index, summary, with_causes, write_report};
+use crate::{JudgedRun, Manual, OutputFile, printable, render_index, with_causes, write_report};
 
 pub use error::CommandError;
 pub use export::ExportArgs;
@@ -112,7 +112,7 @@ impl Command {
     fn run(self) -> Result<(), CommandError> {
         match self {
             Command::Render { run, out } => render_run(&run, out),
-            Command::Show(arguments) => arguments.run(|finished| summary(&finished.run)),
+            Command::Show(arguments) => arguments.run(|finished| finished.judged().summary()),
             Command::List(arguments) => arguments.run(),
             Command::Export(arguments) => arguments.run(),
             Command::Compare(arguments) => arguments.run(),
@@ -133,7 +133,10 @@ fn render_run(run: &Path, out: Option<PathBuf>) -> Result<(), CommandError> {
     let path = match out {
         None => write_report(&folder, &run)?,
         Some(path) => {
-            write_page(&path, &render(&run, &Detail::read(&folder, &run)))?;
+            write_page(
+                &path,
+                &JudgedRun::read(&folder, &run).page(&Detail::read(&folder, &run)),
+            )?;
             path
         }
     };

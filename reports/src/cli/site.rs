@@ -10,6 +10,7 @@ use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 
 use super::{CommandError, note};
+use crate::JudgedRun;
 use crate::detail::Detail;
 use crate::html::render_in_site;
 use crate::index::{Index, IndexedRun};
@@ -63,7 +64,11 @@ fn report(runs: &Path, run: &IndexedRun) -> Result<String, CommandError> {
     let record = Run::read(&folder)?;
     let folders = page_of(run).components().count() - 1;
     let index = "../".repeat(folders) + PAGE_FILE;
-    Ok(render_in_site(&record, &Detail::read(&folder, &record), &index))
+    Ok(render_in_site(
+        &JudgedRun::read(&folder, &record),
+        &Detail::read(&folder, &record),
+        &index,
+    ))
 }
 
 /// Prints the notes, which name folders of this machine, and leaves their number to the page.

@@ -21,7 +21,7 @@ pub struct CheckComparison {
 pub struct Tally {
     /// The check passed.
     pub passed: u64,
-    /// A safety or liveness violation was found.
+    /// A safety or liveness violation was found, or an allowed anomaly.
     pub broken: u64,
     /// The check was inconclusive.
     pub undecided: u64,
@@ -37,9 +37,8 @@ impl Tally {
 
     fn add(&mut self, status: CheckStatus) {
         let count = match status {
-            // Nothing that a store promises is broken.
-            CheckStatus::Pass | CheckStatus::NotPromised => &mut self.passed,
-            CheckStatus::Violation | CheckStatus::Liveness => &mut self.broken,
+            CheckStatus::Pass => &mut self.passed,
+            CheckStatus::Violation | CheckStatus::Liveness | CheckStatus::NotPromised => &mut self.broken,
             CheckStatus::Inconclusive => &mut self.undecided,
             CheckStatus::Skipped => &mut self.skipped,
         };

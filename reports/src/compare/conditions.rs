@@ -270,7 +270,9 @@ pub fn options(configuration: &Value) -> BTreeMap<String, Value> {
     let matters = |path: &str| {
         let last = path.rsplit('.').next().unwrap_or(path);
         let is_location = path == "target" || path == "agents" || path.starts_with("agents.");
-        !is_location && !HARMLESS.contains(&last) && !NOT_OPTIONS.contains(&last)
+        // They follow from the options, or only change the verdict.
+        let is_derived = path.starts_with("cluster.in_force") || path.starts_with("checks.demanded");
+        !is_location && !is_derived && !HARMLESS.contains(&last) && !NOT_OPTIONS.contains(&last)
     };
     let settings = settings(configuration);
     let allowed = settings.get(ALLOW_UNREACHABLE).and_then(|value| value.as_bool());

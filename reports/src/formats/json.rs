@@ -20,6 +20,7 @@ impl Format for Json {
 
     fn write(&self, finished: &FinishedRun, out: &mut dyn Write) -> Result<(), FormatError> {
         let run = &finished.run;
+        let anomalies = finished.judged().anomalies;
         let document = json!({
             // Lossy, because JSON strings are Unicode, but file names may not be.
             "folder": finished.folder.path().to_string_lossy(),
@@ -27,7 +28,7 @@ impl Format for Json {
             "load": run.load,
             "resources": run.resources,
             "timeline": run.timeline,
-            "verdict": run.verdict,
+            "verdict": run.verdict.as_ref().map(|verdict| verdict.document(&anomalies)),
             "notes": run.notes,
         });
         Ok(writeln!(out, "{document:#}")?)

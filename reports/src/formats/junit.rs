@@ -1,6 +1,7 @@
 //! Checks and thresholds of a run as test results, in JUnit's XML format.
 //!
-//! Every check or threshold is a test case. A violated one is a *failure*, an undecided one is *skipped*.
+//! Every check or threshold is a test case. A violated one is a *failure*, an undecided one is *skipped*. So is one that
+//! found an allowed anomaly: JUnit has no other result that neither fails a job nor is green.
 
 use std::io::Write;
 use std::time::Duration;
@@ -11,6 +12,7 @@ use super::suite::{NotWritten, junit};
 use super::{FinishedRun, Format, FormatError};
 use crate::format;
 use crate::record::{CheckStatus, Run, Suite, ThresholdVerdict};
+use crate::view::ALLOWED_ANOMALY;
 
 /// JUnit's XML format.
 pub(super) struct Junit;
@@ -57,15 +59,21 @@ fn cases(run: &Run) -> Vec<TestCase> {
     let checks = run.verdict.iter().flat_map(|verdict| &verdict.checks);
     let checks = checks.map(|check| {
         let status = match check.status {
-            CheckStatus::Pass | CheckStatus::NotPromised => TestCaseStatus::success(),
+            CheckStatus::Pass => TestCaseStatus::success(),
             CheckStatus::Violation | CheckStatus::Liveness => failure(),
-            CheckStatus::Inconclusive | CheckStatus::Skipped => TestCaseStatus::skipped(),
+            CheckStatus::Inconclusive | CheckStatus::Skipped | CheckStatus::NotPromised => {
+                TestCaseStatus::skipped()
+            }
+        };
+        let detail = match check.status {
+            CheckStatus::NotPromised => format!("{}: {}", ALLOWED_ANOMALY.to_uppercase(), check.detail),
+            _ => check.detail.clone(),
         };
         (
             check.name.as_str(),
             status,
             format::check_status(check.status),
-            &check.detail,
+            detail,
         )
     });
     let thresholds = run.load.iter().flat_map(|load| &load.thresholds);
@@ -75,9 +83,14 @@ fn cases(run: &Run) -> Vec<TestCase> {
             ThresholdVerdict::Fail => (failure(), "fail"),
             ThresholdVerdict::Inconclusive => (TestCaseStatus::skipped(), "inconclusive"),
         };
-        (threshold.expression.as_str(), status, word, &threshold.reason)
+        (
+            threshold.expression.as_str(),
+            status,
+            word,
+            threshold.reason.clone(),
+        )
     });
-    let case = |(name, mut status, word, detail): (&str, TestCaseStatus, &'static str, &String)| {
+    let case = |(name, mut status, word, detail): (&str, TestCaseStatus, &'static str, String)| {
         if !matches!(status, TestCaseStatus::Success { .. }) {
             status.set_message(detail.as_str());
             status.set_type(word);

@@ -6,8 +6,8 @@ use super::suite::{escaped, markdown, one_line};
 use super::text::rerun_command;
 use super::{FinishedRun, Format, FormatError};
 use crate::format;
-use crate::record::{CheckStatus, Run, Suite};
-use crate::view::{self, Traffic};
+use crate::record::{Run, Suite};
+use crate::view::{self, Finding, JudgedRun, PROOF_COLUMNS, Traffic};
 
 /// Markdown summary.
 pub(super) struct Markdown;
@@ -22,7 +22,7 @@ impl Format for Markdown {
     }
 
     fn write(&self, finished: &FinishedRun, out: &mut dyn Write) -> Result<(), FormatError> {
-        Ok(out.write_all(run_markdown(&finished.run).as_bytes())?)
+        Ok(out.write_all(document(&finished.judged()).as_bytes())?)
     }
 
     fn write_suite(&self, suite: &Suite, out: &mut dyn Write) -> Result<(), FormatError> {
@@ -35,14 +35,20 @@ const ROWS_MAX: usize = 100;
 
 /// Verdict, key numbers, failed checks, faults, and the command to repeat the run.
 pub fn run_markdown(run: &Run) -> String {
-    let headline = view::headline(run);
+    document(&JudgedRun::of(run))
+}
+
+fn document(judged: &JudgedRun<'_>) -> String {
+    let (run, opening) = (judged.run, judged.opening());
+    let headline = &opening.headline;
     let mut text = format!(
         "### {}: {}\n\n{}\n\n",
         escaped(run.name()),
         headline.word.to_lowercase(),
         escaped(&headline.reason)
     );
-    for note in view::notes(run) {
+    text += &opening.leading.as_ref().map(finding).unwrap_or_default();
+    for note in opening.statements.iter().cloned().chain(view::notes(run)) {
         text += &format!("- {}\n", escaped(&note));
     }
     let numbers = view::key_numbers(run, Traffic::of(run).as_ref());
@@ -59,19 +65,56 @@ pub fn run_markdown(run: &Run) -> String {
     }
     // An indented code block cannot be closed by its content.
     let command = rerun_command(run).map(|command| format!("\n    {}\n", one_line(&command)));
-    text + &checks(run) + &faults(run) + &command.unwrap_or_default()
+    text + &others(&opening.others) + &faults(run) + &command.unwrap_or_default()
 }
 
-fn checks(run: &Run) -> String {
-    let checks = run.verdict.iter().flat_map(|verdict| &verdict.checks);
-    let not_passed = checks.filter(|check| !matches!(check.status, CheckStatus::Pass | CheckStatus::Skipped));
+/// Its proof, its cause, and what the store promises.
+fn finding(finding: &Finding<'_>) -> String {
     let mut text = String::new();
-    for check in not_passed.take(ROWS_MAX) {
-        let status = format::check_status(check.status);
+    if let Some(witness) = finding.witness {
         text += &format!(
-            "\n- **{status}**: {}: {}",
-            escaped(&check.name),
-            escaped(&check.detail)
+            "**proof:** key {}: {}\n\n",
+            escaped(&witness.key),
+            escaped(view::claim(witness))
+        );
+        let rows = view::proof_rows(witness);
+        if let Some(columns) = rows.first().map(Vec::len) {
+            text += &format!(
+                "| {} |\n|{}\n",
+                PROOF_COLUMNS[..columns].join(" | "),
+                "---|".repeat(columns)
+            );
+            for row in rows {
+                let cells: Vec<String> = row.iter().map(|cell| escaped(cell)).collect();
+                text += &format!("| {} |\n", cells.join(" | "));
+            }
+            text.push('\n');
+        }
+    }
+    for (label, fact) in finding.facts() {
+        text += &format!("- **{label}:** {}\n", escaped(fact));
+    }
+    if let Some((label, promise)) = finding.promise {
+        let source = match format::is_link(&promise.source) {
+            true => format!("<{}>", promise.source),
+            false => escaped(&promise.source),
+        };
+        text += &format!("- **{label}:** {} ({source})\n", escaped(&promise.words));
+    }
+    text
+}
+
+fn others(findings: &[Finding<'_>]) -> String {
+    let mut text = String::new();
+    for finding in findings.iter().take(ROWS_MAX) {
+        let what = match finding.detail {
+            Some(detail) => format!("{}: {detail}", finding.check),
+            None => finding.headline.clone(),
+        };
+        text += &format!(
+            "\n- **{}**: {}",
+            format::check_status(finding.status),
+            escaped(&what)
         );
     }
     if text.is_empty() { text } else { text + "\n" }

@@ -29,6 +29,7 @@ use clap::builder::PossibleValue;
 
 use crate::hlog::IntervalLog;
 use crate::record::{LOAD_FILE, Load, RecordError, Run, RunFolder, Suite};
+use crate::view::JudgedRun;
 
 pub use markdown::run_markdown;
 pub(crate) use selection::with_histograms;
@@ -94,6 +95,11 @@ pub struct FinishedRun {
 }
 
 impl FinishedRun {
+    /// The run with the anomalies behind its verdict.
+    pub fn judged(&self) -> JudgedRun<'_> {
+        JudgedRun::read(&self.folder, &self.run)
+    }
+
     /// Reads the data that a format needs.
     pub fn read(
         folder: RunFolder,

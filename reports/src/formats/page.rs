@@ -19,6 +19,6 @@ impl Format for Html {
 
     fn write(&self, finished: &FinishedRun, out: &mut dyn Write) -> Result<(), FormatError> {
         let detail = Detail::read(&finished.folder, &finished.run);
-        Ok(out.write_all(crate::render(&finished.run, &detail).as_bytes())?)
+        Ok(out.write_all(finished.judged().page(&detail).as_bytes())?)
     }
 }

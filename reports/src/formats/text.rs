@@ -5,6 +5,7 @@
 //! removed. The JSON form has a version, and fields are only added.
 
 mod brief;
+mod verdict;
 
 use std::io::{self, Write};
 
@@ -19,7 +20,7 @@ use crate::record::{
     RunKind, Suite,
 };
 use crate::statistics::QUANTILE_SCALE;
-use crate::view::{self, Headline, Traffic};
+use crate::view::{self, JudgedRun, Opening, Traffic};
 
 pub use brief::brief_summary;
 
@@ -36,7 +37,7 @@ impl Format for Text {
     }
 
     fn write(&self, finished: &FinishedRun, out: &mut dyn Write) -> Result<(), FormatError> {
-        Ok(out.write_all(summary(&finished.run).as_bytes())?)
+        Ok(out.write_all(finished.judged().summary().as_bytes())?)
     }
 
     fn write_suite(&self, suite: &Suite, out: &mut dyn Write) -> Result<(), FormatError> {
@@ -65,7 +66,7 @@ impl Format for Summary {
     }
 
     fn write(&self, finished: &FinishedRun, out: &mut dyn Write) -> Result<(), FormatError> {
-        let mut document = summary_json(&finished.run);
+        let mut document = finished.judged().summary_json();
         // Lossy, because JSON strings are Unicode, but file names may not be.
         document["folder"] = json!(finished.folder.path().to_string_lossy());
         Ok(writeln!(out, "{document:#}")?)
@@ -84,6 +85,8 @@ pub const SUMMARY_VERSION: u32 = 1;
 pub const LINES_MAX: usize = 20;
 
 const CHECKS_MAX: usize = 5;
+/// Lines below the headline of a [`summary`].
+const FACTS_MAX: usize = 4;
 
 /// The most lines of a summary, in total and of two kinds.
 struct Limits {
@@ -94,30 +97,70 @@ struct Limits {
 
 /// Summary of a run in at most [`LINES_MAX`] lines.
 pub fn summary(run: &Run) -> String {
-    let limits = Limits {
-        lines: LINES_MAX,
-        checks: CHECKS_MAX,
-        notes: 3,
-    };
-    limited_summary(run, &limits)
+    JudgedRun::of(run).summary()
 }
 
 /// The same with all notes, checks and faults.
 pub fn full_summary(run: &Run) -> String {
-    let limits = Limits {
-        lines: usize::MAX,
-        checks: usize::MAX,
-        notes: usize::MAX,
-    };
-    limited_summary(run, &limits)
+    JudgedRun::of(run).full_summary()
 }
 
-fn limited_summary(run: &Run, limits: &Limits) -> String {
-    let mut lines = vec![first_line(&view::headline(run)), description(run)];
+impl JudgedRun<'_> {
+    /// Like [`summary`].
+    pub fn summary(&self) -> String {
+        let limits = Limits {
+            lines: LINES_MAX,
+            checks: CHECKS_MAX,
+            notes: 3,
+        };
+        let opening = self.opening();
+        let mut lines = vec![verdict::first_line(&opening)];
+        let facts = opening.leading.iter().flat_map(verdict::facts);
+        lines.extend(facts.chain(verdict::statements(&opening)).take(FACTS_MAX));
+        limited_summary(self.run, lines, &limits)
+    }
+
+    /// Like [`full_summary`].
+    pub fn full_summary(&self) -> String {
+        let limits = Limits {
+            lines: usize::MAX,
+            checks: usize::MAX,
+            notes: usize::MAX,
+        };
+        let opening = Opening {
+            // They are among the checks.
+            others: Vec::new(),
+            ..self.opening()
+        };
+        limited_summary(self.run, verdict::lines(&opening), &limits)
+    }
+
+    /// Only the verdict, as summaries begin.
+    pub fn verdict_text(&self) -> String {
+        joined(&verdict::lines(&self.opening()))
+    }
+
+    /// Like [`summary_json`].
+    pub fn summary_json(&self) -> Value {
+        let mut document = summary_json(self.run);
+        if self.run.verdict.is_some() {
+            document["anomalies"] = json!(self.anomalies);
+        }
+        document
+    }
+}
+
+/// `lines` has the verdict.
+fn limited_summary(run: &Run, mut lines: Vec<String>, limits: &Limits) -> String {
+    lines.push(description(run));
     add_notes(&mut lines, view::notes(run), limits.notes);
     let mut checks: Vec<_> = run.verdict.iter().flat_map(|v| &v.checks).collect();
     // Failed checks first, because not all may fit.
-    checks.sort_by_key(|c| matches!(c.status, CheckStatus::Pass | CheckStatus::Skipped));
+    checks.sort_by_key(|check| match check.status {
+        CheckStatus::Violation | CheckStatus::Liveness | CheckStatus::NotPromised => 0,
+        CheckStatus::Inconclusive => 1,
+        CheckStatus::Pass | CheckStatus::Skipped => 2,
+    });
     limited(&mut lines, checks, limits.checks, "check", check_line);
     if let Some(traffic) = Traffic::of(run) {
         lines.push(load_line(&traffic) + &missed_reads(run) + &run_statistics(run));
@@ -140,11 +183,6 @@ fn limited_summary(run: &Run, limits: &Limits) -> String {
     });
     lines.extend(rerun);
     joined(&lines)
-}
-
-/// The verdict and its reason.
-fn first_line(headline: &Headline) -> String {
-    format!("{}  {}", headline.word.to_uppercase(), headline.reason)
 }
 
 fn add_notes(lines: &mut Vec<String>, notes: Vec<String>, max: usize) {
@@ -375,6 +413,9 @@ pub fn summary_json(run: &Run) -> Value {
         },
         "bottleneck": resources.and_then(|of| of.bottleneck.as_ref()),
     });
+    if let Some(verdict) = &run.verdict {
+        document["allowed_anomaly"] = json!(verdict.is_allowed_anomaly());
+    }
     if let Some(load) = &run.load {
         document["thresholds"] = json!(load.thresholds);
         document["outcomes"] = json!(load.total.as_ref().map(|total| &total.outcomes));

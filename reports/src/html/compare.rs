@@ -90,7 +90,7 @@ impl ComparedRuns<'_> {
                     None => format!(" Performance was not compared: {}", self.refusal()),
                 };
                 let broken = found_in_new(&self.checks, |tally| tally.broken);
-                let reason = format!("The new runs have violations: {broken}.{numbers}");
+                let reason = format!("Checks fail in the new runs: {broken}.{numbers}");
                 ("bad", "✗", "Broken", reason)
             }
             None => ("warning", "?", "Not comparable", sentence(&self.refusal())),
@@ -236,7 +236,7 @@ fn checks(all: &[CheckComparison]) -> Markup {
 
 fn tally(tally: &Tally) -> Markup {
     let (class, icon, count, word) = match tally {
-        Tally { broken: 1.., .. } => ("bad", "✗", tally.broken, "violation"),
+        Tally { broken: 1.., .. } => ("bad", "✗", tally.broken, "failed"),
         Tally { undecided: 1.., .. } => ("warning", "?", tally.undecided, "inconclusive"),
         Tally { passed: 1.., .. } => ("good", "✓", tally.passed, "pass"),
         _ => return html! { span.muted { "skipped" } },

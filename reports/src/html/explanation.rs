@@ -42,7 +42,10 @@ fn property(verdict: &Verdict) -> Option<&'static str> {
         Outcome::Pass if has(verdict, CheckStatus::NotPromised) => check.status == CheckStatus::NotPromised,
         _ => !matches!(check.status, CheckStatus::Skipped | CheckStatus::NotPromised),
     };
-    verdict.checks.iter().filter(decided).find_map(property_of)
+    let mut checks: Vec<&Check> = verdict.checks.iter().filter(decided).collect();
+    // Lost writes lead the verdict, although they fail other checks too.
+    checks.sort_by_key(|check| check.name != "lost_writes" || check.witness.is_none());
+    checks.into_iter().find_map(property_of)
 }
 
 fn has(verdict: &Verdict, status: CheckStatus) -> bool {
@@ -59,6 +62,7 @@ fn property_of(check: &Check) -> Option<&'static str> {
         "linearizable_writes" => {
             "Writes take effect one after the other, and a conditional one only if its condition holds at that moment."
         }
+        "monotonic_reads" => "A node never returns an older value than it has returned before.",
         "lost_writes" => {
             "An acknowledged write is never lost: in the end, its value is there, or that of a later write."
         }
@@ -134,8 +138,9 @@ fn meaning(verdict: &Verdict) -> Option<&'static str> {
         }
         Outcome::Pass if has(verdict, CheckStatus::Inconclusive) => return None,
         Outcome::Pass if has(verdict, CheckStatus::NotPromised) => {
-            "This did not hold; the verdict above says how. The documentation of the store does not promise it, so the run \
-             passes. An application that needs it cannot rely on this store with these settings."
+            "This did not hold; the verdict above says how. The manual of the store allows it, so the exit code is 0. An \
+             application that needs it cannot rely on this store with these settings. To fail such a run, name the check in \
+             the scenario, or use --strict."
         }
         Outcome::Pass => {
             "The store passed every check that this run made. With other faults, or the same ones at other moments, a check \
@@ -211,7 +216,7 @@ mod tests {
         let cases = [
             (Outcome::Violation, Violation, "never lost", "failed this test"),
             (Outcome::Liveness, Liveness, "never lost", "did not work"),
-            (Outcome::Pass, NotPromised, "never lost", "does not promise"),
+            (Outcome::Pass, NotPromised, "never lost", "allows it"),
             (Outcome::Pass, Pass, "single copy", "passed every check"),
             (Outcome::Inconclusive, Inconclusive, "single copy", "says why"),
             (Outcome::Error, Liveness, "single copy", "could not be completed"),

@@ -41,6 +41,8 @@ fn row(cell: &GalleryCell) -> Markup {
             td { (expected) }
             td {
                 @match cell.is_as_expected() {
+                    Some(true) if cell.found > 0 && cell.documented.is_some() => (tables::badge("allowed", "!", "allowed anomaly")),
+                    Some(true) if cell.found > 0 => (tables::badge("bad", "✗", "violation")),
                     Some(true) => (tables::badge("good", "✓", "as expected")),
                     Some(false) => (tables::badge("warning", "?", "not as expected")),
                     None => (tables::badge("neutral", "–", cell.missing.as_deref().unwrap_or("no result"))),

@@ -28,6 +28,7 @@ mod record_files;
 mod rows;
 mod shell;
 mod tables;
+mod verdict;
 mod witness;
 
 use maud::{Markup, html};
@@ -43,7 +44,7 @@ use crate::detail::{Detail, Series, Slices};
 use crate::record::statistic::{self, Output, Point};
 use crate::record::{Outcome, Run, RunKind, Timeline};
 use crate::statistics::QUANTILE_SCALE;
-use crate::view::{self, Headline, Tone, Traffic};
+use crate::view::{self, JudgedRun, Opening, Tone, Traffic};
 
 /// The interactive part of a page: one script, concatenated from parts.
 const SCRIPT: &str = concat!(
@@ -63,41 +64,45 @@ const WITNESSES_MAX: usize = 10;
 
 /// Renders the report of a run. Parts that need `detail` are omitted without it.
 pub fn render(run: &Run, detail: &Detail) -> String {
-    page(run, detail, RecordFiles::Beside, &html! {})
+    JudgedRun::of(run).page(detail)
+}
+
+impl JudgedRun<'_> {
+    /// Like [`render`].
+    pub fn page(&self, detail: &Detail) -> String {
+        page(self, detail, RecordFiles::Beside, &html! {})
+    }
 }
 
 /// The same as a page of a site, with a link to the `index`, a relative URL.
-pub(crate) fn render_in_site(run: &Run, detail: &Detail, index: &str) -> String {
+pub(crate) fn render_in_site(run: &JudgedRun<'_>, detail: &Detail, index: &str) -> String {
     let navigation = html! { nav { a href=(index) { "All runs" } } };
     page(run, detail, RecordFiles::Unpublished, &navigation)
 }
 
-fn page(run: &Run, detail: &Detail, files: RecordFiles, navigation: &Markup) -> String {
-    let headline = view::headline(run);
-    let title = format!("{}: {}", headline.word, run.name());
-    let content = html! { (navigation) (body(run, detail, files, &headline)) };
+fn page(judged: &JudgedRun<'_>, detail: &Detail, files: RecordFiles, navigation: &Markup) -> String {
+    let (run, opening) = (judged.run, judged.opening());
+    let title = format!("{}: {}", opening.headline.word, run.name());
+    let content = html! { (navigation) (body(run, detail, files, &opening)) };
     shell::page(&title, &content, SCRIPT)
 }
 
-fn body(run: &Run, detail: &Detail, files: RecordFiles, headline: &Headline) -> Markup {
+fn body(run: &Run, detail: &Detail, files: RecordFiles, opening: &Opening<'_>) -> Markup {
     let traffic = Traffic::of(run);
     let no_timeline = Timeline::default();
     let timeline = run.timeline.as_ref().unwrap_or(&no_timeline);
     let verdict = run.verdict.as_ref().filter(|verdict| !verdict.checks.is_empty());
-    let passed = verdict.is_some_and(|verdict| verdict.outcome == Outcome::Pass);
     let checks = verdict.map(tables::checks).unwrap_or_default();
     html! {
         (title(run))
-        (banner(headline))
+        (verdict::section(opening))
         (explanation::section(run, traffic.as_ref()).unwrap_or_default())
         (caveats(&[view::notes(run), detail.notes.clone()].concat()))
-        // Failed checks come first; if all passed, they are less important.
-        @if !passed { (checks) }
         (key_numbers(run, traffic.as_ref()))
         (charts(run, detail, files, traffic.as_ref(), timeline))
         (witnesses(run, detail, files, timeline))
         (last_messages(run).unwrap_or_default())
-        @if passed { (checks) }
+        (checks)
         @if !timeline.faults.is_empty() { (tables::faults(&timeline.faults, files)) }
         @if let Some(traffic) = traffic.as_ref().filter(|t| !t.operations.is_empty()) {
             @if let Some(slices) = &detail.latencies { (curve::section(slices).unwrap_or_default()) }
@@ -130,19 +135,10 @@ fn title(run: &Run) -> Markup {
     }
 }
 
-fn banner(headline: &Headline) -> Markup {
-    let icon = match headline.tone {
-        Tone::Good => "✓",
-        Tone::Warning => "?",
-        Tone::Bad => "✗",
-        Tone::Neutral => "–",
-    };
-    banner_of(tone_class(headline.tone), icon, headline.word, &headline.reason)
-}
-
 fn tone_class(tone: Tone) -> &'static str {
     match tone {
         Tone::Good => "good",
+        Tone::Allowed => "allowed",
         Tone::Warning => "warning",
         Tone::Bad => "bad",
         Tone::Neutral => "neutral",

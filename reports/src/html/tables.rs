@@ -31,7 +31,7 @@ pub(super) fn checks(verdict: &Verdict) -> Markup {
                         td { (status(check.status)) }
                         td.text {
                             (check.detail)
-                            @if check.witness.is_some() { " " a href="#witness" { "Proof below." } }
+                            @if check.witness.is_some() { " " a href="#witness" { "Proof above." } }
                         }
                     }
                 }
@@ -46,7 +46,7 @@ fn status(status: CheckStatus) -> Markup {
         CheckStatus::Violation | CheckStatus::Liveness => ("bad", "✗"),
         CheckStatus::Inconclusive => ("warning", "?"),
         CheckStatus::Skipped => ("neutral", "–"),
-        CheckStatus::NotPromised => ("warning", "!"),
+        CheckStatus::NotPromised => ("allowed", "!"),
     };
     badge(class, icon, format::check_status(status))
 }

@@ -15,7 +15,8 @@ use super::record_files::RecordFiles;
 use super::rows::text_width;
 use crate::detail::{Operation, WitnessContext};
 use crate::format;
-use crate::record::{Event, EventKind, FaultWindow, Function, Nanos, Value, Witness};
+use crate::record::{Event, EventKind, FaultWindow, Nanos, Witness};
+use crate::view::operation_text;
 
 const TOP: f64 = 6.0;
 const ROW: f64 = 26.0;
@@ -127,7 +128,7 @@ fn bar(invoke: &Event, end: Option<&Event>, time: &TimeAxis, top: f64) -> Markup
     };
     let span = Spanned::new(time, invoke.time, to);
     let (x, width) = (span.x, span.width);
-    let label = sentence(invoke, end);
+    let label = operation_text(invoke, end);
     let inside = text_width(&label) + 8.0 < width;
     // Next to the bar, on the side with more space.
     let (text_x, anchor) = match (inside, RIGHT - (x + width) >= x - LEFT) {
@@ -162,46 +163,6 @@ fn truncated(text: &str, room: f64) -> String {
     text.chars().take(fits - 1).chain(['…']).collect()
 }
 
-/// `read → "a"`, `write "b"`, `cas "a" to "b" → failed`.
-fn sentence(invoke: &Event, end: Option<&Event>) -> String {
-    let request = match (&invoke.f, &invoke.value) {
-        (Function::Cas, Value::Pair(expected, new)) => {
-            format!(
-                "cas {} to {}",
-                quoted(expected.as_deref()),
-                quoted(new.as_deref())
-            )
-        }
-        (f, Value::One(value)) => format!("{} {}", f.as_str(), quoted(Some(value))),
-        (f, _) => f.as_str().to_owned(),
-    };
-    match end {
-        Some(e) if e.kind == EventKind::Ok && e.f == Function::Read => {
-            format!("{request} → {}", result(&e.value))
-        }
-        Some(e) if e.kind == EventKind::Ok => format!("{request} → ok"),
-        Some(e) if e.kind == EventKind::Fail => format!("{request} → failed"),
-        _ => format!("{request} → unknown"),
-    }
-}
-
-fn result(value: &Value) -> String {
-    match value {
-        Value::Absent => "absent".into(),
-        Value::One(value) => quoted(Some(value)),
-        Value::Pair(a, b) => format!("{}, {}", quoted(a.as_deref()), quoted(b.as_deref())),
-        Value::List(all) => all
-            .iter()
-            .map(|one| quoted(Some(one)))
-            .collect::<Vec<_>>()
-            .join(", "),
-    }
-}
-
-fn quoted(value: Option<&str>) -> String {
-    value.map_or_else(|| "absent".into(), |v| format!("“{v}”"))
-}
-
 fn table(operations: &[&Operation]) -> Markup {
     let exact_time = |time: Nanos| format!("{}.{:09} s", time / 1_000_000_000, time % 1_000_000_000);
     html! {
@@ -213,7 +174,7 @@ fn table(operations: &[&Operation]) -> Markup {
                 @let response = end.as_ref();
                 tr {
                     td.number { (invoke.process) }
-                    td.text { (sentence(invoke, response)) }
+                    td.text { (operation_text(invoke, response)) }
                     td.text { (invoke.key) }
                     td.number { (exact_time(invoke.time)) }
                     td.number { @match response { Some(e) => (exact_time(e.time)), None => "never" } }

@@ -32,7 +32,7 @@ pub struct GalleryCell {
     pub version: Option<String>,
     /// Its settings, by name.
     pub with: BTreeMap<String, String>,
-    /// What its documentation says about this, and where; absent if it promises that it never happens.
+    /// The words of the manual that allow what was found, and where they stand; absent for a violation, and if nothing was found.
     pub documented: Option<String>,
     /// The check that finds the problem.
     pub check: String,

@@ -10,7 +10,7 @@
 //! | `resources.json` | [`Resources`] | CPU, memory and disk usage of client and servers, and the bottleneck |
 //! | `timeline.json` | [`Timeline`] | faults with their measured effect; role and term of each node |
 //! | `messages.json` | [`Messages`] | the last messages between nodes, for simulated runs |
-//! | `verdict.json` | [`Verdict`] | the outcome, check by check |
+//! | `verdict.json` | [`Verdict`] | the outcome, check by check, and each [`Anomaly`] |
 //! | `report.html` | | the page |
 //! | `nodes/<id>/` | | data and log of each node; after a [`Halt`] also `state.json`, the last [`NodeSample`] with a response |
 //!
@@ -20,6 +20,7 @@
 //! All times are nanoseconds since the start of the run, from one monotonic clock ([`Nanos`]). Readers ignore unknown
 //! fields and refuse a `schema` above their own [`SCHEMA_VERSION`].
 
+mod anomaly;
 mod digest;
 mod error;
 mod folder;
@@ -45,6 +46,7 @@ mod threshold;
 mod timeline;
 mod verdict;
 
+pub use anomaly::{Anomaly, AnomalyKind, Citation};
 pub use digest::HistoryDigest;
 pub use error::RecordError;
 pub(crate) use error::io_error;

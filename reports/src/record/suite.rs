@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Serialize, Serializer};
 
 use super::folder::{read_document, write_document};
 use super::{Nanos, Outcome, RecordError};
@@ -26,6 +26,7 @@ pub struct Suite {
     /// Planned runs. If fewer are listed, the suite ended early or is still running.
     pub planned: u64,
     /// Finished runs, in order.
+    #[serde(serialize_with = "with_allowed_anomalies")]
     pub runs: Vec<SuiteRun>,
     /// Results by scenario, in order.
     pub scenarios: Vec<ScenarioRuns>,
@@ -53,6 +54,27 @@ pub struct SuiteRun {
     pub reason: String,
     /// Checks that did not pass.
     pub findings: Vec<Finding>,
+}
+
+impl SuiteRun {
+    /// Whether the outcome is [`Outcome::Pass`] only because the manual of the store allows what was found.
+    pub fn is_allowed_anomaly(&self) -> bool {
+        self.outcome == Outcome::Pass && !self.findings.is_empty()
+    }
+}
+
+/// Writes each run with the key `allowed_anomaly`.
+fn with_allowed_anomalies<S: Serializer>(runs: &[SuiteRun], serializer: S) -> Result<S::Ok, S::Error> {
+    #[derive(Serialize)]
+    struct Written<'a> {
+        #[serde(flatten)]
+        run: &'a SuiteRun,
+        allowed_anomaly: bool,
+    }
+    serializer.collect_seq(runs.iter().map(|run| Written {
+        run,
+        allowed_anomaly: run.is_allowed_anomaly(),
+    }))
 }
 
 /// A check that did not pass.
@@ -83,7 +105,7 @@ impl ScenarioRuns {
         self.outcomes.values().sum()
     }
 
-    /// Number of runs that passed.
+    /// Number of runs with the outcome [`Outcome::Pass`], which includes allowed anomalies.
     pub fn passed(&self) -> u64 {
         self.outcomes.get(&Outcome::Pass).copied().unwrap_or(0)
     }

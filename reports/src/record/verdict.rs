@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 pub struct Verdict {
     /// The most severe outcome of all checks.
     pub outcome: Outcome,
-    /// The reason, in one sentence.
+    /// The reason. Its first line is the headline; each further line is another statement.
     pub reason: String,
     /// All requested checks.
     pub checks: Vec<Check>,
@@ -17,7 +17,7 @@ pub struct Verdict {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Outcome {
-    /// All checks passed, all faults had an effect, and there was enough traffic.
+    /// No check failed, all faults had an effect, and there was enough traffic. See also [`Verdict::is_allowed_anomaly`].
     Pass,
     /// Stopped by the user; faults were healed, and the record is partial.
     Interrupted,
@@ -96,7 +96,7 @@ pub enum CheckStatus {
     Inconclusive,
     /// Not checked, because the store does not expose the data it needs.
     Skipped,
-    /// The property does not hold, and the store does not promise it.
+    /// The property does not hold, and the manual of the store allows that in this run.
     NotPromised,
 }
 

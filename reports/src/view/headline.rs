@@ -1,12 +1,20 @@
 //! The verdict of a run, in the same words on every page, list, summary and export.
 
+use super::{Finding, JudgedRun, shortened};
 use crate::format;
-use crate::record::{Counts, Load, LoadVerdict, LoopKind, Operation, OperationLoad, Outcome, Run};
+use crate::record::{
+    CheckStatus, Counts, Load, LoadVerdict, LoopKind, Operation, OperationLoad, Outcome, Run,
+};
+
+/// The word for a run that only passes because the manual of the store allows what was found.
+pub(crate) const ALLOWED_ANOMALY: &str = "Allowed anomaly";
 
 /// Colour of a headline. An icon and a word always say the same.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Tone {
     Good,
+    /// An anomaly that the manual of the store allows.
+    Allowed,
     Warning,
     Bad,
     Neutral,
@@ -36,6 +44,7 @@ impl Headline {
 pub(crate) fn headline(run: &Run) -> Headline {
     if let Some(verdict) = &run.verdict {
         let (tone, word, name) = match verdict.outcome {
+            Outcome::Pass if verdict.is_allowed_anomaly() => (Tone::Allowed, ALLOWED_ANOMALY, "pass"),
             Outcome::Pass => (Tone::Good, "Pass", "pass"),
             Outcome::Violation => (Tone::Bad, "Violation", "violation"),
             Outcome::Liveness => (Tone::Bad, "Liveness violation", "liveness"),
@@ -61,6 +70,57 @@ pub(crate) fn headline(run: &Run) -> Headline {
             "partial",
             "The run was interrupted or never checked, so this page does not show whether the store is correct.",
         ),
+    }
+}
+
+/// The verdict as it is laid out: a headline of one line, and what else it states.
+pub(crate) struct Opening<'a> {
+    pub(crate) headline: Headline,
+    /// Further sentences of the verdict.
+    pub(crate) statements: Vec<String>,
+    /// The finding in the headline.
+    pub(crate) leading: Option<Finding<'a>>,
+    pub(crate) others: Vec<Finding<'a>>,
+}
+
+impl JudgedRun<'_> {
+    pub(crate) fn opening(&self) -> Opening<'_> {
+        let mut headline = headline(self.run);
+        let (leading, others) = self.leading_finding();
+        let mut statements = Vec::new();
+        if self.run.verdict.is_some() {
+            let reason = std::mem::take(&mut headline.reason);
+            let mut lines = reason.lines();
+            let first = lines.next().unwrap_or_default();
+            headline.reason = shortened(first);
+            let is_cut = !first.ends_with(&headline.reason);
+            statements.extend(match &leading {
+                // Version 0.1.0 has all checks in one line, and after them the words of the manual.
+                Some(one) if one.status == CheckStatus::NotPromised && self.anomalies.is_empty() => {
+                    headline.reason.clone_from(&one.headline);
+                    first
+                        .rsplit_once(". ")
+                        .map(|(_, manual)| manual.to_owned())
+                        .or(one.detail.map(str::to_owned))
+                }
+                // The proof has the whole sentence.
+                Some(one) if one.witness.is_some() => None,
+                _ if is_cut => {
+                    let rest = first
+                        .strip_prefix(&headline.reason)
+                        .map(|rest| rest.trim_start_matches([':', ';', ' ']));
+                    Some(rest.unwrap_or(first).to_owned())
+                }
+                _ => None,
+            });
+            statements.extend(lines.map(str::to_owned));
+        }
+        Opening {
+            headline,
+            statements,
+            leading,
+            others,
+        }
     }
 }
 

@@ -166,7 +166,8 @@ fn verdict_notes(run: &Run) -> Vec<String> {
             .count() as u64;
         if idle > 0 {
             notes.push(format!(
-                "The verdict says “pass”, but {} showed no effect.",
+                "The verdict says “{}”, but {} showed no effect.",
+                super::headline(run).word.to_lowercase(),
                 format::plural(idle, "fault")
             ));
         }

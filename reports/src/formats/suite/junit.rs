@@ -2,12 +2,13 @@
 //!
 //! Every run is a test case. Its name is the scenario and run number, not the seed, so that collectors can match it
 //! across suites. A violation is a *failure*, a problem of the environment an *error*, and an inconclusive run is
-//! *skipped*.
+//! *skipped*. So is a run with an allowed anomaly: JUnit has no other result that neither fails a job nor is green.
 
 use std::time::Duration;
 
 use quick_junit::{NonSuccessKind, Report, SerializeError, TestCase, TestCaseStatus, TestSuite};
 
+use super::{reason, word};
 use crate::format;
 use crate::record::{Outcome, Suite, SuiteRun};
 
@@ -49,13 +50,21 @@ fn case(run: &SuiteRun) -> TestCase {
 
 fn status(run: &SuiteRun) -> TestCaseStatus {
     let mut status = match run.outcome {
+        Outcome::Pass if run.is_allowed_anomaly() => TestCaseStatus::skipped(),
         Outcome::Pass => return TestCaseStatus::success(),
         Outcome::Violation | Outcome::Liveness => TestCaseStatus::non_success(NonSuccessKind::Failure),
         Outcome::Error => TestCaseStatus::non_success(NonSuccessKind::Error),
         Outcome::Inconclusive | Outcome::Interrupted => TestCaseStatus::skipped(),
     };
-    status.set_message(run.reason.as_str());
-    status.set_type(run.outcome.name());
+    let (message, kind) = match run.is_allowed_anomaly() {
+        true => (
+            format!("{}: {}", word(run).to_uppercase(), reason(run)),
+            word(run),
+        ),
+        false => (reason(run), run.outcome.name().to_owned()),
+    };
+    status.set_message(message);
+    status.set_type(kind);
     // GitLab only shows the text of the element.
     let findings = run
         .findings

@@ -1,8 +1,8 @@
 //! Results of a suite as Markdown, for a GitHub job summary.
 
-use super::{LEGEND, MEASURES, cells, headline, not_passed, short};
+use super::{LEGEND, MEASURES, cells, headline, listed, not_passed, passed, reason, word};
 use crate::format;
-use crate::record::{Finding, Outcome, Suite, SuiteRun};
+use crate::record::{Finding, Suite, SuiteRun};
 
 /// Maximum number of listed runs that did not pass.
 const RUNS_MAX: usize = 50;
@@ -26,22 +26,22 @@ pub fn markdown_within(suite: &Suite, bytes_max: usize) -> String {
     text += "|---|--:|---|---|---|---|---|\n";
     for scenario in &suite.scenarios {
         let runs = scenario.runs();
+        let results: Vec<String> = not_passed(suite, scenario)
+            .into_iter()
+            .map(|(_, text)| text)
+            .collect();
         text += &format!(
-            "| {} | {}/{runs} | {} | {} |\n",
+            "| {} | {} | {} | {} |\n",
             escaped(&scenario.scenario),
-            scenario.passed(),
+            passed(suite, scenario),
             cells(&scenario.recovery, runs)
                 .map(|cell| escaped(&cell))
                 .join(" | "),
-            not_passed(scenario),
+            results.join(", "),
         );
     }
     text += &format!("\n{}\n\n", escaped(LEGEND));
-    let not_passed: Vec<&SuiteRun> = suite
-        .runs
-        .iter()
-        .filter(|run| run.outcome != Outcome::Pass)
-        .collect();
+    let not_passed = listed(suite);
     let mut shown = 0;
     for run in not_passed.iter().take(RUNS_MAX) {
         let details = details(run);
@@ -60,13 +60,22 @@ pub fn markdown_within(suite: &Suite, bytes_max: usize) -> String {
 fn details(run: &SuiteRun) -> String {
     let mut text = format!(
         "**{}**: {} run {}, seed {}: {}\n\n",
-        short(run.outcome),
+        word(run),
         escaped(&run.scenario),
         run.number,
         run.seed,
-        escaped(&run.reason)
+        escaped(&reason(run))
     );
-    let is_reason = |finding: &&Finding| format!("{}: {}", finding.check, finding.detail) == run.reason;
+    let is_reason = |finding: &&Finding| format!("{}: {}", finding.check, finding.detail) == reason(run);
+    let is_said = |line: &&str| {
+        *line == reason(run) || run.findings.iter().any(|finding| line.ends_with(&finding.detail))
+    };
+    for line in run.reason.lines().filter(|line| !is_said(line)) {
+        text += &format!(
+            "- {}\n",
+            escaped(&line.chars().take(DETAIL_MAX).collect::<String>())
+        );
+    }
     for finding in run.findings.iter().filter(|finding| !is_reason(finding)) {
         let detail: String = finding.detail.chars().take(DETAIL_MAX).collect();
         text += &format!("- {}: {}\n", escaped(&finding.check), escaped(&detail));

@@ -12,7 +12,8 @@ pub(super) use markdown::{escaped, one_line};
 pub use table::{COLUMNS_MAX, faults, table};
 
 use crate::format;
-use crate::record::{Median, Outcome, Recoveries, Suite};
+use crate::record::{Median, Outcome, Recoveries, ScenarioRuns, Suite, SuiteRun};
+use crate::view::{ALLOWED_ANOMALY, shortened};
 
 /// Titles of the recovery columns, in the order of [`cells`].
 const MEASURES: [&str; 4] = ["new leader", "first write", "90 % back", "lost"];
@@ -23,7 +24,8 @@ const LEGEND: &str = "seconds after a fault, and operations lost: median over th
 
 /// `18 of 20 runs passed, 1 violation, 1 inconclusive`.
 fn headline(suite: &Suite) -> String {
-    let passed = suite.count(Outcome::Pass);
+    let allowed = suite.runs.iter().filter(|run| run.is_allowed_anomaly()).count() as u64;
+    let passed = suite.count(Outcome::Pass) - allowed;
     let mut text = format!(
         "{} of {} passed",
         format::grouped(passed),
@@ -34,6 +36,9 @@ fn headline(suite: &Suite) -> String {
         if count > 0 {
             text += &format!(", {}", counted(count, outcome));
         }
+    }
+    if allowed > 0 {
+        text += &format!(", {}", with_allowed_anomaly(allowed));
     }
     let missing = suite.planned.saturating_sub(suite.runs.len() as u64);
     if missing > 0 {
@@ -81,13 +86,47 @@ fn cell(median: &Option<Median>, runs: u64, show: impl Fn(u64) -> String) -> Str
     text
 }
 
-/// Outcomes of a scenario's runs that did not pass: `1 violation, 2 inconclusive`.
-fn not_passed(scenario: &crate::record::ScenarioRuns) -> String {
+/// The runs of a scenario that did not pass, by result and the most severe first: their number, and `2 inconclusive`.
+fn not_passed(suite: &Suite, scenario: &ScenarioRuns) -> Vec<(u64, String)> {
     let others = outcomes().filter_map(|outcome| {
         let count = scenario.outcomes.get(&outcome)?;
-        Some(counted(*count, outcome))
+        Some((*count, counted(*count, outcome)))
     });
-    others.collect::<Vec<_>>().join(", ")
+    let runs = suite.runs.iter().filter(|run| run.scenario == scenario.scenario);
+    let allowed = runs.filter(|run| run.is_allowed_anomaly()).count() as u64;
+    let all = others.chain([(allowed, with_allowed_anomaly(allowed))]);
+    all.filter(|(count, _)| *count > 0).collect()
+}
+
+/// `18/20`: runs without any anomaly, and all runs.
+fn passed(suite: &Suite, scenario: &ScenarioRuns) -> String {
+    let others: u64 = not_passed(suite, scenario).iter().map(|(count, _)| count).sum();
+    format!("{}/{}", scenario.runs().saturating_sub(others), scenario.runs())
+}
+
+fn with_allowed_anomaly(count: u64) -> String {
+    format!("{count} allowed anomal{}", if count == 1 { "y" } else { "ies" })
+}
+
+/// The runs that did not pass, and after them those with an allowed anomaly.
+fn listed(suite: &Suite) -> Vec<&SuiteRun> {
+    let is_listed = |run: &&SuiteRun| run.outcome != Outcome::Pass || run.is_allowed_anomaly();
+    let mut runs: Vec<&SuiteRun> = suite.runs.iter().filter(is_listed).collect();
+    runs.sort_by_key(|run| run.outcome == Outcome::Pass);
+    runs
+}
+
+/// The word for the result of a run.
+fn word(run: &SuiteRun) -> String {
+    match run.is_allowed_anomaly() {
+        true => ALLOWED_ANOMALY.to_lowercase(),
+        false => short(run.outcome).to_owned(),
+    }
+}
+
+/// The reason of a run in one short line.
+fn reason(run: &SuiteRun) -> String {
+    shortened(run.reason.lines().next().unwrap_or_default())
 }
 
 /// `1 violation`, `3 errors`, `2 inconclusive`.

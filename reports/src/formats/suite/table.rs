@@ -1,8 +1,8 @@
 //! Results of a suite on a terminal, one line per scenario.
 
-use super::{LEGEND, MEASURES, cells, counted, headline, outcomes, short};
+use super::{LEGEND, MEASURES, cells, headline, listed, not_passed, passed, reason, word};
 use crate::format;
-use crate::record::{Outcome, ScenarioRuns, Suite, SuiteRun};
+use crate::record::{ScenarioRuns, Suite, SuiteRun};
 
 /// Maximum width of the table. Scenario names are truncated to fit.
 pub const COLUMNS_MAX: usize = 100;
@@ -16,7 +16,7 @@ const FAULTS_MAX: usize = 20;
 /// One line per scenario, and one per run that did not pass.
 pub fn table(suite: &Suite) -> String {
     let mut text = format!("{}\n", headline(suite));
-    let rows: Vec<Vec<String>> = suite.scenarios.iter().map(row).collect();
+    let rows: Vec<Vec<String>> = suite.scenarios.iter().map(|one| row(suite, one)).collect();
     if rows.is_empty() {
         return text;
     }
@@ -34,11 +34,7 @@ pub fn table(suite: &Suite) -> String {
     truncate_names(&mut rows);
     text += &format::aligned(&rows, |column| column == 1).join("\n");
     text += &format!("\n{}\n", wrapped(LEGEND));
-    let not_passed: Vec<&SuiteRun> = suite
-        .runs
-        .iter()
-        .filter(|run| run.outcome != Outcome::Pass)
-        .collect();
+    let not_passed = listed(suite);
     for run in not_passed.iter().take(RUNS_MAX) {
         text += &format!("{}\n", format::printable(&line(run)));
     }
@@ -67,23 +63,20 @@ pub fn faults(scenario: &ScenarioRuns) -> String {
     text
 }
 
-fn row(scenario: &ScenarioRuns) -> Vec<String> {
+fn row(suite: &Suite, scenario: &ScenarioRuns) -> Vec<String> {
     let runs = scenario.runs();
     let name = format::printable(&scenario.scenario);
-    let mut row = vec![name, format!("{}/{runs}", scenario.passed())];
+    let mut row = vec![name, passed(suite, scenario)];
     row.extend(cells(&scenario.recovery, runs));
-    row.push(worst(scenario));
+    row.push(worst(suite, scenario));
     row
 }
 
 /// The most severe outcome with its count, and the number of other runs that did not pass: `1 violation +2`.
-fn worst(scenario: &ScenarioRuns) -> String {
-    let count = |outcome: Outcome| scenario.outcomes.get(&outcome).copied().unwrap_or(0);
-    let Some(worst) = outcomes().find(|outcome| count(*outcome) > 0) else {
-        return String::new();
-    };
-    let mut text = counted(count(worst), worst);
-    let others = scenario.runs() - scenario.passed() - count(worst);
+fn worst(suite: &Suite, scenario: &ScenarioRuns) -> String {
+    let mut results = not_passed(suite, scenario).into_iter();
+    let mut text = results.next().map(|(_, text)| text).unwrap_or_default();
+    let others: u64 = results.map(|(count, _)| count).sum();
     if others > 0 {
         text += &format!(" +{others}");
     }
@@ -93,11 +86,11 @@ fn worst(scenario: &ScenarioRuns) -> String {
 fn line(run: &SuiteRun) -> String {
     format!(
         "{}: {} run {}, seed {}: {}",
-        short(run.outcome),
+        word(run),
         run.scenario,
         run.number,
         run.seed,
-        run.reason
+        reason(run)
     )
 }
 

@@ -1,13 +1,12 @@
 //! The summary that fits a glance: the verdict, the numbers that matter most, and everything that qualifies them.
 
 use super::{
-    CHECKS_MAX, add_notes, check_line, effective_size_without_interval, first_line, joined, limited,
-    p99_with_failures, rates, rerun_command,
+    add_notes, effective_size_without_interval, joined, p99_with_failures, rates, rerun_command, verdict,
 };
 use crate::format;
 use crate::record::statistic::{self, Output, Point};
-use crate::record::{Check, CheckStatus, FaultWindow, Nanos, Percentiles, Run, RunKind};
-use crate::view::{self, Traffic};
+use crate::record::{FaultWindow, Nanos, Percentiles, Run, RunKind};
+use crate::view::{self, JudgedRun, Traffic};
 
 /// A run has fewer notes, unless its record contradicts itself.
 const NOTES_MAX: usize = 8;
@@ -32,11 +31,22 @@ const NOT_RECORDED: &str = "n/a";
 /// Summary of a run that fits a glance. `more` are lines that only the caller knows. The last line is the command that
 /// repeats the run.
 pub fn brief_summary(run: &Run, more: &[String]) -> String {
-    let headline = view::headline(run);
-    let mut lines = vec![first_line(&headline)];
+    summary(&JudgedRun::of(run), more)
+}
+
+impl JudgedRun<'_> {
+    /// Like [`brief_summary`].
+    pub fn brief_summary(&self) -> String {
+        summary(self, &[])
+    }
+}
+
+fn summary(judged: &JudgedRun<'_>, more: &[String]) -> String {
+    let run = judged.run;
+    let mut lines = verdict::lines(&judged.opening());
     let manifest = run.manifest.as_ref();
     lines.extend(match manifest.map(|manifest| manifest.kind) {
-        Some(RunKind::Chaos) => chaos_lines(run, &headline.reason),
+        Some(RunKind::Chaos) => chaos_lines(run),
         Some(RunKind::Load) | None => load_lines(run),
     });
     lines.extend_from_slice(more);
@@ -125,20 +135,9 @@ fn worse_with_failures(traffic: &Traffic<'_>) -> Option<String> {
     (!worse.is_empty()).then(|| format!("  p99 including failures: {}", worse.join(", ")))
 }
 
-/// What did not hold, as far as `reason` does not say it already, and a line each for load and faults.
-fn chaos_lines(run: &Run, reason: &str) -> Vec<String> {
+/// Notes, and a line each for load and faults.
+fn chaos_lines(run: &Run) -> Vec<String> {
     let mut lines = Vec::new();
-    let failed = |check: &&Check| !matches!(check.status, CheckStatus::Pass | CheckStatus::Skipped);
-    let checks = run.verdict.iter().flat_map(|verdict| &verdict.checks);
-    let mut failed: Vec<&Check> = checks.filter(failed).collect();
-    // Not all may fit.
-    failed.sort_by_key(|check| check.status != CheckStatus::Violation);
-    let witness = failed.iter().copied().find_map(|check| check.witness.as_ref());
-    let witness = witness.map(|witness| witness.sentence.as_str());
-    failed.retain(|check| !reason.contains(&format!("{}: {}", check.name, check.detail)));
-    limited(&mut lines, failed, CHECKS_MAX, "check", check_line);
-    let witness = witness.filter(|sentence| !reason.contains(*sentence));
-    lines.extend(witness.map(|sentence| format!("  witness: {sentence}")));
     add_notes(&mut lines, view::notes_without_latencies(run), NOTES_MAX);
     let faults = faults_line(run);
     lines.extend(Traffic::of(run).map(|traffic| {

@@ -1,0 +1,77 @@
+//! The verdict on a terminal: its headline, one proof, its cause, and what the store promises.
+
+use crate::format;
+use crate::view::{Finding, Opening, PROOF_COLUMNS, claim, proof_rows};
+
+/// Below the text after a label.
+const INDENT: &str = "           ";
+/// Maximum number of listed findings besides the leading one.
+const OTHERS_MAX: usize = 5;
+
+/// The verdict and its reason.
+pub(super) fn first_line(opening: &Opening<'_>) -> String {
+    let headline = &opening.headline;
+    format!("{}  {}", headline.word.to_uppercase(), headline.reason)
+}
+
+/// What the verdict states besides its headline.
+pub(super) fn statements<'a>(opening: &'a Opening<'_>) -> impl Iterator<Item = String> + 'a {
+    opening
+        .statements
+        .iter()
+        .map(|statement| format!("  {statement}"))
+}
+
+/// The whole verdict, with a line for each further finding.
+pub(super) fn lines(opening: &Opening<'_>) -> Vec<String> {
+    let mut lines = vec![first_line(opening)];
+    lines.extend(statements(opening));
+    if let Some(leading) = &opening.leading {
+        lines.extend(proof(leading));
+        lines.extend(facts(leading));
+    }
+    let others: Vec<&Finding<'_>> = opening.others.iter().collect();
+    super::limited(&mut lines, others, OTHERS_MAX, "finding", |finding| {
+        let status = format::check_status(finding.status);
+        match finding.detail {
+            Some(detail) => format!("  {status:<12} {}: {detail}", finding.check),
+            None => format!("  {status:<12} {}", finding.headline),
+        }
+    });
+    lines
+}
+
+fn labelled(label: &str, text: &str) -> String {
+    format!("  {:<8} {text}", format!("{label}:"))
+}
+
+fn proof(finding: &Finding<'_>) -> Vec<String> {
+    let Some(witness) = finding.witness else {
+        return Vec::new();
+    };
+    let mut lines = vec![labelled(
+        "proof",
+        &format!("key {}: {}", witness.key, claim(witness)),
+    )];
+    let mut rows = proof_rows(witness);
+    if let Some(columns) = rows.first().map(Vec::len) {
+        rows.insert(
+            0,
+            PROOF_COLUMNS[..columns].iter().map(ToString::to_string).collect(),
+        );
+        let table = format::aligned(&rows, |column| !(2..=3).contains(&column));
+        lines.extend(table.into_iter().map(|row| format!("{INDENT}{row}")));
+    }
+    lines
+}
+
+/// Cause, demand and promise.
+pub(super) fn facts(finding: &Finding<'_>) -> Vec<String> {
+    let facts = finding.facts().into_iter();
+    let mut lines: Vec<String> = facts.map(|(label, text)| labelled(label, text)).collect();
+    if let Some((label, promise)) = finding.promise {
+        lines.push(labelled(label, &promise.words));
+        lines.push(format!("{INDENT}{}", promise.source));
+    }
+    lines
+}

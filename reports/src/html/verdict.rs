@@ -1,0 +1,96 @@
+//! The top of a page: the headline, one proof, its cause and what the store promises. Further findings are folded.
+
+use maud::{Markup, html};
+
+use super::chart::{self, Column};
+use super::tables::badge;
+use super::{banner_of, tone_class};
+use crate::format;
+use crate::record::Witness;
+use crate::view::{self, Finding, Opening, PROOF_COLUMNS, Tone};
+
+/// Maximum number of folded findings; the table of checks has all.
+const OTHERS_MAX: usize = 20;
+
+pub(super) fn section(opening: &Opening<'_>) -> Markup {
+    let headline = &opening.headline;
+    let leading = opening.leading.as_ref();
+    let leading = leading.filter(|one| one.witness.is_some() || one.promise.is_some());
+    html! {
+        (banner_of(tone_class(headline.tone), icon(headline.tone), headline.word, &headline.reason))
+        @if leading.is_some() || !opening.statements.is_empty() || !opening.others.is_empty() {
+            section #finding.(tone_class(headline.tone)) aria-label="Finding" {
+                @if let Some(leading) = leading { (finding(leading)) }
+                @for statement in &opening.statements { p.statement { (statement) } }
+                @for other in opening.others.iter().take(OTHERS_MAX) {
+                    details.other.(tone_class(other.tone())) {
+                        summary {
+                            (badge(tone_class(other.tone()), icon(other.tone()), format::check_status(other.status)))
+                            " " (other.headline)
+                        }
+                        @if let Some(detail) = other.detail { p { (detail) } }
+                        (finding(other))
+                        p { a href="#checks" { "All checks" } }
+                    }
+                }
+            }
+        }
+    }
+}
+
+fn icon(tone: Tone) -> &'static str {
+    match tone {
+        Tone::Good => "✓",
+        Tone::Allowed => "!",
+        Tone::Warning => "?",
+        Tone::Bad => "✗",
+        Tone::Neutral => "–",
+    }
+}
+
+fn finding(finding: &Finding<'_>) -> Markup {
+    html! {
+        dl.facts {
+            @if let Some(witness) = finding.witness { dt { "proof" } dd { (proof(witness)) } }
+            @for (label, text) in finding.facts() { dt { (label) } dd { (with_code(text)) } }
+            @if let Some((label, promise)) = finding.promise {
+                dt { (label) }
+                dd {
+                    (with_code(&promise.words)) br;
+                    @if format::is_link(&promise.source) { a href=(promise.source) rel="noreferrer" { (promise.source) } }
+                    @else { code { (promise.source) } }
+                }
+            }
+        }
+    }
+}
+
+/// Text in which names of settings stand between backticks.
+fn with_code(text: &str) -> Markup {
+    html! { @for (n, part) in text.split('`').enumerate() { @if n % 2 == 1 { code { (part) } } @else { (part) } } }
+}
+
+/// The claim, and the operations as a table.
+fn proof(witness: &Witness) -> Markup {
+    let rows = view::proof_rows(witness);
+    let titles = PROOF_COLUMNS.into_iter().take(rows.first().map_or(0, Vec::len));
+    let is_number = |column: usize| !(2..=3).contains(&column);
+    let column = |(n, title)| {
+        if is_number(n) {
+            Column::Number(title)
+        } else {
+            Column::Text(title)
+        }
+    };
+    let columns: Vec<Column> = titles.enumerate().map(column).collect();
+    html! {
+        p { "Key " code { (witness.key) } ": " (view::claim(witness)) }
+        @if !rows.is_empty() {
+            (chart::table("data proof", &columns, &html! {
+                @for row in &rows {
+                    tr { @for (n, cell) in row.iter().enumerate() { td.(if is_number(n) { "number" } else { "text" }) { (cell) } } }
+                }
+            }))
+        }
+    }
+}

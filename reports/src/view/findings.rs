@@ -1,0 +1,278 @@
+//! What a run found, in the order and the parts in which every output lays it out.
+
+use super::Tone;
+use crate::format;
+use crate::record::{
+    Anomaly, Check, CheckStatus, Citation, Event, EventKind, Function, Outcome, Run, RunFolder, Value,
+    Witness,
+};
+
+/// Maximum length of a headline, in characters.
+const HEADLINE_MAX: usize = 100;
+
+/// A run with the anomalies behind its verdict. Summaries and pages of a mere [`Run`] lack their counts, causes and sources.
+#[derive(Debug)]
+pub struct JudgedRun<'a> {
+    pub(crate) run: &'a Run,
+    pub(crate) anomalies: Vec<Anomaly>,
+}
+
+/// A violation, an allowed anomaly, or a check that could not decide.
+pub(crate) struct Finding<'a> {
+    pub(crate) status: CheckStatus,
+    /// The first check that it fails.
+    pub(crate) check: &'a str,
+    pub(crate) headline: String,
+    /// The whole sentence, if the headline is only its beginning.
+    pub(crate) detail: Option<&'a str>,
+    pub(crate) witness: Option<&'a Witness>,
+    pub(crate) cause: Option<String>,
+    /// With a label that says whether it allows the finding.
+    pub(crate) promise: Option<(&'static str, &'a Citation)>,
+    pub(crate) demand: Option<String>,
+}
+
+impl<'a> JudgedRun<'a> {
+    /// A run with these anomalies.
+    pub fn new(run: &'a Run, anomalies: Vec<Anomaly>) -> JudgedRun<'a> {
+        JudgedRun { run, anomalies }
+    }
+
+    /// A run with the anomalies in its folder. If they cannot be read, the checks of the verdict stand for them.
+    pub fn read(folder: &RunFolder, run: &'a Run) -> JudgedRun<'a> {
+        JudgedRun::new(run, folder.read_anomalies().unwrap_or_default())
+    }
+
+    pub(crate) fn of(run: &'a Run) -> JudgedRun<'a> {
+        JudgedRun::new(run, Vec::new())
+    }
+
+    /// The most severe first. Checks that could not decide are left out after a violation, which often is the reason.
+    pub(crate) fn findings(&self) -> Vec<Finding<'_>> {
+        let Some(verdict) = &self.run.verdict else {
+            return Vec::new();
+        };
+        let is_explained = |check: &Check| self.anomalies.iter().any(|one| one.checks.contains(&check.name));
+        let is_shown = |check: &&Check| match check.status {
+            CheckStatus::Pass | CheckStatus::Skipped => false,
+            CheckStatus::Inconclusive => verdict.outcome < Outcome::Liveness,
+            _ => !is_explained(check),
+        };
+        let checks = verdict.checks.iter().filter(is_shown).map(Finding::of_check);
+        let mut findings: Vec<Finding<'_>> = self.anomalies.iter().map(Finding::of).chain(checks).collect();
+        findings.sort_by_key(|finding| match finding.status {
+            CheckStatus::Violation => 0,
+            CheckStatus::Liveness => 1,
+            CheckStatus::Inconclusive => 2,
+            // Without anomalies, it is the check that has their number.
+            _ if finding.check == "lost_writes" => 3,
+            _ => 4,
+        });
+        findings
+    }
+
+    /// The finding that decides the verdict, and the others.
+    pub(crate) fn leading_finding(&self) -> (Option<Finding<'_>>, Vec<Finding<'_>>) {
+        let mut findings = self.findings();
+        let outcome = self.run.verdict.as_ref().map(|verdict| verdict.outcome);
+        let leads = findings.first().is_some_and(|first| {
+            outcome
+                == Some(match first.status {
+                    CheckStatus::Violation => Outcome::Violation,
+                    CheckStatus::Liveness => Outcome::Liveness,
+                    CheckStatus::Inconclusive => Outcome::Inconclusive,
+                    _ => Outcome::Pass,
+                })
+        });
+        (leads.then(|| findings.remove(0)), findings)
+    }
+}
+
+impl<'a> Finding<'a> {
+    fn of(anomaly: &'a Anomaly) -> Finding<'a> {
+        let is_excused = anomaly.allowed || anomaly.demand.is_some();
+        Finding {
+            status: match anomaly.allowed {
+                true => CheckStatus::NotPromised,
+                false => CheckStatus::Violation,
+            },
+            check: anomaly.checks.first().map_or("", String::as_str),
+            headline: anomaly.headline(),
+            detail: None,
+            witness: anomaly.witness.as_ref(),
+            cause: anomaly.cause.as_ref().map(|cause| match is_excused {
+                true => cause.clone(),
+                false => format!(
+                    "only {} of them are explained by {cause}",
+                    format::grouped(anomaly.excused)
+                ),
+            }),
+            promise: (anomaly.promise.as_ref())
+                .map(|promise| (if is_excused { "manual" } else { "promise" }, promise)),
+            demand: (anomaly.demand.as_ref())
+                .map(|demand| format!("{demand} forbids what the manual allows")),
+        }
+    }
+
+    fn of_check(check: &'a Check) -> Finding<'a> {
+        let whole = format!("{}: {}", check.name, check.detail);
+        let headline = shortened(&whole);
+        let is_cut = !headline.ends_with(&check.detail);
+        Finding {
+            status: check.status,
+            check: &check.name,
+            headline,
+            // A witness says it better.
+            detail: (is_cut && check.witness.is_none()).then_some(&check.detail),
+            witness: check.witness.as_ref(),
+            cause: None,
+            promise: None,
+            demand: None,
+        }
+    }
+
+    pub(crate) fn tone(&self) -> Tone {
+        match self.status {
+            CheckStatus::Violation | CheckStatus::Liveness => Tone::Bad,
+            CheckStatus::NotPromised => Tone::Allowed,
+            _ => Tone::Warning,
+        }
+    }
+
+    /// What follows the proof: labels and sentences.
+    pub(crate) fn facts(&self) -> Vec<(&'static str, &str)> {
+        let facts = [
+            ("cause", self.cause.as_deref()),
+            ("demand", self.demand.as_deref()),
+        ];
+        let facts = facts.into_iter();
+        facts.filter_map(|(label, text)| Some((label, text?))).collect()
+    }
+}
+
+/// A sentence within [`HEADLINE_MAX`]: without the name of its check if that is enough, or else up to the end of a clause or a word.
+pub(crate) fn shortened(text: &str) -> String {
+    let fits = |text: &str| text.chars().count() <= HEADLINE_MAX;
+    let named = text.split_once(": ").filter(|(name, _)| !name.contains(' '));
+    match named {
+        _ if fits(text) => return text.to_owned(),
+        Some((_, rest)) if fits(rest) => return rest.to_owned(),
+        _ => {}
+    }
+    let end = text.char_indices().nth(HEADLINE_MAX - 2).map_or(0, |(at, _)| at);
+    let after_name = named.map_or(0, |(name, _)| name.len() + 1);
+    let clause = text[..end]
+        .find("; ")
+        .or_else(|| text[..end].rfind(": ").filter(|at| *at > after_name));
+    match clause {
+        Some(at) => text[..at].to_owned(),
+        None => format!("{} …", &text[..text[..end].rfind(' ').unwrap_or(end)]),
+    }
+}
+
+/// The claim of a witness, without the circumstances that its operations show.
+pub(crate) fn claim(witness: &Witness) -> &str {
+    let parts = witness.sentence.split_once("; before that, ");
+    parts.map_or(&witness.sentence, |(claim, _)| claim)
+}
+
+/// The columns of [`proof_rows`].
+pub(crate) const PROOF_COLUMNS: [&str; 5] = ["invoked", "completed", "node", "operation", "index"];
+
+/// The operations of a witness in order of time. The last column is left out if no operation has an index.
+pub(crate) fn proof_rows(witness: &Witness) -> Vec<Vec<String>> {
+    /// A witness has a handful, unless somebody else wrote it.
+    const ROWS_MAX: usize = 6;
+    let mut operations: Vec<_> = witness.operations.iter().collect();
+    operations.sort_by_key(|(invoke, _)| (invoke.time, invoke.process));
+    let index = |end: &Option<Event>| end.as_ref()?.index;
+    let has_indexes = operations.iter().any(|(_, end)| index(end).is_some());
+    let time = |event: &Event| {
+        format!(
+            "{}.{:06} s",
+            event.time / 1_000_000_000,
+            event.time % 1_000_000_000 / 1000
+        )
+    };
+    let rows = operations.into_iter().take(ROWS_MAX).map(|(invoke, end)| {
+        let node = end.as_ref().and_then(|end| end.node.clone());
+        let mut row = vec![
+            time(invoke),
+            end.as_ref().map_or_else(|| "never".to_owned(), time),
+            node.unwrap_or_else(|| "–".to_owned()),
+            operation_text(invoke, end.as_ref()),
+        ];
+        row.extend(has_indexes.then(|| index(end).map_or_else(|| "–".to_owned(), |index| index.to_string())));
+        row
+    });
+    rows.collect()
+}
+
+/// `read → "a"`, `write "b"`, `cas "a" to "b" → failed`.
+pub(crate) fn operation_text(invoke: &Event, end: Option<&Event>) -> String {
+    let request = match (&invoke.f, &invoke.value) {
+        (Function::Cas, Value::Pair(expected, new)) => {
+            format!(
+                "cas {} to {}",
+                quoted(expected.as_deref()),
+                quoted(new.as_deref())
+            )
+        }
+        (f, Value::One(value)) => format!("{} {}", f.as_str(), quoted(Some(value))),
+        (f, _) => f.as_str().to_owned(),
+    };
+    match end {
+        Some(e) if e.kind == EventKind::Ok && e.f == Function::Read => {
+            format!("{request} → {}", result(&e.value))
+        }
+        Some(e) if e.kind == EventKind::Ok => format!("{request} → ok"),
+        Some(e) if e.kind == EventKind::Fail => format!("{request} → failed"),
+        _ => format!("{request} → unknown"),
+    }
+}
+
+fn result(value: &Value) -> String {
+    match value {
+        Value::Absent => "absent".into(),
+        Value::One(value) => quoted(Some(value)),
+        Value::Pair(a, b) => format!("{}, {}", quoted(a.as_deref()), quoted(b.as_deref())),
+        Value::List(all) => all
+            .iter()
+            .map(|one| quoted(Some(one)))
+            .collect::<Vec<_>>()
+            .join(", "),
+    }
+}
+
+fn quoted(value: Option<&str>) -> String {
+    value.map_or_else(|| "absent".into(), |v| format!("“{v}”"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_headline_ends_with_a_clause_or_a_word() {
+        let long = "ä".repeat(95);
+        for (text, expected) in [
+            (
+                "converges: n1 is down".to_owned(),
+                "converges: n1 is down".to_owned(),
+            ),
+            (format!("converges: {long}"), long.clone()),
+            (
+                format!("lost_writes: 3 of 9 lost: {long}"),
+                "lost_writes: 3 of 9 lost".to_owned(),
+            ),
+            (format!("one thing; another: {long}"), "one thing".to_owned()),
+            (
+                format!("traffic: too few {long}"),
+                "traffic: too few …".to_owned(),
+            ),
+            (long.repeat(2), format!("{} …", "ä".repeat(98))),
+        ] {
+            assert_eq!(shortened(&text), expected);
+        }
+    }
+}
