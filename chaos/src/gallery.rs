@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use reports::record::{Check, CheckStatus, GalleryCell, Nanos, Outcome, Verdict};
+use reports::record::{Anomaly, Check, CheckStatus, GalleryCell, Nanos, Outcome, Verdict};
 use reports::statistics::median;
 
 use crate::scenario::{Included, Scenario, ScenarioError};
@@ -104,6 +104,7 @@ pub(crate) fn scenarios() -> impl Iterator<Item = &'static Included> {
 #[derive(Debug)]
 pub(crate) struct GalleryRun<'a> {
     pub(crate) verdict: &'a Verdict,
+    pub(crate) anomalies: Vec<Anomaly>,
     pub(crate) command: &'a [String],
     /// Relative to the folder of the gallery.
     pub(crate) folder: String,
@@ -139,7 +140,7 @@ impl Entry {
     ) -> GalleryCell {
         let store = &scenario.cluster.target;
         let settings: BTreeMap<String, String> = scenario.cluster.settings();
-        let (promise, expected) = (scenario.promise(), self.expected.holds(version.as_deref()));
+        let expected = self.expected.holds(version.as_deref());
         // Other runs failed before they could find anything, or are inconclusive.
         let checks = runs
             .iter()
@@ -154,19 +155,22 @@ impl Entry {
             .or(checks.first())
             .map(|(run, _)| *run)
             .or(runs.first());
+        let anomaly = found.first().and_then(|(run, _)| run.anomalies.first());
         GalleryCell {
             scenario: scenario.name.value.clone(),
             about: scenario.about.clone(),
             store: store.to_string(),
             with: settings,
-            documented: (!promise.includes(self.checks[0]))
-                .then(|| format!("{} ({})", promise.words, promise.source)),
+            documented: (anomaly.filter(|anomaly| anomaly.allowed))
+                .and_then(|anomaly| anomaly.promise.as_ref())
+                .map(|manual| format!("{} ({})", manual.words, manual.source)),
             check: self.checks[0].to_owned(),
             expected,
             runs: checks.len() as u32,
             found: found.len() as u32,
             seconds: median(&seconds),
-            sentence: found.first().map(|(_, check)| check.detail.clone()),
+            sentence: (anomaly.map(Anomaly::headline))
+                .or_else(|| found.first().map(|(_, check)| check.detail.clone())),
             command: first.map_or(Vec::new(), |run| run.command.to_vec()),
             folder: first.map_or(String::new(), |run| run.folder.clone()),
             missing: self
@@ -301,6 +305,7 @@ mod tests {
             verdict(None),
         ];
         let runs = verdicts.iter().map(|verdict| GalleryRun {
+            anomalies: Vec::new(),
             verdict,
             command: &[],
             folder: String::new(),
@@ -331,6 +336,7 @@ mod tests {
         for (name, found) in [("redis-failover", 0), ("redis-failover-wait", 1)] {
             let entry = ENTRIES.iter().find(|entry| entry.included.name == name).unwrap();
             let run = GalleryRun {
+                anomalies: Vec::new(),
                 verdict: &verdict,
                 command: &[],
                 folder: String::new(),

@@ -114,7 +114,12 @@ impl Collection {
 
 fn findings(verdict: &Verdict) -> Vec<Finding> {
     let found = verdict.checks.iter();
-    let found = found.filter(|check| !matches!(check.status, CheckStatus::Pass | CheckStatus::Skipped));
+    let found = found.filter(|check| match check.status {
+        CheckStatus::Pass | CheckStatus::Skipped => false,
+        // A violation often is the reason.
+        CheckStatus::Inconclusive => verdict.outcome < Outcome::Liveness,
+        _ => true,
+    });
     found
         .map(|check| Finding {
             check: check.name.clone(),

@@ -426,10 +426,22 @@ fn a_store_is_not_accused_of_what_it_does_not_promise() {
     let run = saved.folder.path();
     let (code, text) = check(run, &[]);
     assert!(code == 1 && text.contains("VIOLATION"), "{code}: {text}");
-    let scenario = "name: redis\nduration: 5s\ncluster: { target: redis }\n";
+    // As version 0.1.0 wrote it: with every default, and with a setting that is refused now.
+    let scenario = "name: a\nduration: 5s\ncluster: { target: zookeeper, with: { synk: quorum } }\nchecks: { linearizable: true }\n";
     std::fs::write(run.join("scenario.yaml"), scenario).unwrap();
     let (code, text) = check(run, &[]);
-    assert!(code == 0 && text.contains("not promised"), "{code}: {text}");
+    assert!(
+        code == 0 && text.starts_with("ALLOWED ANOMALY  1 of 1 read returned a stale value\n"),
+        "{code}: {text}"
+    );
+    assert_eq!(check(run, &["--strict"]).0, 1);
+    // Whether a failover excuses it is not in the record.
+    std::fs::write(
+        run.join("scenario.yaml"),
+        "name: a\nduration: 5s\ncluster: { target: redis }\n",
+    )
+    .unwrap();
+    assert_eq!(check(run, &[]).0, 4);
 }
 
 #[test]

@@ -87,7 +87,8 @@ fn a_simulated_run_is_recorded_and_can_be_replayed() {
     let printed = String::from_utf8(output.stdout).unwrap();
     let lines: Vec<&str> = printed.lines().collect();
     let expected = [
-        "PASS  all ",
+        "PASS  none of ",
+        "  all ",
         "  load:   ",
         "  faults: 1 of 1 took effect; slowest recovery: ",
         "  rerun:  ",
@@ -140,4 +141,13 @@ fn options_that_the_engine_does_not_support_are_rejected_before_any_run() {
         assert_eq!(output.status.code(), Some(2), "{printed}");
         assert!(printed.contains(expected), "{printed}");
     }
+}
+
+#[test]
+fn settings_that_the_simulator_would_ignore_are_refused() {
+    let folder = folder();
+    let scenario = "name: a\nduration: 5s\ncluster: { with: { election-timeout: 3s } }\n";
+    fs::write(folder.path().join("a.yaml"), scenario).unwrap();
+    let output = chaos(folder.path(), "run --engine sim a.yaml");
+    assert!(crate::runs::printed(&output, 2).contains("under `with`"));
 }

@@ -8,17 +8,19 @@ use clap::Args;
 use indicatif::{ProgressBar, ProgressStyle};
 use reports::cli::run_path;
 use reports::record::{
-    Check, CheckStatus, Event, Nanos, Observation, Outcome, RecordError, RunFolder, RunKind, Verdict,
+    Anomaly, Check, CheckStatus, Event, Nanos, Observation, Outcome, RecordError, Run, RunFolder, RunKind,
+    Verdict,
 };
-use reports::with_causes;
+use reports::{JudgedRun, with_causes};
 
 use super::{EXIT_FAILED, EXIT_USAGE, print_stdout, usage_error};
 use crate::checker::{self, Options};
 use crate::history::read::{Format, ReadError};
 use crate::history::{History, LoadError, export, is_same_file, load};
 use crate::runner::SCENARIO_FILE;
-use crate::scenario::Scenario;
-use crate::verdict::{history_options, promises};
+use crate::scenario::{Demands, Scenario};
+use crate::verdict::history::{Events, Judged, Terms, judge};
+use crate::verdict::{Judgement, history_options, recorded_settings, replicas, worth};
 
 #[derive(Debug, Args)]
 pub(super) struct CheckArgs {
@@ -59,6 +61,10 @@ pub(super) struct CheckArgs {
     #[arg(long, value_name = "FILE")]
     export: Option<PathBuf>,
 
+    /// For a run: count an anomaly as a violation even if the manual of the store allows it.
+    #[arg(long)]
+    strict: bool,
+
     /// Print one JSON document on standard output.
     #[arg(long)]
     json: bool,
@@ -98,7 +104,16 @@ pub(super) fn main(arguments: CheckArgs) -> ExitCode {
         Ok(options) => options,
         Err(problem) => return usage_error(format!("error: {}: {problem}", path.display())),
     };
-    let mut checks = checker::check(&history, &options);
+    let Judged {
+        mut checks,
+        anomalies,
+    } = match &scenario {
+        Some(scenario) => judge_run(arguments, scenario, &history, &options),
+        None => Judged {
+            checks: checker::check(&history, &options),
+            anomalies: Vec::new(),
+        },
+    };
     match observations(&arguments.history) {
         Ok(observations) => {
             checks.extend(checker::check_observations(
@@ -117,22 +132,26 @@ pub(super) fn main(arguments: CheckArgs) -> ExitCode {
         Ok(recorded) => recorded,
         Err(error) => return usage_error(format!("error: {error}")),
     };
-    // What the store of this run does not promise is no violation here either.
+    let worth = scenario
+        .as_ref()
+        .and_then(|_| worth(&history, options.final_reads_from));
+    let mut judgement = with_recorded((checks, anomalies), worth, recorded);
     if let Some(scenario) = &scenario {
-        promises::excuse(&scenario.promise(), &mut checks);
+        judgement.explain_reads(scenario.workload.reads);
     }
-    let mut verdict = with_recorded(checks, recorded);
-    if let Some(scenario) = &scenario {
-        promises::explain(&scenario.promise(), &scenario.cluster.target, &mut verdict);
-        promises::explain_reads(scenario.workload.reads, &mut verdict);
-    }
+    let Judgement { verdict, anomalies } = judgement;
     let text = match arguments.json {
-        true => serde_json::to_string(&verdict).expect("a verdict is plain data") + "\n",
+        true => serde_json::to_string(&verdict.document(&anomalies)).expect("a verdict is plain data") + "\n",
         false => {
             let (checked, operations) = (started.elapsed() - read, history.operations().len());
             let operations = reports::count(operations, "operation");
             let took = format!("{operations} read in {read:.2?}, checked in {checked:.2?}\n");
-            format_verdict(&verdict) + &took
+            let run = Run {
+                verdict: Some(verdict.clone()),
+                ..Run::default()
+            };
+            let opening = scenario.map(|_| JudgedRun::new(&run, anomalies).verdict_text() + "\n");
+            opening.unwrap_or_default() + &format_verdict(&verdict) + &took
         }
     };
     if let Err(error) = print_stdout(text) {
@@ -147,6 +166,47 @@ pub(super) fn main(arguments: CheckArgs) -> ExitCode {
         0 if !exported => ExitCode::from(EXIT_FAILED),
         code => ExitCode::from(code),
     }
+}
+
+/// Checks the history of a run, with the excuses and the demands in its record.
+fn judge_run(arguments: &CheckArgs, scenario: &Scenario, history: &History, options: &Options) -> Judged {
+    let folder = RunFolder::open(&arguments.history).ok();
+    let manifest = folder
+        .as_ref()
+        .and_then(|folder| folder.read_manifest().ok().flatten());
+    let timeline = folder
+        .and_then(|folder| folder.read_timeline().ok().flatten())
+        .unwrap_or_default();
+    let promise = &scenario.promise(&recorded_settings(scenario, manifest.as_ref()));
+    let nodes = manifest.iter().flat_map(|manifest| &manifest.nodes);
+    let nodes: Vec<String> = nodes.map(|node| node.id.clone()).collect();
+    let demands = manifest.as_ref().map(Demands::recorded).unwrap_or_default();
+    let terms = Terms {
+        promise,
+        demands: &demands.or_strict(arguments.strict),
+        events: Events {
+            faults: &timeline.faults,
+            samples: &timeline.samples,
+            replicas: &replicas(&nodes, promise, &timeline.samples),
+        },
+    };
+    let mut judged = judge(history, options, terms);
+    // A run that was killed has no timeline, so the causes are unknown.
+    if timeline.samples.is_empty() && terms.demands.tighten(promise).needs_causes(scenario.cuts_power()) {
+        judged.anomalies.clear();
+        for check in judged
+            .checks
+            .iter_mut()
+            .filter(|check| check.status == CheckStatus::Violation)
+        {
+            check.status = CheckStatus::Inconclusive;
+            check.detail = format!(
+                "without a timeline, it is unknown whether the manual allows this: {}",
+                check.detail
+            );
+        }
+    }
+    judged
 }
 
 /// The verdict from the end of the run; absent for a history that is not from a run.
@@ -170,9 +230,13 @@ fn recorded_verdict(path: &Path) -> Result<Option<Verdict>, RecordError> {
 }
 
 /// Adds the recorded checks of nodes, faults and recoveries, which a history cannot reproduce.
-fn with_recorded(mut checks: Vec<Check>, recorded: Option<Verdict>) -> Verdict {
+fn with_recorded(
+    (mut checks, anomalies): (Vec<Check>, Vec<Anomaly>),
+    worth: Option<String>,
+    recorded: Option<Verdict>,
+) -> Judgement {
     let Some(recorded) = recorded else {
-        return checker::verdict(checks);
+        return Judgement::new(checks, anomalies, worth);
     };
     let is_new = |check: &Check| checks.iter().all(|judged| judged.name != check.name);
     let others: Vec<Check> = recorded.checks.into_iter().filter(is_new).collect();
@@ -183,13 +247,14 @@ fn with_recorded(mut checks: Vec<Check>, recorded: Option<Verdict>) -> Verdict {
         detail: format!("as recorded: {}", check.detail),
         ..check
     }));
-    let mut verdict = checker::verdict(checks);
+    let mut judgement = Judgement::new(checks, anomalies, worth);
+    let verdict = &mut judgement.verdict;
     // The errors of the run may explain why the store did not recover.
     let is_excused = (recorded.outcome, verdict.outcome) == (Outcome::Error, Outcome::Liveness);
     if is_excused || (is_unfinished && recorded.outcome > verdict.outcome) {
         (verdict.outcome, verdict.reason) = (recorded.outcome, recorded.reason);
     }
-    verdict
+    judgement
 }
 
 /// The checks that the scenario and the command line ask for; without a scenario, all of them. Returns an error if an option does
@@ -299,7 +364,7 @@ fn format_verdict(verdict: &Verdict) -> String {
             CheckStatus::Liveness => "LIVENESS",
             CheckStatus::Inconclusive => "inconclusive",
             CheckStatus::Skipped => "skipped",
-            CheckStatus::NotPromised => "not promised",
+            CheckStatus::NotPromised => "allowed",
         };
         text += &format!("{status:12} {:14} {}\n", check.name, check.detail);
         for (invocation, completion) in check.witness.iter().flat_map(|witness| &witness.operations) {
@@ -338,7 +403,9 @@ fn recorded_scenario(folder: &Path) -> Option<Scenario> {
     }
     let note = "note: the scenario of this run cannot be read, so all checks apply, even if the run left them out or the store \
                 does not promise to pass them";
-    let scenario = Scenario::load(&path);
+    // The version that ran it may have taken settings that are refused now.
+    let unchecked = || Scenario::unchecked(&reports::text_file::read(&path).ok()?).ok();
+    let scenario = Scenario::load(&path).or_else(|error| unchecked().ok_or(error));
     scenario.inspect_err(|error| eprintln!("{note}\n{error}")).ok()
 }
 
@@ -362,7 +429,12 @@ mod tests {
                 reason: "as printed by the run".to_owned(),
                 checks: vec![outage.clone()],
             };
-            assert_eq!(with_recorded(Vec::new(), Some(recorded)).outcome, outcome);
+            assert_eq!(
+                with_recorded(Default::default(), None, Some(recorded))
+                    .verdict
+                    .outcome,
+                outcome
+            );
         }
     }
 }

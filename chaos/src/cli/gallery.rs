@@ -3,7 +3,7 @@
 use std::error::Error;
 use std::path::Path;
 
-use reports::record::{GALLERY_FILE, GALLERY_PAGE, Gallery, Outcome};
+use reports::record::{GALLERY_FILE, GALLERY_PAGE, Gallery, Outcome, RunFolder};
 use reports::render_gallery;
 
 use super::run::{RunArgs, planned_runs};
@@ -75,9 +75,11 @@ fn select(arguments: &RunArgs) -> Result<Vec<Selected>, Box<dyn Error>> {
 }
 
 fn plan(arguments: &RunArgs, one: &Selected) -> PlannedRuns {
+    let source = ScenarioSource::BuiltIn(&one.entry.included);
     let selected = SelectedScenario {
         label: one.scenario.name.value.clone(),
-        source: ScenarioSource::BuiltIn(&one.entry.included),
+        demands: source.demands(),
+        source,
         scenario: one.scenario.clone(),
     };
     planned_runs(arguments, selected)
@@ -89,6 +91,9 @@ fn evaluate(selected: &[Selected], result: &SessionResult) -> Gallery {
         let runs = runs.filter(|(run, _)| run.scenario == one.scenario.name.value);
         let runs = runs.map(|(run, verdict)| GalleryRun {
             verdict,
+            anomalies: (RunFolder::open(result.root.join(&run.folder)))
+                .and_then(|folder| folder.read_anomalies())
+                .unwrap_or_default(),
             command: &run.command,
             folder: run.folder.display().to_string(),
         });
@@ -128,10 +133,15 @@ fn print(arguments: &RunArgs, gallery: &Gallery, folder: &Path) -> std::io::Resu
                     "NOT AS EXPECTED"
                 };
                 let runs = reports::count(cell.runs, "run");
-                format!("found in {} of {runs}, {expected}", cell.found)
+                let word = match (cell.found, &cell.documented) {
+                    (0, _) => "found",
+                    (_, Some(_)) => "ALLOWED ANOMALY",
+                    (_, None) => "VIOLATION",
+                };
+                format!("{word} in {} of {runs}, {expected}", cell.found)
             }
         };
-        text += &format!("{:<26} {:<18} {result}\n", cell.scenario, cell.check);
+        text += &format!("{:<29} {:<19} {result}\n", cell.scenario, cell.check);
     }
     if !arguments.json {
         text += &format!("page: {}\n", folder.join(GALLERY_PAGE).display());

@@ -16,7 +16,7 @@ use super::selection::{ScenarioSource, SelectedScenario, refusal_errors};
 use super::{Cli, Command, print_stderr};
 use crate::place::{Place, refusals};
 use crate::runner::{PLACE_FILE, SCENARIO_FILE};
-use crate::scenario::Scenario;
+use crate::scenario::{Demands, Scenario};
 use crate::symptom::Symptom;
 
 pub(super) struct RecordedRun {
@@ -60,6 +60,7 @@ impl RecordedRun {
         let place = load_place(&arguments)?;
         let scenario = SelectedScenario {
             label: scenario.name.value.clone(),
+            demands: Demands::recorded(&manifest),
             source: ScenarioSource::File(scenario_path.clone()),
             scenario,
         };

@@ -19,7 +19,7 @@ pub(super) struct ResultArgs {
     /// Write the results to this file as JUnit XML.
     ///
     /// GitLab, Jenkins and GitHub Actions read it. Each run is a test case: failed after a violation, an error if it
-    /// could not be completed, and skipped if inconclusive.
+    /// could not be completed, and skipped if inconclusive or after an allowed anomaly.
     #[arg(long, value_name = "FILE")]
     junit: Option<PathBuf>,
 

@@ -72,6 +72,12 @@ pub(super) struct RunArgs {
     #[arg(long, conflicts_with_all = ["scenarios", "engine", "toxiproxy"], help_heading = "Runs")]
     pub(super) gallery: bool,
 
+    /// Demand every check: an anomaly fails the run even if the manual of the store allows it.
+    ///
+    /// A single check is demanded by naming it in the scenario, such as `checks: { lost_writes: none }`.
+    #[arg(long, conflicts_with = "gallery", help_heading = "Failures")]
+    pub(super) strict: bool,
+
     /// Stop after the first run that failed; inconclusive runs do not count.
     #[arg(long, help_heading = "Failures")]
     pub(super) fail_fast: bool,
@@ -268,6 +274,9 @@ pub(super) fn options(
     }
     if let Some(url) = &arguments.toxiproxy {
         command.extend(["--toxiproxy".to_owned(), url.clone()]);
+    }
+    if arguments.strict {
+        command.push("--strict".to_owned());
     }
     if arguments.keep_going {
         command.push("--keep-going".to_owned());

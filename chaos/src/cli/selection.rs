@@ -13,7 +13,7 @@ use crate::cluster::disks::check_rights;
 use crate::gallery;
 use crate::place::{self, Place, Refusal};
 use crate::runner::Engine;
-use crate::scenario::{INCLUDED, Included, Scenario, ScenarioError, Store};
+use crate::scenario::{Demands, INCLUDED, Included, Scenario, ScenarioError, Store};
 
 /// A scenario to run.
 pub(super) struct SelectedScenario {
@@ -21,6 +21,8 @@ pub(super) struct SelectedScenario {
     pub(super) label: String,
     pub(super) source: ScenarioSource,
     pub(super) scenario: Scenario,
+    /// The checks that it names.
+    pub(super) demands: Demands,
 }
 
 /// Where a scenario comes from. It displays as the argument that selects it.
@@ -58,6 +60,7 @@ pub(super) fn select_scenarios(
                     let label = label(&scenario.name, &selected);
                     selected.push(SelectedScenario {
                         label,
+                        demands: source.demands(),
                         source,
                         scenario,
                     });
@@ -193,6 +196,14 @@ impl ScenarioSource {
         match self {
             ScenarioSource::File(path) => Scenario::load_for(path, store),
             ScenarioSource::BuiltIn(included) => included.load(store),
+        }
+    }
+
+    /// The checks that the scenario names.
+    pub(super) fn demands(&self) -> Demands {
+        match self {
+            ScenarioSource::File(path) => Demands::of_file(path, &self.text()),
+            ScenarioSource::BuiltIn(included) => Demands::named_in(included.text),
         }
     }
 

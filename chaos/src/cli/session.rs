@@ -11,7 +11,7 @@ use reports::record::{
     DEFAULT_RUNS_ROOT, Outcome, REPORT_FILE, Run, RunFolder, SUITE_FILE, Suite, Verdict, default_run_path,
     rfc3339, unix_time_ms,
 };
-use reports::with_causes;
+use reports::{JudgedRun, with_causes};
 use tokio::sync::watch;
 
 use super::display::RunDisplay;
@@ -19,7 +19,7 @@ use super::run::{RunArgs, options};
 use super::selection::SelectedScenario;
 use super::{next_steps, print_stderr, print_stdout};
 use crate::place::Place;
-use crate::runner::{SCENARIO_FILE, run_in};
+use crate::runner::{SCENARIO_FILE, run_demanding};
 use crate::scenario::Scenario;
 use crate::suite::{Collection, Ended};
 
@@ -236,7 +236,15 @@ impl<'a> Session<'a> {
         );
         let on_event = |event| display.event(event);
         let interrupt = self.interrupt.clone();
-        let result = run_in(self.place, &selected.scenario, &options, interrupt, &on_event).await;
+        let demands = selected.demands.clone().or_strict(self.arguments.strict);
+        let result = run_demanding(
+            self.place,
+            (&selected.scenario, &demands),
+            &options,
+            interrupt,
+            &on_event,
+        )
+        .await;
         display.finish();
         (
             options.command,
@@ -264,22 +272,25 @@ impl<'a> Session<'a> {
         if self.arguments.gallery {
             return Ok(Some(run));
         }
+        let judged = JudgedRun::read(&folder, &run);
+        let is_one_of_many = self.collection.suite().planned > 1 && !self.arguments.show.verbose;
         print_stdout(&match verdict.outcome {
-            _ if self.arguments.json => format!("{}\n", serde_json::to_string(&reports::summary_json(&run))?),
-            Outcome::Pass if self.collection.suite().planned > 1 && !self.arguments.show.verbose => {
-                format!("pass  {}  report: {report}\n", verdict.reason)
+            _ if self.arguments.json => format!("{}\n", serde_json::to_string(&judged.summary_json())?),
+            Outcome::Pass if is_one_of_many && !verdict.is_allowed_anomaly() => {
+                let headline = verdict.reason.lines().next().unwrap_or_default();
+                format!("pass  {headline}  report: {report}\n")
             }
-            _ => self.run_summary(&run, &report) + &next_steps::describe(&folder, verdict),
+            _ => self.run_summary(&judged, &report) + &next_steps::describe(&folder, verdict),
         })?;
         Ok(Some(run))
     }
 
     /// The summary of a run, and where its report is.
-    fn run_summary(&self, run: &Run, report: &str) -> String {
+    fn run_summary(&self, run: &JudgedRun<'_>, report: &str) -> String {
         let show = &self.arguments.show;
         match show.verbose {
-            true => show.color.paint(reports::full_summary(run)) + &format!("report: {report}\n"),
-            false => show.color.paint(reports::brief_summary(run, &[])) + &format!("  page:   {report}\n"),
+            true => show.color.paint(run.full_summary()) + &format!("report: {report}\n"),
+            false => show.color.paint(run.brief_summary()) + &format!("  page:   {report}\n"),
         }
     }
 

@@ -111,7 +111,7 @@ async fn shrink(
     };
     let folder = RunFolder::create(folder)?;
     let mut trials = TrialRunner::new(
-        recorded.arguments,
+        (recorded.arguments, recorded.scenario.demands.clone()),
         recorded.place,
         recorded.seed,
         symptom.clone(),
@@ -135,7 +135,7 @@ async fn shrink(
         return Ok(outcome);
     };
     let scenario = &result.smallest.scenario;
-    let path = folder.write_file(SCENARIO_FILE, scenario.to_yaml().as_bytes())?;
+    let path = folder.write_file(SCENARIO_FILE, scenario.to_yaml_with(&trials.demands).as_bytes())?;
     let file = path.display();
     let command = options(trials.arguments(), file, folder.path().to_owned(), recorded.seed)?.command;
     let document = json!({

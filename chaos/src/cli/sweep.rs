@@ -162,8 +162,12 @@ fn record_run(
         None => default_run_path(Path::new(DEFAULT_RUNS_ROOT), &selected.label, unix_time_ms())?,
     };
     let options = options(arguments, &selected.source, folder, seed)?;
-    let result = runtime.block_on(runner::run(
-        &selected.scenario,
+    let result = runtime.block_on(runner::run_demanding(
+        None,
+        (
+            &selected.scenario,
+            &selected.demands.clone().or_strict(arguments.strict),
+        ),
         &options,
         interrupt.clone(),
         &|_| {},

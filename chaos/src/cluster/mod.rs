@@ -284,6 +284,20 @@ impl Cluster {
         tokio::time::timeout(limit, settled).await.is_ok()
     }
 
+    /// The settings that decide what the store promises, from the first node that tells them.
+    pub(crate) async fn settings_in_force(&self) -> Option<crate::store::Settings> {
+        /// Nothing is under load yet, and it is only asked once.
+        const LIMIT: Duration = Duration::from_secs(5);
+        for node in &self.plan.seats {
+            let address = node.address();
+            let asked = self.kind.settings_in_force(&address, self.security());
+            if let Ok(Some(settings)) = tokio::time::timeout(LIMIT, asked).await {
+                return Some(settings);
+            }
+        }
+        None
+    }
+
     /// The disk of each node; none if their power cannot be cut.
     pub(crate) fn disks(&self) -> &[Disk] {
         &self.disks

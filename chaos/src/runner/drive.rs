@@ -1,12 +1,15 @@
 //! The active part of a run: load, faults, and the final checks after them.
 
+mod settings;
 mod settle;
+mod strong_reads;
 
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use loadgen::{Client, ClientOptions, Outcome, Route, RunClock};
+use loadgen::target::Target;
+use loadgen::{Client, ClientOptions, LoadConfig, Outcome, Route, RunClock, Workload};
 use reports::record::{FaultWindow, NodeSample};
 use tokio::sync::Notify;
 use tokio::time::{Instant, sleep, timeout};
@@ -22,6 +25,7 @@ use crate::clients::{Clients, ClientsConfig};
 use crate::fault::{FaultProgress, FaultRunner};
 use crate::monitor::{Monitor, SAMPLE_INTERVAL};
 use crate::scenario::{Reads, Scenario};
+use crate::store::{Promise, Settings};
 use crate::testbed::{LiveTestbed, RunErrors, Service, StallMonitor, wait_for_interrupt};
 use crate::verdict::{LoadPeriod, RunRecord, invariants};
 
@@ -42,6 +46,8 @@ struct Driver<'a> {
     monitor: Monitor,
     recorder: Recorder,
     online: OnlineChecker,
+    settings_in_force: Settings,
+    promise: Promise,
 }
 
 /// Waits until the cluster serves, runs the load and the faults, and then checks the final state. The record lacks the errors, which the
@@ -64,6 +70,8 @@ pub(super) async fn drive(
         }
         () = wait_for_interrupt(&mut interrupt) => return Err(Failure::Interrupted),
     }
+    let settings_in_force = settings::in_force(run, testbed).await?;
+    let promise = scenario.promise(&settings_in_force);
     // Faults hit a cluster that is older than what the system has not written yet.
     testbed.sync_disks().await?;
     (run.on_event)(RunEvent::Ready { proxy_api });
@@ -73,8 +81,8 @@ pub(super) async fn drive(
     let online = OnlineChecker::new(
         testbed.freezer(),
         clock,
-        // What the store does not promise is no reason to stop.
-        !run.options.keep_going && scenario.promise().includes("online"),
+        // Only the whole record shows whether an anomaly is excused.
+        !run.options.keep_going && !promise.may_excuse(scenario.cuts_power()),
         scenario.wants_fresh_answers(),
     );
     let on_sample = online.sample_hook(invariants(scenario, service.unsupported_checks));
@@ -88,6 +96,8 @@ pub(super) async fn drive(
         monitor: testbed.monitor().clone(),
         recorder: Recorder::create(run.folder)?,
         online,
+        settings_in_force,
+        promise,
     };
     driver.drive(testbed).await
 }
@@ -153,14 +163,35 @@ impl Driver<'_> {
         let nodes: Vec<(String, String)> = nodes
             .map(|node| (own_names.own(&node.id).to_owned(), node.endpoint.clone()))
             .collect();
-        let recorder = ClientRecorder {
+        let prefix = self.keys.own_prefix().unwrap_or_default();
+        Clients::start_below(prefix, &config, &nodes, self.clock, Arc::new(self.sink()))
+    }
+
+    /// Where the clients beside the load record their events.
+    fn sink(&self) -> ClientRecorder {
+        ClientRecorder {
             recorder: self.recorder.clone(),
             online: self.online.clone(),
             clock: self.clock,
-            own_names: own_names.clone(),
+            own_names: self.service.own_names.clone(),
+        }
+    }
+
+    /// A client for the strongest read of the store and the keys for it, if the reads of the load are weaker.
+    fn strong_reader(&self, config: &LoadConfig) -> Result<Option<(Client, Workload)>, Failure> {
+        let Some(settings) = self.promise.strongest_read else {
+            return Ok(None);
         };
-        let prefix = self.keys.own_prefix().unwrap_or_default();
-        Clients::start_below(prefix, &config, &nodes, self.clock, Arc::new(recorder))
+        let settings = settings
+            .iter()
+            .map(|(name, value)| ((*name).to_owned(), (*value).to_owned()));
+        let target = self.service.target.with_settings(&settings.collect());
+        let target = target.expect("a store knows the settings of its own clients");
+        let client = connect_with(target, self.run.scenario, &self.service, Reads::Linearizable)?;
+        // The load reports a workload that is invalid.
+        Ok(Workload::new(config.workload.clone(), config.seed)
+            .ok()
+            .map(|workload| (client, workload)))
     }
 
     /// Runs the load and injects the faults.
@@ -191,10 +222,22 @@ impl Driver<'_> {
             Reads::Linearizable => self.client.clone(),
             reads => connect(scenario, &self.service, reads)?,
         };
+        let strong_reader = self.strong_reader(&config)?;
+        let strong_reads = async {
+            match &strong_reader {
+                Some((client, keys)) => {
+                    strong_reads::read(client, keys, scenario.workload.timeout.0, &self.sink()).await
+                }
+                None => std::future::pending().await,
+            }
+        };
         let begin = self.clock.now();
         let failed = Notify::new();
         let load = async {
-            let load = loadgen::run(config, client, self.clock, outputs, progress, stop).await;
+            let load = tokio::select! {
+                load = loadgen::run(config, client, self.clock, outputs, progress, stop) => load,
+                never = strong_reads => match never {},
+            };
             if load.is_err() {
                 failed.notify_one();
             }
@@ -253,6 +296,7 @@ impl Driver<'_> {
             stalls: Vec::new(),
             halt: None,
             unsupported_checks: self.service.unsupported_checks,
+            settings_in_force: self.settings_in_force.clone(),
         };
         Ok((record, final_read_input))
     }
@@ -293,6 +337,15 @@ async fn wait_until_ready(testbed: &impl LiveTestbed, client: &Client, key: &str
 
 /// Connects a client to the cluster, through the proxies.
 pub(super) fn connect(scenario: &Scenario, service: &Service, reads: Reads) -> Result<Client, Failure> {
+    connect_with(service.target.clone(), scenario, service, reads)
+}
+
+fn connect_with(
+    target: Arc<dyn Target>,
+    scenario: &Scenario,
+    service: &Service,
+    reads: Reads,
+) -> Result<Client, Failure> {
     let options = ClientOptions {
         timeout: scenario.workload.timeout.0,
         // A joining node may become leader, but is not among the endpoints.
@@ -309,7 +362,7 @@ pub(super) fn connect(scenario: &Scenario, service: &Service, reads: Reads) -> R
         ..ClientOptions::default()
     };
     let endpoints: Vec<&str> = service.nodes.iter().map(|node| node.endpoint.as_str()).collect();
-    Ok(Client::of(service.target.clone(), &endpoints, options)?)
+    Ok(Client::of(target, &endpoints, options)?)
 }
 
 /// Writes a key until a write is acknowledged. Returns its index, or nothing after `limit`.

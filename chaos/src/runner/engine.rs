@@ -12,7 +12,7 @@ use tokio::sync::watch;
 use super::failure::Failure;
 use super::{Run, RunError, RunEvent, RunOptions, RunResult, live, run_on};
 use crate::place::Place;
-use crate::scenario::Scenario;
+use crate::scenario::{Demands, Scenario};
 use crate::sim::SimulatedCluster;
 use crate::testbed::{Capability, LiveTestbed, Local, Testbed};
 use crate::verdict::RunRecord;
@@ -67,7 +67,7 @@ macro_rules! engines {
             pub(super) async fn run(
                 self,
                 place: Option<&Place>,
-                scenario: &Scenario,
+                scenario: (&Scenario, &Demands),
                 options: &RunOptions,
                 interrupt: watch::Receiver<bool>,
                 on_event: &(dyn Fn(RunEvent) + Send + Sync),

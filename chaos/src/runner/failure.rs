@@ -35,9 +35,18 @@ pub(crate) enum Failure {
         "cannot serve the proxies' HTTP API on {0}: {1}; choose another --proxy-api, or port 0 for any free port"
     )]
     Api(SocketAddr, std::io::Error),
+    #[error(
+        "the store reports `{name}: {in_force}`, although the scenario says `{given}`, so the run would test something else; \
+         correct the value, or leave out the --node-arg that overrides it"
+    )]
+    NotInForce {
+        name: String,
+        given: String,
+        in_force: String,
+    },
     #[error("interrupted before the load started")]
     Interrupted,
-    #[error("{0}; also: {1}")]
+    #[error("{0}\nalso: {1}")]
     WithOthers(Box<Failure>, String),
 }
 
@@ -46,7 +55,7 @@ impl Failure {
     pub(super) fn with_others(self, others: Vec<String>) -> Failure {
         match others.is_empty() {
             true => self,
-            false => Failure::WithOthers(Box::new(self), others.join("; ")),
+            false => Failure::WithOthers(Box::new(self), others.join("\nalso: ")),
         }
     }
 

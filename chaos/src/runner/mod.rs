@@ -33,8 +33,8 @@ use tokio::sync::watch;
 
 use self::engine::EngineKind;
 use crate::place::{self, Place};
-use crate::scenario::Scenario;
-use crate::verdict;
+use crate::scenario::{Demands, Scenario};
+use crate::verdict::{self, Judgement};
 
 pub use self::engine::Engine;
 pub use self::event::RunEvent;
@@ -44,7 +44,7 @@ pub use crate::fault::FaultStep;
 /// Subfolder of a run, with a folder for each node.
 const NODES: &str = "nodes";
 /// File in a run folder: the scenario with all defaults and random choices written out.
-pub const SCENARIO_FILE: &str = "scenario.yaml";
+pub const SCENARIO_FILE: &str = crate::scenario::SCENARIO_FILE;
 /// File in a run folder: a copy of the file that says where the nodes ran, if that was not this machine.
 pub const PLACE_FILE: &str = "place.yaml";
 
@@ -131,6 +131,25 @@ pub async fn run_in(
     interrupt: watch::Receiver<bool>,
     on_event: &(dyn Fn(RunEvent) + Send + Sync),
 ) -> Result<RunResult, RunError> {
+    run_demanding(
+        place,
+        (scenario, &Demands::default()),
+        options,
+        interrupt,
+        on_event,
+    )
+    .await
+}
+
+/// Like [`run_in`], but the run also fails if it does not meet the demands, such as the checks that the file of the scenario
+/// [names](Demands::named_in).
+pub async fn run_demanding(
+    place: Option<&Place>,
+    scenario: (&Scenario, &Demands),
+    options: &RunOptions,
+    interrupt: watch::Receiver<bool>,
+    on_event: &(dyn Fn(RunEvent) + Send + Sync),
+) -> Result<RunResult, RunError> {
     let options = &effective_options(place, options);
     options
         .engine
@@ -153,7 +172,7 @@ fn effective_options(place: Option<&Place>, options: &RunOptions) -> RunOptions 
 /// Like [`run_in`], but on this testbed, whatever the options say.
 pub(crate) async fn run_on<E: EngineKind>(
     place: Option<&Place>,
-    scenario: &Scenario,
+    (scenario, demands): (&Scenario, &Demands),
     options: &RunOptions,
     interrupt: watch::Receiver<bool>,
     on_event: &(dyn Fn(RunEvent) + Send + Sync),
@@ -163,8 +182,9 @@ pub(crate) async fn run_on<E: EngineKind>(
     // The record contains all random choices, so that the run can be repeated as it is.
     let scenario = &E::adapt(possible.as_ref().unwrap_or(scenario).drawn(options.seed));
     let mut manifest = manifest::begin(scenario, options, &folder);
+    demands.record(&mut manifest);
     folder.write_manifest(&manifest)?;
-    folder.write_file(SCENARIO_FILE, scenario.to_yaml().as_bytes())?;
+    folder.write_file(SCENARIO_FILE, scenario.to_yaml_with(demands).as_bytes())?;
     if let Some(place) = place {
         folder.write_file(PLACE_FILE, place.text().as_bytes())?;
     }
@@ -178,10 +198,10 @@ pub(crate) async fn run_on<E: EngineKind>(
         on_event,
     };
     // Boxed, because the compiler limits how deep futures may be nested.
-    let verdict = match Box::pin(E::run(&run, &mut manifest)).await {
+    let Judgement { verdict, anomalies } = match Box::pin(E::run(&run, &mut manifest)).await {
         Ok(record) => {
             on_event(RunEvent::Judging);
-            verdict::judge(scenario, &folder, &mut manifest, record)?
+            verdict::judge((scenario, demands), &folder, &mut manifest, record)?
         }
         Err(failure) => {
             manifest.partial = failure.is_interrupt();
@@ -190,15 +210,19 @@ pub(crate) async fn run_on<E: EngineKind>(
             } else {
                 Outcome::Error
             };
-            Verdict {
+            let verdict = Verdict {
                 outcome,
                 reason: with_causes(&failure),
                 checks: Vec::new(),
+            };
+            Judgement {
+                verdict,
+                anomalies: Vec::new(),
             }
         }
     };
     folder.write_manifest(&manifest)?;
-    folder.write_verdict(&verdict)?;
+    folder.write_verdict_with(&verdict, &anomalies)?;
     if verdict.outcome == Outcome::Pass && !options.keep_data {
         cleanup::remove_data(&folder);
     }

@@ -52,7 +52,8 @@ mod tests {
         let scenario = Scenario::parse("long.yaml", text).unwrap_or_else(|error| panic!("{error}"));
         let (sender, interrupt) = watch::channel(false);
         let on_event = |_: RunEvent| {};
-        let run = run_on::<SimulatedCluster>(None, &scenario, &options, interrupt, &on_event);
+        let demands = Default::default();
+        let run = run_on::<SimulatedCluster>(None, (&scenario, &demands), &options, interrupt, &on_event);
         let (result, _) = tokio::join!(run, async { sender.send_replace(true) });
         assert_eq!(result.unwrap().verdict.outcome, Outcome::Interrupted);
     }

@@ -41,7 +41,7 @@
 //!   - rolling-restart: { at: 22s, for: 500ms, between: 1s }
 //!   - backup-restore: { target: n3, at: 14500ms, for: 1s }  # after 1s, restores the data copied at `at`
 //!   - move:      { target: follower, at: 18300ms, for: 500ms }    # restarts at a new address and stays there
-//! checks:                                    # everything is on by default
+//! checks:                                    # all are on by default; one that is named is a demand, see `Demands`
 //!   linearizable: true
 //!   lost_writes: none                        # or `allow`
 //!   one_leader_per_term: true
@@ -56,6 +56,7 @@
 //!
 //! The scenarios in `chaos/scenarios` and those of the gallery are built in, and a command line selects them by name.
 
+mod demands;
 mod faults;
 mod included;
 mod lint;
@@ -73,7 +74,12 @@ pub use crate::syntax::{
     ByteRate, Comparison, Condition, Drift, Jump, Links, Mode, Place, Placed, Problem, Quantity, Rate,
     ScenarioError, Severity, Shape, Share, Span, Target, Within,
 };
+pub use demands::Demands;
+pub(crate) use demands::{LINEARIZABLE, LOST_WRITES};
 pub use faults::Faults;
 pub(crate) use included::{INCLUDED, Included};
 pub use loadgen::Reads;
 pub use model::{Checks, Cluster, LostWrites, Mix, Pace, Scenario, Setting, Workload};
+
+/// File in a run folder: the scenario with all defaults and random choices written out.
+pub(crate) const SCENARIO_FILE: &str = "scenario.yaml";

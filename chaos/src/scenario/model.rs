@@ -9,7 +9,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::{Faults, Feature, Placed, Rate, Share, Span, Store, Within};
-use crate::store::Promise;
+use crate::store::{Promise, Settings, Setup};
 
 /// A scenario, with every default filled in.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
@@ -53,7 +53,7 @@ pub struct Cluster {
     pub with: BTreeMap<String, Placed<Setting>>,
 }
 
-/// The value of a setting.
+/// The value of a setting. The store gets it as it is written in the file: `no` and `0600` are texts.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(untagged)]
 pub enum Setting {
@@ -115,9 +115,11 @@ pub struct Mix {
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 pub struct Checks {
-    /// The history is linearizable: one order of all operations explains every response and respects real time.
+    /// The history is linearizable: one order of all operations explains every response and respects real time. Naming this check
+    /// demands it, whatever the manual of the store allows.
     pub linearizable: bool,
-    /// Whether acknowledged writes may be missing at the end.
+    /// Whether acknowledged writes may be missing at the end. `none`, written out, forbids even a loss that the manual of the store
+    /// allows.
     pub lost_writes: LostWrites,
     /// No term has two leaders.
     pub one_leader_per_term: bool,
@@ -144,13 +146,20 @@ impl Scenario {
         !name.is_empty() && name.chars().all(allowed)
     }
 
-    /// What the store promises with its settings.
-    pub(crate) fn promise(&self) -> Promise {
-        let (store, settings) = (&self.cluster.target, self.cluster.settings());
-        match self.cuts_power() {
-            true => store.promise_after_power_loss(&settings),
-            false => store.promise(&settings),
-        }
+    /// What the store promises with the settings in force.
+    pub(crate) fn promise(&self, settings: &Settings) -> Promise {
+        self.cluster.target.promise(&Setup {
+            settings,
+            nodes: self.cluster.nodes.value,
+            reads: self.workload.reads,
+        })
+    }
+
+    /// The settings under their usual names, with those among these additional arguments of the nodes.
+    pub(crate) fn given_settings(&self, arguments: &[String]) -> Settings {
+        self.cluster
+            .target
+            .given_settings(&self.cluster.settings(), arguments)
     }
 
     /// Whether the nodes need disks of their own, because they cannot discard unsynced writes by themselves.
@@ -263,6 +272,25 @@ impl Cluster {
         settings
             .map(|(name, value)| (name.clone(), value.value.to_string()))
             .collect()
+    }
+}
+
+impl Setting {
+    /// The value that displays as this text.
+    pub(super) fn written(text: String) -> Setting {
+        let typed = [
+            text.parse().ok().map(Setting::Switch),
+            text.parse().ok().map(Setting::Number),
+            text.parse()
+                .ok()
+                .filter(|number: &f64| number.is_finite() && number.fract() != 0.0)
+                .map(Setting::Fraction),
+        ];
+        let same = typed
+            .into_iter()
+            .flatten()
+            .find(|value| value.to_string() == text);
+        same.unwrap_or(Setting::Text(text))
     }
 }
 

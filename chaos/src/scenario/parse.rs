@@ -3,13 +3,18 @@
 //! Parsing stops at the first syntax error. If the syntax is valid, [`super::lint`] reports all other problems
 //! together.
 
+use std::collections::BTreeMap;
 use std::path::Path;
 
 use loadgen::yaml::{parse_yaml, read_yaml};
 use schemars::generate::SchemaSettings;
+use serde::Deserialize;
 use serde_json::Value;
 
-use super::{Placed, Problem, Scenario, ScenarioError, Severity, Store, Workload, lint};
+use super::demands::CHECKS;
+use super::{
+    Demands, LostWrites, Placed, Problem, Scenario, ScenarioError, Setting, Severity, Store, Workload, lint,
+};
 
 impl Scenario {
     /// Reads and validates a scenario file.
@@ -38,7 +43,7 @@ impl Scenario {
             text: text.to_owned(),
             problems,
         };
-        let mut scenario: Scenario = parse_yaml(text).map_err(|problem| invalid(vec![problem]))?;
+        let mut scenario = Scenario::unchecked(text).map_err(|problem| invalid(vec![problem]))?;
         if let Some(store) = store {
             scenario.cluster.target = store.clone().into();
         }
@@ -52,6 +57,18 @@ impl Scenario {
         scenario
             .workload
             .remove_unsupported_clients(&scenario.cluster.target);
+        Ok(scenario)
+    }
+
+    /// Parses a scenario without validating it, as for a run that has happened already.
+    pub(crate) fn unchecked(text: &str) -> Result<Scenario, Problem> {
+        let mut scenario: Scenario = parse_yaml(text)?;
+        if !scenario.cluster.with.is_empty() {
+            for (name, text) in Written::parse(text)?.cluster.with {
+                let setting = scenario.cluster.with.entry(name);
+                setting.and_modify(|setting| setting.value = Setting::written(text));
+            }
+        }
         Ok(scenario)
     }
 
@@ -72,14 +89,57 @@ impl Scenario {
             .collect()
     }
 
-    /// Writes the scenario with every default. Parsing the result gives an equal value.
+    /// Writes the scenario with every default, except for the checks that would be [`Demands`] then. Parsing the result gives an equal
+    /// value.
     pub fn to_yaml(&self) -> String {
+        self.to_yaml_with(&Demands::default())
+    }
+
+    /// The same with the checks that these demands name.
+    pub(crate) fn to_yaml_with(&self, demands: &Demands) -> String {
         let mut bytes = Vec::new();
         let mut writer = serde_yaml::Serializer::new(&mut bytes);
         // Write a fault as a map with one entry. By default the library would use a YAML tag, `!kill {…}`.
         serde_yaml::with::singleton_map_recursive::serialize(self, &mut writer)
             .expect("all keys are strings, and writing to memory cannot fail");
         drop(writer);
-        String::from_utf8(bytes).expect("the YAML writer emits UTF-8")
+        let text = String::from_utf8(bytes).expect("the YAML writer emits UTF-8");
+        let (before, checks) = text
+            .rsplit_once("\nchecks:\n")
+            .expect("the checks are the last field");
+        let is_default = |line: &str| {
+            CHECKS
+                .iter()
+                .any(|(name, on)| line.trim() == *on && !demands.names(name))
+        };
+        let checks = checks.split_inclusive('\n').filter(|line| !is_default(line));
+        format!("{before}\nchecks:\n{}", checks.collect::<String>())
+    }
+}
+
+/// What a [`Scenario`] does not keep of its file: the spelling of settings, and which checks are named.
+#[derive(Default, Deserialize)]
+#[serde(default)]
+pub(super) struct Written {
+    cluster: WrittenCluster,
+    pub(super) checks: NamedChecks,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct WrittenCluster {
+    with: BTreeMap<String, String>,
+}
+
+#[derive(Default, Deserialize)]
+pub(super) struct NamedChecks {
+    pub(super) linearizable: Option<bool>,
+    pub(super) lost_writes: Option<LostWrites>,
+    pub(super) one_leader_per_term: Option<bool>,
+}
+
+impl Written {
+    pub(super) fn parse(text: &str) -> Result<Written, Problem> {
+        parse_yaml(text)
     }
 }

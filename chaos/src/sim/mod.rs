@@ -55,7 +55,7 @@ use self::world::World;
 use crate::checker::IndexOrder;
 use crate::fault::{FaultRunner, PlannedFault};
 use crate::monitor::Monitor;
-use crate::scenario::{Feature, Reads, Scenario};
+use crate::scenario::{Demands, Feature, Reads, Scenario};
 use crate::testbed::{RunErrors, run_now};
 use crate::verdict::{LoadPeriod, Measured, RunRecord, measure, verdict};
 
@@ -93,6 +93,9 @@ pub fn refusals(scenario: &Scenario) -> Vec<String> {
             "the simulator supports only the built-in store, but this scenario targets {target}"
         ));
     }
+    if !scenario.cluster.with.is_empty() {
+        refused.push("the simulator does not support settings under `with`".to_owned());
+    }
     let workload = &scenario.workload;
     for (field, count) in [
         ("watches", &workload.watches),
@@ -129,7 +132,8 @@ pub fn simulate(scenario: &Scenario, seed: u64, keep_going: bool) -> Simulated {
     let mut record = run.into_record();
     let measured: Measured = measure(&names, &mut record);
     Simulated {
-        verdict: verdict(scenario, &names, &record, &measured),
+        // The reference store has no allowances that demands could take away.
+        verdict: verdict((scenario, &Demands::default()), &names, &record, &measured).verdict,
         inside: inside.filter(|check| !check.is_empty()),
         coverage,
         trace: record.events.iter().fold(trace, with_event),
@@ -346,6 +350,7 @@ impl Run {
             stalls: Vec::new(),
             halt,
             unsupported_checks: &[],
+            settings_in_force: Default::default(),
         }
     }
 }

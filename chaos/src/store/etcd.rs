@@ -27,8 +27,8 @@ use self::compactions::Compactions;
 use super::connect::failed;
 use super::http::Http;
 use super::{
-    Answer, Attempt, Introduction, NamedStore, NodeOptions, Observer, Protocol, SAMPLE_TIMEOUT, StoreInfo,
-    StoreKind, Unsynced, observe_each,
+    Allows, Answer, Attempt, Introduction, NamedStore, NodeOptions, Observer, Promise, Protocol,
+    SAMPLE_TIMEOUT, Settings, Setup, StoreInfo, StoreKind, observe_each, settings,
 };
 
 /// A member is asked for a hash only once in so many times as long as one takes. A hash reads all data and holds up writes meanwhile, which
@@ -36,6 +36,8 @@ use super::{
 const TIMES_PER_HASH: u32 = 10;
 /// Longer rests end at the same moments for all members.
 const SHORT_REST_MAX: Duration = Duration::from_millis(150);
+
+const NO_FSYNC: &str = "unsafe-no-fsync";
 
 #[derive(Debug)]
 pub(super) struct Etcd {
@@ -49,18 +51,28 @@ impl NamedStore for Etcd {
         program: Some(("etcd", Package::Debian("etcd-server"))),
         usual_ports: &[2379, 2380],
         takes_tls: true,
-        unsynced_with: &[Unsynced {
-            setting: "unsafe-no-fsync",
-            values: &["true"],
-            source: "https://etcd.io/docs/v3.5/op-guide/configuration/",
-        }],
         ..StoreInfo::DEFAULT
     };
+
+    fn promise(setup: &Setup<'_>) -> Promise {
+        let mut promise = Promise::new(
+            "operations are strictly serializable, and durable once they have completed",
+            "https://etcd.io/docs/v3.5/learning/api_guarantees/",
+        );
+        if settings::switch_of(setup.settings, NO_FSYNC) == Some(true) {
+            promise.allow(
+                Allows::UNSYNCED,
+                "`unsafe-no-fsync` turns syncing off, and causes data loss",
+                "https://etcd.io/docs/v3.5/op-guide/configuration/",
+            );
+        }
+        promise
+    }
 
     fn new(installed: Installed, options: NodeOptions) -> Result<Etcd, String> {
         Ok(Etcd {
             installed,
-            extra_arguments: options.with_flags(),
+            extra_arguments: options.with_flags(&["proxy", "initial-cluster-token"]),
         })
     }
 }
@@ -106,6 +118,21 @@ impl StoreKind for Etcd {
                 // The run will show what is wrong with it.
                 Err(_) => Ok(None),
             }
+        })
+    }
+
+    /// A member only tells its command line.
+    fn settings_in_force<'a>(&'a self, address: &'a str, security: &'a Security) -> Answer<'a, Settings> {
+        #[derive(Deserialize)]
+        struct Started {
+            cmdline: Vec<String>,
+        }
+        Box::pin(async move {
+            let mut http = Http::secured(address, security.without_token()).await.ok()?;
+            let started: Started = serde_json::from_slice(&http.get("/debug/vars", 0).await.ok()?).ok()?;
+            let mut flags = settings::in_arguments(&started.cmdline);
+            flags.retain(|name, _| name == NO_FSYNC);
+            Some(flags)
         })
     }
 

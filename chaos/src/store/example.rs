@@ -34,7 +34,7 @@ impl NamedStore for Lines {
     };
 
     fn new(installed: Installed, options: NodeOptions) -> Result<Lines, String> {
-        let arguments = options.with_flags();
+        let arguments = options.with_flags(&[]);
         Ok(Lines { installed, arguments })
     }
 }
@@ -143,7 +143,8 @@ mod tests {
             ..RunOptions::in_folder(folder.path().join("run"))
         };
         let (_sender, interrupt) = watch::channel(false);
-        let result = run_on::<Local>(None, &scenario, &options, interrupt, &|_| {}).await;
+        let demands = Default::default();
+        let result = run_on::<Local>(None, (&scenario, &demands), &options, interrupt, &|_| {}).await;
         result.unwrap().verdict
     }
 

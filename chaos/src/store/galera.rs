@@ -11,8 +11,8 @@
 
 mod connection;
 mod data;
+mod promise;
 
-use std::collections::BTreeMap;
 use std::fs;
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
@@ -20,14 +20,15 @@ use std::process::Command;
 use std::sync::Arc;
 use std::time::Duration;
 
+use loadgen::client::Security;
 use loadgen::target::{Installed, LocalError, NodeSpec, Package, Plan, Target};
 use reports::record::{NodeSample, Role};
 use tokio::time::timeout;
 
 use super::probe::pingable;
 use super::{
-    Answer, Attempt, NamedStore, NodeOptions, Observer, Promise, Protocol, SAMPLE_TIMEOUT, StoreInfo,
-    StoreKind, Unsynced, full_path, observe_each,
+    Answer, Attempt, NamedStore, NodeOptions, Observer, Promise, Protocol, SAMPLE_TIMEOUT, Settings, Setup,
+    StoreInfo, StoreKind, full_path, observe_each, settings,
 };
 
 use connection::Connection;
@@ -40,16 +41,22 @@ const START: &str = include_str!("galera/start.sh");
 
 /// The setting that says when servers write and sync their log of commits.
 const FLUSH: &str = "innodb_flush_log_at_trx_commit";
-const ABOUT_FLUSH: &str =
-    "https://mariadb.com/docs/server/ref/mdb/system-variables/innodb_flush_log_at_trx_commit";
 /// The setting for which statements wait until a node knows all earlier writes. It belongs to clients.
 const SYNC_WAIT: &str = "wsrep_sync_wait";
-/// The part of this setting that concerns reads.
-const READS_WAIT: u8 = 1;
 /// The setting with which clients swap in transactions of several statements.
 const CAS: &str = "cas";
 /// The setting with which a transaction fails if a row has changed since it was read.
 const SNAPSHOT_ISOLATION: &str = "innodb_snapshot_isolation";
+const PROVIDER_OPTIONS: &str = "wsrep_provider_options";
+/// Settings that the run chooses.
+const RESERVED: [&str; 6] = [
+    "datadir",
+    "port",
+    "bind_address",
+    "wsrep_cluster_address",
+    "wsrep_node_address",
+    "wsrep_sst_receive_address",
+];
 
 // The ports of a node after that for clients: for the group, and to receive missed writes or all data.
 const GROUP_PORT: usize = 1;
@@ -61,7 +68,9 @@ pub(super) struct Galera {
     installed: Installed,
     target: Arc<dyn Target>,
     /// Settings of the servers.
-    settings: BTreeMap<String, String>,
+    settings: Settings,
+    /// Options of Galera itself, which follow those of the run.
+    provider_options: String,
     extra_arguments: Vec<String>,
 }
 
@@ -72,60 +81,54 @@ impl NamedStore for Galera {
         peer_ports: &[],
         needs_this_machine: Some("the data of its nodes has to be prepared on one machine"),
         has_leader: false,
-        unsynced_with: &[Unsynced {
-            setting: FLUSH,
-            values: &["0", "2"],
-            source: ABOUT_FLUSH,
-        }],
         ..StoreInfo::DEFAULT
     };
 
-    /// Without this setting, the clients of this suite wait.
-    fn promise(settings: &BTreeMap<String, String>) -> Promise {
-        // The last commits are only in the memory of the server then, and end with it.
-        if settings.get(FLUSH).is_some_and(|given| given == "0") {
-            return Promise::unsynced(ABOUT_FLUSH);
-        }
-        let is = |name: &str, values: &[&str]| {
-            let given = settings.get(name);
-            given.is_some_and(|given| values.contains(&given.to_lowercase().as_str()))
-        };
-        if is(CAS, &["transaction"]) && !is(SNAPSHOT_ISOLATION, &["on", "true", "1"]) {
-            return Promise {
-                excluded: Promise::ISOLATION,
-                words: "without `innodb_snapshot_isolation`, transactions may overwrite each other's updates; its manual admits that only \
-                        for transactions on the same node, which this check does not tell from others",
-                source: "https://galeracluster.com/library/documentation/isolation-levels.html",
-            };
-        }
-        let waits = settings.get(SYNC_WAIT).and_then(|given| given.parse::<u8>().ok());
-        match waits.unwrap_or(READS_WAIT) & READS_WAIT {
-            READS_WAIT => Promise::LINEARIZABLE,
-            _ => Promise {
-                excluded: Promise::FRESH_READS,
-                words: "a node only waits for the writes of others before a read if `wsrep_sync_wait` says so",
-                source: "https://mariadb.com/docs/server/ref/mdb/system-variables/wsrep_sync_wait",
-            },
-        }
+    fn promise(setup: &Setup<'_>) -> Promise {
+        promise::promise(setup)
+    }
+
+    /// MariaDB takes hyphens for underscores, and `loose` only says that it need not know the setting.
+    fn usual_name(name: &str) -> String {
+        let name = name.to_lowercase().replace('-', "_");
+        name.strip_prefix("loose_").unwrap_or(&name).to_owned()
     }
 
     fn new(installed: Installed, options: NodeOptions) -> Result<Galera, String> {
-        let is_transaction = options
-            .settings
-            .get(CAS)
-            .is_some_and(|given| given == "transaction");
-        if is_transaction && !options.settings.contains_key(SNAPSHOT_ISOLATION) {
+        let usual = options.settings.iter();
+        let usual: Settings = usual
+            .map(|(name, value)| (Self::usual_name(name), value.clone()))
+            .collect();
+        settings::refuse_reserved(&usual, &RESERVED)?;
+        if settings::has(&usual, CAS, "transaction") && !usual.contains_key(SNAPSHOT_ISOLATION) {
             return Err(format!(
                 "`{CAS}: transaction` needs `{SNAPSHOT_ISOLATION}: ON` or `OFF`: the promise depends on it, and its default on the version"
             ));
         }
-        let settings = options.settings.into_iter();
-        let (of_clients, of_servers): (BTreeMap<String, String>, BTreeMap<String, String>) =
+        let provider_options = usual
+            .get(PROVIDER_OPTIONS)
+            .map_or("", |given| settings::unquoted(given));
+        if provider_options.contains("_addr") || provider_options.contains("_bind") {
+            return Err(format!(
+                "`{PROVIDER_OPTIONS}` cannot set addresses: the run chooses them; leave them out"
+            ));
+        }
+        let provider_options = provider_options.to_owned();
+        let settings = options
+            .settings
+            .into_iter()
+            .map(|(name, value)| match Self::usual_name(&name) {
+                usual if [SYNC_WAIT, CAS, PROVIDER_OPTIONS].contains(&usual.as_str()) => (usual, value),
+                _ => (name, value),
+            });
+        let settings = settings.filter(|(name, _)| name != PROVIDER_OPTIONS);
+        let (of_clients, of_servers): (Settings, Settings) =
             settings.partition(|(name, _)| [SYNC_WAIT, CAS].contains(&name.as_str()));
         Ok(Galera {
             installed,
             target: loadgen::target::Galera::DEFAULT.with_settings(&of_clients)?,
             settings: of_servers,
+            provider_options,
             extra_arguments: options.arguments,
         })
     }
@@ -205,6 +208,26 @@ impl StoreKind for Galera {
         })
     }
 
+    fn settings_in_force<'a>(&'a self, address: &'a str, _: &'a Security) -> Answer<'a, Settings> {
+        Box::pin(async move {
+            let mut connection = Connection::open(address).await.ok()?;
+            let mut settings = Settings::new();
+            for name in [FLUSH, SNAPSHOT_ISOLATION] {
+                let query = format!(
+                    "SELECT variable_value FROM information_schema.global_variables WHERE variable_name = '{name}'"
+                );
+                settings.extend(
+                    connection
+                        .ask(&query)
+                        .await
+                        .ok()?
+                        .map(|value| (name.to_owned(), value)),
+                );
+            }
+            Some(settings)
+        })
+    }
+
     fn observers(&self, nodes: &[(String, String)]) -> Vec<Box<dyn Observer>> {
         observe_each(nodes, |_, address| NodeObserver {
             address: address.to_owned(),
@@ -239,7 +262,7 @@ impl Galera {
         let own = own.map(|(name, value)| format!("{name} = {value}\n"));
         format!(
             "[mysqld]\n\
-             datadir = {}\n\
+             datadir = \"{}\"\n\
              socket =\n\
              port = {}\n\
              bind_address = 127.0.0.1\n\
@@ -255,7 +278,7 @@ impl Galera {
              wsrep_node_address = {}\n\
              wsrep_sst_method = rsync\n\
              wsrep_sst_receive_address = {}\n\
-             wsrep_provider_options = \"gmcast.listen_addr=tcp://{}; ist.recv_addr={}; gcache.size=32M\"\n\
+             wsrep_provider_options = \"gmcast.listen_addr=tcp://{}; ist.recv_addr={}; gcache.size=32M; {}\"\n\
              {}",
             full_path(&node_spec.data).display(),
             node_spec.ports[0],
@@ -266,6 +289,7 @@ impl Galera {
             address(node_spec, ALL_DATA_PORT),
             address(node_spec, GROUP_PORT),
             address(node_spec, MISSED_WRITES_PORT),
+            self.provider_options,
             own.collect::<String>(),
         )
     }
@@ -381,51 +405,30 @@ mod tests {
     }
 
     #[test]
-    fn old_reads_are_only_promised_not_to_happen_if_reads_wait() {
-        let includes = |value: Option<&str>| {
-            let settings = value.map(|value| (SYNC_WAIT.to_owned(), value.to_owned()));
-            Galera::promise(&settings.into_iter().collect()).includes("linearizable")
-        };
-        assert!(includes(None) && includes(Some("1")) && includes(Some("3")));
-        assert!(!includes(Some("0")) && !includes(Some("2")));
-    }
-
-    #[test]
-    fn transactions_are_only_promised_to_keep_updates_with_snapshot_isolation() {
-        let includes = |settings: &[(&str, &str)]| {
-            let settings = settings
-                .iter()
-                .map(|(name, value)| ((*name).into(), (*value).into()));
-            Galera::promise(&settings.collect()).includes("linearizable_writes")
-        };
-        assert!(includes(&[]) && includes(&[(CAS, "statement"), (SNAPSHOT_ISOLATION, "OFF")]));
-        assert!(includes(&[(CAS, "transaction"), (SNAPSHOT_ISOLATION, "ON")]));
-        assert!(!includes(&[(CAS, "transaction")]));
-        assert!(!includes(&[(CAS, "transaction"), (SNAPSHOT_ISOLATION, "OFF")]));
-    }
-
-    #[test]
-    fn commits_in_memory_may_be_lost_without_a_power_loss() {
-        for (value, is_promised) in [("0", false), ("1", true), ("2", true)] {
-            let settings = BTreeMap::from([(FLUSH.to_owned(), value.to_owned())]);
-            assert_eq!(
-                Galera::promise(&settings).includes("lost_writes"),
-                is_promised,
-                "{value}"
-            );
-        }
-    }
-
-    #[test]
     fn settings_belong_to_clients_or_to_servers() {
         let plan = Plan::new(Path::new("/nodes"), 1, &[1, 2, 3, 4]);
         let galera = galera(&[(SYNC_WAIT, "0"), ("innodb_flush_log_at_trx_commit", "0")]).unwrap();
         let files = galera.files(&plan, 0);
         let (path, text) = &files[0];
         assert_eq!(path, Path::new("/nodes/n1/server.cnf"));
-        assert!(text.contains("\ndatadir = /nodes/n1/data\n"), "{text}");
+        assert!(text.contains("\ndatadir = \"/nodes/n1/data\"\n"), "{text}");
         assert!(text.ends_with("\ninnodb_flush_log_at_trx_commit = 0\n"), "{text}");
         assert!(!text.contains(SYNC_WAIT), "{text}");
+    }
+
+    #[test]
+    fn options_of_the_provider_follow_the_addresses_and_clients_get_every_spelling() {
+        let plan = Plan::new(Path::new("/nodes"), 1, &[1, 2, 3, 4]);
+        let given = [
+            ("wsrep-provider-options", "\"gcache.size=64M\""),
+            ("wsrep-sync-wait", "0"),
+        ];
+        let text = galera(&given).unwrap().files(&plan, 0).remove(0).1;
+        assert!(
+            text.contains("listen_addr=tcp://127.0.0.1:2; ") && text.ends_with("32M; gcache.size=64M\"\n"),
+            "{text}"
+        );
+        assert!(galera(&[(PROVIDER_OPTIONS, "gmcast.listen_addr=tcp://[::]:1")]).is_err());
     }
 
     #[test]

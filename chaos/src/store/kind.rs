@@ -12,7 +12,8 @@ use loadgen::client::Security;
 use loadgen::target::{Installed, Launch, LocalError, Package, Plan, Target};
 use reports::record::NodeSample;
 
-use super::{Feature, Promise, Protocol};
+use super::settings::yaml_switch;
+use super::{Feature, Promise, Protocol, Settings, Setup};
 
 /// What is known of a store before anything is started.
 pub(crate) struct StoreInfo {
@@ -35,8 +36,6 @@ pub(crate) struct StoreInfo {
     pub(crate) takes_tls: bool,
     /// Whether one of its nodes leads the others.
     pub(crate) has_leader: bool,
-    /// Settings with which the store acknowledges writes before they are synced.
-    pub(super) unsynced_with: &'static [Unsynced],
 }
 
 impl StoreInfo {
@@ -51,7 +50,6 @@ impl StoreInfo {
         usual_ports: &[],
         takes_tls: false,
         has_leader: true,
-        unsynced_with: &[],
     };
 }
 
@@ -59,34 +57,29 @@ impl StoreInfo {
 pub(super) trait NamedStore: StoreKind + Sized {
     const INFO: StoreInfo;
 
-    /// What the store promises with these settings.
-    fn promise(_settings: &BTreeMap<String, String>) -> Promise {
-        Promise::LINEARIZABLE
+    /// What the store promises.
+    fn promise(_setup: &Setup<'_>) -> Promise {
+        Promise::linearizable()
     }
 
-    /// What the store promises with these settings if nodes lose their power, and with it what they have not synced.
-    fn promise_after_power_loss(settings: &BTreeMap<String, String>) -> Promise {
-        let unsynced = Self::INFO.unsynced_with.iter().find(|unsynced| {
-            let given = settings.get(unsynced.setting);
-            given.is_some_and(|given| unsynced.values.contains(&given.as_str()))
-        });
-        match unsynced {
-            Some(unsynced) => Promise::unsynced(unsynced.source),
-            None => Self::promise(settings),
-        }
+    /// The spelling that [`promise`](NamedStore::promise) knows, if a setting has several names.
+    fn usual_name(name: &str) -> String {
+        name.to_owned()
+    }
+
+    /// Why a cluster of this size cannot run with these settings.
+    fn size_error(_settings: &Settings, _nodes: u32) -> Option<String> {
+        None
+    }
+
+    /// Why a setting may not do what the user expects, although the store takes it.
+    fn doubt(_name: &str, _value: &str) -> Option<String> {
+        None
     }
 
     /// # Errors
     /// If a setting is unknown or invalid.
     fn new(installed: Installed, options: NodeOptions) -> Result<Self, String>;
-}
-
-/// A setting with which a store acknowledges writes before they are synced.
-pub(super) struct Unsynced {
-    pub(super) setting: &'static str,
-    pub(super) values: &'static [&'static str],
-    /// The page of the manual that describes it.
-    pub(super) source: &'static str,
 }
 
 /// How to start and observe the nodes of a store.
@@ -128,6 +121,11 @@ pub(crate) trait StoreKind: fmt::Debug + Send + Sync {
     /// response of a node.
     fn is_settled<'a>(&'a self, _plan: &'a Plan, _limit: Duration) -> Answer<'a, ()> {
         Box::pin(std::future::ready(Some(())))
+    }
+
+    /// The settings that decide the promise, as far as the node with this address for clients tells them.
+    fn settings_in_force<'a>(&'a self, _address: &'a str, _: &'a Security) -> Answer<'a, Settings> {
+        Box::pin(std::future::ready(None))
     }
 
     /// The command that starts node number `node` of `plan`. The plan contains the addresses that this node should use.
@@ -251,12 +249,16 @@ pub(crate) struct NodeOptions {
 }
 
 impl NodeOptions {
-    /// The additional arguments, with the settings as flags.
-    pub(super) fn with_flags(&self) -> Vec<String> {
+    /// The additional arguments, with the settings as flags. Switches only take `true` and `false`, so the other words that YAML has for
+    /// them are translated, except for the flags that take `texts`.
+    pub(super) fn with_flags(&self, texts: &[&str]) -> Vec<String> {
         let flags = self
             .settings
             .iter()
-            .map(|(name, value)| format!("--{name}={value}"));
+            .map(|(name, value)| match yaml_switch(value) {
+                Some(on) if !texts.contains(&name.as_str()) => format!("--{name}={on}"),
+                _ => format!("--{name}={value}"),
+            });
         flags.chain(self.arguments.iter().cloned()).collect()
     }
 }

@@ -12,7 +12,7 @@
 //! | `command` | depends on its placeholders | `GetClusterStatus` of `KeyValueService` (`proto/kv.proto`) |
 //!
 //! To add one, write a file like `example.rs` with the way to start a node (`StoreKind`), what is known of the store (`NamedStore`) and an
-//! `Observer`; `kind.rs` describes them. Say what the store promises (`Promise`), so that it is accused of nothing else. List checks that
+//! `Observer`; `kind.rs` describes them. Say what the store promises (`Promise`), and which anomalies its manual allows. List checks that
 //! need information which the store does not provide in `StoreKind::unsupported_checks`: they are skipped, and the verdict says so.
 //! Declare the file below, and add a line to `stores!`. The client is a `Target` of the load generator, which is a file there.
 //!
@@ -34,11 +34,11 @@ mod probe;
 mod promise;
 mod raft;
 mod redis;
+pub(crate) mod settings;
 mod terms;
 mod tls;
 mod zookeeper;
 
-use std::collections::BTreeMap;
 use std::fmt;
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -51,10 +51,11 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 pub(crate) use kind::{Answer, Attempt, Introduction, NodeOptions, Observer, StoreKind};
-use kind::{NamedStore, StoreInfo, Unsynced, launch, observe_each};
+use kind::{NamedStore, StoreInfo, launch, observe_each};
 pub use placeholder::Placeholder;
 pub(crate) use probe::{ProbeConnection, Protocol, channel};
-pub(crate) use promise::Promise;
+pub(crate) use promise::{Allowance, Allows, Crashed, POWER_LOSS, Promise, Setup, Statement};
+pub(crate) use settings::Settings;
 pub(crate) use tls::ShownCertificate;
 
 /// A node on the same machine that does not respond within this time is unreachable.
@@ -85,19 +86,34 @@ macro_rules! stores {
                 }
             }
 
-            /// What the store promises with these settings.
-            pub(crate) fn promise(&self, settings: &BTreeMap<String, String>) -> Promise {
+            /// What the store promises.
+            pub(crate) fn promise(&self, setup: &Setup<'_>) -> Promise {
                 match self {
-                    $($(#[cfg($only)])? Store::$name => $module::$name::promise(settings),)*
-                    Store::Command(_) => Promise::LINEARIZABLE,
+                    $($(#[cfg($only)])? Store::$name => $module::$name::promise(setup),)*
+                    Store::Command(_) => Promise::linearizable(),
                 }
             }
 
-            /// What the store promises with these settings if nodes lose their power.
-            pub(crate) fn promise_after_power_loss(&self, settings: &BTreeMap<String, String>) -> Promise {
+            fn usual_name(&self, name: &str) -> String {
                 match self {
-                    $($(#[cfg($only)])? Store::$name => $module::$name::promise_after_power_loss(settings),)*
-                    Store::Command(_) => Promise::LINEARIZABLE,
+                    $($(#[cfg($only)])? Store::$name => $module::$name::usual_name(name),)*
+                    Store::Command(_) => name.to_owned(),
+                }
+            }
+
+            /// Why a cluster of this size cannot run with these settings.
+            pub(crate) fn size_error(&self, settings: &Settings, nodes: u32) -> Option<String> {
+                match self {
+                    $($(#[cfg($only)])? Store::$name => $module::$name::size_error(settings, nodes),)*
+                    Store::Command(_) => None,
+                }
+            }
+
+            /// Why a setting may not do what the user expects, although the store takes it.
+            pub(crate) fn doubt(&self, name: &str, value: &str) -> Option<String> {
+                match self {
+                    $($(#[cfg($only)])? Store::$name => $module::$name::doubt(name, value),)*
+                    Store::Command(_) => None,
                 }
             }
 
@@ -220,8 +236,26 @@ impl Store {
         self.info().features.contains(&feature)
     }
 
+    /// The settings under their usual names, with those in the `arguments` of the nodes, which take precedence.
+    pub(crate) fn given_settings(&self, settings: &Settings, arguments: &[String]) -> Settings {
+        let all = settings
+            .clone()
+            .into_iter()
+            .chain(settings::in_arguments(arguments));
+        all.map(|(name, value)| (self.usual_name(&name), value)).collect()
+    }
+
     /// Why the store cannot run with these settings.
-    pub(crate) fn settings_error(&self, settings: &BTreeMap<String, String>) -> Option<String> {
+    pub(crate) fn settings_error(&self, settings: &Settings) -> Option<String> {
+        if let Some(problem) = settings
+            .iter()
+            .find_map(|(name, value)| settings::malformed(name, value))
+        {
+            return Some(problem);
+        }
+        if self.given_settings(settings, &[]).len() < settings.len() {
+            return Some("a setting is given twice, in different spellings; leave one out".to_owned());
+        }
         if matches!(self, Store::Command(_)) {
             let problem = "settings of your own program belong into its command";
             return (!settings.is_empty()).then(|| problem.to_owned());

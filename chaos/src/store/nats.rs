@@ -1,7 +1,7 @@
 //! The key-value store of NATS JetStream, as installed on this machine.
 //!
 //! The bucket is a replicated stream. Its leader counts as the leader of the cluster, since all reads and writes of the load go
-//! through it. It has three replicas, so larger clusters need the setting `replicas`: every node should have one.
+//! through it. It has three replicas unless `replicas` says otherwise; further servers only pass requests on.
 //!
 //! An index is a sequence of the stream. There are no terms in what all versions report, and no digest of the data: numbers and sizes
 //! of the messages stand for it.
@@ -9,12 +9,13 @@
 mod connection;
 mod status;
 
-use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::process::Command;
 use std::sync::Arc;
 use std::time::Duration;
 
+use loadgen::Reads;
+use loadgen::client::Security;
 use loadgen::target::{Installed, LocalError, Package, Plan, Target};
 use reports::record::{NodeSample, Role};
 
@@ -22,12 +23,16 @@ use super::http::Http;
 use super::probe::pingable;
 use super::terms::ObservedTerm;
 use super::{
-    Answer, NamedStore, NodeOptions, Observer, Promise, Protocol, StoreInfo, StoreKind, launch, observe_each,
+    Allows, Answer, Crashed, NamedStore, NodeOptions, Observer, POWER_LOSS, Promise, Protocol, Settings,
+    Setup, Statement, StoreInfo, StoreKind, launch, observe_each, settings,
 };
 use connection::Connection;
 use status::{Status, page_address};
 
 const MANUAL: &str = "https://docs.nats.io/nats-concepts/jetstream";
+const SYNC_INTERVAL: &str = "sync_interval";
+const SYNC_INTERVAL_DEFAULT: Duration = Duration::from_secs(120);
+const ALWAYS: &str = "always";
 
 #[derive(Debug)]
 pub(super) struct Nats {
@@ -44,27 +49,47 @@ impl NamedStore for Nats {
         ..StoreInfo::DEFAULT
     };
 
-    fn promise(_settings: &BTreeMap<String, String>) -> Promise {
-        Promise {
-            excluded: Promise::FRESH_READS,
-            words: "its writes are linearizable, but a read may miss the latest ones",
+    fn promise(setup: &Setup<'_>) -> Promise {
+        let mut promise = Promise::new(
+            "writes are linearizable, and survive the restart of servers",
+            MANUAL,
+        );
+        let words = "a read may miss the latest writes: it does not guarantee read-your-writes";
+        promise.allow(Allows::StaleReads, words, MANUAL);
+        // Other reads are answered by any replica, whichever server is asked.
+        promise.monotonic_reads = (setup.reads == Reads::Linearizable).then_some(Statement {
+            words: "it guarantees monotonic reads",
             source: MANUAL,
+        });
+        if !settings::has(setup.settings, SYNC_INTERVAL, ALWAYS) {
+            let interval = setup
+                .settings
+                .get(SYNC_INTERVAL)
+                .and_then(|given| settings::duration(given));
+            let allows = Allows::LossInCrash {
+                faults: POWER_LOSS,
+                of: Crashed::Majority,
+                age: Some(interval.unwrap_or(SYNC_INTERVAL_DEFAULT)),
+            };
+            let words = "it syncs once per `sync_interval`, so servers that lose power together may lose acknowledged writes";
+            promise.allow(allows, words, MANUAL);
+        }
+        promise.replicas = Some(replicas(setup.settings, setup.nodes) as usize);
+        promise
+    }
+
+    fn usual_name(name: &str) -> String {
+        match name.to_lowercase().as_str() {
+            "sync" => SYNC_INTERVAL.to_owned(),
+            name => name.to_owned(),
         }
     }
 
-    fn promise_after_power_loss(settings: &BTreeMap<String, String>) -> Promise {
-        if settings
-            .get("sync_interval")
-            .is_some_and(|interval| interval == "always")
-        {
-            return Nats::promise(settings);
-        }
-        Promise {
-            excluded: Promise::HISTORY,
-            words: "it syncs every two minutes unless `sync_interval` says otherwise, so that servers which fail together may lose \
-                    acknowledged writes",
-            source: MANUAL,
-        }
+    fn size_error(settings: &Settings, nodes: u32) -> Option<String> {
+        let replicas = replicas(settings, nodes);
+        (replicas > nodes).then(|| {
+            format!("the bucket has {replicas} replicas, each on a server of its own; add nodes, or set `replicas: {nodes}` under `with`")
+        })
     }
 
     fn new(installed: Installed, options: NodeOptions) -> Result<Nats, String> {
@@ -74,6 +99,12 @@ impl NamedStore for Nats {
             extra_arguments: options.arguments,
         })
     }
+}
+
+/// The number of servers that hold the bucket.
+fn replicas(settings: &Settings, nodes: u32) -> u32 {
+    let given = settings.get("replicas").and_then(|given| given.parse().ok());
+    given.unwrap_or(if nodes == 1 { 1 } else { 3 })
 }
 
 impl StoreKind for Nats {
@@ -104,6 +135,20 @@ impl StoreKind for Nats {
 
     fn is_settled<'a>(&'a self, plan: &'a Plan, limit: Duration) -> Answer<'a, ()> {
         Box::pin(status::is_settled(plan, limit))
+    }
+
+    /// Servers before version 2.10 neither have nor tell the setting.
+    fn settings_in_force<'a>(&'a self, address: &'a str, _: &'a Security) -> Answer<'a, Settings> {
+        Box::pin(async move {
+            let config = Status::ask(&mut Http::open(&page_address(address)).await.ok()?)
+                .await?
+                .config;
+            let interval = match config.sync_always {
+                true => ALWAYS.to_owned(),
+                false => humantime::format_duration(Duration::from_nanos(config.sync_interval?)).to_string(),
+            };
+            Some(Settings::from([(SYNC_INTERVAL.to_owned(), interval)]))
+        })
     }
 
     fn protocol(&self, _port: usize) -> Option<Protocol> {
@@ -230,16 +275,5 @@ mod tests {
         assert_eq!((electing.role, electing.leader), (Role::Follower, None));
         assert_eq!(sample("n1", &of("")).role, Role::Leader);
         assert_eq!(sample("n1", "{}").role, Role::Follower);
-    }
-
-    #[test]
-    fn only_synced_writes_are_promised_to_survive_a_power_loss() {
-        let with = |name: &str, value: &str| {
-            Nats::promise_after_power_loss(&BTreeMap::from([(name.to_owned(), value.to_owned())]))
-        };
-        assert!(with("sync_interval", "always").includes("lost_writes"));
-        assert!(!with("sync_interval", "10s").includes("lost_writes"));
-        assert!(!with("replicas", "3").includes("lost_writes"));
-        assert!(Nats::promise(&BTreeMap::new()).includes("lost_writes"));
     }
 }

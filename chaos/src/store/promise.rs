@@ -1,46 +1,159 @@
-//! What the maintainers of a store promise to its users.
+//! What the manual of a store promises, and which anomalies it allows after which events.
+//!
+//! Every store is held to linearizability. Its allowances are the exceptions, and they add up. `verdict::history` finds their causes in
+//! the record of a run.
 
-/// What a store promises. A run only accuses it of breaking a promise; anything else that it finds is told, and counts as a pass.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+use std::time::Duration;
+
+use loadgen::Reads;
+
+use super::Settings;
+
+/// What a promise depends on.
+pub(crate) struct Setup<'a> {
+    /// The settings in force.
+    pub(crate) settings: &'a Settings,
+    pub(crate) nodes: u32,
+    /// How the load reads.
+    pub(crate) reads: Reads,
+}
+
+/// What a store promises with its settings.
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Promise {
-    /// The checks that the store does not promise to pass.
-    pub(crate) excluded: &'static [&'static str],
-    /// The reason, in the words of its documentation as far as possible. It completes "… does not promise this:".
+    /// What holds in spite of the allowances.
+    pub(crate) guarantee: Statement,
+    pub(crate) allowances: Vec<Allowance>,
+    /// Where it says that a client of one node never reads an older value than before, although reads may be stale.
+    pub(crate) monotonic_reads: Option<Statement>,
+    /// Settings of a client whose reads are linearizable, although those of the load may be stale.
+    pub(crate) strongest_read: Option<&'static [(&'static str, &'static str)]>,
+    /// The number of nodes that hold the data, if not all do.
+    pub(crate) replicas: Option<usize>,
+}
+
+/// What a manual says, in our words, and where.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct Statement {
     pub(crate) words: &'static str,
-    /// Where its documentation says so.
     pub(crate) source: &'static str,
 }
 
-impl Promise {
-    /// No acknowledged write is lost, and every answer is linearizable.
-    pub(crate) const LINEARIZABLE: Promise = Promise {
-        excluded: &[],
-        words: "",
-        source: "",
-    };
+/// An anomaly that a manual allows.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct Allowance {
+    pub(crate) allows: Allows,
+    pub(crate) manual: Statement,
+}
 
-    /// After a power loss, with settings that make the store acknowledge writes before they are synced: `source` describes them.
-    pub(crate) const fn unsynced(source: &'static str) -> Promise {
-        Promise {
-            excluded: Promise::HISTORY,
-            words: "with these settings, it acknowledges writes before they are synced",
+/// Anomalies, each with the cause that it needs.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Allows {
+    /// At any time, a read of the load may return an overwritten value.
+    StaleReads,
+    /// A leader may answer reads while another node is promoted.
+    StaleReadsInFailover,
+    /// A compare-and-swap may overwrite a concurrent write at the same node.
+    LostUpdatesOnOneNode,
+    /// A promotion may lose what was acknowledged since the new leader may have begun to lag.
+    LossInFailover,
+    /// Faults of these kinds may lose what was acknowledged within `age` before them, or at any time before them without one.
+    LossInCrash {
+        faults: &'static [&'static str],
+        of: Crashed,
+        age: Option<Duration>,
+    },
+}
+
+/// The nodes that have to lose a write for the cluster to lose it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Crashed {
+    /// One that leads afterwards.
+    Leader,
+    /// A majority. Nodes that other faults have kept from getting the write count too.
+    Majority,
+    /// All, counted in the same way.
+    All,
+}
+
+/// The fault that loses what is not synced.
+pub(crate) const POWER_LOSS: &[&str] = &["power-loss"];
+/// The faults that lose what is only in the memory of a process.
+pub(super) const CRASHES: &[&str] = &["kill", "power-loss"];
+
+/// A leader that is restored from a backup.
+pub(super) const fn restored_leader(source: &'static str) -> Allowance {
+    Allowance {
+        allows: Allows::LossInCrash {
+            faults: &["backup-restore"],
+            of: Crashed::Leader,
+            age: Some(Duration::ZERO),
+        },
+        manual: Statement {
+            words: "replicas copy their primary, also one that was restored from a backup",
             source,
+        },
+    }
+}
+
+impl Promise {
+    /// A promise without exceptions.
+    pub(crate) fn new(words: &'static str, source: &'static str) -> Promise {
+        Promise {
+            guarantee: Statement { words, source },
+            allowances: Vec::new(),
+            monotonic_reads: None,
+            strongest_read: None,
+            replicas: None,
         }
     }
 
-    /// The checks of what clients see.
-    pub(crate) const HISTORY: &'static [&'static str] =
-        &["linearizable", "lost_writes", "index_order", "online"];
+    /// That of every store with the protocol of this suite.
+    pub(crate) fn linearizable() -> Promise {
+        Promise::new(
+            "operations are linearizable, and no acknowledged write is lost",
+            "proto/kv.proto",
+        )
+    }
 
-    /// The checks that fail after an old answer to a read.
-    pub(crate) const FRESH_READS: &'static [&'static str] = &["linearizable", "index_order", "online"];
+    /// Adds an allowance.
+    pub(crate) fn allow(&mut self, allows: Allows, words: &'static str, source: &'static str) {
+        let manual = Statement { words, source };
+        self.allowances.push(Allowance { allows, manual });
+    }
 
-    /// The checks that fail after a lost update: two clients have replaced the same value.
-    pub(crate) const ISOLATION: &'static [&'static str] =
-        &["linearizable", "linearizable_writes", "index_order", "online"];
+    /// Whether it has this allowance.
+    pub(crate) fn allows(&self, allows: Allows) -> bool {
+        self.allowances.iter().any(|allowance| allowance.allows == allows)
+    }
 
-    /// Whether the store promises to pass this check.
-    pub(crate) fn includes(&self, check: &str) -> bool {
-        !self.excluded.contains(&check)
+    /// Whether an allowance may apply to a run.
+    pub(crate) fn may_excuse(&self, cuts_power: bool) -> bool {
+        self.allows(Allows::StaleReads)
+            || self.allows(Allows::LostUpdatesOnOneNode)
+            || self.needs_causes(cuts_power)
+    }
+
+    /// Whether an allowance that needs a cause may apply to a run.
+    pub(crate) fn needs_causes(&self, cuts_power: bool) -> bool {
+        self.allowances.iter().any(|allowance| match allowance.allows {
+            Allows::StaleReads | Allows::LostUpdatesOnOneNode => false,
+            Allows::StaleReadsInFailover | Allows::LossInFailover => true,
+            Allows::LossInCrash { faults, .. } => cuts_power || faults != POWER_LOSS,
+        })
+    }
+}
+
+impl Allows {
+    /// For a quorum store that acknowledges writes before it syncs them.
+    pub(super) const UNSYNCED: Allows = Allows::LossInCrash {
+        faults: POWER_LOSS,
+        of: Crashed::Majority,
+        age: None,
+    };
+
+    /// Whether acknowledged writes are lost.
+    pub(crate) fn is_loss(self) -> bool {
+        matches!(self, Allows::LossInFailover | Allows::LossInCrash { .. })
     }
 }

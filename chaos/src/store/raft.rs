@@ -69,7 +69,7 @@ impl StoreKind for Raft {
             command.args(["--advertise", address]);
         }
         command.args(self.options.in_process_faults.then_some("--obey"));
-        command.args(self.options.with_flags());
+        command.args(self.options.with_flags(&[]));
         Ok(command)
     }
 

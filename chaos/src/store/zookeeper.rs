@@ -6,9 +6,9 @@
 //! There are no proxies between nodes. Before an election, a node tells the others the address on which it listens, and those with a
 //! higher number connect to that address, whatever their own configuration says.
 
+mod names;
 mod words;
 
-use std::collections::BTreeMap;
 use std::future::ready;
 use std::process::Command;
 use std::sync::Arc;
@@ -20,9 +20,12 @@ use tokio::time::timeout;
 
 use super::probe::pingable;
 use super::{
-    Answer, NamedStore, NodeOptions, Observer, Promise, Protocol, StoreInfo, StoreKind, Unsynced, launch,
-    observe_each,
+    Allows, Answer, NamedStore, NodeOptions, Observer, Promise, Protocol, Settings, Setup, Statement,
+    StoreInfo, StoreKind, launch, observe_each, settings,
 };
+
+const CONSISTENCY: &str = "https://zookeeper.apache.org/doc/r3.8.0/zookeeperInternals.html#sc_consistency";
+const GUARANTEES: &str = "https://zookeeper.apache.org/doc/r3.8.0/zookeeperProgrammers.html#ch_zkGuarantees";
 
 /// With IPv4 only, the system can tell which process has a port. The observer needs the command `hash`, which is off by default. The
 /// first two reduce the processor time of a start, and faults restart nodes often.
@@ -51,35 +54,60 @@ impl NamedStore for Zookeeper {
             arguments.map(str::to_owned).to_vec()
         },
         peer_ports: &[],
-        unsynced_with: &[Unsynced {
-            setting: "forceSync",
-            values: &["no"],
-            source: "https://zookeeper.apache.org/doc/r3.8.0/zookeeperAdmin.html",
-        }],
         ..StoreInfo::DEFAULT
     };
 
     /// Its manual advises clients to `sync` before a read that must not be old, and says that only a write before it is enough.
-    fn promise(settings: &BTreeMap<String, String>) -> Promise {
-        match settings.get("sync").map(String::as_str) {
-            Some("quorum") => Promise::LINEARIZABLE,
-            Some("true") => Promise {
-                excluded: Promise::FRESH_READS,
-                words: "`sync` does not ask a quorum, so a read after it may still be old",
-                source: "https://zookeeper.apache.org/doc/r3.8.0/zookeeperInternals.html#sc_consistency",
-            },
-            _ => Promise {
-                excluded: Promise::FRESH_READS,
-                words: "a read may return an old value, depending on the node that answers it",
-                source: "https://zookeeper.apache.org/doc/r3.8.0/zookeeperProgrammers.html#ch_zkGuarantees",
-            },
+    fn promise(setup: &Setup<'_>) -> Promise {
+        let mut promise = Promise::new(
+            "writes are linearizable and durable, and a read after a write sees all earlier ones",
+            CONSISTENCY,
+        );
+        if !settings::has(setup.settings, "sync", "quorum") {
+            let (words, source) = match settings::switch_of(setup.settings, "sync") {
+                Some(true) => (
+                    "`sync` does not ask a quorum, so a read after it may still be stale",
+                    CONSISTENCY,
+                ),
+                _ => (
+                    "a read may return a stale value, depending on the node that answers it",
+                    GUARANTEES,
+                ),
+            };
+            promise.allow(Allows::StaleReads, words, source);
+            promise.strongest_read = Some(&[("sync", "quorum")]);
+            promise.monotonic_reads = Some(Statement {
+                words: "a client never sees an older view of the data than before",
+                source: GUARANTEES,
+            });
         }
+        // It compares with this word, so that `false` and `No` leave syncing on.
+        if setup.settings.get("forceSync").is_some_and(|given| given == "no") {
+            promise.allow(
+                Allows::UNSYNCED,
+                "with `forceSync: no`, it acknowledges writes before they are synced",
+                "https://zookeeper.apache.org/doc/r3.8.0/zookeeperAdmin.html",
+            );
+        }
+        promise
+    }
+
+    fn usual_name(name: &str) -> String {
+        name.strip_prefix("zookeeper.").unwrap_or(name).to_owned()
+    }
+
+    fn doubt(name: &str, value: &str) -> Option<String> {
+        names::doubt(name, value)
     }
 
     fn new(installed: Installed, options: NodeOptions) -> Result<Zookeeper, String> {
+        settings::refuse_reserved(&options.settings, &["dataDir", "clientPort", "clientPortAddress"])?;
+        let settings = options.settings.iter();
+        let settings = settings.map(|(name, value)| names::checked(&Self::usual_name(name), value));
+        let settings = settings.collect::<Result<Settings, String>>()?;
         Ok(Zookeeper {
             installed,
-            target: loadgen::target::Zookeeper::default().with_settings(&options.settings)?,
+            target: loadgen::target::Zookeeper::default().with_settings(&settings)?,
             extra_arguments: options.arguments,
         })
     }

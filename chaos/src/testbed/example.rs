@@ -207,7 +207,8 @@ mod tests {
         let folder = tempfile::tempdir().unwrap();
         let options = RunOptions::in_folder(folder.path().join("run"));
         let (_sender, interrupt) = watch::channel(false);
-        let result = run_on::<InMemory>(None, &scenario(rest), &options, interrupt, &|_| {}).await;
+        let (scenario, demands) = (scenario(rest), Default::default());
+        let result = run_on::<InMemory>(None, (&scenario, &demands), &options, interrupt, &|_| {}).await;
         let result = result.unwrap();
         let timeline = RunFolder::open(result.folder).unwrap().read_timeline();
         (result.verdict, timeline.unwrap().unwrap().faults)

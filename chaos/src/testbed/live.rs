@@ -13,6 +13,7 @@ use super::{Result, RunErrors, Stall, Testbed};
 use crate::cluster::{ClusterSpec, NodeNames};
 use crate::monitor::OnSample;
 use crate::proxy::FaultProxy;
+use crate::store::Settings;
 
 /// A testbed of real nodes. It starts, observes and stops them, and says how clients reach them. The runner does the rest: the load, the
 /// faults, the checks and the record are the same everywhere. The methods are in the order of a run.
@@ -31,6 +32,11 @@ pub(crate) trait LiveTestbed: Testbed + Sized {
     /// Waits until all nodes agree on who leads, and follow. Returns false after `limit`. Only needed if nodes respond before.
     async fn wait_until_settled(&self, _limit: Duration) -> bool {
         true
+    }
+
+    /// The settings that decide what the store promises, as far as a node tells them.
+    async fn settings_in_force(&self) -> Option<Settings> {
+        None
     }
 
     /// Syncs what the nodes have written so far, as the system does after a while. Only needed if their power can be cut.

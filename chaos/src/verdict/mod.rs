@@ -1,8 +1,9 @@
 //! Turns the record of a run into its verdict.
 
 mod availability;
+pub(crate) mod history;
 mod liveness;
-pub(crate) mod promises;
+mod reason;
 mod recovery;
 mod throughput;
 mod validity;
@@ -16,15 +17,19 @@ use std::time::Duration;
 
 use reports::record::{
     Check, CheckStatus, Event, FaultWindow, Halt, Load, Manifest, Nanos, NodeSample, Observation, Outcome,
-    RecordError, RunFolder, Timeline, Verdict,
+    RecordError, RunFolder, Timeline,
 };
 
 use self::availability::Availability;
+use self::history::{Events, Judged, Terms};
+pub(crate) use self::reason::{Judgement, worth};
 use self::recovery::Leaders;
 use self::writes::Writes;
+use crate::checker::history::History;
 use crate::checker::{self, Invariants, Options};
 use crate::fault::{Data, PlannedFault, Process};
-use crate::scenario::{LostWrites, Scenario, Target};
+use crate::scenario::{Demands, LostWrites, Scenario, Target};
+use crate::store::{Promise, Settings};
 use crate::testbed::{RunErrors, Stall, evidence_of, neutral_evidence, stalled};
 
 /// The check that fails if nodes do nothing but answer each other.
@@ -64,6 +69,8 @@ pub(crate) struct RunRecord {
     pub(crate) halt: Option<Halt>,
     /// Checks that the store does not support, each with the reason.
     pub(crate) unsupported_checks: &'static [(&'static str, &'static str)],
+    /// The settings of the store: as a node has told them, or else as they were given.
+    pub(crate) settings_in_force: Settings,
 }
 
 /// What the verdict and the report are based on.
@@ -77,12 +84,17 @@ pub(crate) struct Measured {
 
 /// Writes the record, checks it, and returns the verdict.
 pub(crate) fn judge(
-    scenario: &Scenario,
+    (scenario, demands): (&Scenario, &Demands),
     folder: &RunFolder,
     manifest: &mut Manifest,
     mut record: RunRecord,
-) -> Result<Verdict, RecordError> {
+) -> Result<Judgement, RecordError> {
     let nodes: Vec<String> = manifest.nodes.iter().map(|node| node.id.clone()).collect();
+    let promise = scenario.promise(&record.settings_in_force);
+    let nodes = replicas(&nodes, &promise, &record.samples);
+    if !record.settings_in_force.is_empty() {
+        manifest.configuration["cluster"]["in_force"] = serde_json::json!(record.settings_in_force);
+    }
     let measured = Measured {
         nodes_ran_before: manifest.nodes_ran_before(),
         ..measure(&nodes, &mut record)
@@ -94,7 +106,30 @@ pub(crate) fn judge(
         folder.write_load(&record.load.load)?;
     }
     folder.write_timeline(&measured.timeline)?;
-    Ok(verdict(scenario, &nodes, &record, &measured))
+    Ok(verdict((scenario, demands), &nodes, &record, &measured))
+}
+
+/// The settings in force during a recorded run.
+pub(crate) fn recorded_settings(scenario: &Scenario, manifest: Option<&Manifest>) -> Settings {
+    let recorded = manifest.map(|manifest| manifest.configuration["cluster"]["in_force"].clone());
+    let recorded = recorded.and_then(|settings| serde_json::from_value(settings).ok());
+    recorded.unwrap_or_else(|| scenario.given_settings(&[]))
+}
+
+/// The nodes that hold the data. If not all do, these are the ones that have shown some, and further ones if they are too few.
+pub(crate) fn replicas(nodes: &[String], promise: &Promise, samples: &[NodeSample]) -> Vec<String> {
+    let Some(needed) = promise.replicas else {
+        return nodes.to_vec();
+    };
+    let has_data = |node: &String| {
+        samples
+            .iter()
+            .any(|sample| sample.node == *node && sample.digest.is_some())
+    };
+    let (mut replicas, others): (Vec<String>, Vec<String>) = nodes.iter().cloned().partition(has_data);
+    let missing = needed.saturating_sub(replicas.len());
+    replicas.extend(others.into_iter().take(missing));
+    replicas
 }
 
 /// Measures the recovery from each fault.
@@ -132,14 +167,30 @@ pub(crate) fn measure(nodes: &[String], record: &mut RunRecord) -> Measured {
 
 /// Runs all checks. The verdict only depends on the record, whether it comes from processes or the simulator.
 pub(crate) fn verdict(
-    scenario: &Scenario,
+    (scenario, demands): (&Scenario, &Demands),
     nodes: &[String],
     record: &RunRecord,
     measured: &Measured,
-) -> Verdict {
+) -> Judgement {
     let (end, writes, availability) = (record.load.ended, &measured.writes, &measured.availability);
-    let mut checks = history_checks(scenario, record);
+    let terms = Terms {
+        promise: &scenario.promise(&record.settings_in_force),
+        demands,
+        events: Events {
+            faults: &record.windows,
+            samples: &record.samples,
+            replicas: nodes,
+        },
+    };
+    let (
+        Judged {
+            mut checks,
+            anomalies,
+        },
+        worth,
+    ) = history_checks(scenario, record, terms);
     checks.extend(unobserved(scenario, record));
+    checks.extend(invariant_checks(scenario, record, terms));
     checks.extend(node_checks(scenario, nodes, record, measured.nodes_ran_before));
     // Added last: the same violation found in the full history is the better reason, with a name and witnesses.
     checks.extend(record.halt.as_ref().map(online_check));
@@ -173,49 +224,21 @@ pub(crate) fn verdict(
         ));
     }
     checks.extend(final_write(record));
-    let promise = scenario.promise();
-    promises::excuse(&promise, &mut checks);
-    let mut verdict = checker::verdict(checks);
-    promises::explain(&promise, &scenario.cluster.target, &mut verdict);
-    promises::explain_reads(scenario.workload.reads, &mut verdict);
+    let mut judgement = Judgement::new(checks, anomalies, worth);
+    judgement.explain_reads(scenario.workload.reads);
     let errors = &record.errors;
-    report_errors(&errors.infrastructure, errors.explain_outage(), &mut verdict);
-    report_errors(&errors.harmless, false, &mut verdict);
+    judgement.report_errors(&errors.infrastructure, errors.explain_outage());
+    judgement.report_errors(&errors.harmless, false);
+    let verdict = &mut judgement.verdict;
     if verdict.outcome < Outcome::Error && record.interrupted {
         verdict.outcome = Outcome::Interrupted;
         verdict.reason =
             "interrupted; all faults were healed, and no violation was found until then".to_owned();
     }
     for note in &errors.notes {
-        verdict.reason += &format!("; note: {note}");
+        judgement.state(&format!("note: {note}"));
     }
-    verdict
-}
-
-/// Adds errors of the run to its verdict. If they may explain an outage, a liveness violation becomes an error: a store behind a dead
-/// proxy or on a full disk cannot recover.
-fn report_errors(errors: &[String], explain_outage: bool, verdict: &mut Verdict) {
-    if errors.is_empty() {
-        return;
-    }
-    let (errors, found) = (list_errors(errors), std::mem::take(&mut verdict.reason));
-    (verdict.outcome, verdict.reason) = match verdict.outcome {
-        Outcome::Liveness if explain_outage => {
-            (Outcome::Error, format!("{errors}; this may explain: {found}"))
-        }
-        outcome if outcome < Outcome::Error => (Outcome::Error, errors),
-        outcome => (outcome, format!("{found}; also: {errors}")),
-    };
-}
-
-/// Each error once: a lost host causes the same one again and again.
-fn list_errors(errors: &[String]) -> String {
-    let mut seen = BTreeSet::new();
-    let distinct = errors
-        .iter()
-        .map(String::as_str)
-        .filter(|error| seen.insert(*error));
-    distinct.collect::<Vec<_>>().join("; ")
+    judgement
 }
 
 /// The checks of the history that the scenario asks for.
@@ -229,18 +252,32 @@ pub(crate) fn history_options(scenario: &Scenario, final_reads_from: Option<Nano
     }
 }
 
-/// Checks of the history and the observations.
-fn history_checks(scenario: &Scenario, record: &RunRecord) -> Vec<Check> {
-    let options = history_options(scenario, record.final_reads_from);
-    let mut checks = checker::check_run(
-        &record.events,
-        &options,
-        &record.observations,
-        record.final_reads_from,
-    );
-    if scenario.checks.linearizable {
-        checks.extend(promises::check_writes(&scenario.promise(), &record.events));
-    }
+/// Checks of the history and the observations, and what a pass is [`worth`].
+fn history_checks(scenario: &Scenario, record: &RunRecord, terms: Terms<'_>) -> (Judged, Option<String>) {
+    let from = record.final_reads_from;
+    let (mut judged, worth) = match History::new(&record.events) {
+        Ok(history) => {
+            let mut judged = history::judge(&history, &history_options(scenario, from), terms);
+            judged
+                .checks
+                .extend(checker::check_observations(&history, &record.observations, from));
+            (judged, worth(&history, from))
+        }
+        Err(error) => {
+            let checks = vec![Check::new(
+                "history",
+                CheckStatus::Inconclusive,
+                format!("invalid history: {error}"),
+            )];
+            (
+                Judged {
+                    checks,
+                    anomalies: Vec::new(),
+                },
+                None,
+            )
+        }
+    };
     let damaged = record.load.load.integrity_errors + record.final_integrity_errors;
     let (status, detail) = match damaged {
         0 => (
@@ -252,8 +289,8 @@ fn history_checks(scenario: &Scenario, record: &RunRecord) -> Vec<Check> {
             reports::count(damaged, "read") + " returned a value that was never written to that key",
         ),
     };
-    checks.push(Check::new("integrity", status, detail));
-    checks
+    judged.checks.push(Check::new("integrity", status, detail));
+    (judged, worth)
 }
 
 /// Inconclusive checks for watches, scans and sessions that got no responses, or too few.
@@ -323,14 +360,41 @@ fn online_check(halt: &Halt) -> Check {
     Check::new("online", status, detail)
 }
 
-/// Checks of the samples and of node crashes.
+/// The invariants of Raft. A node that may lose what it has not synced breaks them across that moment, but at no other.
+fn invariant_checks(scenario: &Scenario, record: &RunRecord, terms: Terms<'_>) -> Vec<Check> {
+    let judge = |samples| invariants(scenario, record.unsupported_checks).judge(samples);
+    let mut checks = judge(&record.samples);
+    let losses = history::unsynced_losses(terms);
+    let is_violation = |check: &Check| check.status == CheckStatus::Violation;
+    if losses.is_empty() || !checks.iter().any(is_violation) {
+        return checks;
+    }
+    let is_between =
+        |one: &NodeSample, next: &NodeSample| !losses.iter().any(|at| (one.time..next.time).contains(at));
+    let within: Vec<Check> = record
+        .samples
+        .chunk_by(is_between)
+        .flat_map(judge)
+        .filter(is_violation)
+        .collect();
+    for check in checks.iter_mut().filter(|check| is_violation(check)) {
+        if terms.demands.source(&check.name).is_none()
+            && within.iter().all(|broken| broken.name != check.name)
+        {
+            check.status = CheckStatus::NotPromised;
+        }
+    }
+    checks
+}
+
+/// Checks of convergence and of node crashes.
 fn node_checks(
     scenario: &Scenario,
     nodes: &[String],
     record: &RunRecord,
     nodes_ran_before: bool,
 ) -> Vec<Check> {
-    let mut checks = invariants(scenario, record.unsupported_checks).judge(&record.samples);
+    let mut checks = Vec::new();
     let settled = record.final_reads_from.filter(|_| record.halt.is_none());
     if let (Some(within), Some(from)) = (scenario.checks.converges.deadline(), settled) {
         let converges = convergence_check(nodes_ran_before);
@@ -348,7 +412,7 @@ fn node_checks(
 
 /// The check that all nodes kept running, or came back after a fault.
 fn crash_check(errors: &RunErrors, stalls: &[Stall]) -> Check {
-    let what = list_errors(&[&errors.crashes[..], &errors.late_starts].concat());
+    let what = reason::distinct(&[&errors.crashes[..], &errors.late_starts].concat()).join("; ");
     let stalled = stalled(stalls, 0, Nanos::MAX);
     let (status, detail) = if what.is_empty() {
         (CheckStatus::Pass, "no node exited unexpectedly".to_owned())

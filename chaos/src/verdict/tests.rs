@@ -36,6 +36,7 @@ fn empty_record(scenario: &Scenario) -> RunRecord {
         stalls: Vec::new(),
         halt: None,
         unsupported_checks: &[],
+        settings_in_force: Settings::new(),
     }
 }
 
@@ -68,7 +69,13 @@ fn errors_replace_only_an_outage_that_they_may_explain() {
         record.final_write_acknowledged = Some(false);
         add_errors(&mut record.errors);
         let measured = measure(&["n1".to_owned()], &mut record);
-        let verdict = verdict(&scenario, &["n1".to_owned()], &record, &measured);
+        let verdict = verdict(
+            (&scenario, &Demands::default()),
+            &["n1".to_owned()],
+            &record,
+            &measured,
+        )
+        .verdict;
         (verdict.outcome, verdict.reason)
     };
     let (outcome, outage) = judged(|_| {});
@@ -79,17 +86,17 @@ fn errors_replace_only_an_outage_that_they_may_explain() {
         errors.add_harmless(&error, "could not be injected: kill n1");
     });
     let also = "also: could not be injected: kill n1: this testbed cannot kill processes";
-    assert_eq!(not_injected, (Outcome::Liveness, format!("{outage}; {also}")));
+    assert_eq!(not_injected, (Outcome::Liveness, format!("{outage}\n{also}")));
 
     let killed = "node n2 was killed by another process (SIGKILL)";
-    let explained = format!("{killed}; this may explain: {outage}");
+    let explained = format!("{killed}\nthis may explain: {outage}");
     assert_eq!(judged(add_kill), (Outcome::Error, explained));
 
     let crashed_too = judged(|errors| {
         add_kill(errors);
         errors.crashes.push("n3 panicked".to_owned());
     });
-    let expected = format!("no_crashes: n3 panicked; also: {killed}");
+    let expected = format!("no_crashes: n3 panicked\nalso: {killed}");
     assert_eq!(crashed_too, (Outcome::Liveness, expected));
 }
 
@@ -100,14 +107,20 @@ fn a_note_changes_only_the_reason() {
         let mut record = empty_record(&scenario);
         record.errors.notes = notes;
         let measured = measure(&["n1".to_owned()], &mut record);
-        verdict(&scenario, &["n1".to_owned()], &record, &measured)
+        verdict(
+            (&scenario, &Demands::default()),
+            &["n1".to_owned()],
+            &record,
+            &measured,
+        )
+        .verdict
     };
     let plain = judged(Vec::new());
     let noted = judged(vec!["the log of n1 is missing".to_owned()]);
     assert_eq!(noted.outcome, plain.outcome);
     assert_eq!(
         noted.reason,
-        format!("{}; note: the log of n1 is missing", plain.reason)
+        format!("{}\nnote: the log of n1 is missing", plain.reason)
     );
 }
 
@@ -124,7 +137,13 @@ fn unreported_corruption_is_a_violation() {
     );
     // The verdict reports it too, although nothing else was observed.
     let measured = measure(&["n1".to_owned()], &mut record);
-    let verdict = verdict(&scenario, &["n1".to_owned()], &record, &measured);
+    let verdict = verdict(
+        (&scenario, &Demands::default()),
+        &["n1".to_owned()],
+        &record,
+        &measured,
+    )
+    .verdict;
     assert_eq!(verdict.outcome, Outcome::Violation);
 }
 
@@ -216,5 +235,40 @@ fn a_node_that_starts_late_is_not_blamed_if_the_machine_stalled() {
 #[test]
 fn an_error_that_repeats_is_told_once() {
     let errors = ["h2 is lost", "h1 is full", "h2 is lost"].map(str::to_owned);
-    assert_eq!(list_errors(&errors), "h2 is lost; h1 is full");
+    assert_eq!(reason::distinct(&errors), ["h2 is lost", "h1 is full"]);
+}
+
+#[test]
+fn a_run_in_which_most_operations_were_never_sent_is_inconclusive() {
+    let scenario = scenario("- kill: { target: leader, at: 3s, for: 1s }");
+    let mut record = empty_record(&scenario);
+    record.load.load.counts.ok = 745;
+    for (unsent, status) in [(745, CheckStatus::Pass), (5300, CheckStatus::Inconclusive)] {
+        record.load.load.counts.unsent = unsent;
+        let check = validity::traffic(&scenario, &record, &[], &Writes::default());
+        assert_eq!(check.status, status, "{}", check.detail);
+    }
+}
+
+#[test]
+fn only_the_nodes_that_hold_data_have_to_converge() {
+    use reports::record::Role;
+    let nodes = ["n1", "n2", "n3", "n4", "n5"].map(str::to_owned);
+    let holds = |node| NodeSample {
+        digest: Some("d".to_owned()),
+        ..NodeSample::bare(node, 0, Role::Follower)
+    };
+    let three = Promise {
+        replicas: Some(3),
+        ..Promise::linearizable()
+    };
+    assert_eq!(
+        replicas(&nodes, &three, &["n2", "n4", "n5"].map(holds)),
+        ["n2", "n4", "n5"]
+    );
+    assert_eq!(
+        replicas(&nodes, &three, &["n2", "n4"].map(holds)),
+        ["n2", "n4", "n1"]
+    );
+    assert_eq!(replicas(&nodes, &Promise::linearizable(), &[]), nodes);
 }

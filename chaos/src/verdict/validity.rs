@@ -59,6 +59,13 @@ pub(super) fn traffic(scenario: &Scenario, record: &RunRecord, phases: &[Phase],
             reports::count(counts.ok, "operation")
         ));
     }
+    if counts.unsent * 2 > counts.total() {
+        return inconclusive(format!(
+            "{} of {} operations were never sent; lower `workload.rate`, or raise `workload.clients`",
+            reports::grouped(counts.unsent),
+            reports::grouped(counts.total())
+        ));
+    }
     let silent = phases.iter().filter(|phase| {
         let inside = |at: Nanos| (phase.start..=phase.end).contains(&at);
         let acked = writes.acked.iter().filter(|write| inside(write.acked));

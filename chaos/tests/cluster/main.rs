@@ -17,8 +17,10 @@ mod old_reads;
 mod operators;
 mod own_disks;
 mod places;
+mod planted_losses;
 mod postgres;
 mod redis;
+mod settings;
 mod suites;
 #[cfg(feature = "toxiproxy")]
 mod toxiproxy;

@@ -4,24 +4,23 @@
 
 use std::fs::{self, Permissions};
 use std::os::unix::fs::PermissionsExt;
-use std::path::Path;
 
-use crate::runs::{Scratch, text};
+use crate::runs::{Scratch, from_gallery, printed};
 use reports::record::CheckStatus;
 
-/// Runs a scenario of the gallery, which must pass, and returns whether its history was linearizable.
+/// Runs a scenario of the gallery, which must end with 0, and returns whether its history was linearizable.
 fn run(name: &str) -> CheckStatus {
+    run_with_code(name, 0)
+}
+
+fn run_with_code(name: &str, code: i32) -> CheckStatus {
     let scratch = Scratch::new();
     // A store may run as another user.
     fs::set_permissions(scratch.folder.path(), Permissions::from_mode(0o755)).unwrap();
-    let file = Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("gallery/{name}.yaml"));
-    let output = scratch.run(&file.display().to_string(), &["--seed", "7"]);
-    let printed = text(&output.stdout) + &text(&output.stderr);
-    assert_eq!(output.status.code(), Some(0), "{name}: {printed}");
+    let file = scratch.write(&from_gallery(name));
+    println!("{}", printed(&scratch.run(&file, &["--seed", "7"]), code));
     scratch.wait_until_gone();
-    let checks = scratch.verdict().checks;
-    let check = checks.iter().find(|check| check.name == "linearizable");
-    check.unwrap().status
+    scratch.status_of("linearizable")
 }
 
 #[test]
@@ -40,7 +39,7 @@ fn galera_returns_old_values_unless_reads_wait() {
 
 #[test]
 #[ignore = "needs MariaDB Galera Cluster 10.11.8 or later (Debian: mariadb-server, galera-4 and rsync)"]
-fn galera_loses_updates_without_snapshot_isolation() {
-    assert_eq!(run("galera-lost-updates"), CheckStatus::NotPromised);
+fn galera_loses_updates_between_nodes_without_snapshot_isolation() {
+    assert_eq!(run_with_code("galera-lost-updates", 1), CheckStatus::Violation);
     assert_eq!(run("galera-lost-updates-isolated"), CheckStatus::Pass);
 }

@@ -17,8 +17,8 @@ use super::super::run::{RunArgs, options};
 use super::super::{print_stderr, progress_bar};
 use crate::cluster;
 use crate::place::Place;
-use crate::runner::{RunEvent, SCENARIO_FILE, run_in};
-use crate::scenario::{Scenario, Span};
+use crate::runner::{RunEvent, SCENARIO_FILE, run_demanding};
+use crate::scenario::{Demands, Scenario, Span};
 use crate::shrink::Rule;
 use crate::symptom::{Rate, Symptom};
 
@@ -29,6 +29,7 @@ const TRIALS_FOLDER: &str = "tries";
 
 pub(super) struct TrialRunner {
     arguments: RunArgs,
+    pub(super) demands: Demands,
     place: Option<Place>,
     seed: u64,
     symptom: Symptom,
@@ -43,7 +44,7 @@ pub(super) struct TrialRunner {
 
 impl TrialRunner {
     pub(super) fn new(
-        arguments: RunArgs,
+        (arguments, demands): (RunArgs, Demands),
         place: Option<Place>,
         seed: u64,
         symptom: Symptom,
@@ -53,6 +54,7 @@ impl TrialRunner {
     ) -> TrialRunner {
         TrialRunner {
             arguments,
+            demands,
             place,
             seed,
             symptom,
@@ -135,6 +137,7 @@ impl TrialRunner {
         // The path that the scenario has if this run is kept.
         let path = self.folder.join(EXAMPLE_FOLDER).join(SCENARIO_FILE);
         let options = options(&self.arguments, path.display(), folder.to_owned(), self.seed)?;
+        let demands = self.demands.clone();
         let (stop, stopped) = watch::channel(false);
         let mut interrupt = self.interrupt.clone();
         let stopping = async {
@@ -152,7 +155,7 @@ impl TrialRunner {
             }
         };
         let result = tokio::select! {
-            result = run_in(self.place.as_ref(), scenario, &options, stopped, &on_event) => result?,
+            result = run_demanding(self.place.as_ref(), (scenario, &demands), &options, stopped, &on_event) => result?,
             never = stopping => match never {},
         };
         Ok(result.verdict)

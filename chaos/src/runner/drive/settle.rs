@@ -11,7 +11,7 @@ use super::{Driver, Failure, SETTLE_TIMEOUT, write_once};
 use crate::clients::Clients;
 use crate::monitor::SAMPLE_INTERVAL;
 use crate::testbed::LiveTestbed;
-use crate::verdict::{RunRecord, convergence_check};
+use crate::verdict::{RunRecord, convergence_check, replicas};
 
 /// Time for the final reads. Keys that are not read by then stay unread.
 const FINAL_READS_TIMEOUT: Duration = Duration::from_secs(15);
@@ -66,7 +66,7 @@ impl Driver<'_> {
         let within = self.run.scenario.checks.converges.deadline();
         let within = within.unwrap_or(CONVERGE_TIMEOUT);
         let deadline = self.clock.instant_of(from) + within + 2 * SAMPLE_INTERVAL;
-        let names = self.service.names();
+        let names = replicas(&self.service.names(), &self.promise, &self.monitor.samples());
         let converges = convergence_check(self.run.nodes_run_already());
         loop {
             let check = converges(&self.monitor.samples(), &names, from, within.as_nanos() as Nanos);

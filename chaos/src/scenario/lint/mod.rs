@@ -5,6 +5,8 @@
 
 mod faults;
 mod overlaps;
+#[cfg(test)]
+mod tests;
 
 use super::{Faults, Feature, Place, Placed, PlannedFault, Problem, Scenario, Severity, Span, Store};
 use crate::fault::ClusterContext;
@@ -58,11 +60,24 @@ fn check_basics(scenario: &Scenario, problems: &mut Vec<Problem>) {
     let target = &scenario.cluster.target;
     let problem = target.configuration_error(nodes.value);
     problems.extend(problem.map(|(message, note)| Problem::error(target.place(), message).note(note)));
-    if let Some(message) = target.settings_error(&scenario.cluster.settings()) {
-        let first = scenario.cluster.with.values().next();
-        problems.push(Problem::error(first.and_then(Placed::place), message));
-    }
+    check_settings(scenario, problems);
     positive(&scenario.duration, "a run", problems);
+}
+
+fn check_settings(scenario: &Scenario, problems: &mut Vec<Problem>) {
+    let (cluster, settings) = (&scenario.cluster, scenario.cluster.settings());
+    let (store, nodes) = (&cluster.target, &cluster.nodes);
+    let error = store.settings_error(&settings);
+    if let Some(message) = error.or_else(|| store.size_error(&settings, nodes.value)) {
+        let is_named = |(name, _): &(&String, _)| message.contains(&format!("`{name}"));
+        let setting = cluster.with.iter().find(is_named).or(cluster.with.iter().next());
+        let place = setting.map_or(nodes.place(), |(_, value)| value.place());
+        return problems.push(Problem::error(place, message));
+    }
+    for (name, value) in &cluster.with {
+        let doubt = store.doubt(name, &value.to_string());
+        problems.extend(doubt.map(|doubt| Problem::warning(value.place(), doubt)));
+    }
 }
 
 fn check_workload(scenario: &Scenario, problems: &mut Vec<Problem>) {

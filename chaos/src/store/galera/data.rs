@@ -3,8 +3,8 @@
 //! The first node founds its cluster before the copies are made. They then know a position in its order of writes, so the nodes only need
 //! what came after it. Otherwise each of them would fetch everything from another node.
 
-use std::fs::{self, File};
-use std::os::unix::fs::MetadataExt;
+use std::fs::{self, File, Permissions};
+use std::os::unix::fs::{MetadataExt, PermissionsExt, symlink};
 use std::path::Path;
 use std::process::Stdio;
 use std::time::Duration;
@@ -26,6 +26,20 @@ pub(super) async fn prepare(plan: &Plan, first: std::process::Command) -> Result
     let node_spec = &plan.seats[0];
     let data = full_path(&node_spec.data);
     check_access(&data)?;
+    // The script splits a path at its blanks, and would change the owner of other folders.
+    let failed = |error| {
+        format!(
+            "cannot link to {} from a temporary folder: {error}",
+            data.display()
+        )
+    };
+    let open = Permissions::from_mode(0o755);
+    let short = tempfile::Builder::new()
+        .permissions(open)
+        .tempdir_in("/tmp")
+        .map_err(failed)?;
+    let link = short.path().join("data");
+    symlink(&data, &link).map_err(failed)?;
     let mut create = Command::new("mariadb-install-db");
     create
         .args([
@@ -33,7 +47,7 @@ pub(super) async fn prepare(plan: &Plan, first: std::process::Command) -> Result
             "--auth-root-authentication-method=normal",
             "--skip-test-db",
         ])
-        .arg(format!("--datadir={}", data.display()));
+        .arg(format!("--datadir={}/", link.display()));
     if is_root() {
         create.arg(format!("--user={USER}"));
     }

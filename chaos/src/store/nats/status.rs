@@ -16,6 +16,16 @@ pub(super) struct Status {
     meta_cluster: Option<Group>,
     #[serde(default)]
     account_details: Vec<Account>,
+    #[serde(default)]
+    pub(super) config: Config,
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(default)]
+pub(super) struct Config {
+    /// In nanoseconds.
+    pub(super) sync_interval: Option<u64>,
+    pub(super) sync_always: bool,
 }
 
 #[derive(Debug, Deserialize)]

@@ -7,8 +7,9 @@ use loadgen::target::Plan;
 use serde_json::{Value, json};
 
 use super::{ETCD, PATRONI, SERVER, address};
+use crate::store::settings::yaml_switch;
 
-const SYNCHRONOUS_MODE: &str = "synchronous_mode";
+pub(super) const SYNCHRONOUS_MODE: &str = "synchronous_mode";
 /// The settings of Patroni's dynamic configuration, which is the same for all nodes.
 const DYNAMIC: &[&str] = &[
     SYNCHRONOUS_MODE,
@@ -22,7 +23,7 @@ const DYNAMIC: &[&str] = &[
     "retry_timeout",
 ];
 /// Begins the names of the server's own settings.
-const SERVER_PREFIX: &str = "postgresql.";
+pub(super) const SERVER_PREFIX: &str = "postgresql.";
 /// Selects the interface of etcd, by the name of its section in Patroni's configuration.
 const INTERFACE: &str = "dcs";
 const ETCD_V3: &str = "etcd3";
@@ -54,7 +55,19 @@ impl Settings {
                     })?;
                 }
                 known if DYNAMIC.contains(&known) || known.starts_with(SERVER_PREFIX) => {
-                    settings.dynamic.insert(name.clone(), value(text));
+                    // The server reads a text as it reads its own files, where `0600` is octal.
+                    let is_text = known.starts_with(SERVER_PREFIX)
+                        && text
+                            .parse::<i64>()
+                            .map_or(true, |number| number.to_string() != *text);
+                    settings.dynamic.insert(
+                        name.clone(),
+                        if is_text {
+                            text.as_str().into()
+                        } else {
+                            value(text)
+                        },
+                    );
                 }
                 _ => {
                     return Err(format!(
@@ -73,19 +86,11 @@ impl Settings {
         self.interface == ETCD_V2
     }
 
-    /// Whether a commit waits until a standby has it.
-    pub(super) fn protects_commits(&self) -> bool {
-        let commit = self.dynamic.get("postgresql.synchronous_commit");
-        let is_local = commit
-            .is_some_and(|commit| *commit == Value::Bool(false) || *commit == "local" || *commit == "off");
-        self.is_synchronous() && !is_local
-    }
-
     /// Whether a commit waits for a standby.
     pub(super) fn is_synchronous(&self) -> bool {
         let mode = self.dynamic.get(SYNCHRONOUS_MODE);
         // There are variants besides `true`.
-        mode.is_some_and(|mode| *mode != Value::Bool(false))
+        mode.is_some_and(|mode| *mode != Value::Bool(false) && *mode != 0)
     }
 }
 
@@ -153,10 +158,9 @@ fn dynamic(settings: &BTreeMap<String, Value>) -> Value {
 
 /// The value that a text stands for.
 fn value(text: &str) -> Value {
-    match text {
-        "on" | "yes" => Value::Bool(true),
-        "off" | "no" => Value::Bool(false),
-        text => serde_json::from_str(text).unwrap_or_else(|_| Value::String(text.to_owned())),
+    match yaml_switch(text) {
+        Some(on) => Value::Bool(on),
+        None => serde_json::from_str(text).unwrap_or_else(|_| Value::String(text.to_owned())),
     }
 }
 

@@ -10,18 +10,20 @@
 
 mod configuration;
 mod patroni;
+mod promise;
+mod show;
 
-use std::collections::BTreeMap;
 use std::ffi::OsStr;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::sync::Arc;
 use std::time::Duration;
 
+use loadgen::client::Security;
 use loadgen::target::{Installed, Launch, LocalError, NodeSpec, Package, Plan, Target};
 
 use super::{
-    Answer, NamedStore, NodeOptions, Observer, Promise, Protocol, StoreInfo, StoreKind, Unsynced, full_path,
+    Answer, NamedStore, NodeOptions, Observer, Promise, Protocol, Setup, StoreInfo, StoreKind, full_path,
     observe_each,
 };
 use configuration::Settings;
@@ -44,9 +46,6 @@ const PACKAGES: Package = Package::Debian("postgresql patroni etcd-server python
 const OLDER_ETCD: Package = Package::Other(
     "`dcs: etcd` needs the v2 interface, which 3.6 no longer has: put an older etcd first on the PATH, or use `dcs: etcd3`",
 );
-const MANUAL: &str = "https://patroni.readthedocs.io/en/latest/replication_modes.html";
-/// The settings of the server for its write-ahead log.
-const WRITE_AHEAD_LOG: &str = "https://www.postgresql.org/docs/current/runtime-config-wal.html";
 
 /// The flag of etcd that turns on its v2 interface.
 const OLD_INTERFACE: &str = "--enable-v2";
@@ -64,36 +63,15 @@ impl NamedStore for Postgres {
         // Its version is that of the server. Debian keeps the server itself outside of the search path.
         program: Some(("psql", PACKAGES)),
         peer_ports: &["", "-patroni", "-etcd", "-etcd-peer"],
-        unsynced_with: &[
-            Unsynced {
-                setting: "postgresql.fsync",
-                values: &["off", "false", "no", "0"],
-                source: WRITE_AHEAD_LOG,
-            },
-            // A standby has the commit then, but perhaps not on its disk.
-            Unsynced {
-                setting: "postgresql.synchronous_commit",
-                values: &["remote_write"],
-                source: WRITE_AHEAD_LOG,
-            },
-        ],
         ..StoreInfo::DEFAULT
     };
 
-    fn promise(settings: &BTreeMap<String, String>) -> Promise {
-        match Settings::new(settings).is_ok_and(|settings| settings.protects_commits()) {
-            true => Promise {
-                excluded: Promise::FRESH_READS,
-                words: "its synchronous mode protects committed transactions, but a leader that is cut off answers reads until it \
-                        steps down",
-                source: MANUAL,
-            },
-            false => Promise {
-                excluded: Promise::HISTORY,
-                words: "unless commits wait for a standby, it may lose committed transactions to stay available",
-                source: MANUAL,
-            },
-        }
+    fn promise(setup: &Setup<'_>) -> Promise {
+        promise::promise(setup)
+    }
+
+    fn usual_name(name: &str) -> String {
+        name.to_lowercase()
     }
 
     fn new(installed: Installed, options: NodeOptions) -> Result<Postgres, String> {
@@ -176,6 +154,10 @@ impl StoreKind for Postgres {
 
     fn is_settled<'a>(&'a self, plan: &'a Plan, limit: Duration) -> Answer<'a, ()> {
         Box::pin(patroni::is_settled(plan, limit, self.settings.is_synchronous()))
+    }
+
+    fn settings_in_force<'a>(&'a self, address: &'a str, _: &'a Security) -> Answer<'a, super::Settings> {
+        Box::pin(async move { show::settings(address, &promise::DURABILITY).await.ok() })
     }
 
     fn observers(&self, nodes: &[(String, String)]) -> Vec<Box<dyn Observer>> {
@@ -270,23 +252,4 @@ fn knows_flag(program: &Path, flag: &str) -> bool {
             .iter()
             .any(|text| String::from_utf8_lossy(text).contains(flag))
     })
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_power_loss_may_take_what_standbys_have_not_synced() {
-        let promises = |commit: &str| {
-            let settings = [
-                ("synchronous_mode", "true"),
-                ("postgresql.synchronous_commit", commit),
-            ];
-            let settings = settings.map(|(name, value)| (name.to_owned(), value.to_owned()));
-            Postgres::promise_after_power_loss(&BTreeMap::from(settings)).includes("lost_writes")
-        };
-        assert!(promises("on") && promises("remote_apply"));
-        assert!(!promises("remote_write") && !promises("local"));
-    }
 }

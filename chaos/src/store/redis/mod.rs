@@ -7,14 +7,15 @@
 //! is an offset in the replication stream, and says nothing across a failover.
 
 mod connection;
+mod promise;
 mod sentinel;
 
-use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::process::Command;
 use std::sync::Arc;
 use std::time::Duration;
 
+use loadgen::client::Security;
 use loadgen::target::redis::resp::Value;
 use loadgen::target::{Installed, LocalError, Package, Plan, Target};
 use reports::record::{NodeSample, Role};
@@ -22,7 +23,8 @@ use reports::record::{NodeSample, Role};
 use super::probe::pingable;
 use super::terms::ObservedTerm;
 use super::{
-    Answer, NamedStore, NodeOptions, Observer, Promise, Protocol, StoreInfo, StoreKind, observe_each,
+    Answer, NamedStore, NodeOptions, Observer, Promise, Protocol, Settings, Setup, StoreInfo, StoreKind,
+    observe_each, settings,
 };
 use connection::Connection;
 
@@ -51,27 +53,32 @@ impl<const VALKEY: bool> NamedStore for SentinelCluster<VALKEY> {
         ..StoreInfo::DEFAULT
     };
 
-    /// Also with WAIT and with an append-only file: both make a loss less likely, and its manual does not call it impossible.
-    fn promise(settings: &BTreeMap<String, String>) -> Promise {
-        Promise {
-            excluded: Promise::HISTORY,
-            words: match settings.contains_key("wait") {
-                true => {
-                    "`WAIT` does not make it strongly consistent, so that a failover may still lose acknowledged writes"
-                }
-                false => {
-                    "it replicates a write after it has acknowledged it, so that a failover may lose it, and a primary that restarts \
-                     without its data empties its replicas"
-                }
-            },
-            source: match VALKEY {
-                true => "https://valkey.io/topics/replication/",
-                false => "https://redis.io/docs/latest/operate/oss_and_stack/management/replication/",
-            },
-        }
+    fn promise(setup: &Setup<'_>) -> Promise {
+        promise::promise(setup, if VALKEY { &promise::VALKEY } else { &promise::REDIS })
+    }
+
+    fn usual_name(name: &str) -> String {
+        name.to_lowercase()
+    }
+
+    fn size_error(settings: &Settings, nodes: u32) -> Option<String> {
+        let wait: u32 = settings.get("wait")?.parse().ok()?;
+        let replicas = reports::count(nodes.saturating_sub(1), "replica");
+        (wait >= nodes)
+            .then(|| format!("`wait: {wait}` can never be met by {replicas}; lower it, or add nodes"))
     }
 
     fn new(installed: Installed, options: NodeOptions) -> Result<Self, String> {
+        let reserved = [
+            "port",
+            "bind",
+            "dir",
+            "replicaof",
+            "slaveof",
+            "requirepass",
+            "daemonize",
+        ];
+        settings::refuse_reserved(&options.settings, &reserved)?;
         let plain = if VALKEY {
             loadgen::target::Redis::VALKEY
         } else {
@@ -106,7 +113,12 @@ impl<const VALKEY: bool> StoreKind for SentinelCluster<VALKEY> {
         let [server, sentinel] = file_names(plan, node);
         let mut directives = self.redis.configuration(plan, node);
         directives.extend(announcement(plan, node));
-        let text = directives.iter().map(|(name, value)| format!("{name} {value}\n"));
+        let text = directives
+            .iter()
+            .map(|(name, value)| match (name.as_str(), value.as_str()) {
+                ("dir", _) | (_, "") => format!("{name} {}\n", quoted(value)),
+                _ => format!("{name} {value}\n"),
+            });
         vec![
             (server, text.collect()),
             (sentinel, sentinel::configuration(plan, node)),
@@ -129,6 +141,22 @@ impl<const VALKEY: bool> StoreKind for SentinelCluster<VALKEY> {
 
     fn is_settled<'a>(&'a self, plan: &'a Plan, limit: Duration) -> Answer<'a, ()> {
         Box::pin(sentinel::is_settled(plan, limit))
+    }
+
+    fn settings_in_force<'a>(&'a self, address: &'a str, _: &'a Security) -> Answer<'a, Settings> {
+        Box::pin(async move {
+            let mut connection = Connection::open(address).await.ok()?;
+            let mut settings = Settings::new();
+            for name in promise::PERSISTENCE {
+                settings.extend(
+                    connection
+                        .ask(&["CONFIG", "GET", name], sentinel::fields)
+                        .await
+                        .ok()?,
+                );
+            }
+            Some(settings)
+        })
     }
 
     fn observers(&self, nodes: &[(String, String)]) -> Vec<Box<dyn Observer>> {
@@ -229,6 +257,16 @@ impl ServerObserver {
     }
 }
 
+/// A text as one word of a configuration file.
+fn quoted(text: &str) -> String {
+    format!(
+        "\"{}\"",
+        text.replace('\\', r"\\")
+            .replace('"', "\\\"")
+            .replace('\n', r"\n")
+    )
+}
+
 /// A text in an answer.
 fn text(value: Value<'_>) -> Option<String> {
     match value {
@@ -240,16 +278,6 @@ fn text(value: Value<'_>) -> Option<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn each_store_is_held_to_its_own_manual() {
-        let plain = BTreeMap::new();
-        let waits = BTreeMap::from([("wait".to_owned(), "1".to_owned())]);
-        assert!(Redis::promise(&plain).source.starts_with("https://redis.io/"));
-        assert!(Valkey::promise(&plain).source.starts_with("https://valkey.io/"));
-        assert!(!Redis::promise(&plain).words.contains("WAIT"));
-        assert!(Redis::promise(&waits).words.contains("WAIT"));
-    }
 
     #[test]
     fn a_promotion_begins_a_new_term() {

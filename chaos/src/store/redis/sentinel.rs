@@ -7,7 +7,7 @@ use loadgen::target::Plan;
 use loadgen::target::redis::resp::Value;
 use tokio::time::timeout;
 
-use super::{Connection, text};
+use super::{Connection, quoted, text};
 
 /// The name under which the Sentinels know the cluster.
 const CLUSTER: &str = "whitewater";
@@ -34,7 +34,7 @@ pub(super) fn configuration(plan: &Plan, node: usize) -> String {
          sentinel failover-timeout {CLUSTER} {}\n\
          sentinel parallel-syncs {CLUSTER} {}\n",
         node_spec.ports[1],
-        node_spec.data.display(),
+        quoted(&node_spec.data.display().to_string()),
         DOWN_AFTER.as_millis(),
         FAILOVER_TIMEOUT.as_millis(),
         plan.seats.len(),
@@ -78,7 +78,7 @@ async fn ask<T>(port: u16, words: &[&str], read: impl FnOnce(Value<'_>) -> T) ->
 }
 
 /// An answer that alternates between names and values.
-fn fields(value: Value<'_>) -> HashMap<String, String> {
+pub(super) fn fields(value: Value<'_>) -> HashMap<String, String> {
     let Value::Array(values) = value else {
         return HashMap::new();
     };

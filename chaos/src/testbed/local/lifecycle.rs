@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use crate::store::Settings;
 use loadgen::RunClock;
 use reports::record::NodeInfo;
 use tokio::sync::watch;
@@ -53,6 +54,10 @@ impl LiveTestbed for Local {
 
     async fn wait_until_settled(&self, limit: Duration) -> bool {
         self.cluster.wait_until_settled(limit).await
+    }
+
+    async fn settings_in_force(&self) -> Option<Settings> {
+        self.cluster.settings_in_force().await
     }
 
     async fn sync_disks(&self) -> Result {

@@ -147,7 +147,8 @@ impl Launch for Nats {
 
     fn files(&self, plan: &Plan, node: usize) -> Vec<(PathBuf, String)> {
         let node_spec = &plan.seats[node];
-        let data = node_spec.data.display();
+        let data = node_spec.data.display().to_string();
+        let data = data.replace('\\', r"\\").replace('"', "\\\"");
         let mut text = format!(
             "server_name: {}\nlisten: \"{}\"\njetstream {{\n  {STORE_DIR}: \"{data}\"\n",
             node_spec.name,
@@ -186,7 +187,9 @@ impl Launch for Nats {
 
     fn durability(&self) -> &'static str {
         match self.directives.get("sync_interval").map(String::as_str) {
-            Some("always") => "every write is synced on a majority before it is acknowledged",
+            Some(interval) if interval.eq_ignore_ascii_case("always") => {
+                "every write is synced on a majority before it is acknowledged"
+            }
             Some(_) => {
                 "an acknowledged write is in the memory of a majority, and on their disks after `sync_interval`"
             }

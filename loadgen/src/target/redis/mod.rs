@@ -25,6 +25,18 @@ use resp::{Resp, Value};
 
 /// The setting that belongs to clients.
 const WAIT: &str = "wait";
+/// The settings that take any text.
+const TEXTS: [&str; 9] = [
+    "syslog-ident",
+    "dbfilename",
+    "appendfilename",
+    "appenddirname",
+    "logfile",
+    "pidfile",
+    "masteruser",
+    "masterauth",
+    "requirepass",
+];
 /// How much of a node's random identifier is shown.
 const NODE_CHARS: usize = 8;
 
@@ -171,12 +183,13 @@ impl Redis {
     /// # Errors
     /// If a value is invalid.
     pub fn configured(&self, settings: &BTreeMap<String, String>) -> Result<Redis, String> {
-        // YAML and other tools write `true` where the server wants `yes`.
+        // YAML and other tools write `true` or `on` where the server wants `yes`.
         let directive = |(name, value): (&String, &String)| {
-            let value = match value.as_str() {
-                "true" => "yes",
-                "false" => "no",
-                value => value,
+            let value = match value.to_lowercase().as_str() {
+                _ if TEXTS.contains(&name.as_str()) => value.as_str(),
+                "true" | "on" | "y" => "yes",
+                "false" | "off" | "n" => "no",
+                _ => value,
             };
             (name.clone(), value.to_owned())
         };
@@ -232,7 +245,10 @@ impl Launch for Redis {
         let (name, package) = self.program();
         let configuration = self.configuration(plan, node).into_iter();
         let arguments = configuration.flat_map(|(name, value)| {
-            let values: Vec<String> = value.split(' ').map(str::to_owned).collect();
+            let values: Vec<String> = match name.as_str() {
+                "dir" => vec![value],
+                _ => value.split(' ').map(str::to_owned).collect(),
+            };
             [vec![format!("--{name}")], values].concat()
         });
         NodeCommand {
@@ -251,7 +267,11 @@ impl Launch for Redis {
 
     fn durability(&self) -> &'static str {
         let appends = self.directives.get("appendonly").is_some_and(|on| on == "yes");
+        let syncs = self.directives.get("appendfsync");
         match (self.wait, appends) {
+            (_, true) if syncs.is_some_and(|when| when.eq_ignore_ascii_case("always")) => {
+                "every write is synced on the primary before it is acknowledged"
+            }
             (None, false) => "an acknowledged write is in the memory of one node",
             (None, true) => {
                 "an acknowledged write is in the memory of one node, and on its disk a second later"

@@ -1,0 +1,28 @@
+//! The settings that are in force, which decide what the store promises.
+
+use super::Failure;
+use crate::runner::Run;
+use crate::store::Settings;
+use crate::store::settings::is_same;
+use crate::testbed::LiveTestbed;
+
+/// Those that were given, and those that the store tells.
+///
+/// # Errors
+/// If the store has another value than the scenario.
+pub(super) async fn in_force(run: &Run<'_>, testbed: &impl LiveTestbed) -> Result<Settings, Failure> {
+    let told = testbed.settings_in_force().await.unwrap_or_default();
+    for (name, given) in run.scenario.given_settings(&[]) {
+        if let Some(in_force) = told.get(&name).filter(|in_force| !is_same(in_force, &given)) {
+            let in_force = in_force.clone();
+            return Err(Failure::NotInForce {
+                name,
+                given,
+                in_force,
+            });
+        }
+    }
+    let mut settings = run.scenario.given_settings(&run.options.node_arguments);
+    settings.extend(told);
+    Ok(settings)
+}

@@ -1,0 +1,165 @@
+//! What the user demands of a store, whatever its manual allows.
+
+use std::collections::BTreeSet;
+use std::path::Path;
+
+use reports::record::{Manifest, RunFolder};
+use serde_json::json;
+
+use super::parse::Written;
+use crate::store::{Allows, Promise};
+
+pub(crate) const LINEARIZABLE: &str = "linearizable";
+pub(crate) const LOST_WRITES: &str = "lost_writes";
+/// The checks that a manual may excuse, each with its line in a scenario that demands it.
+pub(super) const CHECKS: [(&str, &str); 3] = [
+    (LINEARIZABLE, "linearizable: true"),
+    (LOST_WRITES, "lost_writes: none"),
+    ("one_leader_per_term", "one_leader_per_term: true"),
+];
+/// Stands for `--strict` in a manifest.
+const ALL: &str = "all";
+
+/// The checks that fail a run even if the manual of the store allows what they find. By default there are none.
+///
+/// A check that a scenario file names is a demand. A [`Scenario`](super::Scenario) does not tell that from a default, so demands are
+/// passed beside it.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Demands {
+    checks: BTreeSet<&'static str>,
+    is_strict: bool,
+}
+
+impl Demands {
+    /// The checks that the text of a scenario names and turns on. None, if it is not a scenario.
+    pub fn named_in(text: &str) -> Demands {
+        let named = Written::parse(text)
+            .map(|written| written.checks)
+            .unwrap_or_default();
+        let is_on = [
+            named.linearizable == Some(true),
+            named.lost_writes == Some(super::LostWrites::None),
+            named.one_leader_per_term == Some(true),
+        ];
+        let checks = CHECKS.iter().zip(is_on).filter(|(_, is_on)| *is_on);
+        Demands {
+            checks: checks.map(|((name, _), _)| *name).collect(),
+            is_strict: false,
+        }
+    }
+
+    /// With `is_strict`, all checks are demanded.
+    #[must_use]
+    pub fn or_strict(mut self, is_strict: bool) -> Demands {
+        self.is_strict |= is_strict;
+        self
+    }
+
+    /// Those of a scenario file with this text. The copy in a run folder may have every default written out, so its manifest decides.
+    pub(crate) fn of_file(path: &Path, text: &str) -> Demands {
+        let folder = path.parent().filter(|_| path.ends_with(super::SCENARIO_FILE));
+        let folder = folder.and_then(|folder| RunFolder::open(Path::new(".").join(folder)).ok());
+        let manifest = folder.and_then(|folder| folder.read_manifest().ok().flatten());
+        match manifest.filter(|manifest| manifest.configuration["checks"]["demanded"].is_null()) {
+            Some(_) => Demands::default(),
+            None => Demands::named_in(text),
+        }
+    }
+
+    /// Those of a recorded run. Runs of version 0.1.0 have none.
+    pub(crate) fn recorded(manifest: &Manifest) -> Demands {
+        let names = manifest.configuration["checks"]["demanded"].as_array();
+        let has = |name: &str| names.is_some_and(|names| names.contains(&json!(name)));
+        Demands {
+            checks: CHECKS
+                .map(|(name, _)| name)
+                .into_iter()
+                .filter(|name| has(name))
+                .collect(),
+            is_strict: has(ALL),
+        }
+    }
+
+    pub(crate) fn record(&self, manifest: &mut Manifest) {
+        let names: Vec<&str> = self
+            .checks
+            .iter()
+            .copied()
+            .chain(self.is_strict.then_some(ALL))
+            .collect();
+        manifest.configuration["checks"]["demanded"] = json!(names);
+    }
+
+    pub(super) fn names(&self, check: &str) -> bool {
+        self.checks.contains(check)
+    }
+
+    /// What demands a check, as the user wrote it.
+    pub(crate) fn source(&self, check: &str) -> Option<String> {
+        let line = CHECKS.iter().find(|(name, _)| *name == check && self.names(name));
+        let line = line.map(|(_, line)| format!("`{line}` in the scenario"));
+        line.or_else(|| self.is_strict.then(|| "`--strict`".to_owned()))
+    }
+
+    /// What forbids an anomaly. Every one contradicts linearizability.
+    pub(crate) fn against(&self, allows: Allows) -> Option<String> {
+        let loss = self.source(LOST_WRITES).filter(|_| allows.is_loss());
+        loss.or_else(|| self.source(LINEARIZABLE))
+    }
+
+    /// A promise without the allowances that are forbidden.
+    pub(crate) fn tighten(&self, promise: &Promise) -> Promise {
+        let mut promise = promise.clone();
+        promise
+            .allowances
+            .retain(|allowance| self.against(allowance.allows).is_none());
+        promise
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used)]
+
+    use super::*;
+    use crate::scenario::{INCLUDED, Scenario};
+
+    #[test]
+    fn only_checks_that_are_named_and_on_are_demands_also_after_they_were_written() {
+        for (checks, expected) in [
+            ("", &[][..]),
+            (
+                "checks: { converges: 5s, linearizable: false, lost_writes: allow }",
+                &[],
+            ),
+            ("checks: { lost_writes: none }", &[LOST_WRITES]),
+            (
+                "checks:\n  linearizable: yes\n  lost_writes: none",
+                &[LINEARIZABLE, LOST_WRITES],
+            ),
+        ] {
+            let text = format!("name: a\nduration: 5s\n{checks}\n");
+            let (scenario, demands) = (
+                Scenario::parse("a.yaml", &text).unwrap(),
+                Demands::named_in(&text),
+            );
+            assert_eq!(Vec::from_iter(demands.checks.clone()), expected, "{checks}");
+            let written = scenario.to_yaml_with(&demands);
+            assert_eq!(Demands::named_in(&written), demands, "{written}");
+            assert_eq!(Scenario::parse("a.yaml", &written).unwrap(), scenario);
+        }
+    }
+
+    /// They run on every store, with `--target`.
+    #[test]
+    fn built_in_scenarios_demand_nothing() {
+        for included in INCLUDED {
+            assert_eq!(
+                Demands::named_in(included.text),
+                Demands::default(),
+                "{}",
+                included.name
+            );
+        }
+    }
+}

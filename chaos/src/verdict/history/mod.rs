@@ -1,0 +1,379 @@
+//! Holds a history to the promise of its store, and to the demands of the user.
+//!
+//! The recorded history is checked first. If it fails, the [`excuses`] of the run [`weaken`] it, and it is checked again. A check that
+//! fails both times is a violation; one that only fails the first time has found an allowed anomaly.
+
+mod anomalies;
+mod excuses;
+mod operation;
+mod weaken;
+
+#[cfg(test)]
+mod tests;
+
+use reports::record::{Anomaly, AnomalyKind, Check, CheckStatus, Citation, Witness};
+
+use self::anomalies::Search;
+pub(crate) use self::excuses::Events;
+use self::excuses::Excuse;
+pub(crate) use self::operation::FIRST_STRONG_READER;
+use self::operation::{Operation, history_of, witness};
+use self::weaken::weaken;
+use crate::checker::history::History;
+use crate::checker::{self, Options};
+use crate::scenario::{Demands, LINEARIZABLE, LOST_WRITES};
+use crate::store::{Allows, Promise, Statement};
+
+/// Linearizability of the writes alone, for stores whose reads or swaps are weaker.
+const LINEARIZABLE_WRITES: &str = "linearizable_writes";
+const MONOTONIC_READS: &str = "monotonic_reads";
+
+/// What a history is held to.
+#[derive(Clone, Copy)]
+pub(crate) struct Terms<'a> {
+    pub(crate) promise: &'a Promise,
+    pub(crate) demands: &'a Demands,
+    pub(crate) events: Events<'a>,
+}
+
+/// The checks of a history, and the anomalies that make them fail; a violation comes first.
+pub(crate) struct Judged {
+    pub(crate) checks: Vec<Check>,
+    pub(crate) anomalies: Vec<Anomaly>,
+}
+
+/// Runs the checks of `options`, and those of what a weaker store still promises.
+pub(crate) fn judge(history: &History, options: &Options, terms: Terms<'_>) -> Judged {
+    let mut checks = checker::check(history, options);
+    let promise = terms.promise;
+    let is_weak = promise.allows(Allows::StaleReads) || promise.allows(Allows::LostUpdatesOnOneNode);
+    if !is_weak && !checks.iter().any(is_violation) {
+        return Judged {
+            checks,
+            anomalies: Vec::new(),
+        };
+    }
+    let recorded = &Operation::all(history);
+    let case = Case {
+        recorded,
+        options,
+        terms,
+        checks_writes: is_weak && options.linearizable,
+    };
+    checks.extend(case.check_writes(recorded));
+    let by_manual = case.trial(promise, &checks);
+    let tightened = terms.demands.tighten(promise);
+    let by_demands = (tightened != *promise).then(|| case.trial(&tightened, &checks));
+    let deciding = by_demands.as_ref().unwrap_or(&by_manual);
+
+    let found = case.anomaly(recorded, &checks);
+    let violation = match (&by_manual.violation, &deciding.violation) {
+        (Some(violation), _) => Some(case.broken_promise(violation, found.as_ref(), &by_manual.excuses)),
+        (None, Some(violation)) => Some(case.excused(violation.clone(), &by_manual.excuses)),
+        (None, None) => None,
+    };
+    let mut checks: Vec<Check> = checks.into_iter().map(|check| deciding.decide(check)).collect();
+    checks.extend(by_manual.monotonic_reads.clone());
+    // The checks of the order all see the same anomalies, so a violation leaves none of them excused.
+    for check in checks
+        .iter_mut()
+        .filter(|check| violation.is_some() && check.name != LOST_WRITES)
+    {
+        if check.status == CheckStatus::NotPromised {
+            check.status = CheckStatus::Violation;
+        }
+    }
+    let named = |status| {
+        checks
+            .iter()
+            .filter(move |check| check.status == status)
+            .map(|check| check.name.clone())
+    };
+    let violation = violation.map(|mut violation| {
+        violation.checks = named(CheckStatus::Violation).collect();
+        violation
+    });
+    let excused: Vec<String> = named(CheckStatus::NotPromised).collect();
+    let allowed = found.filter(|_| !excused.is_empty());
+    let allowed = allowed.map(|found| {
+        let mut allowed = case.excused(found, &deciding.excuses);
+        (allowed.allowed, allowed.demand, allowed.checks) = (true, None, excused);
+        allowed
+    });
+    Judged {
+        checks,
+        anomalies: violation.into_iter().chain(allowed).collect(),
+    }
+}
+
+/// The moments at which a node may have lost what it had not synced, as far as the promise allows that.
+pub(crate) fn unsynced_losses(terms: Terms<'_>) -> Vec<u64> {
+    let promise = terms.demands.tighten(terms.promise);
+    let kinds = promise
+        .allowances
+        .iter()
+        .flat_map(|allowance| match allowance.allows {
+            Allows::LossInCrash { faults, .. } => faults,
+            _ => &[],
+        });
+    let kinds: Vec<&str> = kinds.copied().collect();
+    let faults = terms
+        .events
+        .faults
+        .iter()
+        .filter(|fault| kinds.contains(&fault.kind.as_str()));
+    faults.filter_map(|fault| fault.injected).collect()
+}
+
+fn is_violation(check: &Check) -> bool {
+    check.status == CheckStatus::Violation
+}
+
+fn cited(statement: Statement) -> Option<Citation> {
+    Some(Citation::new(statement.words, statement.source))
+}
+
+/// A history with what it is held to.
+struct Case<'a> {
+    recorded: &'a [Operation],
+    options: &'a Options,
+    terms: Terms<'a>,
+    checks_writes: bool,
+}
+
+/// The result with the excuses of one promise.
+struct Trial {
+    excuses: Vec<Excuse>,
+    /// Of the weakened history.
+    checks: Vec<Check>,
+    monotonic_reads: Option<Check>,
+    violation: Option<Anomaly>,
+}
+
+impl Trial {
+    /// The result of a check of the recorded history.
+    fn decide(&self, check: Check) -> Check {
+        let weakened = self.checks.iter().find(|weakened| weakened.name == check.name);
+        match weakened.map(|weakened| (weakened.status, weakened)) {
+            _ if !is_violation(&check) => check,
+            // Its count includes the excused ones.
+            Some((CheckStatus::Violation, weakened)) if check.name == LOST_WRITES => Check {
+                witness: weakened.witness.clone(),
+                ..check
+            },
+            Some((CheckStatus::Violation, weakened)) => weakened.clone(),
+            // A search has given up. Of the lost writes, none may be left to look at.
+            Some((CheckStatus::Inconclusive, weakened)) if check.name != LOST_WRITES => Check {
+                detail: format!(
+                    "without the anomalies that the manual allows: {}",
+                    weakened.detail
+                ),
+                ..weakened.clone()
+            },
+            _ => Check {
+                status: CheckStatus::NotPromised,
+                ..check
+            },
+        }
+    }
+}
+
+impl Case<'_> {
+    /// The checks of weakened operations, with the recorded ones in their proofs.
+    fn check(&self, operations: &[Operation], options: &Options) -> Vec<Check> {
+        let mut checks = checker::check(&history_of(operations), options);
+        if !operations.iter().any(Operation::is_ok) {
+            checks.retain(|check| check.status != CheckStatus::Inconclusive);
+        }
+        for proof in checks.iter_mut().filter_map(|check| check.witness.as_mut()) {
+            *proof = self.as_recorded(proof);
+        }
+        checks
+    }
+
+    fn as_recorded(&self, proof: &Witness) -> Witness {
+        let numbers = proof.operations.iter().map(|(invoke, _)| invoke.process as usize);
+        witness(self.recorded, proof.sentence.clone(), numbers)
+    }
+
+    fn check_writes(&self, operations: &[Operation]) -> Option<Check> {
+        let writes = operations
+            .iter()
+            .filter(|one| self.checks_writes && one.written().is_some());
+        let writes: Vec<Operation> = writes.cloned().collect();
+        let options = Options {
+            index_order: false,
+            final_reads_from: None,
+            ..self.options.clone()
+        };
+        let check = (!writes.is_empty()).then(|| self.check(&writes, &options).pop())??;
+        Some(Check {
+            name: LINEARIZABLE_WRITES.to_owned(),
+            ..check
+        })
+    }
+
+    /// `recorded_checks` are those of the recorded history.
+    fn trial(&self, promise: &Promise, recorded_checks: &[Check]) -> Trial {
+        let excuses = excuses::find(promise, self.terms.events);
+        if excuses.is_empty() {
+            let violation = self.anomaly(self.recorded, recorded_checks);
+            return Trial {
+                excuses,
+                checks: recorded_checks.to_vec(),
+                monotonic_reads: None,
+                violation,
+            };
+        }
+        let weakened = weaken(self.recorded, &excuses, self.options.final_reads_from);
+        let mut checks = self.check(&weakened, self.options);
+        checks.extend(self.check_writes(&weakened));
+        let mut violation = self.anomaly(&weakened, &checks);
+        if !self.options.linearizable {
+            return Trial {
+                excuses,
+                checks,
+                monotonic_reads: None,
+                violation,
+            };
+        }
+
+        // What still holds for the operations that were weakened or set aside.
+        let is_lost = |one: &Operation| {
+            excuses
+                .iter()
+                .any(|excuse| excuse.is_loss() && excuse.reaches(one))
+        };
+        let outside = Search::new(self.recorded, self.recorded.iter().filter(|one| !is_lost(one)));
+        let between_nodes = promise
+            .allows(Allows::LostUpdatesOnOneNode)
+            .then(|| outside.lost_updates(true));
+        let impossible = || Search::new(self.recorded, self.recorded).impossible_reads();
+        if let Some(anomaly) = between_nodes.flatten().or_else(impossible) {
+            let fails = |name: &str| {
+                name == LINEARIZABLE
+                    || (name == LINEARIZABLE_WRITES && anomaly.kind == AnomalyKind::LostUpdates)
+            };
+            for check in checks.iter_mut().filter(|check| fails(&check.name)) {
+                *check = violated(&check.name, &anomaly);
+            }
+            violation = violation
+                .filter(|other| other.kind == AnomalyKind::LostWrites)
+                .or(Some(anomaly));
+        }
+        let monotonic_reads = promise.monotonic_reads.map(|statement| {
+            let kept = self
+                .recorded
+                .iter()
+                .filter(|one| one.written().is_some() || !is_lost(one));
+            let Some(mut anomaly) = Search::new(self.recorded, kept).non_monotonic_reads() else {
+                let detail = "no node returned an older value than it had returned before".to_owned();
+                return Check::new(MONOTONIC_READS, CheckStatus::Pass, detail);
+            };
+            anomaly.promise = cited(statement);
+            let check = violated(MONOTONIC_READS, &anomaly);
+            violation.get_or_insert(anomaly);
+            check
+        });
+        Trial {
+            excuses,
+            checks,
+            monotonic_reads,
+            violation,
+        }
+    }
+
+    /// The gravest anomaly of operations that fail some of these checks.
+    fn anomaly(&self, operations: &[Operation], checks: &[Check]) -> Option<Anomaly> {
+        let failed = checks.iter().find(|check| is_violation(check))?;
+        let lost = checks
+            .iter()
+            .find(|check| check.name == LOST_WRITES && is_violation(check));
+        if let Some((check, from)) = lost.zip(self.options.final_reads_from) {
+            let lost = checker::lost_writes(&history_of(operations), from).lost.len();
+            let writes = self
+                .recorded
+                .iter()
+                .filter(|one| one.is_acknowledged_write())
+                .count();
+            return Some(Anomaly::new(
+                AnomalyKind::LostWrites,
+                (lost as u64, writes as u64),
+                check.witness.clone(),
+            ));
+        }
+        let search = Search::new(self.recorded, operations);
+        let named = (search.impossible_reads())
+            .or_else(|| search.write_order())
+            .or_else(|| search.lost_updates(false))
+            .or_else(|| search.stale_reads());
+        let counts = (1, self.recorded.len() as u64);
+        Some(
+            named.unwrap_or_else(|| {
+                Anomaly::new(AnomalyKind::NotLinearizable, counts, failed.witness.clone())
+            }),
+        )
+    }
+
+    /// A `violation` with the promise that it breaks. If more writes were `found` lost, the others are excused.
+    fn broken_promise(&self, violation: &Anomaly, found: Option<&Anomaly>, excuses: &[Excuse]) -> Anomaly {
+        let mut broken = violation.clone();
+        broken.promise = broken.promise.or(cited(self.terms.promise.guarantee));
+        let is_more = |found: &&Anomaly| found.kind == violation.kind && found.count > violation.count;
+        if let Some(found) = found
+            .filter(is_more)
+            .filter(|found| found.kind == AnomalyKind::LostWrites)
+        {
+            (broken.count, broken.excused) = (found.count, found.count - violation.count);
+            let mut causes = excuses.iter().filter(|excuse| excuse.is_loss());
+            broken.cause = causes.find_map(|excuse| excuse.cause.clone());
+        }
+        broken
+    }
+
+    /// An anomaly with the excuse that fits it best, and the demand that forbids it.
+    fn excused(&self, mut anomaly: Anomaly, excuses: &[Excuse]) -> Anomaly {
+        let proof = anomaly
+            .witness
+            .iter()
+            .flat_map(|witness| witness.operations.clone());
+        let proof: Vec<Operation> = proof
+            .map(|(invoke, end)| Operation {
+                number: 0,
+                invoke,
+                end,
+            })
+            .collect();
+        let fit = |excuse: &&Excuse| {
+            let allows = excuse.allowance.allows;
+            let is_its_kind = match anomaly.kind {
+                AnomalyKind::LostUpdates => allows == Allows::LostUpdatesOnOneNode,
+                AnomalyKind::StaleReads | AnomalyKind::NotLinearizable => allows == Allows::StaleReads,
+                _ => false,
+            };
+            let reached = proof.iter().filter(|one| excuse.reaches(one)).count();
+            let is_forbidden = self.terms.demands.against(allows).is_some();
+            // Of several, the first one wins.
+            std::cmp::Reverse((
+                is_forbidden,
+                is_its_kind,
+                excuse.is_loss() && reached > 0,
+                reached,
+            ))
+        };
+        if let Some(excuse) = excuses.iter().min_by_key(fit) {
+            anomaly.cause.clone_from(&excuse.cause);
+            anomaly.promise = cited(excuse.allowance.manual);
+            anomaly.demand = self.terms.demands.against(excuse.allowance.allows);
+        }
+        anomaly.excused = anomaly.count;
+        anomaly
+    }
+}
+
+fn violated(name: &str, anomaly: &Anomaly) -> Check {
+    Check {
+        witness: anomaly.witness.clone(),
+        ..Check::new(name, CheckStatus::Violation, anomaly.headline())
+    }
+}

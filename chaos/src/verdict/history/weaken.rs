@@ -1,0 +1,147 @@
+//! Takes from a history exactly the constraints that excuses lift. What remains has to be linearizable.
+//!
+//! | excuse | what changes |
+//! |---|---|
+//! | stale reads | the reads that it covers are set aside |
+//! | a loss | reads within its reach are set aside; a write within its reach only stays if an operation outside saw its value |
+//! | lost updates on one node | a compare-and-swap that overlaps another write at its node loses its condition |
+
+use std::collections::{HashMap, HashSet};
+
+use reports::record::{EventKind, Function, Nanos};
+
+use super::excuses::Excuse;
+use super::operation::{Content, FIRST_STRONG_READER, Operation};
+use crate::store::Allows;
+
+/// What is left of the `recorded` operations.
+pub(super) fn weaken(
+    recorded: &[Operation],
+    excuses: &[Excuse],
+    final_reads_from: Option<Nanos>,
+) -> Vec<Operation> {
+    let has = |allows| excuses.iter().any(|excuse| excuse.allowance.allows == allows);
+    let loss = |operation: &Operation| {
+        let reaching = excuses
+            .iter()
+            .filter(|excuse| excuse.is_loss() && excuse.reaches(operation));
+        reaching.map(|excuse| excuse.until).max()
+    };
+    let is_final = |read: &Operation| final_reads_from.is_some_and(|from| read.start() >= from);
+    let may_be_stale = |read: &Operation| {
+        excuses.iter().any(|excuse| match excuse.allowance.allows {
+            Allows::StaleReads => read.invoke.process < FIRST_STRONG_READER,
+            Allows::StaleReadsInFailover => excuse.reaches(read) && read.node() != excuse.survivor.as_deref(),
+            _ => false,
+        })
+    };
+    // In a store with indexes, a delete without one has only read that its key is absent.
+    let has_indexes = recorded.iter().any(|operation| operation.index().is_some());
+    let is_idle = |one: &Operation| {
+        one.invoke.f == Function::Delete && one.is_ok() && has_indexes && one.index().is_none()
+    };
+    let is_kept = |operation: &&Operation| match operation.written() {
+        Some(_) if !is_idle(operation) => true,
+        _ if is_final(operation) => true,
+        _ => {
+            (operation.read().is_some() || is_idle(operation))
+                && loss(operation).is_none()
+                && !may_be_stale(operation)
+        }
+    };
+    let kept: Vec<&Operation> = recorded.iter().filter(is_kept).collect();
+    let outside = kept
+        .iter()
+        .copied()
+        .filter(|one| is_final(one) || loss(one).is_none());
+    let seen = Seen::by(outside);
+    let concurrent = match has(Allows::LostUpdatesOnOneNode) {
+        true => concurrent_on_one_node(recorded),
+        false => HashSet::new(),
+    };
+    let weakened = kept
+        .into_iter()
+        .filter_map(|operation| match (operation.written(), loss(operation)) {
+            (Some(value), Some(until)) => seen.survivor(operation, value, until),
+            (Some(_), None) if concurrent.contains(&operation.number) => Some(operation.unconditional()),
+            _ => Some(operation.clone()),
+        });
+    weakened.collect()
+}
+
+/// What the operations outside of all losses have observed.
+#[derive(Default)]
+struct Seen<'a> {
+    /// By key and value: whether for certain, and not only by a compare-and-swap of unknown outcome.
+    values: HashMap<(&'a str, &'a str), bool>,
+    /// By key: the operations that found it absent, or may have.
+    absences: HashMap<&'a str, Vec<&'a Operation>>,
+    /// By key: the acknowledged writes.
+    writes: HashMap<&'a str, Vec<&'a Operation>>,
+}
+
+impl<'a> Seen<'a> {
+    fn by(operations: impl Iterator<Item = &'a Operation>) -> Seen<'a> {
+        let mut seen = Seen::default();
+        for operation in operations {
+            let key = operation.key();
+            match operation.read().or(operation.replaced()) {
+                Some(Some(value)) => {
+                    *seen.values.entry((key, value)).or_default() |= operation.outcome() != EventKind::Info
+                }
+                Some(None) => seen.absences.entry(key).or_default().push(operation),
+                None => {}
+            }
+            if operation.is_acknowledged_write() {
+                seen.writes.entry(key).or_default().push(operation);
+            }
+        }
+        seen
+    }
+
+    /// What is left of a write that may be lost `until` then.
+    fn survivor(&self, write: &Operation, value: Content<'_>, until: Nanos) -> Option<Operation> {
+        let key = write.key();
+        let is_certain = match value {
+            _ if !write.is_ok() => false,
+            Some(value) => *self.values.get(&(key, value))?,
+            // Deletes cannot be told apart. One may have survived if its key was absent before it was written again.
+            None => {
+                let later = self
+                    .writes
+                    .get(key)
+                    .into_iter()
+                    .flatten()
+                    .filter(|next| next.start() > until);
+                let overwritten = later.map(|next| next.finish()).min().unwrap_or(Nanos::MAX);
+                let mut absences = self.absences.get(key)?.iter();
+                absences.find(|absent| absent.latest() > until && absent.start() <= overwritten)?;
+                false
+            }
+        };
+        let mut write = write.unconditional();
+        write.end = write.end.filter(|_| is_certain);
+        Some(write)
+    }
+}
+
+/// The numbers of the writes that overlap another one on the same key and node.
+fn concurrent_on_one_node(recorded: &[Operation]) -> HashSet<usize> {
+    let mut last_to_finish: HashMap<(&str, Option<&str>), &Operation> = HashMap::new();
+    let mut writes: Vec<&Operation> = recorded.iter().filter(|one| one.written().is_some()).collect();
+    writes.sort_by_key(|write| write.start());
+    let mut concurrent = HashSet::new();
+    for write in writes {
+        if !write.is_ok() {
+            concurrent.insert(write.number);
+        }
+        let earlier = last_to_finish.entry((write.key(), write.node())).or_insert(write);
+        if earlier.number != write.number && earlier.finish() >= write.start() {
+            concurrent.extend([earlier.number, write.number]);
+        }
+        if write.finish() > earlier.finish() {
+            *earlier = write;
+        }
+    }
+    concurrent
+}

@@ -1,0 +1,145 @@
+//! The outcome of a run and its reason: a headline, and a line for each further statement.
+
+use std::collections::{BTreeSet, HashSet};
+
+use reports::record::{Anomaly, AnomalyKind, Check, CheckStatus, EventKind, Nanos, Outcome, Value, Verdict};
+use reports::{count, grouped};
+
+use crate::checker;
+use crate::checker::history::{Function, History};
+use crate::scenario::{LOST_WRITES, Reads};
+
+/// A verdict, and the anomalies behind it.
+#[derive(Debug)]
+pub(crate) struct Judgement {
+    pub(crate) verdict: Verdict,
+    pub(crate) anomalies: Vec<Anomaly>,
+}
+
+impl Judgement {
+    /// `worth` says what a pass is worth, if the history was checked for lost writes.
+    pub(crate) fn new(checks: Vec<Check>, mut anomalies: Vec<Anomaly>, worth: Option<String>) -> Judgement {
+        let mut verdict = checker::verdict(checks);
+        let is_checked = |check: &Check| check.name == LOST_WRITES && check.status == CheckStatus::Pass;
+        let worth = worth.filter(|_| verdict.checks.iter().any(is_checked));
+        let excused = verdict
+            .checks
+            .iter()
+            .find(|check| check.status == CheckStatus::NotPromised);
+        let first = anomalies.first();
+        let lines = match (verdict.outcome, excused) {
+            (Outcome::Violation, _) => first
+                .filter(|first| !first.allowed)
+                .map(|first| vec![first.headline()]),
+            (Outcome::Pass, Some(check)) => {
+                let headline =
+                    first.map_or_else(|| format!("{}: {}", check.name, check.detail), Anomaly::headline);
+                Some([headline].into_iter().chain(worth).collect())
+            }
+            (Outcome::Pass, None) => worth.map(|worth| vec![worth, verdict.reason.clone()]),
+            _ => None,
+        };
+        if let Some(lines) = lines {
+            verdict.reason = lines.join("\n");
+        }
+        // The check during the run has only seen the same a little earlier.
+        if let Some(first) = anomalies.first_mut().filter(|first| !first.allowed) {
+            let online = verdict.checks.iter().find(|check| check.name == "online");
+            first.checks.extend(
+                online
+                    .filter(|check| check.status == CheckStatus::Violation)
+                    .map(|check| check.name.clone()),
+            );
+        }
+        Judgement { verdict, anomalies }
+    }
+
+    /// Adds a line to the reason.
+    pub(crate) fn state(&mut self, line: &str) {
+        self.verdict.reason += &format!("\n{line}");
+    }
+
+    /// Says whose choice it was if nothing but stale reads can have been found, and the scenario asked for them.
+    pub(crate) fn explain_reads(&mut self, reads: Reads) {
+        let mut violated = self
+            .verdict
+            .checks
+            .iter()
+            .filter(|check| check.status == CheckStatus::Violation);
+        let are_stale_reads =
+            violated.all(|check| ["linearizable", "index_order", "online"].contains(&check.name.as_str()));
+        let is_stale = |first: &&mut Anomaly| first.kind == AnomalyKind::StaleReads && !first.allowed;
+        if let Some(first) = self.anomalies.first_mut().filter(is_stale)
+            && first.demand.is_none()
+            && reads == Reads::Serializable
+            && are_stale_reads
+        {
+            first.promise = None;
+            self.state("`reads: serializable` allows stale reads, so this is no fault of the store");
+        }
+    }
+
+    /// Adds errors of the run. If they may explain an outage, a liveness violation becomes an error: a store behind a dead proxy or on a
+    /// full disk cannot recover.
+    pub(super) fn report_errors(&mut self, errors: &[String], explain_outage: bool) {
+        if errors.is_empty() {
+            return;
+        }
+        let verdict = &mut self.verdict;
+        let (errors, found) = (distinct(errors), std::mem::take(&mut verdict.reason));
+        (verdict.outcome, verdict.reason) = match verdict.outcome {
+            Outcome::Liveness if explain_outage => (
+                Outcome::Error,
+                format!("{}\nthis may explain: {found}", errors.join("\n")),
+            ),
+            outcome if outcome < Outcome::Error => (Outcome::Error, errors.join("\n")),
+            outcome => (outcome, format!("{found}\nalso: {}", errors.join("\nalso: "))),
+        };
+    }
+}
+
+/// Each error once: a lost host causes the same one again and again.
+pub(super) fn distinct(errors: &[String]) -> Vec<&str> {
+    let mut seen = BTreeSet::new();
+    errors
+        .iter()
+        .map(String::as_str)
+        .filter(|error| seen.insert(*error))
+        .collect()
+}
+
+/// How many acknowledged writes were looked for, and how many of them the final reads returned, if none was lost.
+pub(crate) fn worth(history: &History, final_reads_from: Option<Nanos>) -> Option<String> {
+    let from = final_reads_from?;
+    let acknowledged = || {
+        (0..)
+            .zip(history.operations())
+            .filter(|(_, one)| one.outcome == EventKind::Ok)
+    };
+    let finals = acknowledged().filter(|(_, one)| one.f == Function::Read && one.start >= from);
+    let finals: HashSet<_> = finals
+        .filter_map(|(number, read)| Some((read.key, history.both_ends(number).1?.value)))
+        .collect();
+    let writes: Vec<_> = acknowledged()
+        .filter(|(_, one)| one.f != Function::Read)
+        .collect();
+    let mut found = HashSet::new();
+    for (number, write) in writes.iter().rev() {
+        if found.contains(&write.key) {
+            continue;
+        }
+        let value = match history.both_ends(*number).0.value {
+            Value::Pair(_, Some(new)) => Value::One(new),
+            value => value,
+        };
+        if finals.contains(&(write.key, value)) {
+            found.insert(write.key);
+        }
+    }
+    let all = count(grouped(writes.len() as u64), "acknowledged write");
+    let overwritten = grouped((writes.len() - found.len()) as u64);
+    Some(format!(
+        "none of {all} lost: {} read back, {overwritten} overwritten",
+        grouped(found.len() as u64)
+    ))
+}
