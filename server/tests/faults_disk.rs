@@ -2,6 +2,10 @@
 //!
 //! After a power cut every synced byte is there, and every other one is old or, with a torn write, old or new by whole
 //! sectors; of the names, the later changes are gone. And a log on such a disk keeps what it acknowledged.
+
+#[path = "common/held_sync.rs"]
+mod held_sync;
+
 use crate::wal_support;
 use std::collections::BTreeMap;
 use std::mem;
@@ -11,6 +15,7 @@ use std::sync::mpsc::channel;
 use std::time::Duration;
 
 use crate::wal_support::{MemDisk, Rng, append, dir, model, open, small, workload};
+use held_sync::wait_for_a_held_sync;
 use proptest::prelude::*;
 use server::disk::{Disk, DiskFile, OsDisk};
 use server::faults::{Answer, Command, DamageKind, DiskFaults, Faults, Loss, SECTOR_BYTES};
@@ -423,11 +428,4 @@ fn the_server_program_has_no_way_to_any_of_this() {
     let (code, help) = server(&["--help"]);
     assert_eq!(code, Some(0));
     assert!(help.contains("--data-dir") && !help.contains("obey"), "{help}");
-}
-
-fn wait_for_a_held_sync(faults: &Faults) {
-    testkit::eventually("a sync to be held", || {
-        let disk = faults.obey(Command::Look).unwrap().disk;
-        (disk.syncs_held > 0).then_some(()).ok_or(disk)
-    });
 }

@@ -1,5 +1,10 @@
 //! What peers learn, and who has to wait, while the disk is full or does not respond.
 
+#[path = "../../../../tests/common/held_sync.rs"]
+mod held_sync;
+
+use held_sync::wait_for_a_held_sync;
+
 use super::*;
 use crate::faults::{Command, DiskFaults, Faults};
 
@@ -103,11 +108,4 @@ async fn a_full_disk_keeps_out_only_peers_that_are_not_on_it_yet() {
     assert!(members.names_saved(new).await.is_err());
     faults.obey(Command::Disk(DiskFaults::default())).unwrap();
     members.names_saved(new).await.unwrap();
-}
-
-fn wait_for_a_held_sync(faults: &Faults) {
-    testkit::eventually("a sync to be held", || {
-        let disk = faults.obey(Command::Look).unwrap().disk;
-        (disk.syncs_held > 0).then_some(()).ok_or(disk)
-    });
 }
