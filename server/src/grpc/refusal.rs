@@ -36,7 +36,7 @@ pub(super) fn check_session(reply: &Reply) -> Result<(), Status> {
         Reply::SessionExpired => with_metadata(
             not_executed(
                 precondition,
-                "the session is unknown, closed or evicted; open a new one",
+                "the session is unknown, closed or evicted, or was restored from an older backup; open a new one",
             ),
             metadata::REASON,
             metadata::SESSION_EXPIRED,

@@ -102,8 +102,8 @@ impl Sessions {
             .last_key_value()
             .map_or(session.acknowledged, |(last, _)| *last);
         session.acknowledged = session.acknowledged.max(acknowledged.min(known));
-        let acknowledged = session.acknowledged;
-        session.replies.retain(|sequence, _| *sequence > acknowledged);
+        let kept_after = session.acknowledged;
+        session.replies.retain(|sequence, _| *sequence > kept_after);
         self.digest = self.digest.wrapping_add(fingerprint(id, session));
         if sequence <= session.acknowledged {
             return Verdict::Refused(Reply::ReplyForgotten);
@@ -112,6 +112,11 @@ impl Sessions {
             return Verdict::Done(*index, reply.clone());
         }
         let ahead = sequence - session.acknowledged;
+        if ahead > SEQUENCES_AHEAD_MAX && sequence.saturating_sub(acknowledged) <= SEQUENCES_AHEAD_MAX {
+            // The client keeps to the limit, but has replies that this session never gave, as after a restore from a backup.
+            // No acknowledgement can close that gap.
+            return Verdict::Refused(Reply::SessionExpired);
+        }
         if ahead > SEQUENCES_AHEAD_MAX || session.reply_bytes() >= REPLY_BYTES_MAX {
             return Verdict::Refused(Reply::SequenceTooFar);
         }

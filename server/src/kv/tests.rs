@@ -254,6 +254,21 @@ fn a_session_limits_the_size_of_unacknowledged_replies() {
 }
 
 #[test]
+fn a_session_that_a_restore_has_left_far_behind_its_client_is_expired() {
+    let mut store = filled(&[open_session(1), stamped(2, 1, 1, 0, put_kind("k", "v"))]);
+    let far = 2 + SEQUENCES_AHEAD_MAX;
+    for (index, (sequence, acknowledged, reply)) in (3..).zip([
+        (far, far - 1, Reply::SessionExpired),
+        (far, 2, Reply::SessionExpired),
+        (far + 1, 2, Reply::SequenceTooFar),
+        (far - 1, far - 2, Reply::Put),
+    ]) {
+        let entry = stamped(index, 1, sequence, acknowledged, put_kind("k", "w"));
+        assert_eq!(store.apply(&entry), applied(index, reply));
+    }
+}
+
+#[test]
 fn an_unknown_session_a_forgotten_reply_and_a_far_sequence_are_refused_by_name() {
     let mut store = filled(&[open_session(1)]);
     let one = |index, session, sequence, acknowledged| {
