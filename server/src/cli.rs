@@ -41,10 +41,10 @@ enum Command {
     ///
     /// From a node's directory everything readable is used: the newest snapshot and the log after it, whether committed
     /// or not. Warnings name what may be missing and what may never have been committed. If several nodes are left,
-    /// restore the one with the highest last term, and among those the one with the highest index.
+    /// name all their directories: the best one is chosen.
     ///
-    /// Exit codes: 0 done, 2 bad flags or a directory that is not empty, 5 environment error (disk, or the node is
-    /// running), 6 the source is damaged and unusable.
+    /// Exit codes: 0 done, 2 bad flags, a directory that is not empty, or sources that need your decision, 5 environment
+    /// error (disk, or the node is running), 6 the source is damaged and unusable.
     Restore(RestoreArgs),
     /// Print shell completions: `source <(server completions bash)`.
     Completions {

@@ -17,7 +17,7 @@ use clap::Parser;
 /// Signals: SIGTERM and SIGINT shut the node down, a second one exits at once; SIGHUP reloads the certificates.
 ///
 /// Exit codes: 0 stopped on request, 2 bad flags or the data directory of another node, 5 environment error (port,
-/// disk, lock), 6 the log is damaged, 130 or 143 exited on a second SIGINT or SIGTERM.
+/// disk, lock), 6 the data is damaged, 130 or 143 exited on a second SIGINT or SIGTERM.
 #[derive(Debug, Clone, Parser)]
 #[command(name = "server", version, verbatim_doc_comment)]
 pub struct Args {

@@ -16,6 +16,8 @@ pub(crate) struct Counters {
     pub(crate) snapshots_installed: AtomicU64,
     pub(crate) snapshots_sent: AtomicU64,
     pub(crate) snapshots_not_sent: AtomicU64,
+    /// When the certificate in force expires, in Unix time; 0 without TLS.
+    pub(crate) certificate_expiry: AtomicU64,
 }
 
 /// Kinds of client operations.

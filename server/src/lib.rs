@@ -19,6 +19,7 @@
 //! * [`config`], [`run`], [`cli`]: from flags to a serving node and its exit code. `signals`: how it is stopped;
 //!   [`tls`]: its certificates, reloaded while it runs. `ctl`: the client that manages a cluster.
 //! * [`identity`]: the IDs of a data directory: of its store, of its cluster, and of the peers it has met.
+//! * `evidence`: the commit index and a quarantine, across restarts. `problems`: what a node reports as wrong.
 //! * `restore`: makes a new cluster from a backup, or from the remains of a lost one.
 //! * [`clock`]: the clock of the protocol. `faults`: a disk and a clock that fail on command, for test suites; the
 //!   `server` program has no way to use them.
@@ -42,6 +43,7 @@ pub mod config;
 mod counters;
 mod ctl;
 pub mod disk;
+mod evidence;
 #[cfg(feature = "faults")]
 pub mod faults;
 #[doc(hidden)]
@@ -52,6 +54,7 @@ pub mod kv;
 mod metrics;
 mod node;
 mod plural;
+mod problems;
 pub mod raft;
 pub mod replica;
 mod restore;

@@ -14,6 +14,7 @@ use tokio::net::TcpListener;
 
 use crate::counters::Counters;
 use crate::node::{Failure, Handle};
+use crate::problems::{Problems, Severity};
 use crate::wal::WalStats;
 
 /// The sources of the metrics.
@@ -23,6 +24,7 @@ pub(crate) struct Sources {
     pub(crate) node_id: Arc<str>,
     pub(crate) counters: Arc<Counters>,
     pub(crate) wal: Arc<WalStats>,
+    pub(crate) problems: Arc<Problems>,
 }
 
 /// Serves `/metrics` until the future is dropped.
@@ -136,6 +138,7 @@ fn page(sources: &Sources, status: &GetClusterStatusResponse) -> String {
     page.sample("whitewater_build_info", &labels, 1.0);
     raft(&mut page, status);
     peers(&mut page, status);
+    problems(&mut page, sources);
     disk(&mut page, sources);
     counters(&mut page, &sources.counters);
     process(&mut page);
@@ -208,7 +211,7 @@ fn raft(page: &mut Page, status: &GetClusterStatusResponse) {
     page.one(
         "raft_unfit",
         "gauge",
-        "Whether a disk problem makes this node ineligible as leader.",
+        "Whether a disk problem or a quarantine makes this node ineligible as leader.",
         !status.unfit.is_empty(),
     );
 }
@@ -237,6 +240,24 @@ fn peers(page: &mut Page, status: &GetClusterStatusResponse) {
             "raft_peer_match_index",
             &[("peer", &peer.node_id)],
             peer.match_index as f64,
+        );
+    }
+}
+
+fn problems(page: &mut Page, sources: &Sources) {
+    page.one(
+        "raft_contradiction",
+        "gauge",
+        "Whether this node knows that nodes contradict each other; acknowledged writes may be missing.",
+        sources.problems.has(Severity::Contradiction),
+    );
+    let expiry = sources.counters.certificate_expiry.load(Relaxed);
+    if expiry > 0 {
+        page.one(
+            "tls_certificate_expiry_timestamp_seconds",
+            "gauge",
+            "When the certificate in force, or its authority, expires, in Unix time.",
+            expiry,
         );
     }
 }

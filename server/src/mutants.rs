@@ -23,6 +23,14 @@ macro_rules! mutant {
     };
 }
 
+/// Whether any bug is planted for the current thread.
+pub(crate) fn is_any_planted() -> bool {
+    #[cfg(feature = "mutants")]
+    return Mutant::all().iter().any(|mutant| is_planted(*mutant));
+    #[cfg(not(feature = "mutants"))]
+    false
+}
+
 #[cfg(feature = "mutants")]
 pub use planted::*;
 

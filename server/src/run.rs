@@ -6,6 +6,7 @@ mod direct;
 mod dispatch;
 mod health;
 mod opening;
+mod remains;
 mod serving;
 mod unary;
 
@@ -26,13 +27,16 @@ use crate::clock::{Clock, OsClock};
 use crate::config::Args;
 use crate::counters::Counters;
 use crate::disk::{Disk, OsDisk};
+use crate::evidence::CommitWriter;
 use crate::grpc::{AdminAccess, AdminHandler, KeyValueHandler, MaintenanceHandler, StateHandler};
 use crate::metrics::{self, Sources};
-use crate::node::{CONTROL_MAX, Driver, Handle, Inbox, Parts, REQUESTS_MAX, Roles, SnapshotManager};
+use crate::node::{
+    CONTROL_MAX, Driver, Evidence, Handle, Inbox, Parts, REQUESTS_MAX, Roles, SnapshotManager,
+};
 use crate::raft::{Core, Index};
 use crate::replica::{Replica, SnapshotLimits};
 use crate::snapshot::SnapshotError;
-use crate::tls::Renewal;
+use crate::tls::{CertificateReporter, Renewal};
 use crate::token::Token;
 use crate::transport::{DataDir, LinkEvent, Members, PeerEndpoint, dial_members, host};
 use crate::wal::{WalError, WalThread};
@@ -154,6 +158,12 @@ pub async fn run(
     };
     let mut opened = open_state(&args, &home, &own_address)?;
     let (snapshots, wal_stats) = (opened.snapshots.clone(), opened.wal.stats());
+    let evidence = Evidence {
+        disk: Arc::clone(&home.disk),
+        data_dir: home.dir.clone(),
+        commits: CommitWriter::start(&home.dir)
+            .map_err(|error| NodeError::Members(format!("cannot start a thread: {error}")))?,
+    };
     let (core, members) = open_members(&args, &mut opened, home, (client_tls, token.clone()))?;
     let Assembled {
         driver,
@@ -161,9 +171,19 @@ pub async fn run(
         link_events,
         leader_known,
         counters,
-    } = assemble(&args, opened, core, machine.clock, &members, &own_address);
+    } = assemble(
+        &args,
+        opened,
+        core,
+        machine.clock,
+        &members,
+        &own_address,
+        evidence,
+    );
 
-    let renewing = renewal.map(|renewal| tokio::spawn(renewal.run()));
+    let problems = Arc::clone(&members.problems);
+    let reporter = CertificateReporter::new(problems.clone(), counters.clone());
+    let renewing = renewal.map(|renewal| tokio::spawn(renewal.run(reporter)));
     let dialling = tokio::spawn(dial_members(members.clone(), link_events.clone()));
     let name = args.node_id.0.as_str();
     listening(format!("listening on {}", ports.address));
@@ -174,6 +194,7 @@ pub async fn run(
             node_id: name.into(),
             counters: counters.clone(),
             wal: wal_stats,
+            problems: problems.clone(),
         };
         tokio::spawn(metrics::serve(listener, sources))
     });
@@ -182,7 +203,7 @@ pub async fn run(
         tls: server_tls,
         listener: ports.listener,
         connections_max,
-        service: KeyValueHandler::new(node.clone(), name, counters),
+        service: KeyValueHandler::new(node.clone(), name, counters, problems),
         admins: AdminHandler::new(node.clone(), name, access.clone()),
         maintenance: MaintenanceHandler::new(
             node.clone(),
@@ -224,6 +245,7 @@ fn assemble(
     clock: Arc<dyn Clock>,
     members: &Arc<Members>,
     own_address: &str,
+    evidence: Evidence,
 ) -> Assembled {
     let (link_events, links) = mpsc::channel(LINK_EVENTS_MAX);
     let (requests_in, requests) = mpsc::channel(if mutant!(P5) { 1 << 24 } else { REQUESTS_MAX });
@@ -266,9 +288,14 @@ fn assemble(
         roles,
         own_address: own_address.to_owned(),
         counters: counters.clone(),
+        evidence,
     };
+    let mut driver = Driver::new(parts, replica, snapshots);
+    if let Some(why) = &opened.quarantine {
+        driver.quarantine(why);
+    }
     Assembled {
-        driver: Driver::new(parts, replica, snapshots),
+        driver,
         node,
         link_events,
         leader_known,

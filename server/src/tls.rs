@@ -5,6 +5,8 @@
 //! too. A running node reloads its files, see `renewal`.
 
 mod renewal;
+mod standing;
+mod validity;
 
 use std::path::{Path, PathBuf};
 
@@ -16,6 +18,7 @@ use tonic::transport::{Certificate, ClientTlsConfig, Endpoint, Identity};
 
 use crate::text_file;
 pub(crate) use renewal::{Renewal, ServerTls};
+pub(crate) use standing::CertificateReporter;
 
 /// The TLS flags of a node.
 #[derive(Debug, Clone, Default, clap::Args)]
@@ -44,6 +47,18 @@ pub struct TlsArgs {
 /// The TLS configuration of a client, up to date with its files.
 #[derive(Clone)]
 pub(crate) struct ClientTls(watch::Receiver<ClientTlsConfig>);
+
+impl ClientTls {
+    /// Makes [`ClientTls::changed`] wait for the next change.
+    pub(crate) fn mark_unchanged(&mut self) {
+        self.0.mark_unchanged();
+    }
+
+    /// Completes when the files have changed; with `None` if they are no longer read.
+    pub(crate) async fn changed(&mut self) -> Option<()> {
+        self.0.changed().await.ok()
+    }
+}
 
 /// The TLS configuration of a client: the authority of the nodes, and optionally a certificate of its own.
 pub(crate) fn client(

@@ -20,7 +20,8 @@ use tokio::time::{Instant, sleep};
 use tonic::transport::Channel;
 use tonic::{Code, Request, Response, Status};
 
-use super::health::{self, NodeStatuses};
+use super::health::{self, NodeProblems, NodeStatuses};
+use crate::problems::{self, Problem};
 use crate::tls::{self, ClientTls};
 use crate::token::Token;
 pub(super) use backup::BackupArgs;
@@ -131,26 +132,28 @@ impl Client {
         }
     }
 
-    /// The status of all nodes that can be found, and the leader or the reason why there is none.
-    pub(super) async fn health(&self) -> Result<(NodeStatuses, Result<String, String>), CtlError> {
+    /// The status and the problems of all nodes that can be found, and the leader or the reason why there is none.
+    pub(super) async fn health(
+        &self,
+    ) -> Result<((NodeStatuses, NodeProblems), Result<String, String>), CtlError> {
         let until = Instant::now() + self.timeout.min(LEADER_CHANGE_TIMEOUT);
         loop {
-            let answers = self.status_of_all().await?;
+            let (answers, reported) = self.status_of_all().await?;
             let leader = health::leader(&self.endpoints, &answers);
             if leader.is_ok() || !health::is_changing(&answers) || Instant::now() >= until {
-                return Ok((health::deduplicated(&self.endpoints, answers), leader));
+                return Ok(((health::deduplicated(&self.endpoints, answers), reported), leader));
             }
             sleep(RETRY_DELAY).await;
         }
     }
 
     /// The status or the error of every node, by address.
-    async fn status_of_all(&self) -> Result<NodeStatuses, CtlError> {
-        let mut answers = NodeStatuses::new();
+    async fn status_of_all(&self) -> Result<(NodeStatuses, NodeProblems), CtlError> {
+        let (mut answers, mut reported) = (NodeStatuses::new(), NodeProblems::new());
         let mut to_ask: BTreeSet<String> = self.endpoints.iter().cloned().collect();
         while !to_ask.is_empty() {
-            let asked = join_all(to_ask.iter().map(|address| self.status(address))).await;
-            answers.extend(to_ask.into_iter().zip(asked));
+            self.ask_all(Vec::from_iter(to_ask), &mut answers, &mut reported)
+                .await;
             let peers = answers.values().flatten().flat_map(|node| &node.peers);
             let addresses = peers.map(|peer| &peer.address);
             to_ask = addresses
@@ -158,13 +161,27 @@ impl Client {
                 .cloned()
                 .collect();
         }
+        self.ask_all(health::overtaken_leaders(&answers), &mut answers, &mut reported)
+            .await;
         match answers.values().any(Result::is_ok) {
-            true => Ok(answers),
+            true => Ok((answers, reported)),
             false => {
                 let silent = answers.into_iter();
                 let why = silent.filter_map(|(address, answer)| Some((address, answer.err()?)));
                 Err(CtlError::Unreachable(reasons(why)))
             }
+        }
+    }
+
+    /// Asks these nodes at once, and adds or replaces their answers.
+    async fn ask_all(&self, addresses: Vec<String>, answers: &mut NodeStatuses, reported: &mut NodeProblems) {
+        let asked = join_all(addresses.iter().map(|address| self.status(address))).await;
+        for (address, answer) in addresses.into_iter().zip(asked) {
+            let answer = answer.map(|(status, problems)| {
+                reported.insert(address.clone(), problems);
+                status
+            });
+            answers.insert(address, answer);
         }
     }
 
@@ -279,7 +296,7 @@ impl Client {
     /// Checks that the node at an address is the one of this name.
     pub(super) async fn check_address(&self, name: &str, address: &str) -> Result<(), CtlError> {
         let found = self.status(address).await;
-        let why = match found.map(|status| status.header.unwrap_or_default().node_id) {
+        let why = match found.map(|(status, _)| status.header.unwrap_or_default().node_id) {
             Ok(found) if found == name => return Ok(()),
             Ok(found) => format!("the node at {address} is {found}, not {name}"),
             Err(why) => format!(
@@ -290,16 +307,16 @@ impl Client {
         Err(CtlError::WrongAddress(why))
     }
 
-    async fn status(&self, address: &str) -> Result<GetClusterStatusResponse, String> {
+    async fn status(&self, address: &str) -> Result<(GetClusterStatusResponse, Vec<Problem>), String> {
         let channel = self.connect(address).await?;
         let mut request = Request::new(GetClusterStatusRequest {});
         request.set_timeout(self.answer_timeout());
         let answer = KeyValueServiceClient::new(channel)
             .get_cluster_status(request)
             .await;
-        answer
-            .map(Response::into_inner)
-            .map_err(|status| self.describe(&status))
+        let answer = answer.map_err(|status| self.describe(&status))?;
+        let problems = problems::reported(answer.metadata());
+        Ok((answer.into_inner(), problems))
     }
 
     /// The error message of a node, with a hint.

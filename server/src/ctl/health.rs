@@ -4,6 +4,7 @@
 //! because two clusters may use the same names, a node may have several addresses, and a deposed leader may not know it
 //! yet. In doubt, the result is no leader, with the reason.
 
+mod contradictions;
 mod problems;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -12,10 +13,15 @@ use std::net::{SocketAddr, ToSocketAddrs as _};
 use proto::raft::{GetClusterStatusResponse, MemberRole, PeerStatus, Role};
 
 use crate::plural::plural;
-pub(super) use problems::{Health, node_problem};
+use crate::problems::Problem;
+pub(super) use contradictions::overtaken_leaders;
+pub(super) use problems::Health;
 
 /// The status of each queried address, or the error.
 pub(super) type NodeStatuses = BTreeMap<String, Result<GetClusterStatusResponse, String>>;
+
+/// The problems that the node at each address reports with its status.
+pub(super) type NodeProblems = BTreeMap<String, Vec<Problem>>;
 
 /// A process, because two clusters may have nodes of the same name.
 type Process<'a> = (&'a str, u64);
@@ -283,6 +289,7 @@ mod tests {
                 .map(|(node_id, address)| PeerStatus {
                     node_id: node_id.to_owned(),
                     address: address.to_owned(),
+                    connected: true,
                     ..Default::default()
                 })
                 .collect(),

@@ -79,12 +79,12 @@ pub(crate) struct CtlArgs {
 enum Command {
     /// Show role, term, progress and problems of every node.
     ///
-    /// Exit codes: 0 the nodes of --endpoint belong to one cluster, most of its voters follow its leader, and it accepts
-    /// writes; 1 one of these is not true, and the last line says why; 2 bad flags; 5 no node was reachable.
+    /// Exit codes: 0 the nodes of --endpoint belong to one cluster, most of its voters follow its leader, it accepts
+    /// writes, and no nodes contradict each other; 1 one of these is not true, and the last line says why; 2 bad flags; 5 no node was reachable.
     ///
     /// Some nodes may be down or lack data even so. Use --wait before you stop the next node.
     Status {
-        /// Wait until every member is up, follows the leader, has all data and can write to its disk. If that takes longer
+        /// Wait until every member is up, follows the leader, has all data and can write to its disk, and all voters reach each other. If that takes longer
         /// than --timeout, exit with 1 and name the members that are not ready.
         #[arg(long)]
         wait: bool,

@@ -3,7 +3,7 @@
 use proto::raft::{DumpStateResponse, GetMembershipResponse, MemberRole, Role};
 use serde_json::{Value, json};
 
-use super::health::{Health, NodeStatuses, node_problem};
+use super::health::{Health, NodeStatuses};
 
 /// A table of all nodes, followed by their problems and those of the cluster.
 pub(super) fn status(health: &Health) -> String {
@@ -23,7 +23,11 @@ pub(super) fn status(health: &Health) -> String {
             }
             Ok(node) => {
                 let header = node.header.clone().unwrap_or_default();
-                remarks.extend(node_problem(node).map(|problem| format!("{} {problem}", header.node_id)));
+                remarks.extend(
+                    health
+                        .node_problem(address)
+                        .map(|problem| format!("{} {problem}", header.node_id)),
+                );
                 rows.push(vec![
                     header.node_id,
                     address.clone(),
@@ -70,7 +74,7 @@ pub(super) fn status_json(health: &Health) -> String {
                 "snapshot_index": node.snapshot_index,
                 "suspect_index": node.suspect_index,
                 "unfit": node.unfit,
-                "problem": node_problem(node),
+                "problem": health.node_problem(address),
                 "voters": node.voters,
                 // As text, because many JSON readers lose the precision of 64-bit numbers.
                 "state_digest": format!("{:016x}", node.state_digest),
@@ -88,6 +92,7 @@ pub(super) fn status_json(health: &Health) -> String {
     json!({
         "leader_id": health.leader,
         "problem": health.problem,
+        "contradiction": health.is_contradiction,
         "nodes": all.collect::<Vec<Value>>(),
     })
     .to_string()

@@ -21,6 +21,7 @@ use super::{KEY_BYTES_MAX, batch, deadline, watch};
 use crate::counters::{Counters, Operation};
 use crate::kv::{Applied, Reply, Scanned, Versioned};
 use crate::node::{Answer, Handle, Query, Read, header};
+use crate::problems::Problems;
 use crate::raft::Term;
 
 /// Most keys in one response of a scan, if they fit into [`SCAN_BYTES_MAX`].
@@ -34,15 +35,22 @@ pub(crate) struct KeyValueHandler {
     pub(super) node_id: Arc<str>,
     watchers: watch::Watchers,
     pub(super) counters: Arc<Counters>,
+    problems: Arc<Problems>,
 }
 
 impl KeyValueHandler {
-    pub(crate) fn new(node: Handle, node_id: &str, counters: Arc<Counters>) -> KeyValueHandler {
+    pub(crate) fn new(
+        node: Handle,
+        node_id: &str,
+        counters: Arc<Counters>,
+        problems: Arc<Problems>,
+    ) -> KeyValueHandler {
         KeyValueHandler {
             node,
             node_id: node_id.into(),
             watchers: watch::Watchers::default(),
             counters,
+            problems,
         }
     }
 
@@ -217,7 +225,9 @@ impl KeyValueService for KeyValueHandler {
     ) -> Result<Response<GetClusterStatusResponse>, Status> {
         let deadline = deadline::of(request.metadata());
         let status = self.node.status(deadline).await;
-        status.map(Response::new).map_err(failure_status)
+        let mut response = Response::new(status.map_err(failure_status)?);
+        self.problems.attach(response.metadata_mut());
+        Ok(response)
     }
 }
 

@@ -2,11 +2,13 @@
 //!
 //! A backup streams a snapshot. The node writes that in the background as usual, and the file is read in chunks, no
 //! faster than the receiver and the node's rate limit allow. So a backup keeps no copy of the state in memory and
-//! delays no request.
+//! delays no request. If the disk cannot take a snapshot, the same bytes are made from a frozen copy of the state.
 
+use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;
 
+use bytes::Bytes;
 use proto::raft::maintenance_service_server::MaintenanceService;
 use proto::raft::{BackupChunk, BackupHead, BackupRequest, Consistency};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
@@ -19,9 +21,9 @@ use super::admin::{AdminAccess, unexpected};
 use super::deadline;
 use super::refusal::{failure_status, not_executed};
 use crate::causes::causes;
-use crate::node::{Admin, AdminDone, Failure, Handle, Query, header};
-use crate::raft::{Index, Term};
-use crate::snapshot::{SnapshotDir, SnapshotFile};
+use crate::node::{Admin, AdminDone, Failure, FrozenState, Handle, Query, header};
+use crate::raft::{Index, Position, Term};
+use crate::snapshot::{self, SnapshotDir, SnapshotFile};
 
 /// Most concurrent backups. Each may keep a file on disk that a newer snapshot has replaced.
 const BACKUPS_MAX: usize = 4;
@@ -111,8 +113,7 @@ impl Source {
     }
 
     async fn send(&self, term: Term, index: Index, chunks: &Chunks) -> Result<(), Status> {
-        let snapshot = Arc::new(self.snapshot(index).await?);
-        let (last, total_bytes) = (snapshot.last, snapshot.bytes);
+        let (mut content, last, total_bytes) = self.content(index).await?;
         tracing::info!(index = last.index, bytes = total_bytes, "sending a backup");
         let mut head = Some(BackupHead {
             header: header(&self.node_id, term),
@@ -123,7 +124,7 @@ impl Source {
         let (mut at, mut next_at) = (0, Instant::now());
         while at < total_bytes {
             sleep_until(next_at).await;
-            let data = read(&snapshot, at).await?;
+            let data = content.read(at).await?;
             at += data.len() as u64;
             if let Some(pause) = pause(data.len(), self.rate) {
                 next_at = next_at.max(Instant::now()) + pause;
@@ -136,6 +137,32 @@ impl Source {
             }
         }
         Ok(())
+    }
+
+    /// The content of a backup with at least the state at `index`, its last entry and its length.
+    async fn content(&self, index: Index) -> Result<(Content, Position, u64), Status> {
+        let mut why = self.node.status(None).await.map_err(failure_status)?.unfit;
+        if why.is_empty() {
+            match self.snapshot(index).await {
+                Ok(file) => {
+                    let (last, bytes) = (file.last, file.bytes);
+                    return Ok((Content::File(Arc::new(file)), last, bytes));
+                }
+                Err(status) => why = status.message().to_owned(),
+            }
+        }
+        let frozen = self.node.frozen_state().await.map_err(failure_status)?;
+        tracing::info!("a backup is sent from memory, because {why}");
+        // The length comes first in the stream, so the state is encoded twice.
+        let measured = spawn_blocking(move || {
+            let Ok((_, bytes)) = snapshot::encode(&frozen.state, &frozen.meta, |_| Ok::<_, Infallible>(()));
+            (frozen, bytes)
+        });
+        let (frozen, bytes) = measured
+            .await
+            .map_err(|panic| Status::internal(panic.to_string()))?;
+        let last = frozen.meta.last;
+        Ok((Content::Encoded(encode(frozen)), last, bytes))
     }
 
     /// A snapshot with at least the state at `index`.
@@ -163,8 +190,39 @@ impl Source {
     }
 }
 
-/// Reads the next chunk.
-async fn read(snapshot: &Arc<SnapshotFile>, at: u64) -> Result<bytes::Bytes, Status> {
+/// The bytes of a backup.
+enum Content {
+    File(Arc<SnapshotFile>),
+    Encoded(mpsc::Receiver<Bytes>),
+}
+
+impl Content {
+    /// The next chunk, which begins at `at`.
+    async fn read(&mut self, at: u64) -> Result<Bytes, Status> {
+        match self {
+            Content::File(snapshot) => read(snapshot, at).await,
+            Content::Encoded(chunks) => {
+                let ended = || Status::internal("the encoding of the state ended early");
+                chunks.recv().await.ok_or_else(ended)
+            }
+        }
+    }
+}
+
+/// Encodes a state as fast as its chunks are taken, until the receiver is dropped.
+fn encode(frozen: Arc<FrozenState>) -> mpsc::Receiver<Bytes> {
+    let (chunks, taken) = mpsc::channel(1);
+    spawn_blocking(move || {
+        snapshot::encode(&frozen.state, &frozen.meta, |piece| {
+            let mut parts = piece.chunks(CHUNK_BYTES).map(Bytes::copy_from_slice);
+            parts.try_for_each(|part| chunks.blocking_send(part))
+        })
+    });
+    taken
+}
+
+/// Reads a chunk of a file.
+async fn read(snapshot: &Arc<SnapshotFile>, at: u64) -> Result<Bytes, Status> {
     let snapshot = Arc::clone(snapshot);
     let read = spawn_blocking(move || snapshot.read(at, CHUNK_BYTES)).await;
     match read.map_err(std::io::Error::other).flatten() {

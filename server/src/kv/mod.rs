@@ -15,6 +15,7 @@
 mod history;
 mod map;
 mod sessions;
+mod succession;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -85,7 +86,7 @@ pub enum Reply {
         /// Whether the session was open before.
         existed: bool,
     },
-    /// Nothing changed: the session is unknown, closed or evicted.
+    /// Nothing changed: the session is unknown, closed or evicted, or too far behind its client after a restore.
     SessionExpired,
     /// Nothing changed: the command was applied earlier, and the client has acknowledged its reply.
     ReplyForgotten,

@@ -11,9 +11,11 @@ use tokio::sync::{mpsc, watch};
 use tokio::time::Instant;
 
 use super::Control;
+use super::frozen::FrozenCopies;
 use super::identity::IdentityState;
 use super::inbox::Inbox;
 use super::leaderless::Leaderless;
+use super::quarantine::Evidence;
 use super::requests::{Answer, ClientRequest, Clients, Failure, Found, Read, ReadRequest, ResultValue};
 use super::roles::Roles;
 use super::snapshots::SnapshotManager;
@@ -43,6 +45,7 @@ pub(crate) struct Parts {
     /// The address at which peers and clients reach this node.
     pub(crate) own_address: String,
     pub(crate) counters: Arc<Counters>,
+    pub(crate) evidence: Evidence,
 }
 
 /// See the module documentation of `node`.
@@ -50,6 +53,7 @@ pub(crate) struct Driver {
     pub(super) parts: Parts,
     pub(super) replica: Replica<Clients>,
     pub(super) snapshots: SnapshotManager,
+    pub(super) frozen_copies: FrozenCopies,
     pub(super) identity_state: IdentityState,
     pub(super) links: BTreeMap<NodeId, (Epoch, Link)>,
     /// Response streams of each peer. The flag tells appends from votes and heartbeats.
@@ -67,6 +71,7 @@ impl Driver {
             parts,
             replica,
             snapshots,
+            frozen_copies: FrozenCopies::default(),
             identity_state: IdentityState::default(),
             links: BTreeMap::new(),
             answers: BTreeMap::new(),
@@ -125,6 +130,7 @@ impl Driver {
         self.replica.tick(self.parts.wal.is_full());
         self.warn_without_leader();
         self.record_moved_members();
+        self.record_commit();
     }
 
     fn on_control(&mut self, control: Control) {
@@ -136,6 +142,7 @@ impl Driver {
             Control::Dump(digest_index, reply) => drop(reply.send(self.dump(digest_index))),
             Control::Membership(reply) => drop(reply.send(self.membership())),
             Control::Admin(admin, reply) => self.on_admin(admin, reply),
+            Control::Freeze(reply) => self.frozen_copies.waiting.push(reply),
             Control::Stop => self.replica.stop(),
         }
     }
@@ -210,6 +217,7 @@ impl Driver {
             self.take_configuration();
         }
         self.handle_snapshot_effects(effects);
+        self.lend_frozen_state();
         self.update_watches();
     }
 

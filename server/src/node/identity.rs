@@ -1,10 +1,17 @@
 //! Changes of a node's identity at runtime: it learns its cluster's ID, finds out that it has lost acknowledged data,
 //! and records members that have moved.
 
+use std::time::Duration;
+
 use super::driver::Driver;
+use crate::clock::TICK;
 use crate::identity::format_id;
 use crate::raft::Position;
 use crate::transport::DataLoss;
+
+/// The least time for which an older copy recovers. Its leader may be an older copy too, elected with its vote, and would
+/// send it "everything" within milliseconds. The peer that has recognised this node needs the time to tell that leader.
+const OLDER_COPY_RECOVERY_MIN: Duration = Duration::from_secs(2);
 
 /// The state last reported to the transport and the log.
 #[derive(Default)]
@@ -61,6 +68,8 @@ impl Driver {
         let why = match loss {
             DataLoss::OtherStore(_) => "with another store ID: this data directory was emptied or replaced",
             DataLoss::Incarnation(_) => {
+                let ticks = OLDER_COPY_RECOVERY_MIN.as_millis() / TICK.as_millis();
+                self.replica.delay_recovery(ticks as u32);
                 "from a later start than this data directory remembers: it is an older copy"
             }
         };

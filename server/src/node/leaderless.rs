@@ -33,7 +33,7 @@ impl Leaderless {
 impl Driver {
     pub(super) fn warn_without_leader(&mut self) {
         let core = self.replica.core();
-        if !self.leaderless.is_due(core.leader().is_some(), Instant::now()) {
+        if core.is_quarantined() || !self.leaderless.is_due(core.leader().is_some(), Instant::now()) {
             return;
         }
         let (index, configuration) = core.configuration().unzip();
@@ -57,7 +57,7 @@ impl Driver {
         if !recovering.is_empty() {
             tracing::warn!(
                 "{} lost data that they had acknowledged, and do not vote until a leader has sent it again. If no other node can \
-                 lead, stop all nodes and make a new cluster from the one with the newest data: see `server restore --help`",
+                 lead, stop all nodes and make a new cluster from their data directories: see `server restore --help`",
                 recovering.join(" and ")
             );
         }

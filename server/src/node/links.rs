@@ -3,6 +3,7 @@
 use tonic::Status;
 
 use super::driver::Driver;
+use crate::problems::{Severity, Subject};
 use crate::raft::{Message, NodeId, Position, Term, Violation};
 use crate::replica::PeerInfo;
 use crate::transport::{LinkEvent, StreamCloser};
@@ -61,6 +62,13 @@ impl Driver {
                 last,
                 wanted,
             } => drop(wanted.send(self.wants_snapshot(peer, term, last))),
+            LinkEvent::SnapshotLoaded {
+                peer,
+                store,
+                admitted,
+            } => {
+                let _ = admitted.send(self.admit_state(peer, &store).map(|()| store));
+            }
             // If the sender of the snapshot is gone, the replica installs it anyway.
             LinkEvent::SnapshotReceived {
                 peer,
@@ -76,6 +84,9 @@ impl Driver {
     /// Processes requests up to the first protocol violation, which ends the stream.
     fn on_requests(&mut self, peer: NodeId, messages: Vec<Message>, stream: &StreamCloser) {
         for message in messages {
+            if let Err(refusal) = self.admit_request(peer, &message) {
+                return stream.close_with(refusal);
+            }
             if let Err(violation) = self.replica.receive_request(peer, message) {
                 return stream.close_with(self.report(peer, violation));
             }
@@ -84,6 +95,7 @@ impl Driver {
 
     /// Whether to accept a snapshot from a peer. The error says why not.
     fn wants_snapshot(&mut self, peer: NodeId, term: Term, last: Position) -> Result<(), Status> {
+        self.admit_offer(peer, term, last)?;
         match self.replica.receiving_snapshot(peer, term, last) {
             Ok(true) => Ok(()),
             Ok(false) => {
@@ -96,10 +108,17 @@ impl Driver {
         }
     }
 
-    /// Logs a protocol violation, once for each peer and kind, and returns the error for the peer.
+    /// Logs a protocol violation, once for each peer and kind, and keeps it in the status until this node is restarted. Returns
+    /// the error for the peer.
     pub(super) fn report(&mut self, peer: NodeId, violation: Violation) -> Status {
         if self.violations.insert(peer, violation) != Some(violation) {
             let name = self.parts.members.name_and_address(peer).0;
+            let problem =
+                Severity::Contradiction.problem(format!("has seen {name} violate the protocol: {violation}"));
+            self.parts
+                .members
+                .problems
+                .set(Subject::Violation(peer), Some(problem));
             tracing::error!(
                 peer = name,
                 number = %peer,

@@ -8,10 +8,12 @@
 
 mod admin;
 mod driver;
+mod frozen;
 mod identity;
 mod inbox;
 mod leaderless;
 mod links;
+mod quarantine;
 mod requests;
 mod roles;
 mod snapshots;
@@ -20,7 +22,9 @@ mod ticks;
 
 pub(crate) use admin::{Admin, AdminDone, MemberChange};
 pub(crate) use driver::{Driver, Parts};
+pub(crate) use frozen::FrozenState;
 pub(crate) use inbox::Inbox;
+pub(crate) use quarantine::Evidence;
 pub(crate) use requests::{
     Answer, ClientRequest, Failure, Found, NodeRequest, Query, Read, ReadRequest, Responder, ResultValue,
 };
@@ -29,6 +33,7 @@ pub(crate) use snapshots::SnapshotManager;
 pub(crate) use status::{header, role};
 
 use std::future::Future;
+use std::sync::Arc;
 
 use proto::raft::{Consistency, DumpStateResponse, GetClusterStatusResponse, GetMembershipResponse};
 use proto::storage::Command;
@@ -181,6 +186,11 @@ impl Handle {
         self.query(Control::Membership, deadline).await?
     }
 
+    /// A copy of everything applied, without using the disk. Waits while a snapshot or an older copy is in use.
+    pub(crate) async fn frozen_state(&self) -> Result<Arc<FrozenState>, Failure> {
+        self.query(Control::Freeze, None).await
+    }
+
     /// Changes the cluster, or takes a snapshot. Completes when that is done.
     pub(crate) async fn admin(&self, admin: Admin, deadline: Option<Instant>) -> Result<AdminDone, Failure> {
         let answer = self.send_control(|reply| Control::Admin(admin, reply))?;
@@ -248,6 +258,7 @@ pub(crate) enum Control {
     Dump(Index, oneshot::Sender<DumpStateResponse>),
     Membership(oneshot::Sender<Result<GetMembershipResponse, Failure>>),
     Admin(Admin, oneshot::Sender<Result<AdminDone, Failure>>),
+    Freeze(oneshot::Sender<Arc<FrozenState>>),
     Stop,
 }
 
@@ -259,6 +270,7 @@ impl Control {
             Control::Dump(_, reply) => reply.is_closed(),
             Control::Membership(reply) => reply.is_closed(),
             Control::Admin(_, reply) => reply.is_closed(),
+            Control::Freeze(reply) => reply.is_closed(),
             Control::Stop => false,
         }
     }

@@ -111,6 +111,10 @@ pub struct Core {
     pub(super) recovering_until: Option<Position>,
     pub(super) recovery_is_new: bool,
     pub(super) recovery_is_done: bool,
+    /// See [`Core::delay_recovery`].
+    pub(super) recovery_delay_ticks: u32,
+    /// See [`Core::quarantine`].
+    pub(super) is_quarantined: bool,
     /// See [`Core::set_store`].
     pub(super) stores: BTreeMap<NodeId, u64>,
     outbox: Vec<(SendWhen, NodeId, Message)>,
@@ -162,6 +166,8 @@ impl Core {
             recovering_until,
             recovery_is_new: false,
             recovery_is_done: false,
+            recovery_delay_ticks: 0,
+            is_quarantined: false,
             stores: BTreeMap::new(),
             outbox: Vec::new(),
             held: VecDeque::new(),
@@ -194,6 +200,7 @@ impl Core {
     pub fn tick(&mut self) {
         self.uptime_ticks = self.uptime_ticks.saturating_add(1);
         self.sticky_ticks_left = self.sticky_ticks_left.saturating_sub(1);
+        self.recovery_delay_ticks = self.recovery_delay_ticks.saturating_sub(1);
         self.disk_stalled_ticks = match self.io_durable < self.io_issued {
             true => self.disk_stalled_ticks + 1,
             false => 0,
@@ -262,6 +269,7 @@ impl Core {
     /// Handles a request from a peer. A request that violates the protocol gets no response and is returned as an error.
     pub fn receive_request(&mut self, from: NodeId, message: Message) -> Result<(), Violation> {
         match message {
+            _ if self.is_quarantined => {}
             Message::VoteRequest(request) => self.on_vote_request(from, request),
             Message::AppendRequest(request) => return self.on_append_request(from, request),
             Message::Heartbeat(request) => return self.on_heartbeat(from, request),

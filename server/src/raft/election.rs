@@ -27,6 +27,7 @@ impl Core {
     /// with a stalled disk would be a bad leader, and one that has lost acknowledged entries must recover first.
     pub(super) fn may_campaign(&self) -> bool {
         self.is_voter()
+            && !self.is_quarantined
             && self.recovering_until.is_none()
             && self.log.durable() >= self.log.last().index
             && !self.disk_is_stalled()

@@ -34,6 +34,7 @@
 
 mod change;
 mod config;
+mod contradiction;
 mod core;
 mod election;
 mod follower;
@@ -59,6 +60,9 @@ mod tests;
 pub use self::core::{Core, Epoch};
 pub use change::{Change, ChangeRefused};
 pub use config::Config;
+pub(crate) use contradiction::Committed;
+#[cfg(test)]
+pub(crate) use contradiction::Contradiction;
 pub use membership::{Configuration, Member, NoConfiguration};
 pub use message::{
     AppendRequest, AppendResponse, AppendResult, Heartbeat, HeartbeatResponse, Message, ReadIndexRequest,

@@ -20,6 +20,11 @@ impl Core {
         }
     }
 
+    /// Keeps a recovery from ending within this many ticks.
+    pub(crate) fn delay_recovery(&mut self, ticks: u32) {
+        self.recovery_delay_ticks = ticks;
+    }
+
     /// Compares the log with the last entry that this node has acknowledged to its leader (term 0: the leader has it only in a
     /// snapshot). If the log lacks that entry, the disk was restored from an older copy, and the node starts to recover.
     pub(super) fn check_confirmed(&mut self, confirmed: Position) {
@@ -54,6 +59,7 @@ impl Core {
             return;
         };
         let recovered = match until {
+            _ if self.recovery_delay_ticks > 0 => false,
             // The loss must be on disk first, or a restart could forget it.
             Position::UNKNOWN_LOSS if !self.state_loss_is_durable() => false,
             Position::UNKNOWN_LOSS => {

@@ -45,7 +45,7 @@ impl Core {
     /// A snapshot that ends at `last`, or a part of it, has arrived from the leader of `term`. This resets the election timer.
     /// Returns false if that term has passed and the snapshot is useless.
     pub fn snapshot_arrives(&mut self, from: NodeId, term: Term, last: Position) -> Result<bool, Violation> {
-        if !self.follow(from, term)? {
+        if self.is_quarantined || !self.follow(from, term)? {
             return Ok(false);
         }
         let committed = last.index <= self.log.commit();

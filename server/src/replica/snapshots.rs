@@ -6,7 +6,7 @@ use std::time::Duration;
 use super::admin::AdminRefused;
 use super::effects::{PendingRequest, RequestIds};
 use super::turn::Replica;
-use crate::kv::Store;
+use crate::kv::{Frozen, Store};
 use crate::raft::{Index, NodeId, Position, RoleKind, SnapshotMeta, Term, Violation};
 
 /// Delay before the next attempt after a snapshot could not be written.
@@ -274,19 +274,31 @@ impl<W: RequestIds> Replica<W> {
         if !self.snapshots.is_due(applied, self.now.monotonic) {
             return;
         }
-        let Some(term) = self.core.term_at(applied) else {
+        let Some((frozen, meta)) = self.freeze_state() else {
             return;
         };
-        let meta = SnapshotMeta {
-            last: Position { term, index: applied },
-            configuration: self.core.configuration_at(applied).cloned(),
-        };
-        let Some(frozen) = self.store.freeze() else { return };
         let snapshots = &mut self.snapshots;
         snapshots.is_taking = true;
         snapshots.requests_served = snapshots.requests.len();
         snapshots.bytes_at_taking = snapshots.applied_bytes;
         self.effects.take_snapshot = Some((frozen, meta));
+    }
+
+    /// The content of a snapshot of everything applied; `None` while an earlier copy is in use. Unless it is for
+    /// [`Effects::take_snapshot`](super::Effects::take_snapshot), call [`Replica::thaw_state`] after dropping it.
+    pub(crate) fn freeze_state(&mut self) -> Option<(Frozen, SnapshotMeta)> {
+        let index = self.store.applied();
+        let term = self.core.term_at(index)?;
+        let meta = SnapshotMeta {
+            last: Position { term, index },
+            configuration: self.core.configuration_at(index).cloned(),
+        };
+        Some((self.store.freeze()?, meta))
+    }
+
+    /// See [`Store::thaw`].
+    pub(crate) fn thaw_state(&mut self) -> bool {
+        self.store.thaw()
     }
 
     /// The index after which to keep the log, given a snapshot up to `last`. Keeps the trailing entries and, within a budget of

@@ -167,6 +167,16 @@ impl<W: RequestIds> Replica<W> {
         self.core.mark_state_lost();
     }
 
+    /// See [`Core::delay_recovery`].
+    pub(crate) fn delay_recovery(&mut self, ticks: u32) {
+        self.core.delay_recovery(ticks);
+    }
+
+    /// A leader contradicts what this node has committed: see [`Core::quarantine`].
+    pub(crate) fn quarantine(&mut self) {
+        self.core.quarantine();
+    }
+
     // Outputs.
 
     /// First half of a turn: messages to send and the disk request, since other nodes wait for them. `effects` must be empty.

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use super::RestoreError;
 use crate::causes::causes;
 use crate::disk::{Disk, LockError, ReadOnlyDisk};
+use crate::evidence;
 use crate::kv::{Store, first_unknown};
 use crate::plural::plural;
 use crate::raft::{Entry, Index, Position};
@@ -16,10 +17,46 @@ use crate::wal::Contents;
 #[derive(Debug)]
 pub(super) struct RestoredState {
     pub(super) store: Store,
-    /// The last applied entry.
-    pub(super) last: Position,
+    pub(super) history: History,
     /// Warnings about damage, entries that may be missing, and entries that may not have been committed.
     pub(super) warnings: Vec<String>,
+}
+
+/// What is needed to compare a source with another one.
+#[derive(Debug, Clone)]
+pub(super) struct History {
+    /// The last applied entry.
+    pub(super) last: Position,
+    /// The last entry known to be committed.
+    pub(super) committed: Position,
+    /// The earliest known position, and the first entry of each term after it.
+    pub(super) term_runs: Vec<Position>,
+    /// The node knows that it has lost acknowledged data, but not how much.
+    pub(super) has_unknown_loss: bool,
+    /// A leader has contradicted what the node had committed.
+    pub(super) is_quarantined: bool,
+}
+
+impl History {
+    fn of_snapshot(last: Position) -> History {
+        History {
+            last,
+            committed: last,
+            term_runs: vec![last],
+            has_unknown_loss: false,
+            is_quarantined: false,
+        }
+    }
+
+    /// Whether the state includes this entry, as far as the terms tell.
+    pub(super) fn contains(&self, entry: Position) -> bool {
+        let mut runs = self.term_runs.iter();
+        entry.index <= self.last.index
+            && match runs.rfind(|run| run.index <= entry.index) {
+                Some(run) => run.term == entry.term,
+                None => self.term_runs.iter().all(|run| run.term >= entry.term),
+            }
+    }
 }
 
 /// Reads a source without modifying it.
@@ -38,7 +75,7 @@ fn read_backup(file: &Path) -> Result<RestoredState, RestoreError> {
     match snapshot::read(Arc::new(ReadOnlyDisk), file) {
         Ok(Loaded { store, meta, .. }) => Ok(RestoredState {
             store,
-            last: meta.last,
+            history: History::of_snapshot(meta.last),
             warnings: Vec::new(),
         }),
         Err(error @ SnapshotError::Bad { .. }) => Err(RestoreError::Damaged(format!(
@@ -77,7 +114,20 @@ fn read_data_dir(dir: &Path) -> Result<RestoredState, RestoreError> {
         false => None,
     };
     let damaged = damaged.iter().map(|error| format!("{error}{}", causes(error)));
-    replay(snapshot, &log.unwrap_or_default(), damaged.collect())
+    let mut state = replay(snapshot, &log.unwrap_or_default(), damaged.collect())?;
+    let history = &mut state.history;
+    if let Some(committed) = evidence::read_committed(dir).filter(|known| history.contains(known.last)) {
+        history.committed = history.committed.max(committed.last);
+    }
+    let quarantine =
+        evidence::read_quarantine(&ReadOnlyDisk, dir).map_err(|error| RestoreError::environment(&error))?;
+    history.is_quarantined = quarantine.is_some();
+    state.warnings.extend(quarantine.map(|why| {
+        format!(
+            "this node is quarantined: {why}; writes that the other nodes acknowledged without it are missing"
+        )
+    }));
+    Ok(state)
 }
 
 fn not_locked(dir: &Path, error: &LockError) -> RestoreError {
@@ -121,14 +171,23 @@ fn replay(
         warnings.push("this directory contains no usable state".to_owned());
         let why = warnings.join("; ");
         return Err(match warnings.len() {
-            1 => RestoreError::Usage(why),
+            1 => RestoreError::Empty(why),
             _ => RestoreError::Damaged(why),
         });
     }
     warnings.extend(uncertainties(from, last, lost_until));
+    let mut history = History::of_snapshot(from);
+    if log.entries_after(from).is_some() {
+        history.term_runs = [log.base]
+            .into_iter()
+            .chain(log.entries.iter().map(Entry::position))
+            .collect();
+        history.term_runs.dedup_by_key(|position| position.term);
+    }
+    (history.last, history.has_unknown_loss) = (last, lost_until >= Position::UNKNOWN_LOSS.index);
     Ok(RestoredState {
         store,
-        last,
+        history,
         warnings,
     })
 }

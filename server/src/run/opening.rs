@@ -3,11 +3,14 @@
 use std::sync::Arc;
 
 use super::NodeError;
+use super::remains::{check_nothing_is_lost, check_restore_finished};
 use crate::causes::causes;
 use crate::clock::TICK;
 use crate::config::{Args, PeerAddress};
+use crate::evidence;
 use crate::identity::{Identity, IdentityError};
 use crate::kv::{Store, cluster_id_of, first_unknown};
+use crate::mutants::is_any_planted;
 use crate::raft::{Config, Configuration, Core, NodeId, Recovered};
 use crate::seed::random;
 use crate::snapshot::{Found, SnapshotDir, Stored};
@@ -24,12 +27,15 @@ pub(super) struct Opened {
     pub(super) snapshots: SnapshotDir,
     pub(super) newest: Option<Stored>,
     pub(super) identity: Identity,
+    /// Why the node is quarantined, if it is.
+    pub(super) quarantine: Option<String>,
 }
 
 /// Reads the newest snapshot and the log after it.
 pub(super) fn open_state(args: &Args, home: &DataDir, own_address: &str) -> Result<Opened, NodeError> {
     let (disk, data_dir) = (Arc::clone(&home.disk), &home.dir);
     let log_dir = data_dir.join("wal");
+    check_restore_finished(home)?;
     // The lock covers everything in the directory, so it comes first.
     let lock = Wal::lock(&*disk, &log_dir)?;
     // The log must reach back to the newest snapshot, so that is read first.
@@ -46,18 +52,29 @@ pub(super) fn open_state(args: &Args, home: &DataDir, own_address: &str) -> Resu
         .as_ref()
         .map(|stored| stored.meta.clone())
         .unwrap_or_default();
-    check_log_exists(args, home, &store)?;
+    let without_log = Identity::without_log(&*disk, data_dir).map_err(identity_unknown)?;
+    if let Some(known) = &without_log {
+        check_log_exists(args, home, known, &store)?;
+        if newest.is_none() {
+            check_nothing_is_lost(args, home, known, &damaged)?;
+        }
+    }
     let mut identity = Identity::open(&*disk, data_dir, random).map_err(identity_unknown)?;
-    let (wal, mut recovered, found) = Wal::open_locked(
-        Arc::clone(&disk),
-        &log_dir,
-        wal_options(args, &identity),
-        snapshot.last,
-        lock,
-    )?;
+    let mut quarantine = evidence::read_quarantine(&*disk, data_dir).map_err(identity_unknown)?;
+    let mut options = WalOptions::new(&args.node_id.0);
+    options.only_copy = is_only_copy(args, &identity) || quarantine.is_some();
+    let (wal, mut recovered, found) =
+        Wal::open_locked(Arc::clone(&disk), &log_dir, options, snapshot.last, lock)?;
     if let Some(index) = first_unknown(&recovered.entries) {
         let path = log_dir;
         return Err(NodeError::UnknownCommand { path, index });
+    }
+    if newest.is_none() && recovered.entries.is_empty() && recovered.suspect.is_none() {
+        if without_log.is_none() {
+            check_nothing_is_lost(args, home, &identity, &damaged)?;
+        }
+        evidence::discard(data_dir);
+        quarantine = None;
     }
     // Only now is the log known to be of this version as well.
     snapshots.tidy(newest.as_ref(), &damaged)?;
@@ -99,25 +116,29 @@ pub(super) fn open_state(args: &Args, home: &DataDir, own_address: &str) -> Resu
         snapshots,
         newest,
         identity,
+        quarantine,
     })
 }
 
 /// Refuses a directory that has lost the log of a cluster of one: a new log would hide the loss.
-fn check_log_exists(args: &Args, home: &DataDir, snapshot: &Store) -> Result<(), NodeError> {
-    let had_log = |known: &Identity| known.cluster_id != 0 || snapshot.cluster_id() != 0;
-    match Identity::without_log(&*home.disk, &home.dir).map_err(identity_unknown)? {
-        Some(known) if had_log(&known) && is_only_copy(args, &known) => {
-            Err(NodeError::Log(WalError::Corrupt(Box::new(Corruption {
-                path: home.dir.join("wal"),
-                offset_bytes: 0,
-                frame: 1,
-                index_first: snapshot.applied() + 1,
-                index_last: None,
-                what: "the log is gone".to_owned(),
-            }))))
-        }
-        _ => Ok(()),
+fn check_log_exists(
+    args: &Args,
+    home: &DataDir,
+    known: &Identity,
+    snapshot: &Store,
+) -> Result<(), NodeError> {
+    let had_log = known.cluster_id != 0 || snapshot.cluster_id() != 0;
+    if !had_log || !is_only_copy(args, known) {
+        return Ok(());
     }
+    Err(NodeError::Log(WalError::Corrupt(Box::new(Corruption {
+        path: home.dir.join("wal"),
+        offset_bytes: 0,
+        frame: 1,
+        index_first: snapshot.applied() + 1,
+        index_last: None,
+        what: "the log is gone".to_owned(),
+    }))))
 }
 
 /// Whether no other node has a copy of this directory's data, as far as the flags and the identity tell.
@@ -133,6 +154,10 @@ pub(super) fn open_members(
     (tls, token): (Option<ClientTls>, Option<Token>),
 ) -> Result<(Core, Arc<Members>), NodeError> {
     let mut core = Core::new(core_config(args), std::mem::take(&mut opened.recovered));
+    // With a planted bug there is no quarantine, which this is for.
+    if let Some(committed) = evidence::read_committed(&home.dir).filter(|_| !is_any_planted()) {
+        core.restore_commit(committed);
+    }
     let configuration = core.configuration().map(|(_, known)| Arc::clone(known));
     let (name, identity) = (args.node_id.0.as_str(), opened.identity.clone());
     core.set_store(NodeId::of(name), identity.store_id);
@@ -214,12 +239,6 @@ fn members_unknown(error: MembersError) -> NodeError {
 
 pub(super) fn identity_unknown(error: IdentityError) -> NodeError {
     NodeError::Members(format!("{error}{}", causes(&error)))
-}
-
-fn wal_options(args: &Args, identity: &Identity) -> WalOptions {
-    let mut options = WalOptions::new(&args.node_id.0);
-    options.only_copy = is_only_copy(args, identity);
-    options
 }
 
 fn core_config(args: &Args) -> Config {
@@ -409,6 +428,42 @@ mod tests {
     }
 
     #[test]
+    fn a_directory_that_was_to_hold_data_does_not_start_empty() {
+        let snapshot = "snap-00000000000000000009-00000000000000000001.snap";
+        for remnant in [
+            "restore.unfinished".to_owned(),
+            "restored".to_owned(),
+            "snapshots/unfinished.tmp".to_owned(),
+            format!("snapshots/{snapshot}"),
+            format!("snapshots/damaged-{snapshot}"),
+        ] {
+            // A first start may have ended right after it had created the log.
+            for has_empty_log in [false, true] {
+                let dir = tempfile::tempdir().unwrap();
+                if has_empty_log {
+                    write_log(&dir.path().join("wal"), &[]);
+                }
+                fs::create_dir(dir.path().join("snapshots")).unwrap();
+                fs::write(dir.path().join(&remnant), "WWSNAP1\n").unwrap();
+                for flags in ["--single-node", "--peers b:1,c:1", "--single-node"] {
+                    let refused = open(dir.path(), flags).unwrap_err();
+                    assert_eq!(refused.exit_code(), 6, "{remnant}, {flags}: {refused}");
+                    assert!(refused.to_string().contains("`server restore`"), "{refused}");
+                }
+                assert!(dir.path().join(&remnant).exists());
+                if has_empty_log {
+                    let joined = open(dir.path(), "--peers b:1,c:1 --join");
+                    assert_eq!(
+                        joined.is_ok(),
+                        remnant != "restore.unfinished",
+                        "{remnant}: {joined:?}"
+                    );
+                }
+            }
+        }
+    }
+
+    #[test]
     fn a_cluster_that_shrank_to_one_node_has_no_other_copy_of_a_lost_log() {
         let dir = tempfile::tempdir().unwrap();
         write_data_dir(dir.path(), "node1 -node2", "node2");
@@ -426,6 +481,18 @@ mod tests {
     fn a_damaged_log_without_a_copy_is_not_changed_whatever_the_flags() {
         let dir = tempfile::tempdir().unwrap();
         write_data_dir(dir.path(), "node1", "");
+        damage_is_refused_and_kept(&dir);
+    }
+
+    #[test]
+    fn the_log_of_a_quarantined_node_has_no_copy() {
+        let dir = tempfile::tempdir().unwrap();
+        write_data_dir(dir.path(), "node1 node2 node3", "node2");
+        evidence::write_quarantine(&OsDisk, dir.path(), "a reason").unwrap();
+        damage_is_refused_and_kept(&dir);
+    }
+
+    fn damage_is_refused_and_kept(dir: &tempfile::TempDir) {
         let segment = dir.path().join("wal/wal-000000000001.seg");
         let mut data = fs::read(&segment).unwrap();
         let address = data.windows(7).position(|bytes| bytes == b"node1:1");

@@ -71,7 +71,7 @@ impl Id {
 }
 
 /// Writes the state in order, one piece at a time. Returns the id and the number of bytes.
-pub(super) fn encode<E>(
+pub(crate) fn encode<E>(
     state: &Frozen,
     meta: &SnapshotMeta,
     mut write: impl FnMut(&[u8]) -> Result<(), E>,

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 
 use super::{Loaded, SnapshotDir, SnapshotError, Stored};
 use crate::disk::DiskFile;
-use crate::raft::Position;
+use crate::raft::{Position, SnapshotMeta};
 
 /// Why a piece or a complete snapshot was rejected.
 #[derive(Debug, thiserror::Error)]
@@ -124,6 +124,12 @@ impl Incoming {
     /// Verifies the complete snapshot and installs it durably. If it is invalid, discards all its bytes, so that the
     /// next attempt starts over.
     pub fn finish(mut self) -> Result<(Stored, Loaded), IncomingError> {
+        let loaded = self.load()?;
+        Ok((self.put_in_place(loaded.meta.clone())?, loaded))
+    }
+
+    /// The first half of [`Incoming::finish`], which leaves the stored snapshots unchanged.
+    pub(crate) fn load(&mut self) -> Result<Loaded, IncomingError> {
         if self.offset != self.total {
             return Err(IncomingError::Missing {
                 have: self.offset,
@@ -133,17 +139,16 @@ impl Incoming {
         self.file
             .sync_data()
             .map_err(SnapshotError::disk("sync", &self.path))?;
-        match self.verify() {
-            Ok(loaded) => {
-                let written = (loaded.id, loaded.bytes);
-                let stored = self.dir.put_in_place(&self.path, loaded.meta.clone(), written)?;
-                Ok((stored, loaded))
-            }
-            Err(error) => {
-                self.start_over()?;
-                Err(error)
-            }
+        let verified = self.verify();
+        if verified.is_err() {
+            self.start_over()?;
         }
+        verified
+    }
+
+    /// The second half, with what [`Incoming::load`] has found.
+    pub(crate) fn put_in_place(self, meta: SnapshotMeta) -> Result<Stored, IncomingError> {
+        Ok(self.dir.put_in_place(&self.path, meta, (self.id, self.total))?)
     }
 
     fn verify(&self) -> Result<Loaded, IncomingError> {

@@ -17,6 +17,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use bytes::Bytes;
 
 pub(crate) use files::{SnapshotFile, read, read_newest};
+pub(crate) use format::encode;
 pub use format::{BadSnapshot, Loaded};
 pub use incoming::{Incoming, IncomingError};
 
@@ -112,7 +113,10 @@ pub struct Found {
     pub damaged: Vec<SnapshotError>,
 }
 
-const UNFINISHED: &str = "unfinished.tmp";
+/// The name of a snapshot while it is written.
+pub(crate) const UNFINISHED: &str = "unfinished.tmp";
+/// Precedes the name of a damaged snapshot.
+const DAMAGED: &str = "damaged-";
 
 impl SnapshotDir {
     /// Opens the snapshots in `dir`, which is created if necessary. Removes unfinished and outdated files, and renames
@@ -257,7 +261,7 @@ impl SnapshotDir {
     /// Renames a damaged snapshot so that it is no longer used. The file may be missing.
     fn set_aside(&self, path: &Path) -> Result<(), SnapshotError> {
         let name = path.file_name().unwrap_or_default().to_string_lossy();
-        let aside = self.dir.join(format!("damaged-{name}"));
+        let aside = self.dir.join(format!("{DAMAGED}{name}"));
         match self.disk.rename(path, &aside) {
             Ok(()) => {
                 tracing::error!(file = %aside.display(), "renamed a damaged snapshot; look at the disk")
@@ -419,6 +423,16 @@ impl Reader {
             }
         })
     }
+}
+
+/// Whether a file has the name of a snapshot.
+pub(crate) fn is_snapshot(name: &str) -> bool {
+    position_of(name).is_some()
+}
+
+/// Whether a file is an unfinished or a damaged snapshot.
+pub(crate) fn is_remnant(name: &str) -> bool {
+    name == UNFINISHED || name.strip_prefix(DAMAGED).is_some_and(is_snapshot)
 }
 
 fn file_name(last: Position) -> String {

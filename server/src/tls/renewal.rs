@@ -7,7 +7,7 @@
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, SystemTime};
 
 use rustls::client::verify_server_cert_signed_by_trust_anchor;
 use rustls::pki_types::pem::{self, PemObject as _};
@@ -22,7 +22,7 @@ use tokio::time::sleep;
 use tokio_rustls::TlsAcceptor;
 use tonic::transport::{Certificate, ClientTlsConfig, Identity};
 
-use super::{ClientTls, TlsArgs, is_made_out_to, read};
+use super::{CertificateReporter, ClientTls, TlsArgs, is_made_out_to, read, validity};
 
 /// How often the files are read again. They are small, and comparing them costs less than one handshake.
 const READ_EVERY: Duration = Duration::from_secs(1);
@@ -58,6 +58,8 @@ struct Pems {
 struct Credentials {
     pems: Pems,
     chain: Vec<CertificateDer<'static>>,
+    /// When the chain or its authority expires.
+    expiry: Option<SystemTime>,
     roots: Arc<RootCertStore>,
     clients: Arc<dyn ClientCertVerifier>,
     server: Arc<ServerConfig>,
@@ -111,17 +113,19 @@ impl Renewal {
         ClientTls(self.client.subscribe())
     }
 
-    /// Reads the files again every now and then, and at once on SIGHUP, for as long as the node runs.
-    pub(crate) async fn run(self) {
-        if let Err(error) = self.keep_reading().await {
+    /// Reads the files again every now and then, and at once on SIGHUP, for as long as the node runs. Reports on the
+    /// certificate in force from the start.
+    pub(crate) async fn run(self, reporter: CertificateReporter) {
+        if let Err(error) = self.keep_reading(reporter).await {
             tracing::error!(
                 "changed certificates are not noticed any more: {error}; restart this node to use them"
             );
         }
     }
 
-    async fn keep_reading(mut self) -> io::Result<()> {
+    async fn keep_reading(mut self, mut reporter: CertificateReporter) -> io::Result<()> {
         let mut hangup = signal(SignalKind::hangup())?;
+        self.report(&mut reporter);
         loop {
             let asked = tokio::select! {
                 _ = hangup.recv() => true,
@@ -130,10 +134,17 @@ impl Renewal {
             // The disk may hang, and must not hold up the node.
             let reading = spawn_blocking(move || {
                 self.read_again(asked);
-                self
+                self.report(&mut reporter);
+                (self, reporter)
             });
-            self = reading.await?;
+            (self, reporter) = reading.await?;
         }
+    }
+
+    fn report(&self, reporter: &mut CertificateReporter) {
+        let file = self.files.cert.display().to_string();
+        let refusal = self.in_force.check().err().map(|why| why.to_string());
+        reporter.report(&file, self.in_force.expiry, refusal, SystemTime::now());
     }
 
     fn read_again(&mut self, asked: bool) {
@@ -205,7 +216,9 @@ impl Files {
         let chain = certificates(&self.cert, &pems.cert)?;
         let key = PrivateKeyDer::from_pem_slice(&pems.key).map_err(|why| damaged(&self.key, &why))?;
         let mut roots = RootCertStore::empty();
-        roots.add_parsable_certificates(certificates(&self.ca, &pems.ca)?);
+        let authorities = certificates(&self.ca, &pems.ca)?;
+        let expiry = validity::expiry(&chain, &authorities);
+        roots.add_parsable_certificates(authorities);
         let roots = Arc::new(roots);
         let clients = WebPkiClientVerifier::builder(Arc::clone(&roots));
         let clients = match self.client_auth {
@@ -228,6 +241,7 @@ impl Files {
         Ok(Credentials {
             pems,
             chain,
+            expiry,
             roots,
             clients,
             server: Arc::new(server),

@@ -10,6 +10,7 @@ use tonic::{Request, Response, Status, Streaming};
 
 use super::access::{Access, Caller};
 use super::frames::{Frames, ResponseStream, StreamCloser};
+use super::link_problems::quarantine_refusal;
 use super::members::{DataLoss, Members, MembersError, PeerIdentity};
 use super::processes;
 use super::receiving::SnapshotReceiver;
@@ -246,6 +247,7 @@ impl PeerService for PeerEndpoint {
             self.members.save_soon();
             return Ok(self.welcome(queue, Err(None), &hello));
         }
+        quarantine_refusal(&self.members)?;
         let append = hello.class() == StreamClass::Append;
         let accepted = LinkEvent::Accepted {
             peer,

@@ -12,6 +12,7 @@ use tonic::{Code, Request, Status, Streaming};
 
 use super::Link;
 use super::frames::Frames;
+use super::link_problems::{LinkProblems, certificate_failure, is_quarantine};
 use super::members::{DataLoss, Members, MembersError, PeerIdentity, Process};
 use super::processes;
 use super::renewals::{RENEWAL_INTERVAL, renew_regularly, report_renewals};
@@ -141,6 +142,11 @@ async fn dial_forever(slot: usize, members: Arc<Members>, events: mpsc::Sender<L
     let mut delay = RETRY_DELAYS.0;
     let mut last_logged = String::new();
     let mut was_accepted = false;
+    let problems = LinkProblems {
+        problems: &members.problems,
+        slot,
+        address: &address,
+    };
     loop {
         if !was_accepted {
             members.not_refused().await;
@@ -148,13 +154,19 @@ async fn dial_forever(slot: usize, members: Arc<Members>, events: mpsc::Sender<L
         let error = match tokio::time::timeout(HANDSHAKE_TIMEOUT, connect(slot, &address, &members)).await {
             Ok(Ok((peer, control, append))) => {
                 tracing::info!(%address, peer = members.name_and_address(peer).0, "link up");
-                delay = RETRY_DELAYS.0;
-                last_logged.clear();
                 was_accepted = true;
-                match run_link(peer, &address, (control, append), &members, &events).await {
-                    Some(error) => error,
-                    None => return,
+                problems.link_up();
+                let Some(error) = run_link(peer, &problems, (control, append), &members, &events).await
+                else {
+                    return;
+                };
+                problems.new_connection(None);
+                // A peer that refuses a request will refuse it on the next link too.
+                if !matches!(error, LinkError::Refused(_)) {
+                    delay = RETRY_DELAYS.0;
+                    last_logged.clear();
                 }
+                error
             }
             Ok(Err(error)) => error,
             Err(_) => LinkError::Timeout,
@@ -165,7 +177,7 @@ async fn dial_forever(slot: usize, members: Arc<Members>, events: mpsc::Sender<L
                 let by = members.expected_at(slot).unwrap_or_default();
                 let _ = events.send(LinkEvent::DataLost { loss: *loss, by }).await;
             }
-            error => log_link_error(&address, error, &mut last_logged),
+            error => report_link_error(&problems, error, &mut last_logged),
         }
         if error.is_second_process() && !was_accepted {
             members.set_refused(true);
@@ -184,7 +196,7 @@ async fn dial_forever(slot: usize, members: Arc<Members>, events: mpsc::Sender<L
 /// `events` is gone.
 async fn run_link(
     peer: NodeId,
-    address: &str,
+    problems: &LinkProblems<'_>,
     (control, append): (OpenStream, OpenStream),
     members: &Members,
     events: &mpsc::Sender<LinkEvent>,
@@ -204,7 +216,7 @@ async fn run_link(
         min_election_timeout_ms: control.min_election_timeout_ms,
     };
     let process = Process {
-        address: address.to_owned(),
+        address: problems.address.to_owned(),
         incarnation: control.responses.incarnation,
     };
     let _guard = LinkGuard::to(peer, process, members);
@@ -212,7 +224,7 @@ async fn run_link(
     let error = tokio::select! {
         error = forward(peer, epoch, control.responses, members, events) => error,
         error = forward(peer, epoch, append.responses, members, events) => error,
-        () = report_renewals(peer, address, members), if has_incarnations => LinkError::Ended,
+        () = report_renewals(peer, problems, members), if has_incarnations => LinkError::Ended,
     };
     events.send(LinkEvent::Down { peer, epoch }).await.ok()?;
     Some(error)
@@ -232,6 +244,21 @@ impl Drop for LinkGuard<'_> {
     fn drop(&mut self) {
         self.2.unlinked(self.0, &self.1);
     }
+}
+
+/// Reports why there is no link.
+fn report_link_error(problems: &LinkProblems<'_>, error: &LinkError, last_logged: &mut String) {
+    let causes = match error {
+        LinkError::Refused(status) | LinkError::Broken(status) => format!("{error}{}", causes(status)),
+        _ => causes(error),
+    };
+    match (error, certificate_failure(&causes)) {
+        (LinkError::Refused(status), _) if is_quarantine(status) => problems.peer_is_quarantined(status),
+        (_, Some(why)) => return problems.certificate_refused(&why),
+        (LinkError::Connect(_), None) => problems.unreachable(),
+        _ => {}
+    }
+    log_link_error(problems.address, error, last_logged);
 }
 
 /// Logs why there is no link, once for each new reason.
@@ -415,7 +442,9 @@ async fn forward(
             Ok(Some(frame)) => frame,
             Ok(None) => return LinkError::Ended,
             // Sent by the peer itself, about an invalid request.
-            Err(status) if status.code() == Code::InvalidArgument => return LinkError::Refused(status),
+            Err(status) if status.code() == Code::InvalidArgument || is_quarantine(&status) => {
+                return LinkError::Refused(status);
+            }
             Err(status) => return LinkError::Broken(status),
         };
         if !members.is_current(peer, responses.incarnation) {

@@ -18,6 +18,7 @@ use tonic::Request;
 use crate::config::PeerAddress;
 use crate::disk::Disk;
 use crate::identity::{Identity, format_id, parse_id, read, replace_file, with_checksum, without_checksum};
+use crate::problems::Problems;
 use crate::raft::{Configuration, Epoch, NodeId};
 use crate::seed::random;
 use crate::tls::ClientTls;
@@ -40,6 +41,8 @@ pub(crate) struct Members {
     pub(crate) own_id: NodeId,
     pub(crate) incarnation: u64,
     pub(crate) store_id: u64,
+    /// The problems of this node, among them those with its peers.
+    pub(crate) problems: Arc<Problems>,
     /// This node's minimum election timeout, as reported to peers; 0 without leases.
     pub(super) min_election_timeout_ms: u64,
     /// The TLS configuration for connections to peers.
@@ -137,6 +140,7 @@ impl Members {
             own_id: NodeId::of(own_name),
             incarnation: identity.incarnations.last().copied().unwrap_or_default(),
             store_id: identity.store_id,
+            problems: Arc::default(),
             min_election_timeout_ms: 0,
             tls: None,
             token: None,

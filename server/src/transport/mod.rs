@@ -14,6 +14,7 @@ mod access;
 mod convert;
 mod dial;
 mod frames;
+mod link_problems;
 mod members;
 mod processes;
 mod receiving;
@@ -23,6 +24,7 @@ mod snapshots;
 pub(crate) use accept::PeerEndpoint;
 pub(crate) use dial::{AbortOnDrop, dial_members};
 pub(crate) use frames::StreamCloser;
+pub(crate) use link_problems::quarantine_refusal;
 pub(crate) use members::{DataDir, DataLoss, Members, MembersError, host};
 pub(crate) use snapshots::send_snapshot;
 
@@ -101,6 +103,12 @@ pub(crate) enum LinkEvent {
         term: Term,
         last: Position,
         wanted: oneshot::Sender<Result<(), Status>>,
+    },
+    /// A snapshot is complete, and has not replaced the stored one yet. The reply returns its state if it may.
+    SnapshotLoaded {
+        peer: NodeId,
+        store: Box<Store>,
+        admitted: oneshot::Sender<Result<Box<Store>, Status>>,
     },
     /// A snapshot is complete and on disk. The reply goes to the sender.
     SnapshotReceived {

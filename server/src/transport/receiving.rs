@@ -144,13 +144,21 @@ impl Transfer {
             })
             .await?;
         }
-        let (stored, loaded) = blocking(move || incoming.finish()).await?;
-        let (peer, term) = (self.peer, self.term);
+        let (loaded, incoming) = blocking(move || Ok((incoming.load()?, incoming))).await?;
+        let (peer, term, store) = (self.peer, self.term, Box::new(loaded.store));
+        let store = self
+            .ask_node(|admitted| LinkEvent::SnapshotLoaded {
+                peer,
+                store,
+                admitted,
+            })
+            .await?;
+        let stored = blocking(move || incoming.put_in_place(loaded.meta)).await?;
         self.ask_node(|taken| LinkEvent::SnapshotReceived {
             peer,
             term,
             stored: Box::new(stored),
-            store: Box::new(loaded.store),
+            store,
             taken,
         })
         .await?;
@@ -189,10 +197,10 @@ impl Transfer {
         sent.map_err(|_| Status::cancelled("the sender has disconnected"))
     }
 
-    async fn ask_node(
+    async fn ask_node<T>(
         &self,
-        event: impl FnOnce(oneshot::Sender<Result<(), Status>>) -> LinkEvent,
-    ) -> Result<(), Status> {
+        event: impl FnOnce(oneshot::Sender<Result<T, Status>>) -> LinkEvent,
+    ) -> Result<T, Status> {
         let (reply, answer) = oneshot::channel();
         self.events.send(event(reply)).await.map_err(|_| stopping())?;
         answer.await.unwrap_or_else(|_| Err(stopping()))

@@ -1,7 +1,8 @@
 //! Renews this node's incarnation while it runs, and tells the connected peers. They then recognise an older copy of its
 //! data directory even if the node was not restarted since that copy was made.
 //!
-//! The first report follows as soon as there is a link. It shows the peer that its process was accepted, too.
+//! The first report follows as soon as there is a link. It shows the peer that its process was accepted, too. Each report
+//! opens a new connection, and so also tests whether the link could be opened again.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -12,16 +13,23 @@ use tokio::time::{sleep, timeout};
 use tonic::Request;
 
 use super::dial::hello;
+use super::link_problems::{LinkProblems, certificate_failure};
 use super::members::Members;
 use crate::causes::causes;
 use crate::raft::NodeId;
-use crate::tls;
+use crate::tls::{self, ClientTls};
 
 /// Time between two renewals. Each rewrites one small file on this node and on every connected peer.
 pub(super) const RENEWAL_INTERVAL: Duration = Duration::from_secs(60);
 
 /// Timeout of a report. The next one contains the same.
 const REPORT_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// Delay after a failed report.
+const RETRY_DELAY: Duration = Duration::from_secs(1);
+
+/// A single failure is normal when a peer stops.
+const FAILURES_BEFORE_WARNING: u64 = 2;
 
 /// Renews this node's incarnation regularly.
 pub(super) async fn renew_regularly(members: Arc<Members>, interval: Duration) {
@@ -35,19 +43,48 @@ pub(super) async fn renew_regularly(members: Arc<Members>, interval: Duration) {
     }
 }
 
-/// Reports this node's latest incarnation to a connected peer, at once and after each renewal.
-pub(super) async fn report_renewals(peer: NodeId, address: &str, members: &Members) {
-    let mut renewals = members.renewals();
-    renewals.mark_changed();
-    while renewals.changed().await.is_ok() {
-        let _ = timeout(REPORT_TIMEOUT, report(peer, address, members)).await;
+/// Reports this node's latest incarnation to a connected peer: at once, after each renewal and each change of the
+/// certificates, and after a failure until it succeeds.
+pub(super) async fn report_renewals(peer: NodeId, problems: &LinkProblems<'_>, members: &Members) {
+    let (mut renewals, mut tls, address) = (members.renewals(), members.tls.clone(), problems.address);
+    let mut failures = 0_u64;
+    loop {
+        renewals.mark_unchanged();
+        tls.iter_mut().for_each(ClientTls::mark_unchanged);
+        let reported = timeout(REPORT_TIMEOUT, report(peer, address, members)).await;
+        let failure = reported
+            .unwrap_or_else(|_| Err(format!("no response within {REPORT_TIMEOUT:?}")))
+            .err();
+        let failure = failure.map(|why| certificate_failure(&why).unwrap_or(why));
+        problems.new_connection(failure.as_deref());
+        if let Some(why) = failure {
+            failures += 1;
+            if failures == FAILURES_BEFORE_WARNING {
+                tracing::warn!(
+                    address,
+                    "the link to this peer is up, but new connections to it fail: {why}. The link would not come back after a \
+                     restart, and the peer would not recognise an older copy of this node's data. Check the certificates of both \
+                     nodes, the firewall and --max-connections"
+                );
+            }
+            sleep(RETRY_DELAY).await;
+            continue;
+        }
+        if std::mem::take(&mut failures) >= FAILURES_BEFORE_WARNING {
+            tracing::info!(address, "new connections to this peer work again");
+        }
+        tokio::select! {
+            changed = renewals.changed() => changed.expect("the members outlive their watchers"),
+            Some(()) = async { tls.as_mut()?.changed().await } => {}
+        }
     }
 }
 
-/// Reports the latest incarnation, by a handshake of no stream class, which opens no link. Returns `None` if that fails.
-async fn report(peer: NodeId, address: &str, members: &Members) -> Option<()> {
-    let endpoint = tls::endpoint(address, members.tls.as_ref()).ok()?;
-    let mut client = PeerServiceClient::new(endpoint.connect().await.ok()?);
+/// Reports the latest incarnation, by a handshake of no stream class, which opens no link. The error says why that failed.
+async fn report(peer: NodeId, address: &str, members: &Members) -> Result<(), String> {
+    let describe = |error: tonic::transport::Error| format!("{error}{}", causes(&error));
+    let endpoint = tls::endpoint(address, members.tls.as_ref()).map_err(describe)?;
+    let mut client = PeerServiceClient::new(endpoint.connect().await.map_err(describe)?);
     let name = members.name_and_address(peer).0;
     let hello = Hello {
         earlier_incarnation: *members.renewals().borrow(),
@@ -60,7 +97,10 @@ async fn report(peer: NodeId, address: &str, members: &Members) -> Option<()> {
         ..Default::default()
     };
     let request = members.authorised(Request::new(tokio_stream::once(frame)));
-    client.exchange(request).await.ok().map(drop)
+    let answer = client.exchange(request).await;
+    answer
+        .map(drop)
+        .map_err(|status| format!("{}{}", status.message(), causes(&status)))
 }
 
 #[cfg(test)]

@@ -142,7 +142,7 @@ pub struct Corruption {
     pub path: PathBuf,
     /// The offset in the file.
     pub offset_bytes: u64,
-    /// The frame expected there.
+    /// The frame expected there; 0 if the damage concerns a whole data directory, and `what` is the complete message.
     pub frame: Lsn,
     /// The lowest log index that may be affected.
     pub index_first: Index,
@@ -152,8 +152,25 @@ pub struct Corruption {
     pub what: String,
 }
 
+impl Corruption {
+    /// A data directory lacks all its data. `what` says why, and what to do.
+    pub(crate) fn of_directory(path: PathBuf, what: String) -> Corruption {
+        Corruption {
+            path,
+            offset_bytes: 0,
+            frame: 0,
+            index_first: 1,
+            index_last: None,
+            what,
+        }
+    }
+}
+
 impl fmt::Display for Corruption {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        if self.frame == 0 {
+            return write!(f, "cannot start with {}: {}", self.path.display(), self.what);
+        }
         write!(
             f,
             "the log is damaged: {} at byte {}, frame {}: {}; affects ",

@@ -14,9 +14,11 @@ mod client_streams;
 #[cfg(feature = "faults")]
 mod faults_stop;
 mod ops_backup;
+mod ops_contradictions;
 mod ops_h2load;
 mod ops_members;
 mod ops_metrics;
+mod ops_restore;
 mod ops_stop;
 mod ops_tls;
 mod process;

@@ -12,7 +12,7 @@ use tokio::net::TcpStream;
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
 
-async fn scrape(port: u16) -> String {
+pub(crate) async fn scrape(port: u16) -> String {
     let mut stream = TcpStream::connect(("127.0.0.1", port)).await.unwrap();
     stream
         .write_all(b"GET /metrics HTTP/1.1\r\nhost: localhost\r\nconnection: close\r\n\r\n")
@@ -86,7 +86,7 @@ fn buckets(page: &str, family: &str) -> Vec<(f64, f64)> {
 }
 
 /// Where a node listens, and where for those who watch over it.
-async fn ports(node: &Node) -> (u16, u16) {
+pub(crate) async fn ports(node: &Node) -> (u16, u16) {
     eventually("both ports", async || {
         let output = node.output();
         let mut lines = output.lines();

@@ -4,13 +4,14 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use crate::common::calls::{self, hello};
-use crate::common::{Cluster, Node, eventually, ports, said, server, timed};
+use crate::common::{Cluster, Node, WAIT_LIMIT, eventually, ports, said, server, timed};
+use crate::ops_metrics;
 use nix::sys::signal::Signal;
 use proto::peer::peer_service_client::PeerServiceClient;
 use proto::peer::{Frame, SnapshotFrame, SnapshotOffer, snapshot_frame};
 use proto::raft::GetClusterStatusRequest;
 use proto::raft::key_value_service_client::KeyValueServiceClient;
-use rcgen::{BasicConstraints, CertificateParams, IsCa, Issuer, KeyPair};
+use rcgen::{BasicConstraints, CertificateParams, DnType, IsCa, Issuer, KeyPair, date_time_ymd};
 use tonic::transport::{Certificate, Channel, ClientTlsConfig, Endpoint, Identity};
 use tonic::{Code, Status};
 
@@ -24,6 +25,9 @@ impl Authority {
     fn new(dir: &Path) -> Authority {
         fs::create_dir_all(dir).unwrap();
         let mut params = CertificateParams::new(Vec::new()).unwrap();
+        params
+            .distinguished_name
+            .push(DnType::CommonName, dir.display().to_string());
         params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
         let key = KeyPair::generate().unwrap();
         let own = params.self_signed(&key).unwrap();
@@ -41,7 +45,11 @@ impl Authority {
     /// A certificate for these names and addresses.
     fn sign_for(&self, name: &str, subjects: &[&str]) -> String {
         let subjects: Vec<String> = subjects.iter().map(|subject| (*subject).to_owned()).collect();
-        let params = CertificateParams::new(subjects).unwrap();
+        self.issue(name, &CertificateParams::new(subjects).unwrap())
+    }
+
+    /// Writes a certificate and its key, and returns the flags for them.
+    fn issue(&self, name: &str, params: &CertificateParams) -> String {
         let key = KeyPair::generate().unwrap();
         let signed = params.signed_by(&key, &self.issuer).unwrap();
         fs::write(self.file(&format!("{name}.pem")), signed.pem()).unwrap();
@@ -375,4 +383,89 @@ async fn changed_files_that_make_no_tls_leave_the_former_certificates_in_force()
     node.log_contains("have not changed").await;
     node.signal(Signal::SIGTERM);
     assert_eq!(node.exit().await.code(), Some(0));
+}
+
+#[tokio::test]
+async fn status_does_not_call_a_cluster_ready_whose_voters_could_not_reach_each_other_again() {
+    let dir = tempfile::tempdir().unwrap();
+    let (old, new) = (
+        Authority::new(&dir.path().join("old")),
+        Authority::new(&dir.path().join("new")),
+    );
+    let both = dir.path().join("both.pem");
+    let authorities = [&old, &new].map(|authority| fs::read(authority.file("ca.pem")).unwrap());
+    fs::write(&both, authorities.concat()).unwrap();
+    // The third node does not learn of the new authority.
+    let forgotten = old.sign("third");
+    let flags = old
+        .sign("node")
+        .replace(old.file("ca.pem").to_str().unwrap(), both.to_str().unwrap());
+    let mut cluster = Cluster::start_with(3, &flags).await;
+    cluster.kill(2);
+    cluster.launch_with(2, &forgotten);
+    let line = format!(
+        "ctl --tls-ca {} --endpoint {} status --wait",
+        both.display(),
+        cluster.address(0)
+    );
+    let is_ready = || {
+        let output = server(&format!("{line} --timeout {}s", WAIT_LIMIT.as_secs()));
+        assert!(output.status.success(), "{}", said(&output));
+    };
+    let is_not_ready = async |why: &str| {
+        eventually(why, async || {
+            let output = server(&format!("{line} --timeout 500ms"));
+            let is_told = output.status.code() == Some(1) && said(&output).contains(why);
+            is_told.then_some(()).ok_or(said(&output))
+        })
+        .await;
+    };
+    is_ready();
+
+    new.sign("node");
+    for name in ["node.pem", "node.key"] {
+        fs::copy(new.file(name), old.file(name)).unwrap();
+    }
+    is_not_ready("node1 cannot open a new connection").await;
+    cluster.node(0).log_contains("new connections to it fail").await;
+    cluster.kill(0);
+    cluster.launch(0);
+    cluster
+        .node(2)
+        .log_contains("this node refuses its certificate")
+        .await;
+    is_not_ready("node3 has no link to").await;
+
+    fs::copy(&both, old.file("ca.pem")).unwrap();
+    is_ready();
+}
+
+#[tokio::test]
+async fn a_node_says_that_its_certificate_has_expired_and_takes_a_new_one() {
+    let dir = tempfile::tempdir().unwrap();
+    let ours = Authority::new(&dir.path().join("ours"));
+    let mut params = CertificateParams::new(["localhost".to_owned()]).unwrap();
+    params.not_after = date_time_ymd(2001, 1, 1);
+    let flags = format!(
+        "--port 0 --metrics-port 0 --single-node {}",
+        ours.issue("node", &params)
+    );
+    let mut node = Node::start("node1", &dir.path().join("node1"), &flags);
+    let (port, metrics) = ops_metrics::ports(&node).await;
+    let told = "expired at 2001-01-01T00:00:00Z";
+    node.log_contains(told).await;
+    assert!(
+        node.log()
+            .lines()
+            .any(|line| line.contains("ERROR") && line.contains(told))
+    );
+    let page = ops_metrics::scrape(metrics).await;
+    assert!(
+        page.contains("tls_certificate_expiry_timestamp_seconds 978307200\n"),
+        "{page}"
+    );
+
+    ours.sign("node");
+    node.signal(Signal::SIGHUP);
+    eventually("a write", async || put(port, Some(ours.client(None))).await).await;
 }

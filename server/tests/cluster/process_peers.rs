@@ -149,6 +149,12 @@ async fn whoever_claims_the_leaders_term_is_shown_the_door_and_the_leader_stays(
     node.log_contains("protocol violation by a peer").await;
     assert!(node.ended().is_none(), "{}", node.log());
     cluster.everybody().put("k", "w").await;
+    let output = common::server(&format!("ctl --endpoint {} status", cluster.address(leader)));
+    let said = common::said(&output);
+    assert!(
+        output.status.code() == Some(1) && said.contains("violate the protocol"),
+        "{said}"
+    );
 }
 
 #[tokio::test]

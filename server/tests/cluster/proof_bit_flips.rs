@@ -181,6 +181,9 @@ async fn flip_and_check(
     cluster.leader().await;
     check(cluster, &[0, 1, 2], expected).await;
     cluster.converge().await;
-    let status = cluster.status(victim).await.unwrap();
-    assert_eq!(status.suspect_index, 0, "it has everything back");
+    eventually("it to have everything back", async || {
+        let suspect = cluster.status(victim).await.unwrap().suspect_index;
+        (suspect == 0).then_some(()).ok_or(suspect)
+    })
+    .await;
 }

@@ -101,6 +101,13 @@ async fn a_node_on_a_full_disk_refuses_writes_serves_reads_and_goes_on_when_ther
     let problem = found["problem"].as_str().unwrap();
     assert!(problem.contains("refuses writes: the disk is full"), "{problem}");
 
+    let backup = dir.path().join("backup.snap");
+    let output = server(&format!(
+        "ctl --endpoint 127.0.0.1:{port} backup {}",
+        backup.display()
+    ));
+    assert!(output.status.success(), "{output:?}");
+
     fs::remove_file(disk.join("filler")).unwrap();
     let after = acknowledged + 1;
     eventually("writes to be taken again", async || put(&mut client, after).await).await;

@@ -1,17 +1,22 @@
 //! What is wrong with a cluster although it has a leader: writes fail, or members are not ready.
 
-use proto::raft::GetClusterStatusResponse;
+use proto::raft::{GetClusterStatusResponse, MemberRole};
 
-use super::{Cluster, NodeStatuses, follows, leader, name};
+use super::contradictions::contradiction;
+use super::{Cluster, NodeProblems, NodeStatuses, follows, leader, name};
 use crate::plural::plural;
+use crate::problems::Severity;
 use crate::raft::{Index, Position};
 
 /// The status of a cluster.
 pub(in crate::ctl) struct Health {
     pub(in crate::ctl) nodes: NodeStatuses,
+    reported: NodeProblems,
     pub(in crate::ctl) leader: Option<String>,
     /// The reason for exit code 1.
     pub(in crate::ctl) problem: Option<String>,
+    /// Whether that is a contradiction between nodes.
+    pub(in crate::ctl) is_contradiction: bool,
 }
 
 impl Health {
@@ -21,47 +26,63 @@ impl Health {
     /// call: `committed` keeps their index, and starts with the greatest one.
     pub(in crate::ctl) fn new(
         asked: &[String],
-        nodes: NodeStatuses,
+        (nodes, reported): (NodeStatuses, NodeProblems),
         leader: Result<String, String>,
         committed: Option<&mut Index>,
     ) -> Health {
         let (leader, problem) = match leader {
-            Ok(leader) => (Some(leader), problem(asked, &nodes, committed)),
+            Ok(leader) => (Some(leader), problem(asked, &nodes, &reported, committed)),
             Err(why) => (None, Some(why)),
         };
+        let contradiction = contradiction(asked, &nodes, &reported);
         Health {
             nodes,
+            reported,
             leader,
-            problem,
+            is_contradiction: contradiction.is_some(),
+            problem: contradiction.or(problem),
         }
+    }
+
+    /// The problems of the node at an address. The text continues its name.
+    pub(in crate::ctl) fn node_problem(&self, address: &str) -> Option<String> {
+        let node = self.nodes.get(address)?.as_ref().ok()?;
+        let lost = match node.suspect_index {
+            0 => None,
+            index if index >= Position::UNKNOWN_LOSS.index => {
+                Some("lost acknowledged data and does not vote until a leader has sent it again".to_owned())
+            }
+            index => Some(format!(
+                "lost acknowledged entries and votes only for candidates with index {index}"
+            )),
+        };
+        let unfit = (!node.unfit.is_empty()).then(|| format!("is not eligible as leader: {}", node.unfit));
+        let reported = self.reported.get(address).into_iter().flatten();
+        let reported = reported.map(|problem| problem.text.clone());
+        let problems: Vec<String> = reported.chain(lost).chain(unfit).collect();
+        (!problems.is_empty()).then(|| problems.join("; "))
     }
 }
 
-/// The problem that a node reports. The text continues its name.
-pub(in crate::ctl) fn node_problem(node: &GetClusterStatusResponse) -> Option<String> {
-    let lost = match node.suspect_index {
-        0 => None,
-        index if index >= Position::UNKNOWN_LOSS.index => {
-            Some("lost acknowledged data and does not vote until a leader has sent it again".to_owned())
-        }
-        index => Some(format!(
-            "lost acknowledged entries and votes only for candidates with index {index}"
-        )),
-    };
-    let unfit = (!node.unfit.is_empty()).then(|| format!("is not eligible as leader: {}", node.unfit));
-    let problems: Vec<String> = lost.into_iter().chain(unfit).collect();
-    (!problems.is_empty()).then(|| problems.join("; "))
-}
-
 /// The problem of a cluster that has a leader: see [`Health::new`].
-fn problem(asked: &[String], answers: &NodeStatuses, committed: Option<&mut Index>) -> Option<String> {
+fn problem(
+    asked: &[String],
+    answers: &NodeStatuses,
+    reported: &NodeProblems,
+    committed: Option<&mut Index>,
+) -> Option<String> {
     let Some(cluster) = Cluster::best(asked, answers) else {
         return committed.and_then(|_| leader(asked, answers).err());
     };
     cluster.write_problem().or_else(|| {
         let commit = cluster.leader.commit_index;
         let needed = std::mem::replace(committed?, commit).min(commit);
-        cluster.unready_members(needed)
+        let mut unready = cluster.unready_members(needed);
+        if unready.is_empty() {
+            unready = cluster.missing_links();
+            unready.extend(cluster.unready_reports(reported));
+        }
+        (!unready.is_empty()).then(|| format!("not every member is ready: {}", unready.join("; ")))
     })
 }
 
@@ -83,7 +104,7 @@ impl Cluster<'_> {
     }
 
     /// The members that are down, lack data up to the index `needed`, or have a problem with their disk.
-    fn unready_members(&self, needed: Index) -> Option<String> {
+    fn unready_members(&self, needed: Index) -> Vec<String> {
         let unready = self.members.iter().filter_map(|(peer, node)| {
             let why = match node.filter(|node| follows(node, self.leader)) {
                 None => format!("is down or does not follow {}", name(self.leader)),
@@ -97,8 +118,53 @@ impl Cluster<'_> {
             };
             Some(format!("{member} {why}"))
         });
-        let unready: Vec<String> = unready.collect();
-        (!unready.is_empty()).then(|| format!("not every member is ready: {}", unready.join("; ")))
+        unready.collect()
+    }
+
+    /// The links between voters that are down. Those between followers are needed once the leader stops.
+    fn missing_links(&self) -> Vec<String> {
+        let members = self
+            .members
+            .iter()
+            .filter(|(peer, _)| peer.role() != MemberRole::Learner);
+        let voters: Vec<_> = members
+            .filter_map(|(_, node)| *node)
+            .chain([self.leader])
+            .collect();
+        let mut missing = Vec::new();
+        for node in &voters {
+            let is_linked = |other: &str| {
+                node.peers
+                    .iter()
+                    .any(|peer| peer.node_id == other && peer.connected)
+            };
+            let others = voters.iter().map(|other| name(other));
+            let unlinked: Vec<&str> = others
+                .filter(|other| *other != name(node) && !is_linked(other))
+                .collect();
+            if !unlinked.is_empty() {
+                missing.push(format!(
+                    "{} has no link to {}",
+                    name(node),
+                    unlinked.join(" and ")
+                ));
+            }
+        }
+        missing
+    }
+
+    /// What members report that a restart would turn into an outage.
+    fn unready_reports(&self, reported: &NodeProblems) -> Vec<String> {
+        let mut unready = Vec::new();
+        for (address, problems) in reported {
+            if let Some(Ok(node)) = self.answers.get(address).filter(|_| self.has(address)) {
+                let problems = problems
+                    .iter()
+                    .filter(|problem| problem.severity == Severity::Unready);
+                unready.extend(problems.map(|problem| format!("{} {}", name(node), problem.text)));
+            }
+        }
+        unready
     }
 }
 
@@ -116,15 +182,25 @@ mod tests {
 
     /// The problem of the cluster `A`, in which everybody has 9 entries, after a change.
     fn problem_after(change: impl Fn(&mut NodeStatuses), committed: Option<&mut Index>) -> Option<String> {
+        judge(change, NodeProblems::new(), committed)
+    }
+
+    /// The same with problems that the nodes report.
+    fn judge(
+        change: impl Fn(&mut NodeStatuses),
+        reported: NodeProblems,
+        committed: Option<&mut Index>,
+    ) -> Option<String> {
         let mut answers = answers(&A);
         for node in answers.values_mut().flatten() {
+            node.last_index = 9;
             (node.commit_index, node.applied_index, node.durable_index) = (9, 9, 9);
         }
         change(&mut answers);
         let asked = ["a1".to_owned()];
         let leader = leader(&asked, &answers);
         assert_eq!(leader.as_deref(), Ok("node1"));
-        Health::new(&asked, answers, leader, committed).problem
+        Health::new(&asked, (answers, reported), leader, committed).problem
     }
 
     #[test]
@@ -154,7 +230,8 @@ mod tests {
     #[test]
     fn a_member_is_ready_if_it_follows_and_has_all_data() {
         type Change = fn(&mut GetClusterStatusResponse);
-        let cases: [(&str, Change); 5] = [
+        let cases: [(&str, Change); 6] = [
+            ("has no link to node3", |node| node.peers[1].connected = false),
             ("is down or does not follow node1", |node| node.leader_id.clear()),
             ("does not have all data yet", |node| node.suspect_index = 12),
             ("does not have all data yet", |node| node.applied_index = 8),
@@ -180,6 +257,44 @@ mod tests {
         };
         let why = problem_after(stop, Some(&mut 0)).unwrap();
         assert!(why.contains("node3 is down"), "{why}");
+    }
+
+    #[test]
+    fn what_a_member_reports_counts_by_its_severity() {
+        for (severity, fails, fails_to_wait) in [
+            (Severity::Contradiction, true, true),
+            (Severity::Unready, false, true),
+            (Severity::Warning, false, false),
+        ] {
+            let reported =
+                NodeProblems::from([("a3".to_owned(), vec![severity.problem("is ill".to_owned())])]);
+            assert_eq!(judge(|_| {}, reported.clone(), None).is_some(), fails);
+            let problem = judge(|_| {}, reported, Some(&mut 9));
+            assert_eq!(
+                problem.is_some_and(|problem| problem.contains("node3")),
+                fails_to_wait
+            );
+        }
+    }
+
+    #[test]
+    fn members_that_have_diverged_are_a_problem_even_if_none_reports_it() {
+        type Change = fn(&mut GetClusterStatusResponse);
+        let cases: [(&str, Change); 2] = [
+            (
+                "node3 has committed entry 354, but the log of the leader node1 ends at 9",
+                |node| node.commit_index = 354,
+            ),
+            ("node1 and node3 have different states after entry 9", |node| {
+                node.state_digest = 7
+            }),
+        ];
+        for (told, change) in cases {
+            let change =
+                |answers: &mut NodeStatuses| change(answers.get_mut("a3").unwrap().as_mut().unwrap());
+            let problem = problem_after(change, None).unwrap();
+            assert!(problem.contains(told), "{problem}");
+        }
     }
 
     #[test]

@@ -4,6 +4,7 @@
 
 mod checklist;
 mod cluster;
+mod contradictions;
 mod distrust;
 mod elections;
 mod membership;

@@ -65,8 +65,12 @@ fn log(base: Position, entries: Vec<Entry>) -> Contents {
 /// The last position, the number of keys, and the warnings.
 fn replayed(snapshot: Option<Loaded>, log: Contents) -> (Position, usize, String) {
     let found = replay(snapshot, &log, Vec::new()).unwrap();
-    assert_eq!(found.store.applied(), found.last.index);
-    (found.last, found.store.live_keys(), found.warnings.join("\n"))
+    assert_eq!(found.store.applied(), found.history.last.index);
+    (
+        found.history.last,
+        found.store.live_keys(),
+        found.warnings.join("\n"),
+    )
 }
 
 #[test]
@@ -108,7 +112,7 @@ fn entries_of_a_lost_snapshot_are_reported_missing() {
     let nothing = replay(None, &log(at(1, 9), entries(1, 10..=12)), Vec::new());
     assert!(matches!(nothing, Err(RestoreError::Damaged(_))), "{nothing:?}");
     let empty = replay(None, &Contents::default(), Vec::new());
-    assert!(matches!(empty, Err(RestoreError::Usage(_))), "{empty:?}");
+    assert!(matches!(empty, Err(RestoreError::Empty(_))), "{empty:?}");
 }
 
 #[test]

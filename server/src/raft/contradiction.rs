@@ -1,0 +1,104 @@
+//! Recognises a leader that lacks committed entries.
+//!
+//! Raft rules that out only while disks keep what they acknowledged. If a majority returns with older copies of its data, it
+//! can elect such a leader, and this node may have the last copy of acknowledged writes. The protocol alone would let that
+//! leader overwrite them, wherever they are compacted or the commit index was forgotten.
+
+use std::cmp::Ordering;
+
+use super::core::Core;
+use super::message::Message;
+use super::types::{Position, Term};
+
+/// How the log of a leader differs from that of this node. The text continues the name of the leader.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
+pub(crate) enum Contradiction {
+    /// No log can contain both entries.
+    #[error(
+        "has entry {} of term {}, but this node has committed entry {} of term {}",
+        found.index, found.term, committed.index, committed.term
+    )]
+    Terms { found: Position, committed: Position },
+    /// Two leaders have written this entry in the same term.
+    #[error("has another command than this node in entry {} of term {}", .0.index, .0.term)]
+    Command(Position),
+}
+
+/// A commit index that can outlast a restart.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct Committed {
+    /// A committed entry.
+    pub(crate) last: Position,
+    /// It was committed in this term or before. Leaders of earlier terms may lack it.
+    pub(crate) known_in: Term,
+}
+
+impl Core {
+    /// How a request contradicts this node's log, if it does. Ask before [`Core::receive_request`].
+    pub(crate) fn contradiction_in(&self, request: &Message) -> Option<Contradiction> {
+        let Message::AppendRequest(append) = request else {
+            return None;
+        };
+        if append.term < self.term() {
+            return None;
+        }
+        // Later entries cannot contradict anything: their terms are not below that of `prev`.
+        let last = self.log.last().index;
+        let mut overlap = append.entries.iter().take_while(|entry| entry.index <= last);
+        self.contradiction_at(append.term, append.prev).or_else(|| {
+            overlap.find_map(|entry| {
+                let position = entry.position();
+                let is_held = entry.index > self.log.base().index;
+                let own = is_held.then(|| &self.log.batch(entry.index, 0)[0]);
+                match own.is_some_and(|own| own.term == entry.term && own != entry) {
+                    true => Some(Contradiction::Command(position)),
+                    false => self.contradiction_at(append.term, position),
+                }
+            })
+        })
+    }
+
+    /// Whether it contradicts a committed entry that the leader of `term` has an entry at `found`. Terms never decrease along
+    /// a log, so that also shows for compacted entries, and for those after the commit index.
+    pub(crate) fn contradiction_at(&self, term: Term, found: Position) -> Option<Contradiction> {
+        let index = found.index.clamp(self.log.base().index, self.log.commit());
+        let committed = Position {
+            term: self.log.term_at(index)?,
+            index,
+        };
+        let fits = match found.index.cmp(&index) {
+            Ordering::Less => found.term <= committed.term,
+            Ordering::Equal => found.term == committed.term,
+            Ordering::Greater => found.term >= committed.term,
+        };
+        (!fits && term >= self.term()).then_some(Contradiction::Terms { found, committed })
+    }
+
+    /// Takes this node out of the protocol for good: it follows no leader, and neither votes nor campaigns.
+    pub(crate) fn quarantine(&mut self) {
+        self.is_quarantined = true;
+        self.become_follower(self.term(), None);
+    }
+
+    /// See [`Core::quarantine`].
+    pub(crate) fn is_quarantined(&self) -> bool {
+        self.is_quarantined
+    }
+
+    /// The last committed entry on this node's disk, for [`Core::restore_commit`]. `None` while the term is not on disk.
+    pub(crate) fn committed(&self) -> Option<Committed> {
+        let index = self.log.commit().min(self.log.durable());
+        let term = self.log.term_at(index)?;
+        (index > 0 && self.hard_state_is_durable()).then_some(Committed {
+            last: Position { term, index },
+            known_in: self.term(),
+        })
+    }
+
+    /// Continues with the commit index from before a restart, unless the log is older than that.
+    pub(crate) fn restore_commit(&mut self, Committed { last, known_in }: Committed) {
+        if known_in <= self.term() && self.log.term_at(last.index) == Some(last.term) {
+            self.log.commit_to(last.index);
+        }
+    }
+}

@@ -1,0 +1,151 @@
+//! A node recognises a leader that lacks its committed entries, wherever the logs part.
+
+use bytes::Bytes;
+
+use super::cluster::id;
+use crate::raft::{
+    AppendRequest, Committed, Config, Contradiction, Core, Entry, HardState, Heartbeat, Index, Message,
+    Output, Position, Recovered, RoleKind, SnapshotMeta, Term, VoteRequest,
+};
+
+fn at(term: Term, index: Index) -> Position {
+    Position { term, index }
+}
+
+fn entries(after: Index, terms: &[Term], payload: &'static str) -> Vec<Entry> {
+    let entry = |(&term, index)| Entry {
+        term,
+        index,
+        payload: Bytes::from(payload),
+        ..Entry::default()
+    };
+    terms.iter().zip(after + 1..).map(entry).collect()
+}
+
+/// A node in term 3 after a restart. A snapshot ends with entry 10 of term 2; entries 11 to 14 have the terms 2, 3, 3, 3.
+fn restarted() -> Core {
+    let recovered = Recovered {
+        hard_state: HardState { term: 3, vote: None },
+        snapshot: SnapshotMeta {
+            last: at(2, 10),
+            configuration: None,
+        },
+        base: at(2, 10),
+        entries: entries(10, &[2, 3, 3, 3], "own"),
+        suspect: None,
+    };
+    Core::new(Config::new(id(3), 3, 1), recovered)
+}
+
+/// The same, knowing that entry 13 is committed.
+fn node() -> Core {
+    let mut core = restarted();
+    core.restore_commit(Committed {
+        last: at(3, 13),
+        known_in: 3,
+    });
+    core
+}
+
+fn append(term: Term, prev: Position, terms: &[Term], payload: &'static str) -> Message {
+    Message::AppendRequest(AppendRequest {
+        term,
+        prev,
+        entries: entries(prev.index, terms, payload).into(),
+        commit: 0,
+        read_seq: 0,
+    })
+}
+
+#[test]
+fn a_leader_that_lacks_committed_entries_is_recognised() {
+    let terms = |found, committed| Some(Contradiction::Terms { found, committed });
+    for (prev, sent, expected) in [
+        (at(2, 11), &[4][..], terms(at(4, 12), at(3, 12))),
+        (at(4, 12), &[], terms(at(4, 12), at(3, 12))),
+        // Among the compacted entries.
+        (at(1, 4), &[4], terms(at(4, 5), at(2, 10))),
+        // After the end of this log.
+        (at(2, 50), &[4], terms(at(2, 50), at(3, 13))),
+    ] {
+        let found = node().contradiction_in(&append(4, prev, sent, "own"));
+        assert_eq!(found, expected, "{prev:?} {sent:?}");
+    }
+    let same_term = append(3, at(3, 12), &[3], "other");
+    let expected = Contradiction::Command(at(3, 13));
+    assert_eq!(node().contradiction_in(&same_term), Some(expected));
+}
+
+#[test]
+fn a_correct_leader_and_a_deposed_one_contradict_nothing() {
+    for request in [
+        append(4, at(0, 0), &[1, 1, 2], "compacted"),
+        append(4, at(2, 10), &[2, 3, 3, 3, 4], "own"),
+        append(4, at(3, 13), &[4, 4], "replaces an uncommitted entry"),
+        append(4, at(4, 50), &[], ""),
+        append(2, at(2, 11), &[2, 2], "deposed"),
+    ] {
+        assert_eq!(node().contradiction_in(&request), None, "{request:?}");
+    }
+    assert_eq!(node().contradiction_at(2, at(2, 13)), None);
+}
+
+#[test]
+fn a_commit_index_is_restored_only_for_the_log_and_the_term_that_it_belongs_to() {
+    let committed = node().committed().unwrap();
+    assert_eq!((committed.last, committed.known_in), (at(3, 13), 3));
+    for (last, known_in) in [(at(3, 15), 3), (at(2, 13), 3), (at(3, 13), 4), (at(1, 5), 3)] {
+        let mut core = restarted();
+        core.restore_commit(Committed { last, known_in });
+        assert_eq!(core.commit(), 10, "{last:?} in {known_in}");
+    }
+}
+
+#[test]
+fn a_quarantined_node_keeps_its_log_and_takes_no_part_in_elections() {
+    let mut core = node();
+    core.peer_up(id(1), 1);
+    core.quarantine();
+    let vote = Message::VoteRequest(VoteRequest {
+        term: 9,
+        last: at(8, 99),
+        pre_vote: false,
+        transfer: false,
+    });
+    for request in [append(4, at(3, 13), &[4], "new"), vote] {
+        core.receive_request(id(1), request).unwrap();
+    }
+    let snapshot = SnapshotMeta {
+        last: at(4, 50),
+        configuration: None,
+    };
+    assert_eq!(core.install(id(1), 4, snapshot), Ok(false));
+    (0..1000).for_each(|_| core.tick());
+    let mut output = Output::default();
+    core.poll(&mut output);
+    assert!(output.send.is_empty() && output.io.is_none(), "{output:?}");
+    assert_eq!((core.role(), core.last()), (RoleKind::Follower, at(3, 14)));
+}
+
+#[test]
+fn a_delayed_recovery_does_not_end_with_the_first_message_of_a_leader() {
+    let mut core = node();
+    core.mark_state_lost();
+    core.delay_recovery(3);
+    for ticks in 0..=3 {
+        let mut output = Output::default();
+        core.poll(&mut output);
+        output.io.into_iter().for_each(|io| core.durable(io.seq));
+        let everything = Heartbeat {
+            term: 3,
+            commit: 14,
+            leader_commit: 14,
+            read_seq: 0,
+            confirmed: at(3, 14),
+        };
+        core.receive_request(id(1), Message::Heartbeat(everything))
+            .unwrap();
+        assert_eq!(core.suspect().is_none(), ticks == 3, "after {ticks} ticks");
+        core.tick();
+    }
+}

@@ -1,0 +1,83 @@
+//! Refuses a data directory that was to hold data and has none: starting it as an empty node would hide the loss.
+
+use std::io;
+use std::path::Path;
+
+use super::NodeError;
+use crate::causes::causes;
+use crate::config::Args;
+use crate::identity::Identity;
+use crate::restore::{RESTORED_FILE, UNFINISHED_FILE};
+use crate::snapshot::{self, SnapshotError};
+use crate::transport::DataDir;
+use crate::wal::{Corruption, WalError};
+
+/// Refuses the directory of a restore that has not finished, whatever is in it by now.
+pub(super) fn check_restore_finished(home: &DataDir) -> Result<(), NodeError> {
+    match names(home, &home.dir)?.iter().any(|name| name == UNFINISHED_FILE) {
+        true => Err(refusal(
+            home,
+            "`server restore` has not finished this directory: it was interrupted, or still runs. Nothing was changed. What to \
+             do: wait for it, or run the same `server restore` again"
+                .to_owned(),
+        )),
+        false => Ok(()),
+    }
+}
+
+/// Checks a directory with neither a usable snapshot nor a log entry. It may start only if it never had data, or if the node
+/// will get that from other nodes. `damaged` are the errors of its snapshots.
+pub(super) fn check_nothing_is_lost(
+    args: &Args,
+    home: &DataDir,
+    known: &Identity,
+    damaged: &[SnapshotError],
+) -> Result<(), NodeError> {
+    if args.join || !args.single_node && !known.last_met.is_empty() {
+        return Ok(());
+    }
+    let snapshots = names(home, &home.dir.join("snapshots"))?;
+    let trace = if let Some(error) = damaged.first() {
+        format!("{error}{}", causes(error))
+    } else if let Some(name) = snapshots.iter().find(|name| snapshot::is_remnant(name)) {
+        format!("snapshots/{name} is all that is left of a snapshot")
+    } else if names(home, &home.dir)?.iter().any(|name| name == RESTORED_FILE) {
+        "the snapshot that `server restore` wrote is missing".to_owned()
+    } else {
+        return Ok(());
+    };
+    Err(refusal(
+        home,
+        format!(
+            "{trace}, and the log has no entries, so this node would start without its data. Nothing was changed. What to do: move \
+             this directory away, and run `server restore` or copy its result again. If other nodes of a running cluster have the \
+             data, start this one with --join instead"
+        ),
+    ))
+}
+
+fn refusal(home: &DataDir, what: String) -> NodeError {
+    let damage = Corruption::of_directory(home.dir.clone(), what);
+    NodeError::Log(WalError::Corrupt(Box::new(damage)))
+}
+
+/// The names in a directory; none if there is no such directory.
+fn names(home: &DataDir, dir: &Path) -> Result<Vec<String>, NodeError> {
+    match home.disk.list(dir) {
+        Err(error)
+            if matches!(
+                error.kind(),
+                io::ErrorKind::NotFound | io::ErrorKind::NotADirectory
+            ) =>
+        {
+            Ok(Vec::new())
+        }
+        listed => listed.map_err(|source| {
+            NodeError::Log(WalError::Io {
+                action: "list",
+                path: dir.to_owned(),
+                source,
+            })
+        }),
+    }
+}
