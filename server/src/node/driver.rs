@@ -131,6 +131,7 @@ impl Driver {
         self.warn_without_leader();
         self.record_moved_members();
         self.record_commit();
+        self.check_witness();
     }
 
     fn on_control(&mut self, control: Control) {

@@ -3,15 +3,17 @@
 
 use std::time::Duration;
 
+use tokio::sync::watch;
+
 use super::driver::Driver;
 use crate::clock::TICK;
 use crate::identity::format_id;
-use crate::raft::Position;
-use crate::transport::DataLoss;
+use crate::raft::{NodeId, Position, Term};
+use crate::transport::{DataLoss, leader_of};
 
-/// The least time for which an older copy recovers. Its leader may be an older copy too, elected with its vote, and would
-/// send it "everything" within milliseconds. The peer that has recognised this node needs the time to tell that leader.
-const OLDER_COPY_RECOVERY_MIN: Duration = Duration::from_secs(2);
+/// An older copy trusts its leader once the peer that has recognised the copy follows it too, or after this long. The leader
+/// may be another older copy, elected with this one's vote, and would send it "everything" before it is recognised itself.
+const WITNESS_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The state last reported to the transport and the log.
 #[derive(Default)]
@@ -20,6 +22,8 @@ pub(super) struct IdentityState {
     recovering: bool,
     /// How far this node's log may lack entries, as last logged.
     suspect: Option<Position>,
+    /// The leader of the peer that has recognised this node as an older copy, until that is this node's leader too.
+    leader_of_witness: Option<watch::Receiver<Option<(NodeId, Term)>>>,
 }
 
 impl Driver {
@@ -68,14 +72,33 @@ impl Driver {
         let why = match loss {
             DataLoss::OtherStore(_) => "with another store ID: this data directory was emptied or replaced",
             DataLoss::Incarnation(_) => {
-                let ticks = OLDER_COPY_RECOVERY_MIN.as_millis() / TICK.as_millis();
-                self.replica.delay_recovery(ticks as u32);
+                self.await_witness(NodeId::of(by));
                 "from a later start than this data directory remembers: it is an older copy"
             }
         };
         self.forget_promises(&format!(
             "{by} knows this node {why}. Data that this node acknowledged since then is missing"
         ));
+    }
+
+    /// Delays the end of a recovery that is about to begin: see [`WITNESS_TIMEOUT`].
+    fn await_witness(&mut self, witness: NodeId) {
+        if self.replica.core().suspect() != Some(Position::UNKNOWN_LOSS) {
+            let ticks = WITNESS_TIMEOUT.as_millis() / TICK.as_millis();
+            self.replica.delay_recovery(ticks as u32);
+            let members = self.parts.members.clone();
+            self.identity_state.leader_of_witness = Some(leader_of(members, witness, WITNESS_TIMEOUT));
+        }
+    }
+
+    /// Ends that delay once the witness follows the same leader.
+    pub(super) fn check_witness(&mut self) {
+        let core = self.replica.core();
+        let own = core.leader().map(|leader| (leader, core.term()));
+        let agrees = |leader: &mut watch::Receiver<_>| own.is_some() && *leader.borrow() == own;
+        if self.identity_state.leader_of_witness.take_if(agrees).is_some() {
+            self.replica.delay_recovery(0);
+        }
     }
 
     /// Handles the refusal of this process as the second one of its node: the first one gets data that this one lacks.

@@ -20,6 +20,7 @@ mod processes;
 mod receiving;
 mod renewals;
 mod snapshots;
+mod witness;
 
 pub(crate) use accept::PeerEndpoint;
 pub(crate) use dial::{AbortOnDrop, dial_members};
@@ -27,6 +28,7 @@ pub(crate) use frames::StreamCloser;
 pub(crate) use link_problems::quarantine_refusal;
 pub(crate) use members::{DataDir, DataLoss, Members, MembersError, host};
 pub(crate) use snapshots::send_snapshot;
+pub(crate) use witness::leader_of;
 
 use tokio::sync::{mpsc, oneshot};
 use tonic::Status;
