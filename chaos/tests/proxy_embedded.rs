@@ -3,9 +3,10 @@
 
 use std::io::ErrorKind;
 use std::net::SocketAddr;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use chaos::proxy::{Counters, CutMode, Embedded, FaultProxy, Stream, Toxic, ToxicKind};
+use testkit::Deadline;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpListener, TcpSocket, TcpStream};
 
@@ -50,14 +51,13 @@ impl Rig {
 
     /// Polls the counters until they fulfil the condition.
     async fn until(&self, what: &str, wanted: impl Fn(&Counters) -> bool) -> Counters {
-        let deadline = Instant::now() + Duration::from_secs(30);
+        let deadline = Deadline::start();
         loop {
             let counters = self.counters().await;
             if wanted(&counters) {
                 return counters;
             }
-            assert!(Instant::now() < deadline, "waited for {what}, have {counters:?}");
-            tokio::time::sleep(Duration::from_millis(1)).await;
+            tokio::time::sleep(deadline.pause(what, &counters)).await;
         }
     }
 }
@@ -340,11 +340,10 @@ async fn dropping_the_proxy_closes_all_connections_and_ports() {
         (read_to_end(client).await, read_to_end(server).await),
         (Vec::new(), Vec::new())
     );
-    let deadline = Instant::now() + Duration::from_secs(30);
+    let deadline = Deadline::start();
     for addr in [addr, api] {
         while TcpStream::connect(addr).await.is_ok() {
-            assert!(Instant::now() < deadline, "{addr} still listens");
-            tokio::time::sleep(Duration::from_millis(1)).await;
+            tokio::time::sleep(deadline.pause("the port to be closed", &addr)).await;
         }
     }
 }
@@ -372,15 +371,14 @@ async fn isolating_a_node_cuts_all_its_links_and_no_others() {
             assert_eq!(receive(server, 4).await, b"ping");
         }
     }
-    let deadline = Instant::now() + Duration::from_secs(30);
+    let deadline = Deadline::start();
     for link in links {
         loop {
             let up = proxy.counters(link).await.unwrap().unwrap().upstream;
             if (up.dropped_bytes, up.forwarded_bytes) == if of_n1.contains(&link) { (4, 0) } else { (0, 4) } {
                 break;
             }
-            assert!(Instant::now() < deadline, "{link}: {up:?}");
-            tokio::time::sleep(Duration::from_millis(1)).await;
+            tokio::time::sleep(deadline.pause("the bytes to be counted", &(link, up))).await;
         }
     }
     proxy.shutdown().await;

@@ -183,7 +183,6 @@ mod tests {
     #![allow(clippy::unwrap_used)]
 
     use std::process::Command;
-    use std::time::{Duration, Instant};
 
     use super::*;
 
@@ -196,13 +195,10 @@ mod tests {
         assert!(!pid.is_stopped());
         freezer.add(&pid);
         freezer.freeze();
-        let deadline = Instant::now() + Duration::from_secs(10);
-        while !pid.is_stopped() && Instant::now() < deadline {
-            std::thread::sleep(Duration::from_millis(10));
-        }
-        let was_stopped = pid.is_stopped();
+        testkit::eventually("the process to be suspended", || {
+            pid.is_stopped().then_some(()).ok_or("it runs")
+        });
         pid.signal_all(Signal::SIGKILL).unwrap();
         child.wait().unwrap();
-        assert!(was_stopped);
     }
 }
