@@ -16,7 +16,7 @@ use tokio::process::Command;
 use super::command::{failed, run};
 use super::running::{needless, port_problems};
 use super::{
-    AgentProgram, HostPipe, PlaceError, PlaceKind, Restart, RunningNodes, Tell, Tls, new_group_name,
+    AgentProgram, HostPipe, PlaceError, PlaceKind, Preview, Restart, RunningNodes, Tell, Tls, new_group_name,
 };
 use crate::target::{Installed, node_name};
 use crate::yaml::{Placed, Problem};
@@ -79,6 +79,38 @@ impl PlaceKind for Containers {
 
     fn tls(&self) -> Option<&Tls> {
         self.tls.as_ref()
+    }
+
+    fn preview(&self, hosts: usize) -> Preview {
+        let engine = self.engine().program();
+        let Some(running) = &self.running else {
+            let run = [engine, "run"].map(str::to_owned);
+            let run = [
+                &run[..],
+                &self.options.value,
+                std::slice::from_ref(&self.image.value),
+            ]
+            .concat();
+            return Preview {
+                hosts: (1..=hosts).map(|host| format!("new container {host}")).collect(),
+                steps: vec![format!(
+                    "start each container with `{}`, with this program mounted as its agent, and remove it afterwards",
+                    reports::shell_command(&run)
+                )],
+            };
+        };
+        Preview {
+            hosts: running
+                .iter()
+                .take(hosts)
+                .map(|name| format!("container {}", name.value))
+                .collect(),
+            steps: vec![
+                format!("go on only if `{engine}` shows the label `whitewater=allowed` on each container"),
+                "run this program as an agent in the network of each container, as root of this machine"
+                    .to_owned(),
+            ],
+        }
     }
 
     async fn prepare(

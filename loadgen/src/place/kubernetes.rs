@@ -26,7 +26,7 @@ use self::pod::NotRunning;
 use self::pods::Pods;
 use super::command::{failed, last_lines, run};
 use super::running::{needless, port_problems};
-use super::{AgentProgram, HostPipe, PlaceError, PlaceKind, Restart, RunningNodes, Tell, Tls};
+use super::{AgentProgram, HostPipe, PlaceError, PlaceKind, Preview, Restart, RunningNodes, Tell, Tls};
 use crate::yaml::{Placed, Problem};
 
 pub use self::names::{parse_image, parse_label};
@@ -118,6 +118,34 @@ impl PlaceKind for Kubernetes {
 
     fn tls(&self) -> Option<&Tls> {
         self.tls.as_ref()
+    }
+
+    fn preview(&self, hosts: usize) -> Preview {
+        let (image, place) = (&self.image.value, self.name());
+        let login = self.command_for_owner(&["--namespace", &self.namespace.value]);
+        let (name, consent, start) = match &self.running {
+            Some(labels) => (
+                format!("`{}` in {place}", labels.value),
+                "each of these pods",
+                format!(
+                    "add a container of `{image}` with NET_ADMIN to each pod, which stays in its description"
+                ),
+            ),
+            None => (
+                format!("the run in {place}"),
+                "the namespace",
+                format!("create a Job with a pod of `{image}` for each host, and delete it afterwards"),
+            ),
+        };
+        Preview {
+            hosts: (1..=hosts).map(|host| format!("pod {host} of {name}")).collect(),
+            steps: vec![
+                format!("use `{login}`"),
+                format!("go on only if {consent} has the label `whitewater: allowed`"),
+                start,
+                "copy this program into each of these containers, and run it as an agent".to_owned(),
+            ],
+        }
     }
 
     async fn prepare(

@@ -101,6 +101,9 @@ trait PlaceKind {
         None
     }
 
+    /// What `prepare` and the agents would do for so many hosts. This starts no program.
+    fn preview(&self, hosts: usize) -> Preview;
+
     /// Prepares so many hosts, or all if there are fewer. Dropping the future leaves nothing running. Later runs do
     /// not repeat what they find done.
     async fn prepare(
@@ -153,6 +156,12 @@ macro_rules! places {
                 }
             }
 
+            fn preview(&self, hosts: usize) -> Preview {
+                match self {
+                    $(PlaceFile::$name(place) => place.preview(hosts),)*
+                }
+            }
+
             async fn prepare(
                 &self,
                 program: AgentProgram,
@@ -197,6 +206,16 @@ pub struct HostSystem {
     pub os: Option<String>,
     /// Logical processors.
     pub cores: Option<u32>,
+}
+
+/// What using a place would do, as far as its file tells.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Preview {
+    /// The name of each host, or a description if it has none yet.
+    pub hosts: Vec<String>,
+    /// What would happen, with every command and option that the file contributes. Each completes "A run would …".
+    pub steps: Vec<String>,
 }
 
 impl Place {
@@ -254,6 +273,13 @@ impl Place {
     /// The number of hosts; `None` if there are as many as wanted, or only the place itself knows.
     pub fn hosts(&self) -> Option<usize> {
         self.file.hosts()
+    }
+
+    /// What using so many hosts would do. This starts no program, and connects to nothing.
+    pub fn preview(&self, hosts: usize) -> Preview {
+        let mut preview = self.file.preview(hosts);
+        preview.steps.extend(self.file.tls().map(Tls::preview));
+        preview
     }
 
     /// Prepares so many hosts for this program, or all if there are fewer. What takes long is announced with `tell`.

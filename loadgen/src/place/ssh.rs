@@ -19,7 +19,7 @@ use tokio::task::JoinSet;
 
 use self::login::Login;
 use self::running::Running;
-use super::{AgentProgram, HostPipe, HostSystem, PlaceError, PlaceKind, RunningNodes, Tell, Tls};
+use super::{AgentProgram, HostPipe, HostSystem, PlaceError, PlaceKind, Preview, RunningNodes, Tell, Tls};
 use crate::yaml::{Placed, Problem};
 
 /// `ssh` never asks anything.
@@ -96,6 +96,31 @@ impl PlaceKind for Ssh {
 
     fn tls(&self) -> Option<&Tls> {
         self.running.as_ref()?.tls.as_ref()
+    }
+
+    fn preview(&self, hosts: usize) -> Preview {
+        let login = [&["ssh".to_owned()], &self.options[..], &["HOST".to_owned()]].concat();
+        let mut steps = vec![
+            format!("log in to each host with `{}`", reports::shell_command(&login)),
+            "copy this program to `~/.cache/whitewater` there, where it stays, and run it as an agent"
+                .to_owned(),
+        ];
+        let folder = self.folder.as_ref();
+        steps.extend(folder.map(|folder| format!("keep its temporary files in `{}` there", folder.value)));
+        if let Some(running) = self.running() {
+            steps.push("go on only if each host has the file `/etc/whitewater-allowed`".to_owned());
+            let restart = running.restart.command();
+            steps.extend(restart.map(|command| format!("run `{command}` on a host whose node is down")));
+        }
+        Preview {
+            hosts: self
+                .hosts
+                .iter()
+                .take(hosts)
+                .map(|host| host.name.clone())
+                .collect(),
+            steps,
+        }
     }
 
     async fn prepare(

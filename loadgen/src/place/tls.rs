@@ -34,6 +34,17 @@ impl Tls {
         self.ca.place()
     }
 
+    /// For [`Preview::steps`](super::Preview::steps).
+    pub(super) fn preview(&self) -> String {
+        match &self.cert {
+            Some(cert) => format!(
+                "connect to the nodes with TLS, and the client certificate `{}`",
+                cert.value
+            ),
+            None => "connect to the nodes with TLS".to_owned(),
+        }
+    }
+
     /// Reads the certificates. `folder` is that of the file.
     pub(super) fn read(&self, folder: &Path) -> Result<NodeTls, Problem> {
         if let (Some(alone), None) | (None, Some(alone)) = (&self.cert, &self.key) {

@@ -1,8 +1,11 @@
 //! The copy of this program on a host, in `~/.cache/whitewater`. It is called `NAME-CHECKSUM`.
+//!
+//! It may be run as root, so it is used only if nobody else can have written it, and if it has the checksum in its name. Any other file of
+//! that name is replaced. The scripts have one line, no `!` and no backslash, because login shells differ in what they make of those.
 
 use std::fs::File;
 use std::io;
-use std::process::Stdio;
+use std::process::{Output, Stdio};
 use std::time::Duration;
 
 use tokio::process::Command;
@@ -20,6 +23,38 @@ const SSH_FAILED: i32 = 255;
 const NOT_STARTED: i32 = 126;
 /// The folder of the program on a host, for a shell.
 const CACHE: &str = "${XDG_CACHE_HOME:-$HOME/.cache}/whitewater";
+/// The exit code of the scripts if other users could replace the program.
+const NOT_PRIVATE: i32 = 77;
+/// Functions for all scripts:
+///
+/// * `look PATH` sets `mode`, `owner` and `group`, and does not follow a link.
+/// * `shared` tells whether others may write to what was looked at. A group with the name of the user has no other members.
+/// * `private` sets `folder` to the real path of the cache, which has to exist. It exits unless that belongs to this user, and no other
+///   user can rename it or a folder above it. Whoever can do that to the home folder has the login anyway.
+/// * `own FILE` tells whether this is a program that only this user can write.
+/// * `sum FILE` prints the checksum, or fails if the host has no program for that.
+const FUNCTIONS: [&str; 7] = [
+    r#"me=$(id -u)"#,
+    r#"look() { set -- $(ls -ldn "$1"); mode=$1; owner=$3; group=$4; }"#,
+    concat!(
+        r#"shared() { case $mode in ????????w*|?????w*+) true;; "#,
+        r#"?????w*) if [ "$group $(id -gn)" = "$(id -g) $(id -un)" ]; then false; fi;; *) false;; esac; }"#,
+    ),
+    r#"refuse() { echo "$1 $2" >&2; exit 77; }"#,
+    concat!(
+        r#"private() { real=$(cd -P "$folder" 2>/dev/null && pwd -P) || real=$folder; "#,
+        r#"for path in "$folder" "$real"; do look "$path"; "#,
+        r#"[ "$owner" = "$me" ] || refuse "$path" "belongs to user $owner"; done; "#,
+        r#"folder=$real; home=$(cd -P "$HOME" 2>/dev/null && pwd -P) || home=; path=${folder%/*}; "#,
+        r#"until [ -z "$path" ] || [ "$path" = "$home" ]; do look "$path"; "#,
+        r#"[ "$owner" = 0 ] || [ "$owner" = "$me" ] || refuse "$path" "belongs to user $owner"; "#,
+        r#"case $mode in ?????????[tT]*) ;; *) if shared; then refuse "$path" "can be written by other users"; fi;; esac; "#,
+        r#"path=${path%/*}; done; look "$folder"; "#,
+        r#"if shared; then chmod go-w "$folder" || refuse "$folder" "can be written by other users"; fi; }"#,
+    ),
+    r#"own() { [ -f "$1" ] && [ -x "$1" ] && look "$1" && [ "$owner" = "$me" ] && case $mode in -????-??-*) true;; *) false;; esac; }"#,
+    r#"sum() { set -- $({ sha256sum <"$1" || openssl dgst -sha256 -r <"$1"; } 2>/dev/null); [ $# -gt 0 ] && echo "$1"; }"#,
+];
 
 /// What the first login has found.
 #[derive(Debug)]
@@ -34,6 +69,14 @@ pub(super) fn for_login_shell(script: &str) -> String {
     format!("exec sh -c '{script}'")
 }
 
+/// These commands in one line, with [`FUNCTIONS`], `folder` for the cache, and `program` for the name of the copy.
+fn script(program: &str, commands: &[&str]) -> String {
+    let variables = format!(r#"folder="{CACHE}"; program="{program}""#);
+    [&FUNCTIONS[..], &[variables.as_str()], commands]
+        .concat()
+        .join("; ")
+}
+
 /// This program as it is running, even if its file was replaced, and its size.
 pub(super) fn open() -> io::Result<(File, u64)> {
     let file = File::open("/proc/self/exe")?;
@@ -45,7 +88,15 @@ pub(super) fn open() -> io::Result<(File, u64)> {
 pub(super) fn agent_script(program: &str, arguments: &[&str], folder: Option<&str>) -> String {
     let folder = folder.map(|folder| format!(" --folder {}", quoted(folder)));
     let arguments = arguments.join(" ") + &folder.unwrap_or_default();
-    format!(r#"exec "{CACHE}/{program}" {arguments}"#)
+    let check = r#"own "$folder/$program" || refuse "$folder/$program" "was removed or replaced since it was checked""#;
+    script(
+        program,
+        &[
+            "private",
+            check,
+            &format!(r#"exec "$folder/$program" {arguments}"#),
+        ],
+    )
 }
 
 /// A text in double quotes. It contains no backslashes.
@@ -60,13 +111,27 @@ fn quoted(text: &str) -> String {
     quoted + "\""
 }
 
-/// Describes the host, and succeeds if the program is there. That also marks the program as used.
+/// Describes the host, and succeeds if the program is there and can be trusted. That also marks the program as used.
 pub(super) fn search_script(program: &str) -> String {
-    format!(
-        r#"echo "$(nproc) $(uname -sr)"
-test -x "{CACHE}/{program}" || exit 1
-touch "{CACHE}/{program}" || true"#
-    )
+    let commands = [
+        r#"echo "$(nproc) $(uname -sr)""#,
+        r#"[ -d "$folder" ] || exit 1"#,
+        "private",
+        r#"own "$folder/$program" && [ "$(sum "$folder/$program")" = "${program##*-}" ] || exit 1"#,
+        r#"touch "$folder/$program" || true"#,
+    ];
+    script(program, &commands)
+}
+
+/// The error for a script that has exited with [`NOT_PRIVATE`].
+fn not_private(login: &Login, output: &Output) -> PlaceError {
+    PlaceError::Host {
+        host: login.host.clone(),
+        said: last_lines(output),
+        advice: "this program is not run from a folder in which somebody else could replace it: correct that, or set \
+                 XDG_CACHE_HOME for that user to a folder of their own"
+            .to_owned(),
+    }
 }
 
 /// Carries out [`search_script`].
@@ -78,6 +143,7 @@ pub(super) async fn search(login: &Login, mut command: Command) -> Result<Found,
     let has_program = match searched.status.code() {
         Some(0) => true,
         Some(1) => false,
+        Some(NOT_PRIVATE) => return Err(not_private(login, &searched)),
         _ => return Err(login.failed(last_lines(&searched))),
     };
     Ok(Found {
@@ -97,23 +163,28 @@ fn system(printed: &str) -> HostSystem {
 }
 
 /// Stores standard input as the program, and removes its other versions, which have the same name and another checksum,
-/// if they were not used for a week. The size is checked, because a connection that breaks looks like the end of the file.
+/// if they were not used for a week. The copy is checked before it runs, because a connection that breaks looks like the end of the file.
 pub(super) fn copy_script(program: &str, bytes: u64) -> String {
-    format!(
-        r#"set -eu
-umask 077
-folder="{CACHE}"
-new="$folder/new-$$"
-trap "rm -f \"$new\"" EXIT
-mkdir -p "$folder"
-cat > "$new"
-test "$(wc -c < "$new")" -eq {bytes}
-chmod 700 "$new"
-"$new" --version > /dev/null
-program="{program}"
-mv "$new" "$folder/$program"
-find "$folder" -name "${{program%-*}}-*" ! -name "$program" -mtime +7 -exec rm -f "{{}}" +"#
-    )
+    let commands = [
+        "set -e",
+        "umask 077",
+        r#"mkdir -p "$folder""#,
+        "private",
+        r#"new="$folder/new-$$""#,
+        r#"clean() { rm -rf "$new"; }"#,
+        "clean",
+        "trap clean EXIT",
+        r#"cat > "$new""#,
+        &format!(r#"test "$(wc -c < "$new")" -eq {bytes}"#),
+        r#"found=$(sum "$new") || found=${program##*-}"#,
+        r#"[ "$found" = "${program##*-}" ] || { echo "the copy has the wrong checksum $found" >&2; exit 1; }"#,
+        r#"chmod 700 "$new""#,
+        r#""$new" --version > /dev/null"#,
+        r#"if [ -d "$folder/$program" ]; then rm -rf "$folder/$program"; fi"#,
+        r#"mv -f "$new" "$folder/$program""#,
+        r#"find "$folder" -name "${program%-*}-*" -mtime +7 -exec rm -f "{}" +"#,
+    ];
+    script(program, &commands)
 }
 
 /// Carries out [`copy_script`].
@@ -122,13 +193,15 @@ pub(super) async fn copy(login: &Login, mut command: Command) -> Result<(), Plac
     let advice = match copied.status.code() {
         Some(0) => return Ok(()),
         Some(SSH_FAILED) => return Err(login.failed(last_lines(&copied))),
+        Some(NOT_PRIVATE) => return Err(not_private(login, &copied)),
         Some(NOT_STARTED) => {
             "no program can be started in `~/.cache/whitewater` there, perhaps because its file system is mounted \
-             with `noexec`: set XDG_CACHE_HOME for that user to another folder, for example in /etc/environment"
+             with `noexec`: set XDG_CACHE_HOME for that user to another folder of their own, for example with `SetEnv` in the \
+             configuration of `sshd`"
         }
         _ => {
             "this program is copied to `~/.cache/whitewater` there, which has to be possible: make room, or set \
-             XDG_CACHE_HOME for that user to another folder, for example in /etc/environment"
+             XDG_CACHE_HOME for that user to another folder of their own, for example with `SetEnv` in the configuration of `sshd`"
         }
     };
     Err(failed(&login.host, &copied, advice))
@@ -138,8 +211,9 @@ pub(super) async fn copy(login: &Login, mut command: Command) -> Result<(), Plac
 mod tests {
     #![allow(clippy::unwrap_used)]
 
-    use std::fs;
+    use std::fs::{self, Permissions};
     use std::io::Write;
+    use std::os::unix::fs::{PermissionsExt, symlink};
     use std::path::Path;
     use std::time::SystemTime;
 
@@ -147,6 +221,9 @@ mod tests {
 
     /// A program that does nothing.
     const PROGRAM: &[u8] = b"#!/bin/sh\n";
+
+    /// Its name on a host.
+    const NAME: &str = "chaos-a8076d3d28d21e02012b20eaf7dbf75409a6277134439025f282e368e3305abf";
 
     fn login() -> Login {
         Login::new("db1", &[])
@@ -162,14 +239,14 @@ mod tests {
 
     /// Copies these bytes as the program, if it is missing.
     async fn install(given: &[u8], cache: &Path) -> Result<(), PlaceError> {
-        let found = search(&login(), run_here(&search_script("chaos-new"), cache)).await?;
+        let found = search(&login(), run_here(&search_script(NAME), cache)).await?;
         assert!(found.system.os.is_some_and(|os| os.starts_with("Linux ")));
         if found.has_program {
             return Ok(());
         }
         let mut file = tempfile::NamedTempFile::new().unwrap();
         file.write_all(given).unwrap();
-        let mut command = run_here(&copy_script("chaos-new", PROGRAM.len() as u64), cache);
+        let mut command = run_here(&copy_script(NAME, PROGRAM.len() as u64), cache);
         command.stdin(file.reopen().unwrap());
         copy(&login(), command).await
     }
@@ -202,21 +279,84 @@ mod tests {
         assert_eq!(names_in(&folder), ["chaos-old", "chaos-other", "loadgen-old"]);
 
         install(PROGRAM, cache).await.unwrap();
-        assert_eq!(names_in(&folder), ["chaos-new", "chaos-other", "loadgen-old"]);
+        assert_eq!(names_in(&folder), [NAME, "chaos-other", "loadgen-old"]);
         // It is there, so nothing is copied.
         install(&[], cache).await.unwrap();
-        assert_eq!(fs::read(folder.join("chaos-new")).unwrap(), PROGRAM);
+        assert_eq!(fs::read(folder.join(NAME)).unwrap(), PROGRAM);
     }
 
     #[tokio::test]
     async fn a_program_that_is_used_is_not_old() {
         let cache = tempfile::tempdir().unwrap();
         install(PROGRAM, cache.path()).await.unwrap();
-        let program = cache.path().join("whitewater/chaos-new");
+        let program = cache.path().join("whitewater").join(NAME);
         let long_ago = SystemTime::UNIX_EPOCH;
         File::open(&program).unwrap().set_modified(long_ago).unwrap();
         install(&[], cache.path()).await.unwrap();
         assert!(fs::metadata(&program).unwrap().modified().unwrap() > long_ago);
+    }
+
+    fn set_mode(path: &Path, mode: u32) {
+        fs::set_permissions(path, Permissions::from_mode(mode)).unwrap();
+    }
+
+    #[tokio::test]
+    async fn a_copy_that_is_not_what_its_name_says_is_replaced() {
+        let cache = tempfile::tempdir().unwrap();
+        let (cache, folder) = (cache.path(), cache.path().join("whitewater"));
+        let (program, elsewhere) = (folder.join(NAME), cache.join("elsewhere"));
+        install(PROGRAM, cache).await.unwrap();
+        fs::copy(&program, &elsewhere).unwrap();
+        let damages: [&dyn Fn(); 5] = [
+            &|| fs::write(&program, "").unwrap(),
+            // As long as the right one.
+            &|| fs::write(&program, "exit 9 #.\n").unwrap(),
+            &|| set_mode(&program, 0o777),
+            &|| {
+                fs::remove_file(&program)
+                    .and(symlink(&elsewhere, &program))
+                    .unwrap()
+            },
+            &|| fs::remove_file(&program).and(fs::create_dir(&program)).unwrap(),
+        ];
+        for (number, damage) in damages.iter().enumerate() {
+            damage();
+            set_mode(&folder, 0o777);
+            install(PROGRAM, cache).await.unwrap();
+            let mode = |path: &Path| fs::symlink_metadata(path).unwrap().permissions().mode();
+            assert_eq!(
+                (mode(&program), mode(&folder) & 0o022),
+                (0o100_700, 0),
+                "{number}"
+            );
+            assert_eq!(fs::read(&program).unwrap(), PROGRAM, "{number}");
+        }
+        fs::remove_file(&program).unwrap();
+        let error = install(b"exit 9 #.\n", cache).await.unwrap_err().to_string();
+        assert!(error.contains("wrong checksum") && !program.exists(), "{error}");
+    }
+
+    #[tokio::test]
+    async fn nothing_is_run_from_a_folder_that_others_could_replace() {
+        let cache = tempfile::tempdir().unwrap();
+        let cache = &cache.path().canonicalize().unwrap();
+        let start_agent = async || {
+            run(&mut run_here(&agent_script(NAME, &[], None), cache))
+                .await
+                .unwrap()
+        };
+        // As in `/var/tmp`, where only its owner can rename a folder.
+        set_mode(cache, 0o1777);
+        install(PROGRAM, cache).await.unwrap();
+        assert!(start_agent().await.status.success());
+        set_mode(cache, 0o777);
+        let expected = format!("{} can be written by other users", cache.display());
+        let error = install(PROGRAM, cache).await.unwrap_err().to_string();
+        assert!(
+            error.contains(&expected) && error.contains("XDG_CACHE_HOME"),
+            "{error}"
+        );
+        assert_eq!(last_lines(&start_agent().await), expected);
     }
 
     #[tokio::test]
@@ -251,10 +391,8 @@ mod tests {
     #[tokio::test]
     async fn the_folder_of_an_agent_can_have_any_name() {
         let folder = r#"/my "data"/$HOME/`id`"#;
-        let script = agent_script("chaos-new", &["agent"], Some(folder));
-        let words = script
-            .strip_prefix(&format!(r#"exec "{CACHE}/chaos-new" "#))
-            .unwrap();
+        let script = agent_script(NAME, &["agent"], Some(folder));
+        let (_, words) = script.split_once(r#"exec "$folder/$program" "#).unwrap();
         let mut command = run_here(&format!(r#"printf "%s\n" {words}"#), Path::new("/nowhere"));
         let output = run(&mut command).await.unwrap();
         let printed = String::from_utf8(output.stdout).unwrap();
