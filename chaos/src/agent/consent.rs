@@ -39,7 +39,7 @@ impl Consent {
 /// Whether an order begins something with a store that somebody else has started.
 fn needs_consent(order: &Order) -> bool {
     match order {
-        Order::FindStore(_) => true,
+        Order::Lock { .. } | Order::FindStore(_) => true,
         // The end of all redirects is always allowed.
         Order::Redirect(redirects) => !redirects.is_empty(),
         Order::Node {
@@ -102,6 +102,10 @@ mod tests {
         let file = folder.path().join("allowed");
         let (by_file, seen) = (Consent::File(file.clone()), Consent::Seen);
         let disturbing = [
+            Order::Lock {
+                ports: store.ports.clone(),
+                holder: String::new(),
+            },
             Order::FindStore(store.clone()),
             Order::Redirect(vec![redirect]),
             prepare(Some(store)),

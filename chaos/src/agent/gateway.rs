@@ -19,6 +19,7 @@ use tokio::task::JoinSet;
 
 use super::greeting::{self, connect_through, round_trip_to};
 use crate::remote::{Destination, Forward, Gateway, accept_connections, join_connections, own_network};
+use crate::sockets::Callers;
 
 /// Callers that may be in their greeting at the same time, so that strangers cannot use up the file descriptors.
 const GREETINGS_MAX: usize = 256;
@@ -29,6 +30,8 @@ pub(super) struct Network {
     /// The token of all gateways; empty until the one of this host is open.
     token: Mutex<Arc<str>>,
     node_ports: NodePorts,
+    /// Who may use the forwarded ports.
+    pub(super) callers: Callers,
     /// The listeners, with their connections.
     listeners: Mutex<JoinSet<()>>,
 }
@@ -89,8 +92,9 @@ impl Network {
         }
         let token = lock(&self.token).clone();
         for (listener, to) in listeners {
-            let token = Arc::clone(&token);
-            let forward = move |caller, _| forward_connection(caller, to.clone(), Arc::clone(&token));
+            let (token, callers) = (Arc::clone(&token), self.callers.clone());
+            let forward =
+                move |caller, _| forward_connection(caller, to.clone(), Arc::clone(&token), callers.clone());
             lock(&self.listeners).spawn(accept_connections(listener, forward));
         }
         Ok(())
@@ -172,7 +176,10 @@ impl Gate {
     }
 }
 
-async fn forward_connection(caller: TcpStream, to: Destination, token: Arc<str>) {
+async fn forward_connection(caller: TcpStream, to: Destination, token: Arc<str>, callers: Callers) {
+    if !callers.admit(&caller) {
+        return;
+    }
     let callee = connect(to, &token).await;
     join_connections(caller, callee).await;
 }

@@ -16,6 +16,7 @@ mod nodes;
 mod packet_filter;
 mod restart;
 mod run;
+mod run_lock;
 mod running_process;
 mod running_store;
 mod server;

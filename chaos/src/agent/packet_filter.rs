@@ -18,6 +18,8 @@ use super::gateway::host_addresses;
 use super::listener::hosts_connected_at;
 use crate::remote::Redirect;
 
+/// What the names of all these tables begin with.
+pub(super) const TABLE_PREFIX: &str = "whitewater-";
 /// Time for `nft` to create the table.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(5);
 /// In the list of a table, the line that says that it belongs to a process.
@@ -51,7 +53,7 @@ impl PacketFilter {
             let connected = hosts_connected_at(port);
             check_coverage(&redirects, port, connected.into_iter())?;
         }
-        let name = format!("whitewater-{}", std::process::id());
+        let name = format!("{TABLE_PREFIX}{}", std::process::id());
         let commands = format!("{}\nlist table ip {name}\n", table(&name, &redirects));
         let nft = start(Command::new("nft").arg("-i"), &commands).await?;
         *self.lock() = Some(nft);

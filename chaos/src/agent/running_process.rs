@@ -15,6 +15,7 @@ use tokio::time::{Instant, sleep, timeout};
 
 use super::foreign_process::ForeignProcess;
 use super::healer::{Healer, after_end_of};
+use super::listener::ListenerError;
 use super::nodes::json;
 use super::restart::Restart;
 use super::running_store::{self, NoStore};
@@ -184,8 +185,15 @@ impl RunningProcess {
                 return Err(self.error(&format!("cannot be started again: {failure}")));
             }
             if Instant::now() > deadline {
-                let what = format!("has not come back within {limit:?}: {problem}");
-                return Err(self.crash(&what));
+                let what = match (&self.store.restart, &problem) {
+                    (Some(command), NoStore::NotFound(ListenerError::Closed { port })) => format!(
+                        "does not listen on port {port} within {limit:?} after `{command}`; see its log, and check `restart` in \
+                         the file given with --on"
+                    ),
+                    _ => format!("has not come back within {limit:?}: {problem}"),
+                };
+                // The command may be wrong, so the store is not to blame.
+                return Err(self.error(&what));
             }
             sleep(POLL_INTERVAL).await;
         }
@@ -349,6 +357,10 @@ impl RunningProcess {
         // In a thread of its own: it reads many files, and this one forwards all connections.
         let found = spawn_blocking(move || running_store::look(&store)).await;
         let (process, addresses) = found.unwrap_or_else(|panic| resume_unwind(panic.into_panic()))?;
+        if !self.addresses.is_empty() && addresses != self.addresses {
+            let (before, now) = (self.addresses.clone(), addresses);
+            return Err(NoStore::Moved { before, now });
+        }
         (self.process, self.addresses) = (Some(process), addresses);
         Ok(())
     }

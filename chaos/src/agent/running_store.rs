@@ -39,4 +39,12 @@ pub(super) enum NoStore {
     NotFound(#[from] ListenerError),
     #[error(transparent)]
     OutOfReach(#[from] ProcessError),
+    #[error(
+        "the process at its ports listens at {now:?}, and no longer at {before:?}; end it, and check that `restart` in the file \
+         given with --on starts the store with its own settings"
+    )]
+    Moved {
+        before: Vec<SocketAddrV4>,
+        now: Vec<SocketAddrV4>,
+    },
 }

@@ -27,6 +27,7 @@ use super::fetch::read_files;
 use super::gateway::Network;
 use super::nodes::{Job, NodeRequest, json};
 use super::packet_filter::PacketFilter;
+use super::run_lock::RunLock;
 use super::running_store;
 use crate::cluster::Freezer;
 use crate::proxy::{Embedded, ProxyError, carry_out};
@@ -65,6 +66,7 @@ pub(super) struct Host {
     /// Leads the connections of a store that somebody else has started through the proxies.
     pub(super) packet_filter: PacketFilter,
     consent: Consent,
+    run_lock: RunLock,
     /// They exist since the gateway is open.
     proxies: OnceLock<Embedded>,
     /// Watches the disk with the data of the nodes, if files can be created there.
@@ -88,25 +90,28 @@ impl Host {
             network: Network::default(),
             packet_filter: PacketFilter::default(),
             consent,
+            run_lock: RunLock::default(),
             proxies: OnceLock::new(),
             nodes,
             exits,
         }
     }
 
-    /// Closes the proxies, the gateway and all forwarded ports.
+    /// Closes the proxies, the gateway and all forwarded ports, and lets the next run begin.
     pub(super) async fn close(&self) {
         if let Some(proxies) = self.proxies.get() {
             proxies.shutdown().await;
         }
         self.network.close().await;
+        self.run_lock.release().await;
     }
 
     async fn carry_out(&self, order: Order) -> Result<Value, Status> {
         self.consent.check(&order).map_err(|error| refusal(&error))?;
         match order {
             Order::OpenGateway { token, address, seed } => {
-                self.proxies.get_or_init(|| Embedded::new(seed));
+                self.proxies
+                    .get_or_init(|| Embedded::admitting(self.network.callers.clone(), seed));
                 let opened = self.network.open_gateway(token, address).await;
                 opened.map(json).map_err(|error| refusal(&error))
             }
@@ -119,6 +124,12 @@ impl Host {
             Order::Forward(forwards) => {
                 let forwarded = self.network.forward(forwards).await;
                 forwarded.map(json).map_err(|error| refusal(&error))
+            }
+            Order::Lock { ports, holder } => {
+                // Not for nodes that an agent starts: they may run as another user, and listen on the loopback interface themselves.
+                self.network.callers.restrict();
+                let locked = self.run_lock.acquire(&ports, &holder).await;
+                locked.map(json).map_err(|error| refusal(&error))
             }
             Order::FindStore(store) => {
                 let found = running_store::find(&store);

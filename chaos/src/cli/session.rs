@@ -19,7 +19,7 @@ use super::run::{RunArgs, options};
 use super::selection::SelectedScenario;
 use super::{next_steps, print_stderr, print_stdout};
 use crate::place::Place;
-use crate::runner::{SCENARIO_FILE, run_in};
+use crate::runner::{SCENARIO_FILE, abort_notice, run_in};
 use crate::scenario::Scenario;
 use crate::suite::{Collection, Ended};
 
@@ -67,6 +67,8 @@ struct Session<'a> {
     verdicts: Vec<Verdict>,
     /// Some results could not be written or printed.
     has_output_error: bool,
+    /// Set once a run was aborted to spare its cluster. No other one follows.
+    abort_notice: Option<String>,
 }
 
 /// Where the folders of the runs are.
@@ -142,6 +144,7 @@ impl<'a> Session<'a> {
             collection: Collection::new(name, &labels, planned, command, rfc3339(unix_time_ms())),
             verdicts: Vec::new(),
             has_output_error: false,
+            abort_notice: None,
         })
     }
 
@@ -151,7 +154,7 @@ impl<'a> Session<'a> {
             for number in 0..entry.seeds.len() {
                 let outcome = self.run_one(scenario, entry, number).await;
                 let enough = self.arguments.fail_fast && outcome >= Outcome::Error;
-                if enough || *self.interrupt.borrow() {
+                if enough || self.abort_notice.is_some() || *self.interrupt.borrow() {
                     return;
                 }
             }
@@ -170,6 +173,7 @@ impl<'a> Session<'a> {
         print_stderr(&format!("{name}: {} (seed {seed})", folder.display()));
         let started = Instant::now();
         let (command, verdict) = self.execute(selected, &folder, seed, name).await;
+        self.abort_notice = abort_notice(&folder);
         let mut verdict = verdict.unwrap_or_else(|error| error_verdict(&*error));
         let record = self.print_result(&folder, &verdict).unwrap_or_else(|error| {
             print_stderr(&format!("error: {}: {error}", selected.label));
@@ -304,6 +308,7 @@ impl<'a> Session<'a> {
         let (printed, appended) = (self.print_summary(), self.append_summary());
         self.report_failure(printed);
         self.report_failure(appended);
+        self.abort_notice.iter().for_each(|notice| print_stderr(notice));
         let suite = self.collection.suite();
         let least = if self.has_output_error {
             Outcome::Error

@@ -69,7 +69,7 @@ pub(crate) fn usual_answer(order: &Order, network: &str) -> Value {
         }
         Order::TryGateways(others) => json!(vec![Ok::<_, String>(Duration::ZERO); others.len()]),
         Order::BusyPorts(_) => json!([]),
-        Order::Forward(_) | Order::Redirect(_) => Value::Null,
+        Order::Forward(_) | Order::Lock { .. } | Order::Redirect(_) => Value::Null,
         // All others have no result.
         Order::Proxy(order) => order["CreateAt"][1].clone(),
         Order::Node { .. } => json!(NodeReport {

@@ -31,6 +31,8 @@ pub struct Hosts {
     agents: Vec<Agent>,
     /// Where the other hosts reach each.
     pub(super) gateways: Vec<SocketAddr>,
+    /// That of each: the same for all runs, whatever they call the host.
+    pub(super) networks: Vec<String>,
     timings: Vec<HostTiming>,
     /// From each host to each other one.
     distances: Vec<Distance>,
@@ -76,6 +78,7 @@ impl Hosts {
         let mut hosts = Hosts {
             agents,
             gateways: Vec::new(),
+            networks: Vec::new(),
             timings: Vec::new(),
             distances: Vec::new(),
             running: None,
@@ -106,6 +109,7 @@ impl Hosts {
         let mut networks = vec![(THIS_MACHINE.to_owned(), own_network())];
         for connected in at_once(connects).await {
             let (gateway, timing) = connected?;
+            self.networks.push(gateway.network.clone());
             networks.push((timing.host.clone(), gateway.network));
             self.gateways.push(gateway.address);
             self.timings.push(timing);

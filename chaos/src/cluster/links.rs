@@ -7,9 +7,10 @@ use std::time::Duration;
 use loadgen::target::{NodeSpec, node_name};
 
 use super::peer_router::PeerRoute;
-use super::{Cluster, ClusterError, sockets};
+use super::{Cluster, ClusterError};
 use crate::proxy::Stream;
 use crate::proxy::{FaultProxy, ProxyError};
+use crate::sockets;
 use crate::store::Store;
 
 /// A link with its proxy.

@@ -23,8 +23,9 @@ use super::control::Control;
 use super::data_copy::FolderCopy;
 use super::freezer::SharedPid;
 use super::groups::ProcessGroups;
-use super::{ClusterError, Exit, sockets};
+use super::{ClusterError, Exit};
 use crate::remote::TimedAnswer;
+use crate::sockets;
 use crate::store::{ProbeConnection, Protocol, SAMPLE_TIMEOUT, StoreKind};
 
 /// Environment variable of every node and its child processes: the absolute path of the cluster's folder.

@@ -25,6 +25,7 @@ mod joining_nodes;
 mod links;
 mod local_files;
 mod local_process;
+mod members;
 mod node_names;
 mod order_queue;
 mod peer_router;
@@ -34,7 +35,6 @@ mod relocation;
 mod remote_process;
 mod running_cluster;
 mod shutdown;
-mod sockets;
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -128,6 +128,8 @@ pub struct Cluster {
     /// Set if the nodes run on other hosts.
     deployment: Option<Deployment>,
     names: NodeNames,
+    /// The name or id in its cluster of each node that somebody else has started, if it tells.
+    identities: Vec<Option<String>>,
     encryption: Encryption,
 }
 
@@ -185,6 +187,7 @@ impl Cluster {
             disks,
             deployment,
             names: NodeNames::default(),
+            identities: Vec::new(),
             encryption: Encryption::default(),
         })
     }

@@ -21,9 +21,10 @@ use std::sync::{Arc, Mutex, PoisonError};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::task::{JoinSet, spawn_blocking};
 
+use super::ClusterError;
 use super::freezer::SharedPid;
-use super::{ClusterError, sockets};
 use crate::remote::{accept_connections, join_connections};
+use crate::sockets;
 
 /// Where to forward the connections of one node.
 #[derive(Clone)]

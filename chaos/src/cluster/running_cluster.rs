@@ -14,10 +14,12 @@ use std::time::Duration;
 
 use loadgen::place::NodeTls;
 use loadgen::target::NodeSpec;
+use reports::record::{rfc3339, unix_time_ms};
 use tokio::time::timeout;
 
 use super::{Cluster, ClusterError, Hosts, Link, NodeNames};
 use crate::remote::{Destination, Forward, FoundStore, Order, Redirect, RunningStore};
+use crate::store::Introduction;
 
 /// Time for a node to say what it calls itself. It has responded before.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(5);
@@ -33,7 +35,7 @@ pub(super) struct RunningCluster {
 }
 
 impl Hosts {
-    /// Looks for a node of a cluster that runs already, on all hosts at once. After an error, nothing is left running but that cluster.
+    /// Locks a cluster that runs already against other runs, and looks for its node on each host. After an error, nothing is left running but that cluster.
     /// `tls` is for its clients.
     pub(crate) async fn find_stores(
         mut self,
@@ -53,12 +55,31 @@ impl Hosts {
     }
 }
 
+/// Locks the store on all hosts. All runs do so in the same order, so that of two which begin at once, one gets all locks.
+async fn lock(hosts: &Hosts, store: &RunningStore) -> Result<(), ClusterError> {
+    let user = std::env::var("USER").map(|user| format!(" of {user}"));
+    let user = user.unwrap_or_default();
+    let machine = std::fs::read_to_string("/proc/sys/kernel/hostname").unwrap_or_default();
+    let (process, since) = (std::process::id(), rfc3339(unix_time_ms()));
+    let order = Order::Lock {
+        ports: store.ports.clone(),
+        holder: format!("process {process}{user} on {}, since {since}", machine.trim()),
+    };
+    let mut agents: Vec<_> = hosts.networks.iter().zip(hosts.agents()).collect();
+    agents.sort_by_key(|(network, _)| *network);
+    for (_, agent) in agents {
+        agent.execute::<()>(order.clone()).await?;
+    }
+    Ok(())
+}
+
 impl RunningCluster {
     async fn find(
         hosts: &Hosts,
         store: RunningStore,
         tls: Option<NodeTls>,
     ) -> Result<RunningCluster, ClusterError> {
+        lock(hosts, &store).await?;
         let found = hosts.order_all::<FoundStore>(|_| Order::FindStore(store.clone()));
         let mut found = found.await?;
         for (found, gateway) in found.iter_mut().zip(&hosts.gateways) {
@@ -111,11 +132,11 @@ impl RunningCluster {
 
 impl Cluster {
     /// Whether the nodes have to survive the run, because somebody else has started them.
-    pub(super) fn must_survive(&self) -> bool {
+    pub(crate) fn must_survive(&self) -> bool {
         self.hosts().is_some_and(|hosts| hosts.running.is_some())
     }
 
-    /// Puts the proxies between the nodes that run already, and waits until they respond.
+    /// Finds the nodes that run already, and checks that they are one cluster. Nothing is done to them.
     pub(super) async fn join_running(&mut self) -> Result<(), ClusterError> {
         let plan = self.plan.clone();
         for node in 0..plan.seats.len() {
@@ -123,7 +144,17 @@ impl Cluster {
             self.nodes.push(process);
         }
         self.encryption = self.find_encryption().await?;
-        self.names = self.ask_for_names().await?;
+        let introductions = self.ask_for_names().await?;
+        let identity = |node: &Option<(Introduction, String)>| Some(node.as_ref()?.0.name.clone());
+        self.identities = introductions.iter().map(identity).collect();
+        // Unless all of them say something, they cannot be compared.
+        let all: Option<Vec<_>> = introductions.into_iter().collect();
+        self.names = NodeNames::new(all.unwrap_or_default()).map_err(ClusterError::NotOneCluster)?;
+        Ok(())
+    }
+
+    /// Puts the proxies between the nodes that run already, and waits until they respond.
+    pub(crate) async fn intercept_links(&mut self) -> Result<(), ClusterError> {
         self.redirect_through(&self.links).await?;
         for node in &mut self.nodes {
             node.ready().await?;
@@ -131,8 +162,8 @@ impl Cluster {
         Ok(())
     }
 
-    /// Asks the nodes that run already what they call themselves, and checks that they are one whole cluster.
-    async fn ask_for_names(&self) -> Result<NodeNames, ClusterError> {
+    /// Asks the nodes that run already what they call themselves. Each answer has the name of the node in the run.
+    async fn ask_for_names(&self) -> Result<Vec<Option<(Introduction, String)>>, ClusterError> {
         let mut introductions = Vec::new();
         for node in &self.nodes {
             let (name, address) = self.observed(node);
@@ -147,9 +178,7 @@ impl Cluster {
                 Err(what) => return Err(ClusterError::Process { node: name, what }),
             }
         }
-        // Unless all of them say something, they cannot be compared.
-        let all: Option<Vec<_>> = introductions.into_iter().collect();
-        NodeNames::new(all.unwrap_or_default()).map_err(ClusterError::NotOneCluster)
+        Ok(introductions)
     }
 
     /// Lets the nodes that run already connect to each other through the proxies of these links, and directly where there is none.
@@ -249,7 +278,9 @@ mod tests {
 
     async fn start(hosts: &Arc<Hosts>, folder: &Path) -> Cluster {
         let proxy = FaultProxy::on_hosts(1, hosts.agents().to_vec());
-        Cluster::start(&etcd_on(hosts, folder), proxy).await.unwrap()
+        let mut cluster = Cluster::start(&etcd_on(hosts, folder), proxy).await.unwrap();
+        cluster.intercept_links().await.unwrap();
+        cluster
     }
 
     /// The orders of one host.
@@ -304,8 +335,9 @@ mod tests {
         cluster.freezer().freeze();
         cluster.hold_still().await.unwrap();
         cluster.kill_all().await;
-        let mut failed = cluster.release_nodes().await;
-        failed.extend(cluster.shutdown().await);
+        let released = cluster.release_nodes().await;
+        assert!(released.is_empty(), "{released:?}");
+        let failed = cluster.shutdown().await;
         assert!(failed.is_empty(), "{failed:?}");
         for host in 0..3 {
             let orders = orders_of(host, &orders);

@@ -38,24 +38,55 @@ impl Cluster {
     }
 
     /// Lets nodes of somebody else go on as before the run, and forgets them: they connect to each other directly, and those that a fault
-    /// has suspended or ended run again. Clients still reach them. Returns an error for each node that does not respond.
-    pub(crate) async fn release_nodes(&mut self) -> Vec<ClusterError> {
+    /// has suspended or ended run again. Clients still reach them. Returns each error, with what the owner has
+    /// to do if it has left a node without serving.
+    pub(crate) async fn release_nodes(&mut self) -> Vec<(ClusterError, Option<String>)> {
         if !self.must_survive() || self.nodes.is_empty() {
             return Vec::new();
         }
         // First, because some only start if they reach the others.
         let connected = self.redirect_through(&[]).await;
-        let mut failed: Vec<ClusterError> = connected.err().into_iter().collect();
-        for mut node in std::mem::take(&mut self.nodes) {
-            failed.extend(node.end().await.err());
+        let mut failed: Vec<_> = connected.err().map(|error| (error, None)).into_iter().collect();
+        for number in 0..self.nodes.len() {
+            let node = &mut self.nodes[number];
+            let Err(mut error) = node.end().await else {
+                continue;
+            };
+            // A crash that nobody knew of does not tell whether the node has been healed since.
+            if error.is_crash() {
+                let second = node.end().await;
+                failed.push((error, None));
+                let Err(second) = second else { continue };
+                error = second;
+            }
+            let (runs, name) = (node.runs(), self.member_name(number));
+            let repair = match &error {
+                ClusterError::Agent(_) => format!("{name} is out of reach: check there that it runs"),
+                _ if runs => format!("{name} does not respond: see its log there"),
+                _ => format!("{name} is down: start it there by hand"),
+            };
+            failed.push((error, Some(repair)));
         }
+        // After all were started, since they may only respond with a quorum.
+        for number in 0..self.nodes.len() {
+            if self.nodes[number].runs()
+                && let Err(error) = self.check_identity(number).await
+            {
+                let name = self.member_name(number);
+                let repair =
+                    format!("{name} is down: end the process at its ports, and start it there by hand");
+                failed.push((error, Some(repair)));
+            }
+        }
+        self.nodes.clear();
         failed
     }
 
     /// Stops all nodes, gracefully if possible, and then deletes the proxies. Returns an error for each node that did not stop
     /// cleanly, and one if proxies are left.
     pub async fn shutdown(&mut self) -> Vec<ClusterError> {
-        let mut failed = self.release_nodes().await;
+        let released = self.release_nodes().await.into_iter();
+        let mut failed: Vec<ClusterError> = released.map(|(error, _)| error).collect();
         for node in self.nodes.iter_mut().chain(&mut self.joining_nodes) {
             failed.extend(node.end().await.err());
         }

@@ -11,6 +11,8 @@ use crate::testbed::{Result, Testbed};
 
 pub(crate) struct FaultRunner {
     pub(crate) injector: Injector,
+    /// Whether the first error aborts the run: see [`FaultRunner::for_shared_cluster`].
+    aborts: bool,
 }
 
 /// The progress of a fault.
@@ -42,6 +44,16 @@ impl FaultRunner {
     pub(crate) fn new(seed: u64) -> FaultRunner {
         FaultRunner {
             injector: Injector::new(seed),
+            aborts: false,
+        }
+    }
+
+    /// The same for a cluster that others use. It injects nothing more after the first fault that cannot be injected or healed, nor once a
+    /// node is down unexpectedly, and [aborts](crate::testbed::RunErrors::abort) the run: the next fault might take the majority for good.
+    pub(crate) fn for_shared_cluster(seed: u64) -> FaultRunner {
+        FaultRunner {
+            aborts: true,
+            ..FaultRunner::new(seed)
         }
     }
 
@@ -54,7 +66,7 @@ impl FaultRunner {
         report: impl Fn(FaultProgress),
     ) {
         let mut schedule = Schedule::new(plan, length);
-        loop {
+        while !self.must_abort(testbed) {
             let now = elapsed(testbed, begin);
             let monitor = testbed.monitor();
             match schedule.next(now, |condition| monitor.holds(condition)) {
@@ -91,16 +103,36 @@ impl FaultRunner {
                 }
             }
         }
+        if self.must_abort(testbed) {
+            return;
+        }
         for number in schedule.waiting() {
             let why = condition_never_held(&plan[number]);
             self.injector.give_up(testbed.now(), number, &plan[number], why);
         }
     }
 
+    fn must_abort(&self, testbed: &mut impl Testbed) -> bool {
+        if !self.aborts {
+            return false;
+        }
+        let errors = testbed.errors();
+        if let Some(outage) = errors.first_outage() {
+            errors.abort(format!(
+                "a further fault could cost the majority, after this: {outage}"
+            ));
+        }
+        errors.abort_reason().is_some()
+    }
+
     /// Heals all faults that are still in force.
     pub(crate) async fn heal_all(&mut self, testbed: &mut impl Testbed) {
         for error in self.injector.heal_all(testbed).await {
-            testbed.errors().add(&error, "not all faults could be healed");
+            let doing = "not all faults could be healed";
+            if self.aborts {
+                testbed.errors().abort(format!("{doing}: {error}"));
+            }
+            testbed.errors().add(&error, doing);
         }
     }
 
@@ -152,6 +184,13 @@ impl FaultRunner {
             Err(error) => {
                 let doing = format!("could not be {done}: {fault}");
                 match action {
+                    // A node that has crashed before the fault could hit it is a finding.
+                    FaultAction::Inject if self.aborts && error.is_crash() => {
+                        testbed.errors().add(&error, &doing)
+                    }
+                    _ if self.aborts => testbed
+                        .errors()
+                        .abort(format!("{fault} could not be {done}: {error}")),
                     // Its targets are excused until it is undone, like those of a complete fault, and not for longer.
                     FaultAction::Inject => testbed.errors().add_harmless(&error, &doing),
                     _ => testbed.errors().add(&error, &doing),
@@ -171,4 +210,152 @@ impl FaultRunner {
 
 fn elapsed(testbed: &impl Testbed, begin: Nanos) -> Duration {
     Duration::from_nanos(testbed.now().saturating_sub(begin))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::cluster::ClusterError;
+    use crate::monitor::Monitor;
+    use crate::scenario::Scenario;
+    use crate::testbed::{Capability, Injection, LinkFault, RunErrors, run_now};
+
+    /// Three nodes in virtual time. One operation fails as if the node were to blame.
+    struct Faulty {
+        failing: &'static str,
+        done: Vec<&'static str>,
+        now: Nanos,
+        monitor: Monitor,
+        errors: RunErrors,
+    }
+
+    impl Faulty {
+        fn attempt(&mut self, operation: &'static str) -> Result {
+            self.done.push(operation);
+            match operation == self.failing {
+                true => Err(ClusterError::OnHost {
+                    host: "db1".to_owned(),
+                    what: format!("no {operation}"),
+                    is_crash: operation != "stop",
+                }),
+                false => Ok(()),
+            }
+        }
+    }
+
+    impl Testbed for Faulty {
+        fn supports(_: Capability) -> bool {
+            true
+        }
+
+        fn monitor(&self) -> &Monitor {
+            &self.monitor
+        }
+
+        fn now(&self) -> Nanos {
+            self.now
+        }
+
+        async fn wait_until(&mut self, time: Nanos) -> bool {
+            if self.failing == "wait" && !self.done.is_empty() {
+                self.errors.crashes.push("n3 exited unexpectedly".to_owned());
+            }
+            self.now = time;
+            true
+        }
+
+        fn errors(&mut self) -> &mut RunErrors {
+            &mut self.errors
+        }
+
+        fn name(&self, node: usize) -> String {
+            format!("n{}", node + 1)
+        }
+
+        fn running(&self) -> Vec<bool> {
+            vec![true; 3]
+        }
+
+        async fn kill(&mut self, _: &mut Injection<'_>) -> Result {
+            self.attempt("kill")
+        }
+
+        async fn stop(&mut self, _: &mut Injection<'_>) -> Result {
+            self.attempt("stop")
+        }
+
+        async fn restart(&mut self, _: &mut Injection<'_>) -> Result {
+            self.attempt("restart")
+        }
+
+        async fn pause(&mut self, _: &mut Injection<'_>) -> Result {
+            self.attempt("pause")
+        }
+
+        async fn resume(&mut self, _: &mut Injection<'_>) -> Result {
+            self.attempt("resume")
+        }
+
+        async fn inject_link_fault(&mut self, _: &LinkFault, _: &mut Injection<'_>) -> Result {
+            self.attempt("cut")
+        }
+
+        async fn heal_link_fault(&mut self, _: &LinkFault, _: &mut Injection<'_>) -> Result {
+            self.attempt("join")
+        }
+    }
+
+    /// Runs a fault for n1, and later kills n2.
+    fn run(mut runner: FaultRunner, fault: &str, failing: &'static str) -> Faulty {
+        let text = format!(
+            "name: two\nduration: 20s\nfaults:\n- {fault} target: n1, at: 2s, for: 1s }}\n- kill: {{ target: n2, at: 8s, for: 1s }}\n"
+        );
+        let scenario = Scenario::parse("two.yaml", &text).unwrap_or_else(|error| panic!("{error}"));
+        let mut testbed = Faulty {
+            failing,
+            done: Vec::new(),
+            now: 0,
+            monitor: Monitor::of(3, Box::new(|_| {})),
+            errors: RunErrors::default(),
+        };
+        run_now(runner.run(&mut testbed, &scenario.expand(), (0, scenario.duration.0), |_| {}));
+        run_now(runner.heal_all(&mut testbed));
+        testbed
+    }
+
+    #[test]
+    fn the_first_fault_that_fails_on_a_shared_cluster_is_the_last_and_no_finding() {
+        for (fault, failing, expected) in [
+            ("kill: {", "restart", &["kill", "restart", "restart"][..]),
+            ("pause: {", "resume", &["pause", "resume", "resume"]),
+            ("partition: { shape: isolate,", "join", &["cut", "join", "join"]),
+            ("stop: {", "stop", &["stop", "restart"]),
+        ] {
+            let Faulty { done, errors, .. } = run(FaultRunner::for_shared_cluster(1), fault, failing);
+            assert_eq!(done, expected);
+            let why = errors.abort_reason().unwrap_or_default();
+            assert!(why.ends_with(&format!("on db1: no {failing}")), "{why}");
+            assert!(errors.is_empty(), "{errors:?}");
+        }
+    }
+
+    #[test]
+    fn a_crash_in_a_shared_cluster_ends_the_faults_and_stays_a_finding() {
+        let Faulty { done, errors, .. } = run(FaultRunner::for_shared_cluster(1), "pause: {", "wait");
+        assert_eq!(done, ["pause", "resume"]);
+        assert!(
+            errors.abort_reason().is_some() && !errors.crashes.is_empty(),
+            "{errors:?}"
+        );
+    }
+
+    #[test]
+    fn a_cluster_that_was_started_for_the_run_gets_all_faults() {
+        let Faulty { done, errors, .. } = run(FaultRunner::new(1), "pause: {", "resume");
+        assert!(
+            done.contains(&"kill") && errors.abort_reason().is_none(),
+            "{done:?}"
+        );
+        assert!(!errors.crashes.is_empty());
+    }
 }

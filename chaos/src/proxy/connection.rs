@@ -22,6 +22,7 @@ use super::chain::{Chain, Ready};
 use super::counters::AtomicCounters;
 use super::seed::ConnectionSeed;
 use super::stage::{InstalledToxic, Payload, StreamEnd};
+use crate::sockets::Callers;
 
 /// The largest chunk passed to toxics; Toxiproxy's value.
 const CHUNK_BYTES_MAX: usize = 32 * 1024;
@@ -44,6 +45,7 @@ pub(super) struct ProxyContext {
     /// Hash of the proxy's name, so that the proxies of one run draw different random numbers.
     pub(super) proxy: u64,
     pub(super) upstream: String,
+    pub(super) callers: Callers,
     pub(super) counters: Arc<AtomicCounters>,
     pub(super) toxics: watch::Receiver<Arc<ToxicSet>>,
 }

@@ -30,6 +30,7 @@ use super::seed::fnv1a;
 use super::stage::InstalledToxic;
 use super::toxic::check_name;
 use super::{Counters, ProxyError, ProxyInfo, Toxic, ToxicKind};
+use crate::sockets::Callers;
 
 /// A fault proxy server in this process. Connections run on the tokio runtime on which their proxy was created.
 #[derive(Debug)]
@@ -41,8 +42,14 @@ pub struct Embedded {
 impl Embedded {
     /// A server without proxies. All randomness (toxicity, jitter, slicing) comes from `seed`.
     pub fn new(seed: u64) -> Self {
+        Self::admitting(Callers::default(), seed)
+    }
+
+    /// The same, with proxies that only these callers may use.
+    pub(crate) fn admitting(callers: Callers, seed: u64) -> Self {
         let registry = Registry {
             seed,
+            callers,
             state: Mutex::new(State::default()),
         };
         Self {
@@ -182,6 +189,7 @@ pub(super) struct ProxyChange {
 #[derive(Debug)]
 pub(super) struct Registry {
     seed: u64,
+    callers: Callers,
     state: Mutex<State>,
 }
 
@@ -227,7 +235,7 @@ impl Registry {
                 proxy: name.to_owned(),
             });
         }
-        let mut entry = ProxyEntry::new(self.seed, name, listen, upstream).await?;
+        let mut entry = ProxyEntry::new(self, name, listen, upstream).await?;
         if enabled {
             entry.open()?;
         }
@@ -405,6 +413,7 @@ impl State {
 #[derive(Debug)]
 struct ProxyEntry {
     seed: u64,
+    callers: Callers,
     name: String,
     listen: SocketAddr,
     upstream: String,
@@ -418,7 +427,7 @@ struct ProxyEntry {
 }
 
 impl ProxyEntry {
-    async fn new(seed: u64, name: &str, listen: &str, upstream: &str) -> Result<Self, ProxyError> {
+    async fn new(registry: &Registry, name: &str, listen: &str, upstream: &str) -> Result<Self, ProxyError> {
         let (socket, addr) = reserve_port(listen).await.map_err(|source| ProxyError::Listen {
             proxy: name.to_owned(),
             listen: listen.to_owned(),
@@ -430,7 +439,8 @@ impl ProxyEntry {
             in_use,
         }));
         Ok(Self {
-            seed,
+            seed: registry.seed,
+            callers: registry.callers.clone(),
             name: name.to_owned(),
             listen: addr,
             upstream: upstream.to_owned(),
@@ -464,6 +474,7 @@ impl ProxyEntry {
             seed: self.seed,
             proxy: fnv1a(self.name.bytes()),
             upstream: self.upstream.clone(),
+            callers: self.callers.clone(),
             counters: Arc::clone(&self.counters),
             toxics: self.changes.subscribe(),
         };

@@ -119,6 +119,7 @@ async fn accept(listener: TcpListener, context: Arc<ProxyContext>, mut stopped: 
             _ = &mut stopped => break,
             Some(_) = connections.join_next() => {}
             accepted = listener.accept() => match accepted {
+                Ok((client, _)) if !context.callers.admit(&client) => {}
                 Ok((client, _)) => {
                     let number = context.counters.accepted.fetch_add(1, Relaxed);
                     connections.spawn(forward_connection(client, Arc::clone(&context), number));

@@ -12,6 +12,7 @@ use super::orders::ProxyOrder;
 use super::toxic::check_name;
 use super::{Counters, Embedded, ProxyError, ProxyInfo, Toxic, carry_out};
 use crate::remote::{Agent, AgentError, Order};
+use crate::sockets::Callers;
 
 /// The proxies on this machine, and those on the hosts of the nodes.
 ///
@@ -27,7 +28,7 @@ pub struct OnHosts {
 impl OnHosts {
     pub(super) fn new(seed: u64, agents: Vec<Agent>) -> Self {
         Self {
-            here: Embedded::new(seed),
+            here: Embedded::admitting(Callers::restricted(), seed),
             agents,
         }
     }

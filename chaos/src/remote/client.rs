@@ -27,6 +27,7 @@ use tonic::{Code, Status};
 use super::relay::accept_connections;
 use super::tunnel::{SEGMENTS_QUEUED_MAX, carry};
 use super::{Order, version};
+use crate::sockets::Callers;
 
 /// Time for an agent to end its nodes and remove their files.
 const CLEANUP_TIMEOUT: Duration = Duration::from_secs(30);
@@ -101,7 +102,7 @@ impl Agent {
         }
     }
 
-    /// Listens on this port of the loopback interface here, and forwards connections to the same port there,
+    /// Listens on this port of the loopback interface here, and forwards the connections of this user to the same port there,
     /// until the guard is dropped.
     pub(crate) async fn forward(&self, port: u16) -> Result<ForwardedPort, AgentError> {
         let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, port)).await;
@@ -189,6 +190,9 @@ pub(crate) struct ForwardedPort {
 }
 
 async fn forward_connection(caller: TcpStream, port: u16, mut client: Client) {
+    if !Callers::restricted().admit(&caller) {
+        return;
+    }
     let (sender, segments) = mpsc::channel(SEGMENTS_QUEUED_MAX);
     let first = Segment {
         port: port.into(),

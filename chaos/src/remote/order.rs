@@ -31,6 +31,9 @@ pub(crate) enum Order {
     BusyPorts(Vec<u16>),
     /// Listens on ports of the loopback interface and forwards all connections.
     Forward(Vec<Forward>),
+    /// Locks the store at these ports against other runs until the agent exits, and admits no other users of the host to its forwarded
+    /// ports and proxies. `holder` describes this run to those that are refused.
+    Lock { ports: Vec<u16>, holder: String },
     /// Looks for a store that somebody else has started here, and checks that its owner allows tests: [`FoundStore`].
     FindStore(RunningStore),
     /// Leads the connections of the store on this host to others through proxies, and resets those that exist. This

@@ -3,24 +3,28 @@
 mod settle;
 
 use std::net::SocketAddr;
+use std::ops::ControlFlow;
 use std::sync::Arc;
 use std::time::Duration;
 
-use loadgen::{Client, ClientOptions, Outcome, Route, RunClock};
+use loadgen::{Client, ClientOptions, EventWatch, Outcome, Route, RunClock};
 use reports::record::{FaultWindow, NodeSample};
 use tokio::sync::Notify;
 use tokio::time::{Instant, sleep, timeout};
 
 use self::settle::FinalReadInput;
+use super::abort::Abort;
 use super::failure::Failure;
 use super::keys::Keys;
 use super::online::OnlineChecker;
+use super::quota::QuotaMeter;
 use super::recorder::{ClientRecorder, Recorder};
 use super::roles::RoleTracker;
-use super::{Run, RunEvent};
+use super::{Run, RunEvent, isolation};
 use crate::clients::{Clients, ClientsConfig};
 use crate::fault::{FaultProgress, FaultRunner};
 use crate::monitor::{Monitor, SAMPLE_INTERVAL};
+use crate::place::needs_trial_restarts;
 use crate::scenario::{Reads, Scenario};
 use crate::testbed::{LiveTestbed, RunErrors, Service, StallMonitor, wait_for_interrupt};
 use crate::verdict::{LoadPeriod, RunRecord, invariants};
@@ -42,6 +46,9 @@ struct Driver<'a> {
     monitor: Monitor,
     recorder: Recorder,
     online: OnlineChecker,
+    abort: &'a Abort,
+    /// Set if the nodes have a quota that others need too.
+    quota: Option<QuotaMeter>,
 }
 
 /// Waits until the cluster serves, runs the load and the faults, and then checks the final state. The record lacks the errors, which the
@@ -51,17 +58,13 @@ pub(super) async fn drive(
     testbed: &mut impl LiveTestbed,
     keys: &Keys,
     proxy_api: Option<SocketAddr>,
+    (abort, quota): (&Abort, Option<QuotaMeter>),
 ) -> Result<RunRecord, Failure> {
     let (scenario, service) = (run.scenario, testbed.service());
     let client = connect(scenario, &service, Reads::Linearizable)?;
     let mut interrupt = run.interrupt.clone();
     tokio::select! {
-        ready = wait_until_ready(testbed, &client, keys.probe()) => {
-            ready.map_err(|limit| match run.nodes_run_already() {
-                true => Failure::NotServing(limit),
-                false => Failure::NotReady(limit),
-            })?;
-        }
+        ready = prepare(run, testbed, &client, keys.probe()) => ready?,
         () = wait_for_interrupt(&mut interrupt) => return Err(Failure::Interrupted),
     }
     // Faults hit a cluster that is older than what the system has not written yet.
@@ -88,6 +91,8 @@ pub(super) async fn drive(
         monitor: testbed.monitor().clone(),
         recorder: Recorder::create(run.folder)?,
         online,
+        abort,
+        quota,
     };
     driver.drive(testbed).await
 }
@@ -108,6 +113,7 @@ impl Driver<'_> {
             let settled = tokio::select! {
                 result = self.settle(testbed, &final_read_input, &mut clients, &mut record) => result.map(|()| true)?,
                 () = wait_for_interrupt(&mut interrupt) => false,
+                () = self.abort.requested() => false,
                 // The paused nodes will not answer.
                 () = self.online.halted() => true,
             };
@@ -117,6 +123,7 @@ impl Driver<'_> {
                 record.final_reads_from = None;
             }
         }
+        self.share_abort(testbed);
         if self.online.halt().is_none() {
             // A last sample, so that the final events of the run are checked too.
             self.monitor.look_again().await;
@@ -134,6 +141,14 @@ impl Driver<'_> {
         record.stalls.extend(testbed.stalls().await);
         drop(clients);
         (record.events, record.observations) = self.recorder.finish()?;
+        if self.run.nodes_run_already() {
+            isolation::check(
+                &mut record.windows,
+                &record.plan,
+                &self.service.names(),
+                &record.events,
+            );
+        }
         Ok(record)
     }
 
@@ -163,10 +178,22 @@ impl Driver<'_> {
         Clients::start_below(prefix, &config, &nodes, self.clock, Arc::new(recorder))
     }
 
+    /// The hook for the load generator, which stops it after a violation, or before the quota is full.
+    fn event_hook(&self) -> Option<EventWatch> {
+        let Some(quota) = self.quota.clone() else {
+            return self.online.event_hook();
+        };
+        let online = self.online.clone();
+        Some(Box::new(move |event| match quota.count(event) {
+            true => online.check_event(event),
+            false => ControlFlow::Break(()),
+        }))
+    }
+
     /// Runs the load and injects the faults.
     async fn run_load(&self, testbed: &mut impl LiveTestbed) -> Result<(RunRecord, FinalReadInput), Failure> {
         let (scenario, seed, on_event) = (self.run.scenario, self.run.options.seed, self.run.on_event);
-        let outputs = self.recorder.outputs(self.run.folder, self.online.event_hook())?;
+        let outputs = self.recorder.outputs(self.run.folder, self.event_hook())?;
         let mut roles = RoleTracker::default();
         let progress = |progress: &loadgen::Progress| {
             roles.changes(&self.monitor).into_iter().for_each(on_event);
@@ -178,8 +205,10 @@ impl Driver<'_> {
             });
         };
         let (mut interrupt, online) = (self.run.interrupt.clone(), self.online.clone());
+        let abort = self.abort.clone();
         let stop = async move {
             tokio::select! {
+                () = abort.requested() => {}
                 () = wait_for_interrupt(&mut interrupt) => {}
                 // A response with a violation stops the load by itself, but a sample with one does not.
                 () = online.halted() => {}
@@ -200,7 +229,10 @@ impl Driver<'_> {
             }
             load
         };
-        let mut faults = FaultRunner::new(seed);
+        let mut faults = match self.run.nodes_run_already() {
+            true => FaultRunner::for_shared_cluster(seed),
+            false => FaultRunner::new(seed),
+        };
         let plan = scenario.expand();
         let report = |told: FaultProgress| {
             on_event(RunEvent::Fault {
@@ -217,13 +249,17 @@ impl Driver<'_> {
                 () = self.online.halted() => {}
                 // Without load, faults show nothing.
                 () = failed.notified() => {}
+                () = self.abort.requested() => {}
             }
+            self.share_abort(testbed);
         };
         let (load, ()) = tokio::join!(load, inject_faults);
+        self.share_abort(testbed);
         // Paused nodes stay as they are, but those of somebody else go on.
         if self.online.halt().is_none() || self.run.nodes_run_already() {
             faults.heal_all(testbed).await;
             testbed.reset_links().await;
+            self.share_abort(testbed);
         }
         let overlooked = faults.injector.take_unreported_damage();
         let (numbers, windows): (Vec<usize>, Vec<FaultWindow>) =
@@ -249,12 +285,22 @@ impl Driver<'_> {
             final_write_acknowledged: None,
             errors: RunErrors::default(),
             unreported_damage: overlooked,
-            interrupted: *self.run.interrupt.borrow(),
+            // Neither says anything about liveness.
+            interrupted: *self.run.interrupt.borrow() || self.abort.reason().is_some(),
             stalls: Vec::new(),
             halt: None,
             unsupported_checks: self.service.unsupported_checks,
         };
         Ok((record, final_read_input))
+    }
+
+    /// Faults note a reason to abort with the errors of the testbed, and the guard of the quota elsewhere. Afterwards, both know it.
+    fn share_abort(&self, testbed: &mut impl LiveTestbed) {
+        if let Some(why) = testbed.errors().abort_reason() {
+            self.abort.request(why.to_owned());
+        } else if let Some(why) = self.abort.reason() {
+            testbed.errors().abort(why);
+        }
     }
 
     /// Waits until all nodes are paused, and saves the last sample of each beside its data. Returns all samples.
@@ -278,6 +324,33 @@ impl Driver<'_> {
         }
         Ok(samples)
     }
+}
+
+/// Waits until the cluster serves. If somebody else has started it, and the faults would end a majority at once, first finds out whether
+/// its members can be started again.
+async fn prepare(
+    run: &Run<'_>,
+    testbed: &mut impl LiveTestbed,
+    client: &Client,
+    key: &str,
+) -> Result<(), Failure> {
+    let not_ready = |limit| match run.nodes_run_already() {
+        true => Failure::NotServing(limit),
+        false => Failure::NotReady(limit),
+    };
+    if run.nodes_run_already() && needs_trial_restarts(run.scenario) {
+        let what =
+            "the faults end a majority at once, so each member is restarted once before, to try `restart`"
+                .to_owned();
+        (run.on_event)(RunEvent::Host { what });
+        if let Err(error) = testbed.try_restarts().await {
+            testbed
+                .errors()
+                .abort(format!("a trial restart has failed: {error}"));
+            return Err(Failure::Aborted);
+        }
+    }
+    wait_until_ready(testbed, client, key).await.map_err(not_ready)
 }
 
 /// Waits until the nodes agree on who leads, and accept a write to this key. An error is the time that was not enough.

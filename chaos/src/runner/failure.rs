@@ -35,6 +35,10 @@ pub(crate) enum Failure {
         "cannot serve the proxies' HTTP API on {0}: {1}; choose another --proxy-api, or port 0 for any free port"
     )]
     Api(SocketAddr, std::io::Error),
+    #[error("nothing was done to the cluster: {0}")]
+    Quota(String),
+    #[error("no fault was injected")]
+    Aborted,
     #[error("interrupted before the load started")]
     Interrupted,
     #[error("{0}; also: {1}")]

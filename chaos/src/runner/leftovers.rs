@@ -121,8 +121,28 @@ impl Leftovers {
     }
 }
 
+/// Whether a proxy is named like those of a run on a toxiproxy-server, such as `0000002a-client-n1`.
+fn is_of_a_run(proxy: &str) -> bool {
+    let is_node = |name: &str| {
+        name.strip_prefix('n')
+            .is_some_and(|rest| rest.starts_with(|first: char| first.is_ascii_digit()))
+    };
+    match proxy.splitn(3, '-').collect::<Vec<_>>()[..] {
+        [run, from, to] => {
+            let is_prefix = run.len() == 8 && run.chars().all(|digit| digit.is_ascii_hexdigit());
+            is_prefix && (from == "client" || is_node(from)) && is_node(to)
+        }
+        _ => false,
+    }
+}
+
 /// Deletes those proxies that exist. A server that is gone has none.
-async fn delete(url: &str, proxies: Vec<String>) -> Result<Vec<String>, ProxyError> {
+async fn delete(url: &str, mut proxies: Vec<String>) -> Result<Vec<String>, ProxyError> {
+    // The list may come from anybody, and the server may have proxies that others need.
+    proxies.retain(|proxy| is_of_a_run(proxy));
+    if proxies.is_empty() {
+        return Ok(proxies);
+    }
     let server = match FaultProxy::remote(url).await {
         Err(ProxyError::Unreachable { .. }) => return Ok(Vec::new()),
         server => server?,
@@ -191,6 +211,17 @@ mod tests {
     #![allow(clippy::unwrap_used)]
 
     use super::*;
+
+    #[test]
+    fn only_proxies_of_runs_are_deleted() {
+        for store in crate::store::Store::names() {
+            let names = link_names("0000002a-", 3, &store.parse().unwrap());
+            assert!(names.iter().all(|name| is_of_a_run(name)), "{names:?}");
+        }
+        for name in ["shop-db", "n1-n2", "checkout-client-n1", "0000002a-shop-db"] {
+            assert!(!is_of_a_run(name), "{name}");
+        }
+    }
 
     #[test]
     fn single_runs_and_runs_in_suites_are_found() {

@@ -7,13 +7,16 @@ use std::sync::Arc;
 use reports::record::Manifest;
 use tokio::net::TcpListener;
 
+use super::abort::{self, Abort};
 use super::cleanup::clean_up;
 use super::drive::{connect, drive};
 use super::failure::Failure;
 use super::keys::Keys;
 use super::leftovers::Leftovers;
+use super::quota::QuotaGuard;
 use super::{NODES, Run, RunEvent, hosts};
 use crate::cluster::{ClusterSpec, Hosts};
+use crate::place::WriteVolume;
 use crate::proxy::FaultProxy;
 use crate::scenario::Reads;
 use crate::testbed::{LiveTestbed, Service};
@@ -103,25 +106,56 @@ async fn start_and_drive<T: LiveTestbed>(
     let mut testbed = started.ok_or(Failure::Interrupted)?;
     let service = testbed.service();
     manifest.nodes.clone_from(&service.nodes);
-    let keys = Keys::of(run);
-    if let Some(prefix) = keys.own_prefix() {
-        let what = format!("writing only keys that begin with `{prefix}`, which are deleted at the end");
-        (run.on_event)(RunEvent::Host { what });
-    }
-    let result = drive(run, &mut testbed, &keys, proxy_api).await;
-    // First, because a fault that was cut short may have left too few nodes to delete anything.
-    testbed.release_nodes().await;
-    let left = delete_keys(run, &keys, &service).await;
+    let (keys, abort) = (Keys::of(run), Abort::default());
+    let tell = |what| (run.on_event)(RunEvent::Host { what });
+    let (result, left) = match take_over(run, &mut testbed, &keys, &abort).await {
+        Ok(quota) => {
+            let meter = quota.as_ref().map(QuotaGuard::meter);
+            let result = drive(run, &mut testbed, &keys, proxy_api, (&abort, meter)).await;
+            // First, because a fault that was cut short may have left too few nodes to delete anything.
+            testbed.release_nodes().await;
+            let left = delete_keys(run, &keys, &service).await;
+            quota.iter().map(QuotaGuard::describe_end).for_each(tell);
+            let alarm = quota.as_ref().and_then(QuotaGuard::late_alarm);
+            testbed.errors().repairs.extend(alarm);
+            (result, left)
+        }
+        Err(failure) => (Err(failure), None),
+    };
     let mut errors = testbed.shut_down().await;
     errors.notes.extend(left);
+    abort::record(run.folder, &mut errors);
     match result {
         Ok(record) => Ok(RunRecord { errors, ..record }),
         // Crashes too: a node that did not come back may be somebody else's.
         Err(failure) => {
-            Err(failure
-                .with_others([errors.crashes, errors.late_starts, errors.harmless, errors.notes].concat()))
+            let outages = [errors.infrastructure, errors.crashes, errors.late_starts].concat();
+            Err(failure.with_others([outages, errors.harmless, errors.notes].concat()))
         }
     }
+}
+
+/// If somebody else has started the nodes: says what the run will write, checks that they have room for it, and only then puts the proxies
+/// between them.
+async fn take_over(
+    run: &Run<'_>,
+    testbed: &mut impl LiveTestbed,
+    keys: &Keys,
+    abort: &Abort,
+) -> Result<Option<QuotaGuard>, Failure> {
+    let Some(prefix) = keys.own_prefix() else {
+        return Ok(None);
+    };
+    let tell = |what| (run.on_event)(RunEvent::Host { what });
+    let volume = WriteVolume::of(run.scenario);
+    let quota = QuotaGuard::start(testbed.quota_gauges(), volume, abort).await;
+    let quota = quota.map_err(Failure::Quota)?;
+    quota.iter().map(QuotaGuard::describe_start).for_each(tell);
+    tell(format!(
+        "writing {volume}, only to keys that begin with `{prefix}`, which are deleted at the end"
+    ));
+    testbed.intercept_links().await?;
+    Ok(quota)
 }
 
 /// Deletes the keys of the run where others may have data. Returns a note if some may be left.

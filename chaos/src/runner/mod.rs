@@ -4,22 +4,27 @@
 //! faults, ends every process it started, and writes its record. Raw data is on disk before anything is checked.
 //!
 //! A response or a sample that shows a safety violation stops the run at once, and the state of the nodes is kept
-//! (`online`). Nodes that somebody else has started go on, whatever happens, and the run deletes its `keys` there.
+//! (`online`). Nodes that somebody else has started go on, whatever happens, and the run deletes its `keys` there. To spare
+//! them, it may `abort`: after a fault that cannot be healed, or before their `quota` is full.
 //!
 //! Where the nodes run is a matter of the `engine`, and of a [`Place`] if they are not on this machine. On
 //! testbeds of real nodes, `live` does everything else.
 
+mod abort;
 mod cleanup;
 mod drive;
 mod engine;
 mod event;
 mod failure;
 mod hosts;
+mod isolation;
 mod keys;
 mod leftovers;
 mod live;
 mod manifest;
 mod online;
+mod origin;
+mod quota;
 mod recorder;
 mod roles;
 mod simulator;
@@ -36,9 +41,12 @@ use crate::place::{self, Place};
 use crate::scenario::Scenario;
 use crate::verdict;
 
+pub(crate) use self::abort::abort_notice;
 pub use self::engine::Engine;
 pub use self::event::RunEvent;
 pub use self::leftovers::{HealError, Healed, heal, unhealed};
+pub(crate) use self::origin::{hazards, is_sealed};
+pub(crate) use self::quota::QUOTA_PERCENT_MAX;
 pub use crate::fault::FaultStep;
 
 /// Subfolder of a run, with a folder for each node.
@@ -165,6 +173,10 @@ pub(crate) async fn run_on<E: EngineKind>(
     let mut manifest = manifest::begin(scenario, options, &folder);
     folder.write_manifest(&manifest)?;
     folder.write_file(SCENARIO_FILE, scenario.to_yaml().as_bytes())?;
+    origin::seal(
+        &folder,
+        &hazards(scenario, &options.node_arguments, options.toxiproxy.as_deref()),
+    )?;
     if let Some(place) = place {
         folder.write_file(PLACE_FILE, place.text().as_bytes())?;
     }

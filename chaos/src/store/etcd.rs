@@ -9,6 +9,7 @@
 //! term with the number of the next, and so report a leader that never existed.
 
 mod compactions;
+mod quota;
 
 use std::collections::{BTreeMap, HashMap};
 use std::process::Command;
@@ -27,8 +28,8 @@ use self::compactions::Compactions;
 use super::connect::failed;
 use super::http::Http;
 use super::{
-    Answer, Attempt, Introduction, NamedStore, NodeOptions, Observer, Protocol, SAMPLE_TIMEOUT, StoreInfo,
-    StoreKind, Unsynced, observe_each,
+    Answer, Attempt, Introduction, NamedStore, NodeOptions, Observer, Protocol, QuotaGauge, SAMPLE_TIMEOUT,
+    StoreInfo, StoreKind, Unsynced, observe_each,
 };
 
 /// A member is asked for a hash only once in so many times as long as one takes. A hash reads all data and holds up writes meanwhile, which
@@ -49,6 +50,7 @@ impl NamedStore for Etcd {
         program: Some(("etcd", Package::Debian("etcd-server"))),
         usual_ports: &[2379, 2380],
         takes_tls: true,
+        has_quota: true,
         unsynced_with: &[Unsynced {
             setting: "unsafe-no-fsync",
             values: &["true"],
@@ -107,6 +109,13 @@ impl StoreKind for Etcd {
                 Err(_) => Ok(None),
             }
         })
+    }
+
+    fn quota_gauge(&self, address: &str, security: &Security) -> Option<Box<dyn QuotaGauge>> {
+        Some(Box::new(quota::MemberGauge::new(
+            address,
+            security.without_token(),
+        )))
     }
 
     fn observers(&self, nodes: &[(String, String)]) -> Vec<Box<dyn Observer>> {

@@ -12,7 +12,7 @@ use loadgen::client::Security;
 use loadgen::target::{Installed, Launch, LocalError, Package, Plan, Target};
 use reports::record::NodeSample;
 
-use super::{Feature, Promise, Protocol};
+use super::{Feature, Promise, Protocol, QuotaGauge};
 
 /// What is known of a store before anything is started.
 pub(crate) struct StoreInfo {
@@ -33,6 +33,8 @@ pub(crate) struct StoreInfo {
     pub(crate) usual_ports: &'static [u16],
     /// Whether they can be tested if their clients need TLS.
     pub(crate) takes_tls: bool,
+    /// Whether its nodes have a [`StoreKind::quota_gauge`].
+    pub(crate) has_quota: bool,
     /// Whether one of its nodes leads the others.
     pub(crate) has_leader: bool,
     /// Settings with which the store acknowledges writes before they are synced.
@@ -50,6 +52,7 @@ impl StoreInfo {
         needs_this_machine: None,
         usual_ports: &[],
         takes_tls: false,
+        has_quota: false,
         has_leader: true,
         unsynced_with: &[],
     };
@@ -171,6 +174,11 @@ pub(crate) trait StoreKind: fmt::Debug + Send + Sync {
     /// An error says why it cannot be tested.
     fn introduction<'a>(&'a self, _address: &'a str, _: &'a Security) -> Attempt<'a, Option<Introduction>> {
         Box::pin(std::future::ready(Ok(None)))
+    }
+
+    /// A gauge for the quota of a node that somebody else has started, if the store has one.
+    fn quota_gauge(&self, _address: &str, _: &Security) -> Option<Box<dyn QuotaGauge>> {
+        None
     }
 
     /// An observer for each of `nodes`, which are given by name and address; see [`StoreKind::observed_port`].

@@ -32,6 +32,7 @@ mod placeholder;
 mod postgres;
 mod probe;
 mod promise;
+mod quota;
 mod raft;
 mod redis;
 mod terms;
@@ -55,6 +56,7 @@ use kind::{NamedStore, StoreInfo, Unsynced, launch, observe_each};
 pub use placeholder::Placeholder;
 pub(crate) use probe::{ProbeConnection, Protocol, channel};
 pub(crate) use promise::Promise;
+pub(crate) use quota::{QuotaGauge, QuotaUsage};
 pub(crate) use tls::ShownCertificate;
 
 /// A node on the same machine that does not respond within this time is unreachable.
@@ -263,6 +265,14 @@ impl Store {
         let version =
             words.find(|word| word.contains('.') && word.starts_with(|first: char| first.is_ascii_digit()));
         Some(version.unwrap_or("of an unknown version").to_owned())
+    }
+
+    /// The program of its nodes with its arguments, if the scenario names them.
+    pub(crate) fn own_command(&self) -> Option<&[String]> {
+        match self {
+            Store::Command(arguments) => Some(arguments),
+            _ => None,
+        }
     }
 
     /// The program of its nodes, if it is given by a path that starts at the working folder.

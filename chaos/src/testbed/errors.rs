@@ -23,9 +23,31 @@ pub(crate) struct RunErrors {
     pub(crate) harmless: Vec<String>,
     /// What does not even change the verdict, such as files that were not copied.
     pub(crate) notes: Vec<String>,
+    /// Why the run was ended early, to spare a cluster that others use.
+    abort_reason: Option<String>,
+    /// What the owner of that cluster has to do after the run.
+    pub(crate) repairs: Vec<String>,
 }
 
 impl RunErrors {
+    /// Records the first reason to end the run early. The store is not blamed for errors that follow.
+    pub(crate) fn abort(&mut self, why: String) {
+        self.abort_reason.get_or_insert(why);
+    }
+
+    pub(crate) fn abort_reason(&self) -> Option<&str> {
+        self.abort_reason.as_deref()
+    }
+
+    /// The first error that may keep a node from serving, although no fault is to do so.
+    pub(crate) fn first_outage(&self) -> Option<&String> {
+        self.crashes
+            .iter()
+            .chain(&self.late_starts)
+            .chain(&self.infrastructure)
+            .next()
+    }
+
     /// Records, once, that the disk holding `folder` on this machine is full. The store is not blamed for
     /// anything that follows.
     pub(crate) fn check_free_space(&mut self, folder: &Path) {
@@ -64,8 +86,11 @@ impl RunErrors {
         }
     }
 
-    /// Records the error if it says that a node has crashed or not come back. Returns whether it does.
+    /// Records the error if it says that a node has crashed or not come back. Returns whether it is on record now.
     fn add_outage(&mut self, error: &ClusterError) -> bool {
+        if let Some(why) = &self.abort_reason {
+            return why.contains(&error.to_string());
+        }
         let outages = match error {
             ClusterError::NotReady { .. } => &mut self.late_starts,
             error if error.is_crash() => &mut self.crashes,

@@ -13,6 +13,7 @@ use super::{Result, RunErrors, Stall, Testbed};
 use crate::cluster::{ClusterSpec, NodeNames};
 use crate::monitor::OnSample;
 use crate::proxy::FaultProxy;
+use crate::store::QuotaGauge;
 
 /// A testbed of real nodes. It starts, observes and stops them, and says how clients reach them. The runner does the rest: the load, the
 /// faults, the checks and the record are the same everywhere. The methods are in the order of a run.
@@ -27,6 +28,21 @@ pub(crate) trait LiveTestbed: Testbed + Sized {
 
     /// How clients reach the nodes, and what the nodes report.
     fn service(&self) -> Service;
+
+    /// If somebody else has started the nodes, and they have a quota: a gauge for each, with its name and host.
+    fn quota_gauges(&self) -> Vec<(String, Box<dyn QuotaGauge>)> {
+        Vec::new()
+    }
+
+    /// Leads the connections between such nodes through the proxies. Until then, nothing has been done to them.
+    async fn intercept_links(&mut self) -> Result {
+        Ok(())
+    }
+
+    /// Stops and starts each of them once, one at a time, to find out whether that works.
+    async fn try_restarts(&mut self) -> Result {
+        Ok(())
+    }
 
     /// Waits until all nodes agree on who leads, and follow. Returns false after `limit`. Only needed if nodes respond before.
     async fn wait_until_settled(&self, _limit: Duration) -> bool {

@@ -17,7 +17,7 @@ use super::super::run::{RunArgs, options};
 use super::super::{print_stderr, progress_bar};
 use crate::cluster;
 use crate::place::Place;
-use crate::runner::{RunEvent, SCENARIO_FILE, run_in};
+use crate::runner::{RunEvent, SCENARIO_FILE, abort_notice, run_in};
 use crate::scenario::{Scenario, Span};
 use crate::shrink::Rule;
 use crate::symptom::{Rate, Symptom};
@@ -155,7 +155,10 @@ impl TrialRunner {
             result = run_in(self.place.as_ref(), scenario, &options, stopped, &on_event) => result?,
             never = stopping => match never {},
         };
-        Ok(result.verdict)
+        match abort_notice(folder) {
+            Some(notice) => Err(notice.into()),
+            None => Ok(result.verdict),
+        }
     }
 
     fn show_progress(&self, elapsed: Duration, total: Duration) {

@@ -10,6 +10,7 @@ use super::{Local, wait_for_interrupt};
 use crate::cluster::{Cluster, ClusterSpec, still_open};
 use crate::monitor::{Monitor, OnSample};
 use crate::proxy::FaultProxy;
+use crate::store::QuotaGauge;
 use crate::testbed::stalls::HostMonitor;
 use crate::testbed::{Freeze, LiveTestbed, Result, RunErrors, Service, Stall};
 
@@ -49,6 +50,18 @@ impl LiveTestbed for Local {
             serves_anywhere: self.cluster.serves_anywhere(),
             unsupported_checks: self.cluster.unsupported_checks(),
         }
+    }
+
+    fn quota_gauges(&self) -> Vec<(String, Box<dyn QuotaGauge>)> {
+        self.cluster.quota_gauges()
+    }
+
+    async fn intercept_links(&mut self) -> Result {
+        self.cluster.intercept_links().await
+    }
+
+    async fn try_restarts(&mut self) -> Result {
+        self.restart_in_turn().await
     }
 
     async fn wait_until_settled(&self, limit: Duration) -> bool {
@@ -95,8 +108,13 @@ impl LiveTestbed for Local {
 
     async fn release_nodes(&mut self) {
         self.check_for_crashes();
-        for error in self.cluster.release_nodes().await {
+        for (error, repair) in self.cluster.release_nodes().await {
+            if repair.is_some() {
+                self.errors
+                    .abort(format!("a member could not be healed: {error}"));
+            }
             self.errors.add_harmless(&error, "");
+            self.errors.repairs.extend(repair);
         }
     }
 

@@ -7,6 +7,7 @@ mod commands;
 mod disks;
 mod lifecycle;
 mod links;
+mod members;
 mod membership;
 mod outage;
 mod power;
@@ -54,6 +55,8 @@ pub(crate) struct Local<C = Box<Cluster>> {
     is_held: bool,
     /// Whether waiting takes note of crashes. If not, they are left for the owner of the cluster.
     notices_crashes: bool,
+    /// Members of somebody else that were started again, and have not been seen in their cluster since.
+    restarted: Vec<usize>,
     // What has to be undone, keyed by the fault's index in the plan.
     disks: BTreeMap<usize, DiskFault>,
     clocks: BTreeMap<usize, Vec<ClockFault>>,
@@ -98,6 +101,7 @@ impl Local<()> {
             errors: RunErrors::default(),
             is_held: false,
             notices_crashes: false,
+            restarted: Vec::new(),
             disks: BTreeMap::new(),
             clocks: BTreeMap::new(),
             copies: BTreeMap::new(),
@@ -120,6 +124,7 @@ impl<C> Local<C> {
             errors: self.errors,
             is_held: self.is_held,
             notices_crashes: self.notices_crashes,
+            restarted: self.restarted,
             disks: self.disks,
             clocks: self.clocks,
             copies: self.copies,
@@ -206,6 +211,9 @@ impl<C: DerefMut<Target = Cluster>> Testbed for Local<C> {
             if self.notices_crashes {
                 self.check_for_crashes();
             }
+            if self.cluster.must_survive() && self.errors.first_outage().is_some() {
+                return false;
+            }
             if Instant::now() >= time {
                 return true;
             }
@@ -229,10 +237,12 @@ impl<C: DerefMut<Target = Cluster>> Testbed for Local<C> {
     }
 
     async fn kill(&mut self, injection: &mut Injection<'_>) -> Result {
+        self.confirm_restarts().await?;
         process::kill(&mut self.cluster, &self.monitor, injection).await
     }
 
     async fn stop(&mut self, injection: &mut Injection<'_>) -> Result {
+        self.confirm_restarts().await?;
         process::stop(&mut self.cluster, &self.monitor, injection).await
     }
 
@@ -246,7 +256,8 @@ impl<C: DerefMut<Target = Cluster>> Testbed for Local<C> {
 
     async fn restart(&mut self, injection: &mut Injection<'_>) -> Result {
         let evidence = &mut injection.evidence;
-        process::restart(&mut self.cluster, injection.nodes, &self.monitor, evidence).await
+        process::restart(&mut self.cluster, injection.nodes, &self.monitor, evidence).await?;
+        self.check_restarts(injection.nodes).await
     }
 
     async fn restart_elsewhere(&mut self, injection: &mut Injection<'_>) -> Result {

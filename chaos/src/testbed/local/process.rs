@@ -62,9 +62,12 @@ pub(super) async fn restart(
         .copied()
         .filter(|node| cluster.nodes()[*node].pid().is_none())
         .collect();
+    let mut started = Ok(());
     for &node in &down {
-        cluster.node_mut(node).start().await?;
+        // One that does not start must not keep the others down.
+        started = started.and(cluster.node_mut(node).start().await);
     }
+    started?;
     for &node in &down {
         cluster.node_mut(node).ready().await?;
         monitor.set_down(node, false);

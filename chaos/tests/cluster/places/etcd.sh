@@ -1,6 +1,6 @@
 # Starts the member of etcd that belongs to this host, `h1`, `h2` or `h3`, and returns at once. This stands for the service
 # manager of a cluster that somebody else runs. If the lab has certificates, clients and members need one, except at the port
-# 2378, which is for the tests themselves.
+# 2378, which is for the tests themselves. `etcd.flags` in the lab may have one more flag.
 set -eu
 host=$(hostname)
 address=10.77.0.1${host#h}
@@ -8,6 +8,7 @@ scheme=http
 cd "/run/lab/$host"
 
 set --
+if [ -e ../etcd.flags ]; then set -- "$(cat ../etcd.flags)"; fi
 if [ -e ../ca.pem ]; then
     scheme=https
     for role in '' peer-; do

@@ -38,7 +38,11 @@ fn included_scenarios_pass_on_a_running_cluster_and_leave_its_data_as_it_was() {
 fn pass_included_scenarios(lab: &Lab, more: &[&str]) {
     let (scratch, before) = (Scratch::new(), lab.keys());
     let scenarios = ["leader-isolated", "leader-kill"];
-    let files = scenarios.map(|name| with_light_load(&scratch, name));
+    // Each has room for one scenario.
+    let folders = scenarios.map(|name| (name, Scratch::new()));
+    let files = folders
+        .each_ref()
+        .map(|(name, folder)| with_light_load(folder, name));
     let arguments = [&files.each_ref().map(String::as_str)[..], more].concat();
     let output = lab.run(RUNNING, &scratch, &arguments).output().unwrap();
     for name in scenarios {

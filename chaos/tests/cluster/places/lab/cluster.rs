@@ -54,6 +54,26 @@ impl Lab {
         text(&output.stdout)
     }
 
+    /// The same on the machine on which `chaos` runs.
+    pub(crate) fn here(&self, script: &str) -> String {
+        let output = self
+            .command(Path::new("sh"))
+            .args(["-c", script])
+            .output()
+            .unwrap();
+        assert!(output.status.success(), "{script}: {output:?}");
+        text(&output.stdout)
+    }
+
+    /// Writes a file for `--on` like `running.yaml`, but with this command for `restart`. Returns its name.
+    pub(crate) fn with_restart(&self, command: &str) -> &'static str {
+        let (name, folder) = ("restart.yaml", self.folder.path());
+        let running = fs::read_to_string(folder.join("running.yaml")).unwrap();
+        let changed = running.replace("sh /run/lab/store.sh", &Value::from(command).to_string());
+        fs::write(folder.join(name), changed).unwrap();
+        name
+    }
+
     /// All keys in the cluster, with their values and revisions. Also works while a fault affects one of the members.
     pub(crate) fn keys(&self) -> Vec<Value> {
         let cluster = self.cluster.unwrap();
@@ -75,7 +95,7 @@ impl Lab {
     }
 
     /// What runs have done to the cluster and not healed: tables that are left, and members that do not serve.
-    pub(super) fn unhealed(&self) -> Vec<String> {
+    pub(crate) fn unhealed(&self) -> Vec<String> {
         let Some(cluster) = self.cluster else {
             return Vec::new();
         };

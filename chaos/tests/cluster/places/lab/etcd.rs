@@ -43,6 +43,13 @@ impl Lab {
         Lab::with_hosts().with_cluster_on_hosts(&RUNS_ON_HOSTS, "etcd.sh")
     }
 
+    /// The same, with one more flag for each member.
+    pub(crate) fn with_etcd_flag(flag: &str) -> Lab {
+        let lab = Lab::with_hosts();
+        fs::write(lab.folder.path().join("etcd.flags"), flag).unwrap();
+        lab.with_cluster_on_hosts(&RUNS_ON_HOSTS, "etcd.sh")
+    }
+
     /// The same, but clients and members need certificates.
     pub(crate) fn with_encrypted_etcd() -> Lab {
         let lab = Lab::with_hosts();
@@ -59,6 +66,12 @@ impl Lab {
         start.arg(script).arg(lab.folder.path()).arg(static_etcd());
         assert!(start.status().unwrap().success());
         lab.with_data(&RUNS_IN_CONTAINERS)
+    }
+
+    /// Writes a value of so many characters of Base64, as the owner. Returns whether etcd has taken it.
+    pub(crate) fn put_into_etcd(&self, length: usize) -> bool {
+        let order = json!({ "key": "b3JkZXJz", "value": "A".repeat(length) });
+        ask(self, ON_HOSTS[0].1, "put", &order).is_some()
     }
 
     /// Changes with every process of etcd that starts, and with every write.

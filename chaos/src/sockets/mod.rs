@@ -1,9 +1,11 @@
-//! Finds the process that owns a socket.
+//! Finds the process and the user that own a socket.
 //!
 //! Queries the kernel for a single socket, as `ss` does (`sock_diag(7)`). Reading all of them from `/proc/net/tcp` takes some
 //! milliseconds, and nodes whose connections are refused reconnect hundreds of times a second. That file is the fallback.
 //!
 //! Only finds processes of the same user, and IPv4 connections within this machine.
+
+mod callers;
 
 use std::fs::{self, File};
 use std::io::{self, Read, Write};
@@ -12,18 +14,30 @@ use std::net::{Ipv4Addr, SocketAddr, SocketAddrV4};
 use loadgen::sampling::{Socket, open_sockets};
 use nix::sys::socket::{AddressFamily, SockFlag, SockProtocol, SockType, socket};
 
-pub(super) fn listens(process: i32, port: u16) -> bool {
+pub(crate) use callers::Callers;
+
+/// The other end of a socket that listens.
+const ANY_REMOTE: SocketAddrV4 = SocketAddrV4::new(Ipv4Addr::UNSPECIFIED, 0);
+
+/// What the kernel says about a socket.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+struct FoundSocket {
+    /// 0 if no process has it open.
+    inode: u64,
+    user: u32,
+}
+
+pub(crate) fn listens(process: i32, port: u16) -> bool {
     let here = SocketAddrV4::new(Ipv4Addr::LOCALHOST, port);
-    let any_remote = SocketAddrV4::new(Ipv4Addr::UNSPECIFIED, 0);
-    inode(here, any_remote).is_some_and(|inode| has_socket(process, inode))
+    find(here, ANY_REMOTE).is_some_and(|socket| has_socket(process, socket.inode))
 }
 
 /// The index of the node, given by its processes, that owns the end `from` of the connection to `to`.
-pub(super) fn connection_owner(from: SocketAddr, to: SocketAddr, nodes: &[Vec<i32>]) -> Option<usize> {
+pub(crate) fn connection_owner(from: SocketAddr, to: SocketAddr, nodes: &[Vec<i32>]) -> Option<usize> {
     let (SocketAddr::V4(from), SocketAddr::V4(to)) = (from, to) else {
         return None;
     };
-    let inode = inode(from, to)?;
+    let inode = find(from, to)?.inode;
     let owns_it = |processes: &Vec<i32>| processes.iter().any(|process| has_socket(*process, inode));
     nodes.iter().position(owns_it)
 }
@@ -32,11 +46,11 @@ fn has_socket(process: i32, inode: u64) -> bool {
     open_sockets(process).any(|open| open == inode)
 }
 
-/// The inode of the TCP socket with these two ends.
-fn inode(local: SocketAddrV4, remote: SocketAddrV4) -> Option<u64> {
-    inode_from_netlink(local, remote)
+/// The TCP socket with these two ends.
+fn find(local: SocketAddrV4, remote: SocketAddrV4) -> Option<FoundSocket> {
+    find_by_netlink(local, remote)
         .ok()
-        .or_else(|| inode_from_proc(local, remote))
+        .or_else(|| find_in_proc(local, remote))
 }
 
 /// The message type for requests and replies.
@@ -45,10 +59,12 @@ const NLM_F_REQUEST: u16 = 1;
 const NLMSGHDR_BYTES: usize = 16;
 /// Offset of the remote port in an `inet_diag_msg`.
 const REMOTE_PORT_OFFSET: usize = NLMSGHDR_BYTES + 6;
+/// Offset of the user in an `inet_diag_msg`.
+const USER_OFFSET: usize = NLMSGHDR_BYTES + 64;
 /// Offset of the inode in an `inet_diag_msg`.
 const INODE_OFFSET: usize = NLMSGHDR_BYTES + 68;
 
-fn inode_from_netlink(local: SocketAddrV4, remote: SocketAddrV4) -> io::Result<u64> {
+fn find_by_netlink(local: SocketAddrV4, remote: SocketAddrV4) -> io::Result<FoundSocket> {
     let family = AddressFamily::Netlink;
     let channel = socket(
         family,
@@ -66,8 +82,11 @@ fn inode_from_netlink(local: SocketAddrV4, remote: SocketAddrV4) -> io::Result<u
     if kind != SOCK_DIAG_BY_FAMILY || length < INODE_OFFSET + 4 || port != remote.port() {
         return Err(io::ErrorKind::NotFound.into());
     }
-    let inode = reply[INODE_OFFSET..INODE_OFFSET + 4].try_into();
-    Ok(u32::from_ne_bytes(inode.expect("the range has four bytes")).into())
+    let number = |at: usize| u32::from_ne_bytes([reply[at], reply[at + 1], reply[at + 2], reply[at + 3]]);
+    Ok(FoundSocket {
+        inode: number(INODE_OFFSET).into(),
+        user: number(USER_OFFSET),
+    })
 }
 
 /// An `nlmsghdr` and an `inet_diag_req_v2`.
@@ -96,12 +115,17 @@ fn request(local: SocketAddrV4, remote: SocketAddrV4) -> Vec<u8> {
     request
 }
 
-fn inode_from_proc(local: SocketAddrV4, remote: SocketAddrV4) -> Option<u64> {
+fn find_in_proc(local: SocketAddrV4, remote: SocketAddrV4) -> Option<FoundSocket> {
+    const USER_COLUMN: usize = 7;
     let table = fs::read_to_string("/proc/net/tcp").ok()?;
-    let mut sockets = table.lines().filter_map(Socket::parse);
     let ends = (SocketAddr::from(local), SocketAddr::from(remote));
-    let found = sockets.find(|socket| (socket.local, socket.remote) == ends);
-    found.map(|socket| socket.inode)
+    table.lines().find_map(|line| {
+        let socket = Socket::parse(line).filter(|socket| (socket.local, socket.remote) == ends)?;
+        Some(FoundSocket {
+            inode: socket.inode,
+            user: line.split_ascii_whitespace().nth(USER_COLUMN)?.parse().ok()?,
+        })
+    })
 }
 
 #[cfg(test)]
@@ -123,11 +147,11 @@ mod tests {
         let (SocketAddr::V4(local), SocketAddr::V4(remote)) = (dialled.local_addr().unwrap(), address) else {
             panic!("127.0.0.1 is an IPv4 address");
         };
-        let number = inode_from_netlink(local, remote).unwrap();
+        let socket = find_by_netlink(local, remote).unwrap();
         assert_eq!(
-            inode_from_proc(local, remote),
-            Some(number),
-            "both sources return the same inode"
+            find_in_proc(local, remote),
+            Some(socket),
+            "both sources return the same inode and user"
         );
         let from = dialled.local_addr().unwrap();
         assert_eq!(

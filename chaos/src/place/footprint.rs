@@ -1,0 +1,158 @@
+//! What a run demands of a cluster that others use, as far as its scenario tells.
+
+use std::fmt;
+
+use reports::{count, grouped};
+
+use crate::fault::{PlannedFault, Process};
+use crate::scenario::{Pace, Scenario};
+
+/// What a store keeps of a write besides its value: the key, revisions, and the headers of its pages.
+const WRITE_OVERHEAD_BYTES: u64 = 100;
+
+/// The writes of a load.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct WriteVolume {
+    /// How many there are; `None` in a closed loop, where that depends on the cluster.
+    pub(crate) writes: Option<u64>,
+    pub(crate) bytes_each: u64,
+}
+
+impl WriteVolume {
+    /// Every compare-and-swap counts, although some will fail.
+    pub(crate) fn of(scenario: &Scenario) -> WriteVolume {
+        let workload = &scenario.workload;
+        let mix = workload.mix.value;
+        let with_value = u64::from(mix.put) + u64::from(mix.cas);
+        let writing = with_value + u64::from(mix.delete);
+        let writes = match workload.pace() {
+            _ if writing == 0 => Some(0),
+            Pace::Open(rate) => {
+                let share = writing as f64 / mix.total() as f64;
+                Some((rate * scenario.duration.0.as_secs_f64() * share).round() as u64)
+            }
+            Pace::Closed => None,
+        };
+        let value_bytes = u64::from(workload.value_size.value).saturating_mul(with_value) / writing.max(1);
+        WriteVolume {
+            writes,
+            bytes_each: value_bytes + WRITE_OVERHEAD_BYTES,
+        }
+    }
+
+    pub(crate) fn bytes(self) -> Option<u64> {
+        Some(self.writes?.saturating_mul(self.bytes_each))
+    }
+}
+
+impl fmt::Display for WriteVolume {
+    /// `about 1.3 MB in 8,160 writes`.
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self.bytes().zip(self.writes) {
+            Some((bytes, writes)) => {
+                write!(f, "about {} in {}", size(bytes), count(grouped(writes), "write"))
+            }
+            None => write!(
+                f,
+                "about {} per write, as fast as the cluster responds",
+                size(self.bytes_each)
+            ),
+        }
+    }
+}
+
+/// `164 B`, `8.0 MB`.
+pub(crate) fn size(bytes: u64) -> String {
+    let mut units = [(1e9, "GB"), (1e6, "MB"), (1e3, "kB")].into_iter();
+    match units.find(|(unit, _)| bytes as f64 >= *unit) {
+        Some((unit, name)) => format!("{:.1} {name}", bytes as f64 / unit),
+        None => format!("{bytes} B"),
+    }
+}
+
+/// Whether the command that starts a node has to be tried on each host before the faults. If it fails during a run, the nodes that are down
+/// then stay down, and with these faults, that could cost the majority. The faults have to be drawn.
+pub(crate) fn needs_trial_restarts(scenario: &Scenario) -> bool {
+    let nodes = scenario.cluster.nodes.value as usize;
+    let mut plan = scenario.expand();
+    plan.retain(|fault| fault.action.nature().process == Process::Ends);
+    // One that waits for a condition may begin at any time from then on.
+    let may_last_at =
+        |fault: &PlannedFault, time| fault.at <= time && (fault.when.is_some() || time < fault.end());
+    let down_at_start_of = |fault: &PlannedFault| -> usize {
+        let in_force = plan
+            .iter()
+            .filter(|other| *other == fault || may_last_at(other, fault.at));
+        in_force.map(|other| other.target.count(nodes)).sum()
+    };
+    // The trial itself ends one.
+    let tolerated = (nodes.saturating_sub(1) / 2).max(1);
+    plan.iter()
+        .any(|fault| down_at_start_of(fault).min(nodes) > tolerated)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn scenario(rest: &str) -> Scenario {
+        let text = format!("name: example\nduration: 30s\n{rest}\n");
+        Scenario::parse("example.yaml", &text).unwrap_or_else(|error| panic!("{error}"))
+    }
+
+    #[test]
+    fn the_writes_of_a_load_are_estimated() {
+        let volume =
+            |workload: &str| WriteVolume::of(&scenario(&format!("workload: {workload}"))).to_string();
+        let large = "{ mix: { put: 60, get: 30, cas: 10 }, rate: 60/s, value_size: 8000 }";
+        assert_eq!(volume(large), "about 10.2 MB in 1,260 writes");
+        let closed = "{ mix: { put: 1, delete: 1 }, closed: true, value_size: 200 }";
+        assert_eq!(
+            volume(closed),
+            "about 200 B per write, as fast as the cluster responds"
+        );
+    }
+
+    #[test]
+    fn restarts_are_tried_first_if_a_majority_may_be_down_at_once() {
+        let first = "{ kill: { target: n1, at: 2s, for: 3s } }";
+        for (nodes, faults, expected) in [
+            (3, first.to_owned(), false),
+            (3, "{ kill: { target: all, at: 2s, for: 1s } }".to_owned(), true),
+            (1, "{ kill: { target: all, at: 2s, for: 1s } }".to_owned(), false),
+            (3, "{ pause: { target: all, at: 2s, for: 1s } }".to_owned(), false),
+            (
+                5,
+                "{ stop: { target: minority, at: 2s, for: 1s } }".to_owned(),
+                false,
+            ),
+            (
+                5,
+                "{ stop: { target: majority, at: 2s, for: 1s } }".to_owned(),
+                true,
+            ),
+            (
+                3,
+                "{ rolling-restart: { at: 2s, for: 1s, between: 1s } }".to_owned(),
+                false,
+            ),
+            (
+                3,
+                format!("{first}, {{ stop: {{ target: n2, at: 4s, for: 3s }} }}"),
+                true,
+            ),
+            (
+                3,
+                format!("{first}, {{ stop: {{ target: n2, at: 6s, for: 3s }} }}"),
+                false,
+            ),
+        ] {
+            let scenario = scenario(&format!("cluster: {{ nodes: {nodes} }}\nfaults: [{faults}]"));
+            assert_eq!(
+                needs_trial_restarts(&scenario),
+                expected,
+                "{nodes} nodes: {faults}"
+            );
+        }
+    }
+}

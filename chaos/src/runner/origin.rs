@@ -1,0 +1,133 @@
+//! Whether a run folder may be obeyed without a look at it.
+//!
+//! A folder may come from anybody, and its scenario and options may name programs to run. Such a folder gets a seal: a hash of what it
+//! names, and of the inode and the change time of its scenario file. No sender can know or set those, and copying or editing the file
+//! changes them. So the seal only fits where the run was made.
+
+use std::fs;
+use std::os::unix::fs::MetadataExt;
+
+use reports::record::{RecordError, RunFolder};
+use reports::shell_command;
+use sha2::{Digest, Sha256};
+
+use super::SCENARIO_FILE;
+use crate::scenario::Scenario;
+
+const SEAL_FILE: &str = "seal";
+/// Settings with such a word in their name take a program, which may be a single word too.
+const PROGRAM_WORDS: [&str; 10] = [
+    "command", "cmd", "script", "exec", "module", "librar", "plugin", "provider", "method", "include",
+];
+
+/// What a run obeys that can start a program, name a file or reach another machine, one phrase for each.
+pub(crate) fn hazards(
+    scenario: &Scenario,
+    node_arguments: &[String],
+    toxiproxy: Option<&str>,
+) -> Vec<String> {
+    let command = scenario.cluster.target.own_command();
+    let command = command.map(|words| format!("run the program `{}`", shell_command(words)));
+    let settings = scenario.cluster.settings().into_iter();
+    let settings = settings.filter(|(name, value)| !is_plain(name, value));
+    let settings = settings.map(|(name, value)| format!("give the store the setting `{name}: {value}`"));
+    let arguments = node_arguments.iter().filter(|argument| {
+        let flag = argument.split_once('=');
+        !flag.is_some_and(|(name, value)| is_plain(name, value))
+    });
+    let arguments = arguments.map(|argument| format!("give the nodes the argument `{argument}`"));
+    let server = toxiproxy.map(|url| format!("create proxies on the server at {url}"));
+    command
+        .into_iter()
+        .chain(settings)
+        .chain(arguments)
+        .chain(server)
+        .collect()
+}
+
+/// Whether a setting is only a switch, numbers, or the choice of a word.
+fn is_plain(name: &str, value: &str) -> bool {
+    let consists_of = |text: &str, is_usual: fn(&char) -> bool, others: &str| {
+        text.chars()
+            .all(|letter| is_usual(&letter) || others.contains(letter))
+    };
+    let is_word = consists_of(value, char::is_ascii_alphanumeric, "_-");
+    let is_numbers = consists_of(value, char::is_ascii_digit, ". ") && value.matches('.').count() <= 1;
+    let name = name.to_ascii_lowercase();
+    let takes_program = PROGRAM_WORDS.iter().any(|word| name.contains(word));
+    consists_of(&name, char::is_ascii_alphanumeric, "_-.") && !takes_program && (is_word || is_numbers)
+}
+
+/// Seals a new folder with its scenario file, if it has hazards.
+pub(super) fn seal(folder: &RunFolder, hazards: &[String]) -> Result<(), RecordError> {
+    match hash(folder, hazards).filter(|_| !hazards.is_empty()) {
+        Some(hash) => folder.write_file(SEAL_FILE, hash.as_bytes()).map(drop),
+        None => Ok(()),
+    }
+}
+
+/// Whether this user has made the run in this very folder, with these hazards.
+pub(crate) fn is_sealed(folder: &RunFolder, hazards: &[String]) -> bool {
+    let path = folder.file(SEAL_FILE);
+    // Other users of this machine can compute a seal, but not write a file of this one.
+    let is_own = |own: fs::Metadata| {
+        fs::symlink_metadata(&path).is_ok_and(|seal| seal.is_file() && seal.uid() == own.uid())
+    };
+    fs::metadata("/proc/self").is_ok_and(is_own)
+        && hash(folder, hazards).is_some_and(|hash| fs::read_to_string(&path).is_ok_and(|seal| seal == hash))
+}
+
+fn hash(folder: &RunFolder, hazards: &[String]) -> Option<String> {
+    // Not what a link leads to, which may be a file that the sender knows.
+    let file = fs::symlink_metadata(folder.file(SCENARIO_FILE)).ok()?;
+    let sealed = (file.ino(), file.ctime(), file.ctime_nsec(), hazards);
+    let hash = Sha256::digest(serde_json::to_vec(&sealed).ok()?);
+    Some(hash.iter().map(|byte| format!("{byte:02x}")).collect())
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used)]
+
+    use super::*;
+
+    #[test]
+    fn only_switches_numbers_and_words_are_plain() {
+        for (name, value) in [
+            ("appendonly", "yes"),
+            ("save", "900 1"),
+            ("save", ""),
+            ("--mutant", "M45"),
+            ("ratio", "0.5"),
+        ] {
+            assert!(is_plain(name, value), "{name}: {value}");
+        }
+        for (name, value) in [
+            ("archive_command", "reboot"),
+            ("loadmodule", "evil"),
+            ("dir", "/home/ann"),
+            ("dir", ".."),
+            ("replicaof", "10.0.0.1 6379"),
+            ("appendonly", "yes\nloadmodule evil"),
+            ("appendonly yes\ndir", "x"),
+        ] {
+            assert!(!is_plain(name, value), "{name}: {value}");
+        }
+    }
+
+    #[test]
+    fn a_seal_fits_only_its_own_folder_and_hazards() {
+        let root = tempfile::tempdir().unwrap();
+        let [own, copy] = ["own", "copy"].map(|name| RunFolder::create(root.path().join(name)).unwrap());
+        let hazards = ["run the program `my-store`".to_owned()];
+        own.write_file(SCENARIO_FILE, b"name: mine").unwrap();
+        assert!(!is_sealed(&own, &hazards));
+        seal(&own, &hazards).unwrap();
+        assert!(is_sealed(&own, &hazards));
+        assert!(!is_sealed(&own, &["run the program `reboot`".to_owned()]));
+        for file in [SCENARIO_FILE, SEAL_FILE] {
+            fs::copy(own.file(file), copy.file(file)).unwrap();
+        }
+        assert!(!is_sealed(&copy, &hazards));
+    }
+}

@@ -1,0 +1,50 @@
+//! Precautions with members that somebody else has started, and that only the command of their owner starts again.
+
+use std::ops::DerefMut;
+
+use super::Local;
+use crate::cluster::{Cluster, NodeProcess};
+use crate::testbed::Result;
+
+impl<C: DerefMut<Target = Cluster>> Local<C> {
+    /// Before a member is ended: waits until those that were restarted have joined the cluster, unless a fault may keep them from that.
+    pub(super) async fn confirm_restarts(&mut self) -> Result {
+        let is_undisturbed = self.links.is_empty() && self.cluster.nodes().iter().all(NodeProcess::runs);
+        if is_undisturbed && !self.restarted.is_empty() {
+            self.cluster.wait_until_joined(&self.restarted).await?;
+            self.restarted.clear();
+        }
+        Ok(())
+    }
+
+    /// After members were started: checks that they are the same ones.
+    pub(super) async fn check_restarts(&mut self, nodes: &[usize]) -> Result {
+        if !self.cluster.must_survive() {
+            return Ok(());
+        }
+        self.restarted.extend(nodes);
+        let running = self.cluster.nodes().iter().filter(|node| node.runs()).count();
+        // Otherwise they would not respond, and the next fault would be healed late.
+        if 2 * running > self.cluster.nodes().len() {
+            for &node in nodes {
+                self.cluster.check_identity(node).await?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Stops and starts one member after the other, each only while all are in the cluster.
+    pub(super) async fn restart_in_turn(&mut self) -> Result {
+        let all: Vec<usize> = (0..self.cluster.nodes().len()).collect();
+        self.cluster.wait_until_joined(&all).await?;
+        for &node in &all {
+            let member = self.cluster.node_mut(node);
+            member.stop().await?;
+            member.start().await?;
+            member.ready().await?;
+            self.cluster.check_identity(node).await?;
+            self.cluster.wait_until_joined(&all).await?;
+        }
+        Ok(())
+    }
+}
