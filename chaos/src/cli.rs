@@ -19,7 +19,9 @@ mod selection;
 mod session;
 mod shrink;
 mod sweep;
+mod trust;
 mod up;
+mod validate;
 
 use std::error::Error;
 use std::fmt::Display;
@@ -59,6 +61,9 @@ struct Cli {
 enum Command {
     /// Run scenarios on real processes or in the simulator.
     Run(run::RunArgs),
+    /// Check scenarios and the file for --on, and say what a run would do to which host, without touching any. Exit code 2
+    /// if a run would be refused for them.
+    Validate(validate::ValidateArgs),
     /// Repeat a recorded run and report whether it fails in the same way.
     Replay(replay::ReplayArgs),
     /// Find the smallest scenario that still reproduces the failure of a run. Exit code 4 if the failure does not
@@ -155,6 +160,7 @@ pub fn main() -> ExitCode {
         },
         Command::KillNodes { folder } => crate::agent::kill_nodes(&folder),
         Command::Run(arguments) => run::main(arguments),
+        Command::Validate(arguments) => validate::main(&arguments),
         Command::Replay(arguments) => replay::main(arguments),
         Command::Shrink(arguments) => shrink::main(arguments),
         Command::Up(arguments) => up::main(arguments),

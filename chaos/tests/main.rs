@@ -10,6 +10,7 @@ mod exit_codes;
 mod kubernetes_answers;
 mod mutants;
 mod place_refusals;
+mod previews;
 mod proxy_api;
 mod proxy_conformance;
 mod proxy_embedded;

@@ -8,14 +8,23 @@ pub(super) fn describe(folder: &RunFolder, verdict: &Verdict) -> String {
         return String::new();
     }
     let path = folder.path().display().to_string();
+    let manifest = folder.read_manifest().ok().flatten();
+    // Without the user's own file, these commands would ask whether to trust the copy in the folder.
+    let recorded = manifest.iter().flat_map(|manifest| &manifest.command);
+    let on: Vec<&str> = recorded
+        .map(String::as_str)
+        .skip_while(|word| *word != "--on")
+        .take(2)
+        .collect();
     let command = |words: &[&str]| {
         let program = super::program();
-        let words = [&[program.as_str()], words].concat();
+        let words = [&[program.as_str()], words, &on].concat();
         reports::shell_command(&words.into_iter().map(str::to_owned).collect::<Vec<_>>())
     };
-    let manifest = folder.read_manifest().ok().flatten();
     let timeline = folder.read_timeline().ok().flatten();
-    let ran_before = manifest.is_some_and(|manifest| manifest.nodes_ran_before());
+    let ran_before = manifest
+        .as_ref()
+        .is_some_and(|manifest| manifest.nodes_ran_before());
     let is_paused = !ran_before && timeline.is_some_and(|timeline| timeline.halt.is_some());
     let nodes = match is_paused {
         true => "data and logs of the paused nodes:",

@@ -26,6 +26,8 @@ pub(super) struct RecordedRun {
     pub(super) scenario: SelectedScenario,
     /// Where to run the nodes, if not on this machine.
     pub(super) place: Option<Place>,
+    /// Whether the folder has chosen that place, and not the user.
+    pub(super) names_place: bool,
     pub(super) seed: u64,
     /// What the run found; absent if it was killed before its verdict.
     pub(super) symptom: Option<Symptom>,
@@ -75,6 +77,7 @@ impl RecordedRun {
                 ..arguments
             },
             scenario,
+            names_place: place.is_some() && on.is_none(),
             place,
             seed: manifest.seed,
             symptom: verdict.as_ref().map(Symptom::of),
@@ -85,16 +88,27 @@ impl RecordedRun {
 
 /// The options of the run, with the file that says where to repeat it.
 fn arguments(manifest: &Manifest, folder: &RunFolder, on: Option<&Path>) -> Option<RunArgs> {
-    let Command::Run(arguments) = Cli::try_parse_from(&manifest.command).ok()?.command else {
-        return None;
-    };
+    let arguments = parse(&manifest.command)?;
+    let plain = parse(&["chaos", "run", SCENARIO_FILE].map(str::to_owned))?;
     let on = place_file(on, folder, &arguments);
     Some(RunArgs {
         // Other hosts do not reach it.
         toxiproxy: arguments.toxiproxy.filter(|_| on.is_none()),
         on,
+        // No run records these. A folder from elsewhere must not choose files to write, or a port to open.
+        out: plain.out,
+        results: plain.results,
+        proxy_api: plain.proxy_api,
+        gallery: plain.gallery,
         ..arguments
     })
+}
+
+fn parse(command: &[String]) -> Option<RunArgs> {
+    match Cli::try_parse_from(command).ok()?.command {
+        Command::Run(arguments) => Some(arguments),
+        _ => None,
+    }
 }
 
 /// The path of a run, without the link `latest`: that leads to another run as soon as this one is repeated.

@@ -10,6 +10,7 @@ use super::display::DisplayArgs;
 use super::recorded_run::RecordedRun;
 use super::run::{RunArgs, non_empty_folder_error};
 use super::session::{self, PlannedRuns};
+use super::trust::TrustArgs;
 use super::{print_stdout, usage_error};
 use crate::symptom::{Rate, Symptom};
 
@@ -23,9 +24,12 @@ pub(super) struct ReplayArgs {
     #[arg(long, value_name = "N", default_value_t = 1, value_parser = clap::value_parser!(u32).range(1..=1000))]
     times: u32,
 
-    /// Run the nodes where this file says [default: where they ran before].
+    /// Run the nodes where this file says [default: where they ran before, after a question or with --trust].
     #[arg(long, value_name = "FILE")]
     on: Option<PathBuf>,
+
+    #[command(flatten)]
+    trust: TrustArgs,
 
     /// Folder of the new run [default: target/runs/NAME-replay-TIME].
     #[arg(long, value_name = "DIR", help_heading = "Output")]
@@ -44,7 +48,8 @@ pub(super) fn main(arguments: ReplayArgs) -> ExitCode {
     if let Some(error) = arguments.out.as_deref().and_then(non_empty_folder_error) {
         return usage_error(error);
     }
-    match RecordedRun::read(&arguments.run, arguments.on.as_deref()) {
+    let recorded = RecordedRun::read(&arguments.run, arguments.on.as_deref());
+    match recorded.and_then(|recorded| arguments.trust.confirm(recorded)) {
         Ok(recorded) => replay(arguments, recorded),
         Err(error) => usage_error(error),
     }

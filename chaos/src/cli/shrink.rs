@@ -15,6 +15,7 @@ use tokio::time::Instant;
 use self::trials::{TrialRunner, halted_at};
 use super::recorded_run::RecordedRun;
 use super::run::{non_empty_folder_error, options};
+use super::trust::TrustArgs;
 use super::{print_stdout, usage_error};
 use crate::runner::SCENARIO_FILE;
 use crate::scenario::{Scenario, Span};
@@ -41,9 +42,12 @@ pub(super) struct ShrinkArgs {
     #[arg(long, value_name = "TIME", default_value = "10m")]
     budget: Span,
 
-    /// Run the nodes where this file says [default: where they ran before].
+    /// Run the nodes where this file says [default: where they ran before, after a question or with --trust].
     #[arg(long, value_name = "FILE")]
     on: Option<PathBuf>,
+
+    #[command(flatten)]
+    trust: TrustArgs,
 
     /// Folder of the result [default: target/runs/NAME-shrunk-TIME].
     #[arg(long, value_name = "DIR")]
@@ -61,7 +65,8 @@ pub(super) fn main(arguments: ShrinkArgs) -> ExitCode {
         Some(error) => Err(error),
         None => RecordedRun::read(&arguments.run, arguments.on.as_deref()).and_then(require_violation),
     };
-    let (recorded, symptom) = match recorded {
+    let confirm = |(recorded, symptom)| Ok((arguments.trust.confirm(recorded)?, symptom));
+    let (recorded, symptom) = match recorded.and_then(confirm) {
         Ok(result) => result,
         Err(error) => return usage_error(error),
     };

@@ -1,0 +1,95 @@
+//! Nobody obeys a run folder unseen: it may come from anybody, and name commands, hosts and a cluster that others use.
+
+use std::io::{self, BufRead, IsTerminal, Write};
+
+use clap::Args;
+use reports::printable;
+
+use super::recorded_run::RecordedRun;
+use crate::runner::{Engine, hazards, is_sealed};
+
+#[derive(Debug, Args)]
+pub(super) struct TrustArgs {
+    /// Use the hosts, commands and programs that the folder of the run names, without asking.
+    ///
+    /// Without this, they are shown first. On a terminal, a question follows; elsewhere, the run is refused.
+    #[arg(long)]
+    trust: bool,
+}
+
+impl TrustArgs {
+    /// Returns the run if it may be repeated, after asking the user if necessary. Otherwise, returns an error message.
+    pub(super) fn confirm(&self, recorded: RecordedRun) -> Result<RecordedRun, String> {
+        let Some(demands) = demands(&recorded).filter(|_| !self.trust) else {
+            return Ok(recorded);
+        };
+        let folder = recorded.folder.path().display();
+        if io::stdin().is_terminal() && io::stderr().is_terminal() {
+            let question = format!("repeating {folder} would\n{demands}go on? [y/N] ");
+            return match agrees(&question, io::stdin().lock()) {
+                true => Ok(recorded),
+                false => Err("error: not confirmed; nothing was started".to_owned()),
+            };
+        }
+        let other_place = match recorded.names_place {
+            true => ", or name your own file with --on",
+            false => "",
+        };
+        Err(format!(
+            "error: repeating {folder} would\n{demands}nothing was started; if you want all this, add --trust{other_place}"
+        ))
+    }
+}
+
+/// What the folder makes a run do that its user has not chosen, as a list. Other machines are always part of it: their users may have
+/// agreed to one run, and not to the next.
+fn demands(recorded: &RecordedRun) -> Option<String> {
+    let arguments = &recorded.arguments;
+    let mut demands = hazards(
+        &recorded.scenario.scenario,
+        &arguments.node_arguments,
+        arguments.toxiproxy.as_deref(),
+    );
+    // The simulator starts nothing.
+    if arguments.engine == Engine::Sim || is_sealed(&recorded.folder, &demands) {
+        demands.clear();
+    }
+    if let Some(place) = recorded.place.as_ref().filter(|_| recorded.names_place) {
+        let preview = place.preview(recorded.scenario.scenario.cluster.nodes.value as usize);
+        demands.extend(
+            place
+                .running()
+                .map(|_| "inject faults into a cluster that others may use".to_owned()),
+        );
+        demands.push(format!("use {}", preview.hosts.join(", ")));
+        demands.extend(preview.steps);
+    }
+    let lines = demands
+        .iter()
+        .map(|demand| format!("  - {}\n", printable(demand)));
+    (!demands.is_empty()).then(|| lines.collect())
+}
+
+fn agrees(question: &str, mut input: impl BufRead) -> bool {
+    let mut answer = String::new();
+    let asked = write!(io::stderr(), "{question}").and_then(|()| input.read_line(&mut answer));
+    asked.is_ok() && matches!(answer.trim().to_lowercase().as_str(), "y" | "yes")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_yes_is_consent() {
+        for (answer, expected) in [
+            ("y\n", true),
+            ("Yes\n", true),
+            ("\n", false),
+            ("", false),
+            ("no\n", false),
+        ] {
+            assert_eq!(agrees("", answer.as_bytes()), expected, "{answer:?}");
+        }
+    }
+}

@@ -1,0 +1,240 @@
+//! `chaos validate`: checks scenarios and the file given with `--on`, and says what a run would do. It starts no program, and connects to
+//! nothing.
+
+use std::path::PathBuf;
+use std::process::ExitCode;
+
+use clap::Args;
+use reports::record::{Outcome, drawn_seed};
+use reports::{count, printable};
+use serde::Serialize;
+
+use super::selection::{Conditions, SelectedScenario, select_scenarios};
+use super::{exit_code, print_stderr, print_stdout, usage_error};
+use crate::fault::{PlannedFault, Process};
+use crate::place::{self, Place, WriteVolume};
+use crate::runner::{QUOTA_PERCENT_MAX, hazards};
+use crate::scenario::{Scenario, Store, Target};
+
+#[derive(Debug, Args)]
+pub(super) struct ValidateArgs {
+    /// Built-in scenarios (see `chaos list`), scenario files, or folders of them.
+    #[arg(required = true, value_name = "SCENARIO")]
+    scenarios: Vec<PathBuf>,
+
+    /// The file that says where the nodes run, as for `chaos run`.
+    #[arg(long, value_name = "FILE")]
+    on: Option<PathBuf>,
+
+    /// Store to test instead of the one in the scenarios, such as etcd.
+    #[arg(long, value_name = "STORE")]
+    target: Option<Store>,
+
+    /// Seed of random faults [default: the scenario's, or a random one].
+    #[arg(long, value_name = "N")]
+    seed: Option<u64>,
+
+    /// Print one JSON document per scenario.
+    #[arg(long)]
+    json: bool,
+}
+
+/// What a run of one scenario would do.
+#[derive(Debug, Serialize)]
+struct Preview {
+    schema: u32,
+    kind: &'static str,
+    name: String,
+    store: String,
+    /// Whether somebody else has started the nodes.
+    running: bool,
+    /// That of each node.
+    hosts: Vec<String>,
+    seconds: f64,
+    /// The seed from which the faults were drawn, if they are random.
+    seed: Option<u64>,
+    /// An estimate; none in a closed loop.
+    bytes_written: Option<u64>,
+    /// What happens besides the faults.
+    steps: Vec<String>,
+    faults: Vec<FaultPreview>,
+}
+
+#[derive(Debug, Serialize)]
+struct FaultPreview {
+    what: String,
+    /// The hosts that it may hit.
+    hosts: Vec<String>,
+    /// How many of them it hits.
+    count: usize,
+}
+
+pub(super) fn main(arguments: &ValidateArgs) -> ExitCode {
+    let place = arguments.on.as_deref().map(Place::load).transpose();
+    let (place, mut errors) = match place {
+        Ok(place) => (place, Vec::new()),
+        // The scenarios may have mistakes too.
+        Err(error) => (None, vec![error.to_string()]),
+    };
+    let conditions = Conditions {
+        store: arguments.target.as_ref(),
+        place: place.as_ref(),
+        ..Conditions::default()
+    };
+    let (selected, more_errors) = select_scenarios(&arguments.scenarios, &conditions);
+    errors.extend(more_errors);
+    if !errors.is_empty() {
+        return usage_error(errors.join("\n"));
+    }
+    let mut text = String::new();
+    for selected in &selected {
+        let source = &selected.source;
+        for warning in selected.scenario.warnings() {
+            print_stderr(&warning.render(&source.to_string(), &source.text()));
+        }
+        let preview = Preview::new(selected, place.as_ref(), arguments.seed);
+        text += &match arguments.json {
+            true => format!("{}\n", serde_json::json!(preview)),
+            false => format!("{}\n", preview.describe()),
+        };
+    }
+    if !arguments.json {
+        text += "valid; nothing was started, and no host was contacted\n";
+    }
+    exit_code(print_stdout(&text).map(|()| Outcome::Pass).map_err(Into::into))
+}
+
+impl Preview {
+    fn new(selected: &SelectedScenario, place: Option<&Place>, seed: Option<u64>) -> Preview {
+        let given = &selected.scenario;
+        let seed = seed.or(given.seed).unwrap_or_else(drawn_seed);
+        let possible = place.map(|place| place::adapt(place, given));
+        let scenario = possible.as_ref().unwrap_or(given).drawn(seed);
+        let nodes = scenario.cluster.nodes.value as usize;
+        let (hosts, mut steps) = match place.map(|place| place.preview(nodes)) {
+            Some(preview) => (preview.hosts, preview.steps),
+            None => (vec!["this machine".to_owned(); nodes], Vec::new()),
+        };
+        steps.extend(hazards(&scenario, &[], None));
+        steps.extend(match place.and_then(Place::running) {
+            Some(running) => steps_if_running(
+                &scenario,
+                &running.ports(scenario.cluster.target.info().usual_ports),
+            ),
+            None => steps_if_new(&scenario),
+        });
+        let faults = scenario.expand();
+        Preview {
+            schema: 1,
+            kind: "validate",
+            name: selected.label.clone(),
+            store: scenario.cluster.target.to_string(),
+            running: place.and_then(Place::running).is_some(),
+            seconds: scenario.duration.0.as_secs_f64(),
+            seed: given.has_random_faults().then_some(seed),
+            bytes_written: WriteVolume::of(&scenario).bytes(),
+            steps,
+            faults: faults
+                .iter()
+                .map(|fault| FaultPreview::new(fault, &hosts))
+                .collect(),
+            hosts,
+        }
+    }
+
+    fn describe(&self) -> String {
+        let nodes = format!("{} of {}", count(self.hosts.len(), "node"), self.store);
+        let cluster = match self.running {
+            true => format!("{nodes} that already run; all their users would feel the faults"),
+            false => format!("{nodes} that the run starts"),
+        };
+        let mut lines = vec![format!("{}: {} s on {cluster}", self.name, self.seconds)];
+        let hosts = self.hosts.iter().zip(1..);
+        lines.extend(hosts.map(|(host, number)| format!("  n{number}: {host}")));
+        lines.push("a run would".to_owned());
+        lines.extend(self.steps.iter().map(|step| format!("  - {step}")));
+        lines.push(match self.seed {
+            _ if self.faults.is_empty() => "and inject no fault".to_owned(),
+            Some(seed) => {
+                format!("and, with --seed {seed}, inject these random faults; another seed draws others")
+            }
+            None => "and inject these faults".to_owned(),
+        });
+        lines.extend(
+            self.faults
+                .iter()
+                .map(|fault| format!("  - {}", fault.describe())),
+        );
+        lines.iter().map(|line| printable(line) + "\n").collect()
+    }
+}
+
+fn steps_if_new(scenario: &Scenario) -> Vec<String> {
+    let disks = scenario.needs_disks();
+    let disks = disks.then(|| "mount a file system on a loop device for each node, as root".to_owned());
+    let others = [
+        "start the nodes on new data, and end them afterwards".to_owned(),
+        format!("write {}", WriteVolume::of(scenario)),
+    ];
+    disks.into_iter().chain(others).collect()
+}
+
+fn steps_if_running(scenario: &Scenario, ports: &[u16]) -> Vec<String> {
+    let ports: Vec<String> = ports.iter().map(u16::to_string).collect();
+    let mut steps = vec![
+        format!("look for the store on each host (ports: {}), and lock it against other runs", ports.join(", ")),
+        "lead the connections between the members through proxies with `nft`, which resets them at the start and at the end"
+            .to_owned(),
+    ];
+    if place::needs_trial_restarts(scenario) {
+        steps.push(
+            "stop and restart each member once before the load, since the faults end a majority at once"
+                .to_owned(),
+        );
+    }
+    steps.push(format!(
+        "write {} to keys that begin with `whitewater-`, and delete these keys",
+        WriteVolume::of(scenario)
+    ));
+    if scenario.cluster.target.info().has_quota {
+        steps.push(format!(
+            "leave the history of these writes in the database; a run that would fill more than {QUOTA_PERCENT_MAX} % of its quota is \
+             refused or aborted"
+        ));
+    }
+    steps
+}
+
+impl FaultPreview {
+    /// `hosts` are those of all nodes.
+    fn new(fault: &PlannedFault, hosts: &[String]) -> FaultPreview {
+        let afterwards = match fault.action.nature().process {
+            Process::Ends => ", and restart",
+            Process::Paused | Process::Runs => "",
+        };
+        let candidates = match fault.target {
+            Target::Node(number) => hosts
+                .iter()
+                .skip(usize::from(number) - 1)
+                .take(1)
+                .cloned()
+                .collect(),
+            _ => hosts.to_vec(),
+        };
+        FaultPreview {
+            what: format!("{fault}{afterwards}"),
+            hosts: candidates,
+            count: fault.target.count(hosts.len()),
+        }
+    }
+
+    fn describe(&self) -> String {
+        let mut hosts = self.hosts.clone();
+        // All nodes may be on this machine.
+        hosts.dedup();
+        match self.count < hosts.len() {
+            true => format!("{}: on {} of {}", self.what, self.count, hosts.join(", ")),
+            false => format!("{}: on {}", self.what, hosts.join(", ")),
+        }
+    }
+}
