@@ -18,7 +18,7 @@ use super::healer::{Healer, after_end_of};
 use super::listener::ListenerError;
 use super::nodes::json;
 use super::restart::Restart;
-use super::running_store::{self, NoStore};
+use super::running_store::{self, LookError};
 use crate::remote::{Blueprint, NodeError, NodeOrder, RunningStore};
 use crate::store::{NodeOptions, ProbeConnection, Protocol, SAMPLE_TIMEOUT, StoreKind};
 
@@ -186,7 +186,7 @@ impl RunningProcess {
             }
             if Instant::now() > deadline {
                 let what = match (&self.store.restart, &problem) {
-                    (Some(command), NoStore::NotFound(ListenerError::Closed { port })) => format!(
+                    (Some(command), LookError::NotFound(ListenerError::Closed { port })) => format!(
                         "does not listen on port {port} within {limit:?} after `{command}`; see its log, and check `restart` in \
                          the file given with --on"
                     ),
@@ -352,14 +352,14 @@ impl RunningProcess {
     }
 
     /// Looks for the process that listens on its ports.
-    async fn look(&mut self) -> Result<(), NoStore> {
+    async fn look(&mut self) -> Result<(), LookError> {
         let store = self.store.clone();
         // In a thread of its own: it reads many files, and this one forwards all connections.
         let found = spawn_blocking(move || running_store::look(&store)).await;
         let (process, addresses) = found.unwrap_or_else(|panic| resume_unwind(panic.into_panic()))?;
         if !self.addresses.is_empty() && addresses != self.addresses {
             let (before, now) = (self.addresses.clone(), addresses);
-            return Err(NoStore::Moved { before, now });
+            return Err(LookError::Moved { before, now });
         }
         (self.process, self.addresses) = (Some(process), addresses);
         Ok(())

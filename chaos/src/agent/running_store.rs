@@ -8,7 +8,7 @@ use super::listener::{Listener, ListenerError, listening_addresses};
 use crate::remote::{FoundStore, RunningStore};
 
 /// Finds a store. Unless it is out of reach, it has to be possible to suspend and kill it.
-pub(super) fn find(store: &RunningStore) -> Result<FoundStore, NoStore> {
+pub(super) fn find(store: &RunningStore) -> Result<FoundStore, LookError> {
     let (process, listening) = look(store)?;
     if !store.is_out_of_reach {
         process.check_rights()?;
@@ -21,7 +21,7 @@ pub(super) fn find(store: &RunningStore) -> Result<FoundStore, NoStore> {
 
 /// The process that listens on all ports of a store, and where to connect on this host for each of them. This may read the open files of
 /// every process.
-pub(super) fn look(store: &RunningStore) -> Result<(ForeignProcess, Vec<SocketAddrV4>), NoStore> {
+pub(super) fn look(store: &RunningStore) -> Result<(ForeignProcess, Vec<SocketAddrV4>), LookError> {
     if !store.is_out_of_reach {
         let listener = Listener::find(&store.ports)?;
         return Ok((ForeignProcess::of(listener.pid)?, listener.addresses));
@@ -34,7 +34,7 @@ pub(super) fn look(store: &RunningStore) -> Result<(ForeignProcess, Vec<SocketAd
 
 /// Why there is no store to test.
 #[derive(Debug, thiserror::Error)]
-pub(super) enum NoStore {
+pub(super) enum LookError {
     #[error(transparent)]
     NotFound(#[from] ListenerError),
     #[error(transparent)]
