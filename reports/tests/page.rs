@@ -96,7 +96,7 @@ fn verdicts_are_explained_in_plain_words() {
 fn an_interrupted_run_has_a_warning_and_partial_data() {
     let page = page("partial");
     for part in [
-        "This run was interrupted",
+        "This run ended early",
         "load.json is missing",
         "ends inside line 480",
         "id=\"throughput\"",

@@ -44,6 +44,10 @@ pub(crate) enum Failure {
         given: String,
         in_force: String,
     },
+    #[error("nothing was done to the cluster: {0}")]
+    Quota(String),
+    #[error("no fault was injected")]
+    Aborted,
     #[error("interrupted before the load started")]
     Interrupted,
     #[error("{0}\nalso: {1}")]

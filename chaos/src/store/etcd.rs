@@ -9,6 +9,7 @@
 //! term with the number of the next, and so report a leader that never existed.
 
 mod compactions;
+mod quota;
 
 use std::collections::{BTreeMap, HashMap};
 use std::process::Command;
@@ -27,7 +28,7 @@ use self::compactions::Compactions;
 use super::connect::failed;
 use super::http::Http;
 use super::{
-    Allows, Answer, Attempt, Introduction, NamedStore, NodeOptions, Observer, Promise, Protocol,
+    Allows, Answer, Attempt, Introduction, NamedStore, NodeOptions, Observer, Promise, Protocol, QuotaGauge,
     SAMPLE_TIMEOUT, Settings, Setup, StoreInfo, StoreKind, observe_each, settings,
 };
 
@@ -51,6 +52,7 @@ impl NamedStore for Etcd {
         program: Some(("etcd", Package::Debian("etcd-server"))),
         usual_ports: &[2379, 2380],
         takes_tls: true,
+        has_quota: true,
         ..StoreInfo::DEFAULT
     };
 
@@ -134,6 +136,13 @@ impl StoreKind for Etcd {
             flags.retain(|name, _| name == NO_FSYNC);
             Some(flags)
         })
+    }
+
+    fn quota_gauge(&self, address: &str, security: &Security) -> Option<Box<dyn QuotaGauge>> {
+        Some(Box::new(quota::MemberGauge::new(
+            address,
+            security.without_token(),
+        )))
     }
 
     fn observers(&self, nodes: &[(String, String)]) -> Vec<Box<dyn Observer>> {

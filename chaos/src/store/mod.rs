@@ -32,6 +32,7 @@ mod placeholder;
 mod postgres;
 mod probe;
 mod promise;
+mod quota;
 mod raft;
 mod redis;
 pub(crate) mod settings;
@@ -55,6 +56,7 @@ use kind::{NamedStore, StoreInfo, launch, observe_each};
 pub use placeholder::Placeholder;
 pub(crate) use probe::{ProbeConnection, Protocol, channel};
 pub(crate) use promise::{Allowance, Allows, Crashed, POWER_LOSS, Promise, Setup, Statement};
+pub(crate) use quota::{QuotaGauge, QuotaUsage};
 pub(crate) use settings::Settings;
 pub(crate) use tls::ShownCertificate;
 
@@ -297,6 +299,14 @@ impl Store {
         let version =
             words.find(|word| word.contains('.') && word.starts_with(|first: char| first.is_ascii_digit()));
         Some(version.unwrap_or("of an unknown version").to_owned())
+    }
+
+    /// The program of its nodes with its arguments, if the scenario names them.
+    pub(crate) fn own_command(&self) -> Option<&[String]> {
+        match self {
+            Store::Command(arguments) => Some(arguments),
+            _ => None,
+        }
     }
 
     /// The program of its nodes, if it is given by a path that starts at the working folder.

@@ -7,8 +7,8 @@ use crate::record::{
     Witness,
 };
 
-/// Maximum length of a headline, in characters.
-const HEADLINE_MAX: usize = 100;
+/// Maximum length of a headline, in characters. With the longest word of a verdict before it, it is a line of 100.
+const HEADLINE_MAX: usize = 80;
 
 /// A run with the anomalies behind its verdict. Summaries and pages of a mere [`Run`] lack their counts, causes and sources.
 #[derive(Debug)]
@@ -47,7 +47,7 @@ impl<'a> JudgedRun<'a> {
         JudgedRun::new(run, Vec::new())
     }
 
-    /// The most severe first. Checks that could not decide are left out after a violation, which often is the reason.
+    /// The most severe first. Checks that could not decide are left out after a violation or an error, which often is the reason.
     pub(crate) fn findings(&self) -> Vec<Finding<'_>> {
         let Some(verdict) = &self.run.verdict else {
             return Vec::new();
@@ -55,7 +55,7 @@ impl<'a> JudgedRun<'a> {
         let is_explained = |check: &Check| self.anomalies.iter().any(|one| one.checks.contains(&check.name));
         let is_shown = |check: &&Check| match check.status {
             CheckStatus::Pass | CheckStatus::Skipped => false,
-            CheckStatus::Inconclusive => verdict.outcome < Outcome::Liveness,
+            CheckStatus::Inconclusive => verdict.outcome <= Outcome::Inconclusive,
             _ => !is_explained(check),
         };
         let checks = verdict.checks.iter().filter(is_shown).map(Finding::of_check);
@@ -150,7 +150,7 @@ impl<'a> Finding<'a> {
     }
 }
 
-/// A sentence within [`HEADLINE_MAX`]: without the name of its check if that is enough, or else up to the end of a clause or a word.
+/// A sentence within [`HEADLINE_MAX`]: without the name of its check, and if that is not enough, up to the end of a clause or a word.
 pub(crate) fn shortened(text: &str) -> String {
     let fits = |text: &str| text.chars().count() <= HEADLINE_MAX;
     let named = text.split_once(": ").filter(|(name, _)| !name.contains(' '));
@@ -159,11 +159,14 @@ pub(crate) fn shortened(text: &str) -> String {
         Some((_, rest)) if fits(rest) => return rest.to_owned(),
         _ => {}
     }
+    let text = named.map_or(text, |(_, rest)| rest);
     let end = text.char_indices().nth(HEADLINE_MAX - 2).map_or(0, |(at, _)| at);
-    let after_name = named.map_or(0, |(name, _)| name.len() + 1);
-    let clause = text[..end]
-        .find("; ")
-        .or_else(|| text[..end].rfind(": ").filter(|at| *at > after_name));
+    let ends = [
+        text[..end].find("; "),
+        text[..end].rfind(": "),
+        text[..end].rfind(" ("),
+    ];
+    let clause = ends.into_iter().flatten().next();
     match clause {
         Some(at) => text[..at].to_owned(),
         None => format!("{} …", &text[..text[..end].rfind(' ').unwrap_or(end)]),
@@ -254,7 +257,7 @@ mod tests {
 
     #[test]
     fn a_headline_ends_with_a_clause_or_a_word() {
-        let long = "ä".repeat(95);
+        let long = "ä".repeat(75);
         for (text, expected) in [
             (
                 "converges: n1 is down".to_owned(),
@@ -263,14 +266,11 @@ mod tests {
             (format!("converges: {long}"), long.clone()),
             (
                 format!("lost_writes: 3 of 9 lost: {long}"),
-                "lost_writes: 3 of 9 lost".to_owned(),
+                "3 of 9 lost".to_owned(),
             ),
             (format!("one thing; another: {long}"), "one thing".to_owned()),
-            (
-                format!("traffic: too few {long}"),
-                "traffic: too few …".to_owned(),
-            ),
-            (long.repeat(2), format!("{} …", "ä".repeat(98))),
+            (format!("traffic: too few {long}"), "too few …".to_owned()),
+            (long.repeat(2), format!("{} …", "ä".repeat(78))),
         ] {
             assert_eq!(shortened(&text), expected);
         }

@@ -105,13 +105,9 @@ impl JudgedRun<'_> {
                 }
                 // The proof has the whole sentence.
                 Some(one) if one.witness.is_some() => None,
-                _ if is_cut => {
-                    let rest = first
-                        .strip_prefix(&headline.reason)
-                        .map(|rest| rest.trim_start_matches([':', ';', ' ']));
-                    Some(rest.unwrap_or(first).to_owned())
-                }
-                _ => None,
+                _ if is_cut => Some(first.to_owned()),
+                _ => (first.split_once(": ").filter(|_| headline.reason != first))
+                    .map(|(name, _)| format!("the check is `{name}`")),
             });
             statements.extend(lines.map(str::to_owned));
         }

@@ -8,7 +8,7 @@ use crate::record::{CheckStatus, Load, LoadVerdict, LoopKind, Manifest, Outcome,
 pub(crate) fn notes(run: &Run) -> Vec<String> {
     let mut notes = run.notes.clone();
     if run.manifest.as_ref().is_some_and(|m| m.partial) {
-        notes.push("This run was interrupted; its record ends there.".into());
+        notes.push("This run ended early; its record ends there.".into());
     }
     if let Some(halt) = run.timeline.as_ref().and_then(|timeline| timeline.halt.as_ref()) {
         let what = match &halt.invariant {

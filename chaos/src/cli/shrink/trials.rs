@@ -17,7 +17,7 @@ use super::super::run::{RunArgs, options};
 use super::super::{print_stderr, progress_bar};
 use crate::cluster;
 use crate::place::Place;
-use crate::runner::{RunEvent, SCENARIO_FILE, run_demanding};
+use crate::runner::{RunEvent, SCENARIO_FILE, abort_notice, run_demanding};
 use crate::scenario::{Demands, Scenario, Span};
 use crate::shrink::Rule;
 use crate::symptom::{Rate, Symptom};
@@ -158,7 +158,10 @@ impl TrialRunner {
             result = run_demanding(self.place.as_ref(), (scenario, &demands), &options, stopped, &on_event) => result?,
             never = stopping => match never {},
         };
-        Ok(result.verdict)
+        match abort_notice(folder) {
+            Some(notice) => Err(notice.into()),
+            None => Ok(result.verdict),
+        }
     }
 
     fn show_progress(&self, elapsed: Duration, total: Duration) {
