@@ -6,8 +6,6 @@ cd "$(dirname "${BASH_SOURCE[0]}")/.."
 
 # With it, tests would rewrite their golden files and pass.
 unset UPDATE_GOLDEN
-# Nothing is built twice there.
-[ -z "${CI:-}" ] || export CARGO_INCREMENTAL=0
 
 # Other people's programs that Debian does not have. They are kept, like everything that is built.
 tools=$PWD/target/tools

@@ -435,6 +435,9 @@ fn a_store_is_not_accused_of_what_it_does_not_promise() {
         "{code}: {text}"
     );
     assert_eq!(check(run, &["--strict"]).0, 1);
+    let lax = "name: a\nduration: 5s\nchecks: { linearizable: false, lost_writes: allow }\n";
+    std::fs::write(run.join("scenario.yaml"), lax).unwrap();
+    assert_eq!(check(run, &["--strict"]).0, 1);
     // Whether a failover excuses it is not in the record.
     std::fs::write(
         run.join("scenario.yaml"),

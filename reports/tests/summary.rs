@@ -314,7 +314,8 @@ fn operations_that_were_never_sent_have_a_column() {
 fn the_brief_summary_of_a_chaos_run_has_a_line_each_for_load_and_faults() {
     let run = Run::read(&fixture("chaos-pass")).unwrap();
     let expected = [
-        "PASS  Every check passed, all 4 faults had a measured effect, and 16 keys saw enough traffic to tell.",
+        "PASS  Every check passed, all 4 faults had a measured effect, and 16 keys saw …",
+        "  Every check passed, all 4 faults had a measured effect, and 16 keys saw enough traffic to tell.",
         "  load:   378/s ok of 400/s offered; 11,350 ok, 408 failed, 241 unknown",
         "  faults: 4 of 4 took effect; slowest recovery: 702 ms to the first write after kill leader n1",
         "  rerun:  chaos run scenarios/leader-kill.yaml --seed 42",
@@ -328,7 +329,7 @@ fn a_write_gap_after_the_first_write_counts_as_well() {
     let timeline = run.timeline.as_mut().unwrap();
     timeline.faults[3].recovery.longest_write_gap = Some(3 * S);
     assert_eq!(
-        brief(&run, "")[2],
+        brief(&run, "")[3],
         "  faults: 4 of 4 took effect; slowest recovery: 702 ms to the first write after kill leader n1; longest write gap: \
          3.00 s after isolate leader n2 (drop)"
     );

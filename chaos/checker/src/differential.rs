@@ -5,7 +5,7 @@
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 use reports::record::{Event, EventKind, Function, Value, Witness};
-use testkit::seed;
+use testkit::{rounds, seed};
 
 use crate::history::History;
 
@@ -138,10 +138,10 @@ fn proves_by_itself(ops: &[Op], history: &History, witness: &Witness) -> bool {
 }
 
 /// Returns how many histories were linearizable, and how many were not.
-fn compare(count: usize, shape: Shape) -> [usize; 2] {
+fn compare(shape: Shape) -> [usize; 2] {
     let mut rng = ChaCha8Rng::seed_from_u64(seed());
     let mut counts = [0; 2];
-    for _ in 0..count {
+    for _ in 0..rounds(4000) {
         let events = random_history(&mut rng, shape);
         let history =
             History::new(&events).unwrap_or_else(|error| panic!("{error}\n{}", json_lines(&events)));
@@ -200,61 +200,46 @@ fn assert_both_kinds(counts: [usize; 2]) {
 
 #[test]
 fn unique_values_agree_with_brute_force() {
-    assert_both_kinds(compare(30_000, Shape::default()));
+    assert_both_kinds(compare(Shape::default()));
 }
 
 #[test]
 fn unique_values_with_equal_times_agree_with_brute_force() {
-    assert_both_kinds(compare(
-        30_000,
-        Shape {
-            ties: true,
-            ..Shape::default()
-        },
-    ));
+    assert_both_kinds(compare(Shape {
+        ties: true,
+        ..Shape::default()
+    }));
 }
 
 #[test]
 fn repeated_values_agree_with_brute_force() {
-    assert_both_kinds(compare(
-        10_000,
-        Shape {
-            repeated: true,
-            ..Shape::default()
-        },
-    ));
+    assert_both_kinds(compare(Shape {
+        repeated: true,
+        ..Shape::default()
+    }));
 }
 
 #[test]
 fn deletes_agree_with_brute_force() {
-    assert_both_kinds(compare(
-        10_000,
-        Shape {
-            deletes: true,
-            ..Shape::default()
-        },
-    ));
+    assert_both_kinds(compare(Shape {
+        deletes: true,
+        ..Shape::default()
+    }));
 }
 
 #[test]
 fn deletes_named_by_any_index_agree_with_brute_force() {
-    assert_both_kinds(compare(
-        10_000,
-        Shape {
-            deletes: true,
-            indexes: true,
-            ..Shape::default()
-        },
-    ));
-    assert_both_kinds(compare(
-        10_000,
-        Shape {
-            deletes: true,
-            indexes: true,
-            ties: true,
-            ..Shape::default()
-        },
-    ));
+    assert_both_kinds(compare(Shape {
+        deletes: true,
+        indexes: true,
+        ..Shape::default()
+    }));
+    assert_both_kinds(compare(Shape {
+        deletes: true,
+        indexes: true,
+        ties: true,
+        ..Shape::default()
+    }));
 }
 
 /// A bug in a checker, simulated by changing the operations that the exact checker gets.

@@ -98,7 +98,8 @@ pub(super) fn main(arguments: CheckArgs) -> ExitCode {
         Err(error) => return load_failed(&error),
     };
     let read = started.elapsed();
-    let scenario = recorded_scenario(&arguments.history);
+    let strict = Demands::default().or_strict(arguments.strict);
+    let scenario = recorded_scenario(&arguments.history).map(|scenario| strict.applied_to(scenario));
     let final_reads_from = final_reads_flag(arguments).or_else(|| recorded_final_reads(&arguments.history));
     let options = match check_options(arguments, &history, scenario.as_ref(), final_reads_from) {
         Ok(options) => options,

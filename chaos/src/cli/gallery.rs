@@ -133,11 +133,9 @@ fn print(arguments: &RunArgs, gallery: &Gallery, folder: &Path) -> std::io::Resu
                     "NOT AS EXPECTED"
                 };
                 let runs = reports::count(cell.runs, "run");
-                let word = match (cell.found, &cell.documented) {
-                    (0, _) => "found",
-                    (_, Some(_)) => "ALLOWED ANOMALY",
-                    (_, None) => "VIOLATION",
-                };
+                let word = cell
+                    .verdict()
+                    .map_or_else(|| "found".to_owned(), str::to_uppercase);
                 format!("{word} in {} of {runs}, {expected}", cell.found)
             }
         };

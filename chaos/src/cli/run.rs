@@ -165,7 +165,11 @@ pub(super) fn main(arguments: RunArgs) -> ExitCode {
         engine: arguments.engine,
         place: place.as_ref(),
     };
-    let (selected, mut errors) = select_scenarios(&arguments.scenarios, &conditions);
+    let (mut selected, mut errors) = select_scenarios(&arguments.scenarios, &conditions);
+    for one in &mut selected {
+        one.demands = one.demands.clone().or_strict(arguments.strict);
+        one.scenario = one.demands.applied_to(one.scenario.clone());
+    }
     errors.extend(arguments.out.as_deref().and_then(non_empty_folder_error));
     if errors.is_empty() {
         errors.extend(arguments.results.check_writable().err());

@@ -240,10 +240,9 @@ impl<'a> Session<'a> {
         );
         let on_event = |event| display.event(event);
         let interrupt = self.interrupt.clone();
-        let demands = selected.demands.clone().or_strict(self.arguments.strict);
         let result = run_demanding(
             self.place,
-            (&selected.scenario, &demands),
+            (&selected.scenario, &selected.demands),
             &options,
             interrupt,
             &on_event,

@@ -164,10 +164,7 @@ fn record_run(
     let options = options(arguments, &selected.source, folder, seed)?;
     let result = runtime.block_on(runner::run_demanding(
         None,
-        (
-            &selected.scenario,
-            &selected.demands.clone().or_strict(arguments.strict),
-        ),
+        (&selected.scenario, &selected.demands),
         &options,
         interrupt.clone(),
         &|_| {},

@@ -188,7 +188,9 @@ pub(crate) async fn run_on<E: EngineKind>(
     let folder = RunFolder::create(&options.folder)?;
     let possible = place.map(|place| place::adapt(place, scenario));
     // The record contains all random choices, so that the run can be repeated as it is.
-    let scenario = &E::adapt(possible.as_ref().unwrap_or(scenario).drawn(options.seed));
+    let scenario = &demands.applied_to(E::adapt(
+        possible.as_ref().unwrap_or(scenario).drawn(options.seed),
+    ));
     let mut manifest = manifest::begin(scenario, options, &folder);
     demands.record(&mut manifest);
     folder.write_manifest(&manifest)?;

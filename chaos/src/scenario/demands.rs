@@ -7,6 +7,7 @@ use reports::record::{Manifest, RunFolder};
 use serde_json::json;
 
 use super::parse::Written;
+use super::{LostWrites, Scenario};
 use crate::store::{Allows, Promise};
 
 pub(crate) const LINEARIZABLE: &str = "linearizable";
@@ -22,7 +23,7 @@ const ALL: &str = "all";
 
 /// The checks that fail a run even if the manual of the store allows what they find. By default there are none.
 ///
-/// A check that a scenario file names is a demand. A [`Scenario`](super::Scenario) does not tell that from a default, so demands are
+/// A check that a scenario file names is a demand. A [`Scenario`] does not tell that from a default, so demands are
 /// passed beside it.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Demands {
@@ -38,7 +39,7 @@ impl Demands {
             .unwrap_or_default();
         let is_on = [
             named.linearizable == Some(true),
-            named.lost_writes == Some(super::LostWrites::None),
+            named.lost_writes == Some(LostWrites::None),
             named.one_leader_per_term == Some(true),
         ];
         let checks = CHECKS.iter().zip(is_on).filter(|(_, is_on)| *is_on);
@@ -90,6 +91,16 @@ impl Demands {
         manifest.configuration["checks"]["demanded"] = json!(names);
     }
 
+    /// A scenario in which all demanded checks are on.
+    pub(crate) fn applied_to(&self, mut scenario: Scenario) -> Scenario {
+        if self.is_strict {
+            let checks = &mut scenario.checks;
+            (checks.linearizable, checks.one_leader_per_term) = (true, true);
+            checks.lost_writes = LostWrites::None;
+        }
+        scenario
+    }
+
     pub(super) fn names(&self, check: &str) -> bool {
         self.checks.contains(check)
     }
@@ -122,7 +133,7 @@ mod tests {
     #![allow(clippy::unwrap_used)]
 
     use super::*;
-    use crate::scenario::{INCLUDED, Scenario};
+    use crate::scenario::INCLUDED;
 
     #[test]
     fn only_checks_that_are_named_and_on_are_demands_also_after_they_were_written() {

@@ -41,6 +41,8 @@ const START: &str = include_str!("galera/start.sh");
 
 /// The setting that says when servers write and sync their log of commits.
 const FLUSH: &str = "innodb_flush_log_at_trx_commit";
+/// The seconds between syncs, if not every commit is synced.
+const FLUSH_INTERVAL: &str = "innodb_flush_log_at_timeout";
 /// The setting for which statements wait until a node knows all earlier writes. It belongs to clients.
 const SYNC_WAIT: &str = "wsrep_sync_wait";
 /// The setting with which clients swap in transactions of several statements.
@@ -212,7 +214,7 @@ impl StoreKind for Galera {
         Box::pin(async move {
             let mut connection = Connection::open(address).await.ok()?;
             let mut settings = Settings::new();
-            for name in [FLUSH, SNAPSHOT_ISOLATION] {
+            for name in [FLUSH, FLUSH_INTERVAL, SNAPSHOT_ISOLATION] {
                 let query = format!(
                     "SELECT variable_value FROM information_schema.global_variables WHERE variable_name = '{name}'"
                 );

@@ -41,13 +41,23 @@ pub(super) fn duration(text: &str) -> Option<Duration> {
     seconds.or_else(|| humantime::parse_duration(text).ok())
 }
 
+/// A duration such as `2s`, or a number of milliseconds.
+pub(super) fn milliseconds(text: &str) -> Option<Duration> {
+    let milliseconds = unquoted(text).parse().ok().map(Duration::from_millis);
+    milliseconds.or_else(|| duration(text))
+}
+
 /// Whether two texts spell the same value.
 pub(crate) fn is_same(one: &str, other: &str) -> bool {
     let words = |text| unquoted(text).split_whitespace().map(str::to_lowercase);
-    let (as_switch, as_duration) = (switch(unquoted(one)), duration(one));
+    let as_switch = switch(unquoted(one));
+    // Stores differ in the unit of a mere number.
+    let as_durations = [duration, milliseconds].map(|parse| (parse(one), parse(other)));
     words(one).eq(words(other))
         || (as_switch.is_some() && as_switch == switch(unquoted(other)))
-        || (as_duration.is_some() && as_duration == duration(other))
+        || as_durations
+            .iter()
+            .any(|(one, other)| one.is_some() && one == other)
 }
 
 pub(super) fn unquoted(text: &str) -> &str {

@@ -191,7 +191,7 @@ pub(crate) fn verdict(
     ) = history_checks(scenario, record, terms);
     checks.extend(unobserved(scenario, record));
     checks.extend(invariant_checks(scenario, record, terms));
-    checks.extend(node_checks(scenario, nodes, record, measured.nodes_ran_before));
+    checks.extend(node_checks(scenario, terms, record, measured.nodes_ran_before));
     // Added last: the same violation found in the full history is the better reason, with a name and witnesses.
     checks.extend(record.halt.as_ref().map(online_check));
     // A load that was stopped early says nothing about the remaining faults and recoveries.
@@ -390,7 +390,7 @@ fn invariant_checks(scenario: &Scenario, record: &RunRecord, terms: Terms<'_>) -
 /// Checks of convergence and of node crashes.
 fn node_checks(
     scenario: &Scenario,
-    nodes: &[String],
+    terms: Terms<'_>,
     record: &RunRecord,
     nodes_ran_before: bool,
 ) -> Vec<Check> {
@@ -398,9 +398,12 @@ fn node_checks(
     let settled = record.final_reads_from.filter(|_| record.halt.is_none());
     if let (Some(within), Some(from)) = (scenario.checks.converges.deadline(), settled) {
         let converges = convergence_check(nodes_ran_before);
+        // The nodes need not get back to an index that they were allowed to lose.
+        let last_loss = history::unsynced_losses(terms).into_iter().max().unwrap_or(0);
+        let since = record.samples.partition_point(|sample| sample.time < last_loss);
         checks.push(converges(
-            &record.samples,
-            nodes,
+            &record.samples[since..],
+            terms.events.replicas,
             from,
             within.as_nanos() as Nanos,
         ));

@@ -34,7 +34,14 @@ impl Judgement {
             (Outcome::Pass, Some(check)) => {
                 let headline =
                     first.map_or_else(|| format!("{}: {}", check.name, check.detail), Anomaly::headline);
-                Some([headline].into_iter().chain(worth).collect())
+                // After a failover or a crash, writes may have been lost that were overwritten later.
+                let worth = worth.filter(|_| first.is_some_and(|first| first.cause.is_none()));
+                Some(
+                    [headline]
+                        .into_iter()
+                        .chain(worth.map(|worth| format!("final reads: {worth}")))
+                        .collect(),
+                )
             }
             (Outcome::Pass, None) => worth.map(|worth| vec![worth, verdict.reason.clone()]),
             _ => None,

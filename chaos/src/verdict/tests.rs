@@ -192,7 +192,16 @@ fn only_nodes_that_ran_before_converge_without_having_applied_the_same() {
     record.samples = vec![sample("n1", 7), sample("n2", 8)];
     let nodes = ["n1", "n2"].map(str::to_owned);
     let converge = |nodes_ran_before| {
-        let checks = node_checks(&scenario, &nodes, &record, nodes_ran_before);
+        let terms = Terms {
+            promise: &Promise::linearizable(),
+            demands: &Demands::default(),
+            events: Events {
+                faults: &[],
+                samples: &record.samples,
+                replicas: &nodes,
+            },
+        };
+        let checks = node_checks(&scenario, terms, &record, nodes_ran_before);
         let check = checks.iter().find(|check| check.name == "converges");
         check.unwrap().status == CheckStatus::Pass
     };

@@ -11,7 +11,7 @@ use quick_junit::{NonSuccessKind, Report, TestCase, TestCaseStatus, TestSuite};
 use super::suite::{NotWritten, junit};
 use super::{FinishedRun, Format, FormatError};
 use crate::format;
-use crate::record::{CheckStatus, Run, Suite, ThresholdVerdict};
+use crate::record::{Anomaly, CheckStatus, Run, Suite, ThresholdVerdict};
 use crate::view::ALLOWED_ANOMALY;
 
 /// JUnit's XML format.
@@ -28,7 +28,7 @@ impl Format for Junit {
 
     fn write(&self, finished: &FinishedRun, out: &mut dyn Write) -> Result<(), FormatError> {
         let run = &finished.run;
-        let cases = cases(run);
+        let cases = cases(run, &finished.judged().anomalies);
         if cases.is_empty() {
             return Err(finished.missing("the run has neither checks nor thresholds"));
         }
@@ -55,7 +55,7 @@ fn write(text: Result<String, NotWritten>, out: &mut dyn Write) -> Result<(), Fo
     Ok(out.write_all(text.as_bytes())?)
 }
 
-fn cases(run: &Run) -> Vec<TestCase> {
+fn cases(run: &Run, anomalies: &[Anomaly]) -> Vec<TestCase> {
     let checks = run.verdict.iter().flat_map(|verdict| &verdict.checks);
     let checks = checks.map(|check| {
         let status = match check.status {
@@ -65,9 +65,13 @@ fn cases(run: &Run) -> Vec<TestCase> {
                 TestCaseStatus::skipped()
             }
         };
+        let anomaly = anomalies
+            .iter()
+            .find(|anomaly| anomaly.checks.contains(&check.name));
+        let detail = anomaly.map_or_else(|| check.detail.clone(), Anomaly::headline);
         let detail = match check.status {
-            CheckStatus::NotPromised => format!("{}: {}", ALLOWED_ANOMALY.to_uppercase(), check.detail),
-            _ => check.detail.clone(),
+            CheckStatus::NotPromised => format!("{}: {detail}", ALLOWED_ANOMALY.to_uppercase()),
+            _ => detail,
         };
         (
             check.name.as_str(),

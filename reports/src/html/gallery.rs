@@ -42,7 +42,7 @@ fn row(cell: &GalleryCell) -> Markup {
             td {
                 @match cell.is_as_expected() {
                     Some(true) if cell.found > 0 && cell.documented.is_some() => (tables::badge("allowed", "!", "allowed anomaly")),
-                    Some(true) if cell.found > 0 => (tables::badge("bad", "✗", "violation")),
+                    Some(true) if cell.found > 0 => (tables::badge("bad", "✗", cell.verdict().unwrap_or_default())),
                     Some(true) => (tables::badge("good", "✓", "as expected")),
                     Some(false) => (tables::badge("warning", "?", "not as expected")),
                     None => (tables::badge("neutral", "–", cell.missing.as_deref().unwrap_or("no result"))),

@@ -51,6 +51,7 @@ fn icon(tone: Tone) -> &'static str {
 fn finding(finding: &Finding<'_>) -> Markup {
     html! {
         dl.facts {
+            @if let Some(lost) = finding.lost { dt { "writes" } dd { (lost_writes(lost)) } }
             @if let Some(witness) = finding.witness { dt { "proof" } dd { (proof(witness)) } }
             @for (label, text) in finding.facts() { dt { (label) } dd { (with_code(text)) } }
             @if let Some((label, promise)) = finding.promise {
@@ -61,6 +62,22 @@ fn finding(finding: &Finding<'_>) -> Markup {
                     @else { code { (promise.source) } }
                 }
             }
+        }
+    }
+}
+
+/// The share of the acknowledged writes that was lost, as a bar.
+fn lost_writes((lost, all): (u64, u64)) -> Markup {
+    // A single one has to be visible.
+    let width = (100.0 * lost as f64 / all.max(1) as f64).clamp(0.5, 100.0);
+    html! {
+        svg.lost display="none" viewBox="0 0 100 1" preserveAspectRatio="none" aria-hidden="true" {
+            rect.result-neutral width="100" height="1" {}
+            rect.result-bad width=(format!("{width:.1}")) height="1" {}
+        }
+        div.lost {
+            strong { (format::grouped(lost)) " lost (" (format::share(lost, all)) ")" }
+            span { (format::grouped(all.saturating_sub(lost))) " kept or overwritten" }
         }
     }
 }

@@ -39,6 +39,8 @@ pub struct Anomaly {
 pub enum AnomalyKind {
     /// The final reads lack acknowledged writes.
     LostWrites,
+    /// Reads missed acknowledged writes that were lost. The final reads do not show that, because the keys were written again.
+    ReadsOfLostWrites,
     /// Writes got an index that is not above that of a write which was acknowledged before they began.
     WriteOrder,
     /// Compare-and-swaps replaced a value that another one had replaced too.
@@ -96,10 +98,15 @@ impl Anomaly {
         let some = |noun: &str| format!("{} of {}", grouped(self.count), plural(self.of, noun));
         match self.kind {
             AnomalyKind::LostWrites => some("acknowledged write") + " lost",
-            AnomalyKind::WriteOrder => some("write") + " got an index that the store had passed already",
-            AnomalyKind::LostUpdates => {
-                some("acknowledged compare-and-swap") + " overwrote another: lost updates"
+            AnomalyKind::ReadsOfLostWrites => {
+                format!("acknowledged writes lost: {} missed them", some("read"))
             }
+            AnomalyKind::WriteOrder => some("write") + " got an index that the store had passed already",
+            AnomalyKind::LostUpdates => format!(
+                "{} in {}",
+                plural(self.count, "lost update"),
+                plural(self.of, "acknowledged compare-and-swap")
+            ),
             AnomalyKind::StaleReads => some("read") + " returned a stale value",
             AnomalyKind::NonMonotonicReads => {
                 some("read") + " returned an older value than an earlier read at that node"

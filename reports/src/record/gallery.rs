@@ -5,6 +5,8 @@ use std::collections::BTreeMap;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use super::Outcome;
+
 /// File name in the folder of a gallery.
 pub const GALLERY_FILE: &str = "gallery.json";
 /// File name of its page.
@@ -55,6 +57,15 @@ pub struct GalleryCell {
 }
 
 impl GalleryCell {
+    /// The verdict of what was found, in lower case; `None` if nothing was.
+    pub fn verdict(&self) -> Option<&'static str> {
+        (self.found > 0).then_some(match (&self.documented, self.check.as_str()) {
+            (Some(_), _) => "allowed anomaly",
+            (None, "converges" | "recovers_within") => Outcome::Liveness.name(),
+            (None, _) => Outcome::Violation.name(),
+        })
+    }
+
     /// Whether at least nine of ten runs showed an expected problem, or none showed an unexpected one; `None` without runs.
     pub fn is_as_expected(&self) -> Option<bool> {
         (self.runs > 0).then_some(match self.expected {

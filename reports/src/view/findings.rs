@@ -3,8 +3,8 @@
 use super::Tone;
 use crate::format;
 use crate::record::{
-    Anomaly, Check, CheckStatus, Citation, Event, EventKind, Function, Outcome, Run, RunFolder, Value,
-    Witness,
+    Anomaly, AnomalyKind, Check, CheckStatus, Citation, Event, EventKind, Function, Outcome, Run, RunFolder,
+    Value, Witness,
 };
 
 /// Maximum length of a headline, in characters. With the longest word of a verdict before it, it is a line of 100.
@@ -25,6 +25,8 @@ pub(crate) struct Finding<'a> {
     pub(crate) headline: String,
     /// The whole sentence, if the headline is only its beginning.
     pub(crate) detail: Option<&'a str>,
+    /// Lost writes, and all acknowledged ones.
+    pub(crate) lost: Option<(u64, u64)>,
     pub(crate) witness: Option<&'a Witness>,
     pub(crate) cause: Option<String>,
     /// With a label that says whether it allows the finding.
@@ -99,6 +101,7 @@ impl<'a> Finding<'a> {
             check: anomaly.checks.first().map_or("", String::as_str),
             headline: anomaly.headline(),
             detail: None,
+            lost: (anomaly.kind == AnomalyKind::LostWrites).then_some((anomaly.count, anomaly.of)),
             witness: anomaly.witness.as_ref(),
             cause: anomaly.cause.as_ref().map(|cause| match is_excused {
                 true => cause.clone(),
@@ -124,6 +127,7 @@ impl<'a> Finding<'a> {
             headline,
             // A witness says it better.
             detail: (is_cut && check.witness.is_none()).then_some(&check.detail),
+            lost: None,
             witness: check.witness.as_ref(),
             cause: None,
             promise: None,

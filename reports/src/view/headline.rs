@@ -105,7 +105,7 @@ impl JudgedRun<'_> {
                 }
                 // The proof has the whole sentence.
                 Some(one) if one.witness.is_some() => None,
-                _ if is_cut => Some(first.to_owned()),
+                _ if is_cut => Some(first.replacen(&format!("{}: ", headline.reason), "", 1)),
                 _ => (first.split_once(": ").filter(|_| headline.reason != first))
                     .map(|(name, _)| format!("the check is `{name}`")),
             });

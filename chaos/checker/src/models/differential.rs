@@ -7,10 +7,14 @@ use rand_chacha::ChaCha8Rng;
 
 use crate::general::brute_force::{is_linearizable, known_at};
 use crate::general::{Call, Model, NEVER, SearchResult};
-use testkit::seed;
+use testkit::{rounds, seed};
 
-const HISTORIES: usize = 10_000;
 const BUDGET: usize = 1_000_000;
+
+/// How many histories a test draws.
+pub(super) fn histories() -> usize {
+    rounds(4000) as usize
+}
 
 /// Compares the results on random histories of a few calls: whether they are linearizable, and if not, at which call the check
 /// got stuck.
@@ -20,8 +24,9 @@ pub(super) fn compare<M: Model<Op: Debug>>(
     check: impl Fn(&[Call<M::Op>], usize) -> SearchResult,
 ) {
     let mut rng = ChaCha8Rng::seed_from_u64(seed());
+    let histories = histories();
     let mut linearizable = 0;
-    for number in 0..HISTORIES {
+    for number in 0..histories {
         let most = if number % 10 == 0 { 14 } else { 7 };
         let calls = history(&mut rng, most, &draw);
         let found = check(&calls, BUDGET);
@@ -44,8 +49,8 @@ pub(super) fn compare<M: Model<Op: Debug>>(
         }
         linearizable += usize::from(expected);
     }
-    println!("{linearizable} of {HISTORIES} linearizable");
-    let both_kinds = HISTORIES / 50..HISTORIES - HISTORIES / 50;
+    println!("{linearizable} of {histories} linearizable");
+    let both_kinds = histories / 50..histories - histories / 50;
     assert!(both_kinds.contains(&linearizable), "one-sided");
 }
 

@@ -194,6 +194,6 @@ mod tests {
             decided.set(decided.get() + usize::from(found.is_some()));
             found.unwrap_or_else(|| search(calls, budget))
         });
-        assert!(decided.get() > 5000, "only {} were decided", decided.get());
+        assert!(decided.get() > crate::models::differential::histories() / 2, "only {} were decided", decided.get());
     }
 }

@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
-use super::{CAS, FLUSH, SNAPSHOT_ISOLATION, SYNC_WAIT};
+use super::{CAS, FLUSH, FLUSH_INTERVAL, SNAPSHOT_ISOLATION, SYNC_WAIT};
 use crate::store::promise::CRASHES;
-use crate::store::settings::{has, switch_of};
+use crate::store::settings::{duration, has, switch_of};
 use crate::store::{Allows, Crashed, POWER_LOSS, Promise, Setup};
 
 const ISOLATION: &str = "https://galeracluster.com/library/documentation/isolation-levels.html";
@@ -36,15 +36,16 @@ pub(super) fn promise(setup: &Setup<'_>) -> Promise {
         Some("2") => POWER_LOSS,
         _ => return promise,
     };
+    let interval = settings.get(FLUSH_INTERVAL).and_then(|seconds| duration(seconds));
     let allows = Allows::LossInCrash {
         faults,
         of: Crashed::All,
-        // Once a second, unless the thread for it is late.
-        age: Some(Duration::from_secs(3)),
+        // The thread for it may be late.
+        age: Some(interval.unwrap_or(Duration::from_secs(1)) + Duration::from_secs(2)),
     };
     promise.allow(
         allows,
-        "with this `innodb_flush_log_at_trx_commit`, commits are synced about once a second",
+        "with this `innodb_flush_log_at_trx_commit`, commits are only synced once per `innodb_flush_log_at_timeout`",
         "https://mariadb.com/docs/server/ref/mdb/system-variables/innodb_flush_log_at_trx_commit",
     );
     promise

@@ -6,13 +6,14 @@ use loadgen::Reads;
 
 use super::configuration::SYNCHRONOUS_MODE;
 use crate::store::promise::{CRASHES, restored_leader};
-use crate::store::settings::{has, switch, switch_of};
+use crate::store::settings::{has, milliseconds, switch, switch_of};
 use crate::store::{Allows, Crashed, POWER_LOSS, Promise, Setup};
 
 const FSYNC: &str = "postgresql.fsync";
 const COMMIT: &str = "postgresql.synchronous_commit";
+const WRITER_DELAY: &str = "postgresql.wal_writer_delay";
 /// The settings of the server that decide what a crash may lose.
-pub(super) const DURABILITY: [&str; 2] = [FSYNC, COMMIT];
+pub(super) const DURABILITY: [&str; 3] = [FSYNC, COMMIT, WRITER_DELAY];
 
 const MODES: &str = "https://patroni.readthedocs.io/en/latest/replication_modes.html";
 const WRITE_AHEAD_LOG: &str = "https://www.postgresql.org/docs/current/runtime-config-wal.html";
@@ -35,6 +36,10 @@ pub(super) fn promise(setup: &Setup<'_>) -> Promise {
             "in synchronous mode, it only promotes a standby that has all committed transactions",
             MODES,
         ),
+        false if is_unflushed => Promise::new(
+            "a crash loses at most the commits of three times `wal_writer_delay`",
+            WRITE_AHEAD_LOG,
+        ),
         false => Promise::new(
             "a commit is flushed to the write-ahead log, and only a failover may lose it",
             WRITE_AHEAD_LOG,
@@ -55,8 +60,8 @@ pub(super) fn promise(setup: &Setup<'_>) -> Promise {
         promise.allowances.push(restored_leader(MODES));
     }
     if is_unflushed {
-        // Three times the default of `wal_writer_delay`.
-        let age = Some(Duration::from_millis(600));
+        let delay = settings.get(WRITER_DELAY).and_then(|delay| milliseconds(delay));
+        let age = Some(3 * delay.unwrap_or(Duration::from_millis(200)));
         let words = "with `synchronous_commit: off`, a crash may lose the latest commits";
         promise.allow(loss(CRASHES, age), words, WRITE_AHEAD_LOG);
     }

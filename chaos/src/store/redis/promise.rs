@@ -5,11 +5,17 @@ use std::time::Duration;
 use loadgen::Reads;
 
 use crate::store::promise::{CRASHES, restored_leader};
-use crate::store::settings::{has, switch_of};
-use crate::store::{Allows, Crashed, POWER_LOSS, Promise, Setup};
+use crate::store::settings::{has, switch_of, unquoted};
+use crate::store::{Allows, Crashed, POWER_LOSS, Promise, Settings, Setup};
 
 /// The settings that decide what a restart may lose.
-pub(super) const PERSISTENCE: [&str; 4] = ["appendonly", "appendfsync", "no-appendfsync-on-rewrite", "save"];
+pub(super) const PERSISTENCE: [&str; 5] = [
+    "appendonly",
+    "appendfsync",
+    "no-appendfsync-on-rewrite",
+    "save",
+    "shutdown-on-sigterm",
+];
 
 /// The pages of a manual.
 pub(super) struct Manual {
@@ -39,14 +45,14 @@ pub(super) fn promise(setup: &Setup<'_>, manual: &Manual) -> Promise {
         manual.persistence,
     );
     if switch_of(settings, "appendonly") != Some(true) {
-        let faults = match has(settings, "save", "") {
+        let faults = match skips_last_snapshot(settings) {
             true => &["kill", "power-loss", "backup-restore", "stop"][..],
             // A server that is stopped writes a snapshot.
             false => &["kill", "power-loss", "backup-restore"],
         };
         let words =
             "without `appendonly`, a primary restarts with its last snapshot, and its replicas copy that";
-        promise.allow(loss(faults, None), words, manual.replication);
+        promise.allow(loss(faults, snapshot_age(settings)), words, manual.replication);
     } else {
         if !settings.contains_key("appendfsync") || has(settings, "appendfsync", "everysec") {
             // A write to the file waits that long for a sync in progress.
@@ -79,4 +85,34 @@ pub(super) fn promise(setup: &Setup<'_>, manual: &Manual) -> Promise {
         promise.strongest_read = Some(&[]);
     }
     promise
+}
+
+/// Whether a server exits on SIGTERM without a snapshot.
+fn skips_last_snapshot(settings: &Settings) -> bool {
+    let flags = settings
+        .get("shutdown-on-sigterm")
+        .map(|flags| flags.to_lowercase());
+    let has_flag = |flag| {
+        flags
+            .iter()
+            .flat_map(|flags| flags.split(' '))
+            .any(|one| one == flag)
+    };
+    has_flag("nosave") || (has(settings, "save", "") && !has_flag("save"))
+}
+
+/// How old a write can be that is in no snapshot, by the rules of `save` for which one change is enough.
+fn snapshot_age(settings: &Settings) -> Option<Duration> {
+    /// To write the snapshot.
+    const SAVING: Duration = Duration::from_secs(2);
+    let numbers = unquoted(settings.get("save")?)
+        .split_whitespace()
+        .map(|number| number.parse().ok());
+    let numbers: Vec<u64> = numbers.collect::<Option<_>>()?;
+    let seconds = numbers
+        .chunks_exact(2)
+        .filter(|rule| rule[1] <= 1)
+        .map(|rule| rule[0])
+        .min()?;
+    Some(Duration::from_secs(seconds.min(u32::MAX.into())) + SAVING)
 }

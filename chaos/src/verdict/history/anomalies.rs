@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, HashMap};
 
-use reports::record::{Anomaly, AnomalyKind, Function};
+use reports::record::{Anomaly, AnomalyKind, Function, Nanos};
 
 use super::excuses::seconds;
 use super::operation::{Content, Operation, witness};
@@ -123,6 +123,18 @@ impl<'a> Search<'a> {
                 !deletes.any(|delete| delete.latest() >= write.start() && delete.start() <= read.finish())
             }
         }
+    }
+
+    /// Whether a key was written before one of these moments, and read after it before it was written again.
+    pub(super) fn looks_across(&self, moments: &[Nanos]) -> bool {
+        let writes = self.those(Operation::is_acknowledged_write);
+        let looks = self.those(|one| one.read().is_some() || (one.is_ok() && one.replaced().is_some()));
+        let pairs = after_best((&writes, &looks), Operation::key, Operation::finish);
+        pairs.iter().any(|(write, look)| {
+            moments
+                .iter()
+                .any(|at| (write.finish()..look.finish()).contains(at))
+        })
     }
 
     pub(super) fn stale_reads(&self) -> Option<Anomaly> {

@@ -1,11 +1,13 @@
 //! Finds the causes of allowed anomalies in the record of a run, and the time that each of them can reach.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+use std::time::Duration;
 
 use reports::record::{FaultWindow, Nanos, NodeSample, Role};
 
 use super::operation::Operation;
-use crate::store::{Allowance, Allows, Crashed, Promise};
+use crate::store::{Allowance, Allows, Crashed, POWER_LOSS, Promise};
 
 const SECOND: Nanos = 1_000_000_000;
 /// How far a healthy replica, or the sync of a healthy node, may lag.
@@ -14,6 +16,8 @@ const LAG: Nanos = 2 * SECOND;
 const CATCH_UP: Nanos = 15 * SECOND;
 /// Roles are sampled, so a change may be seen that much before clients notice it.
 const SAMPLING: Nanos = SECOND / 2;
+/// The faults during which a node neither gets writes nor syncs.
+const OUTAGES: [&str; 5] = ["kill", "stop", "pause", "power-loss", "backup-restore"];
 
 /// What happened to the nodes.
 #[derive(Clone, Copy)]
@@ -34,13 +38,14 @@ pub(super) struct Excuse {
     /// It covers the operations that overlap this period.
     pub(super) from: Nanos,
     pub(super) until: Nanos,
-    /// The node that leads after a failover.
+    /// The node that leads after a failover. What it has answered is not covered.
     pub(super) survivor: Option<String>,
 }
 
 impl Excuse {
     pub(super) fn reaches(&self, operation: &Operation) -> bool {
-        operation.start() <= self.until && operation.finish() >= self.from
+        let is_at_survivor = self.survivor.is_some() && operation.node() == self.survivor.as_deref();
+        operation.start() <= self.until && operation.finish() >= self.from && !is_at_survivor
     }
 
     pub(super) fn is_loss(&self) -> bool {
@@ -62,14 +67,30 @@ pub(super) fn find(promise: &Promise, events: Events<'_>) -> Vec<Excuse> {
             Allows::StaleReads | Allows::LostUpdatesOnOneNode => vec![always],
             Allows::LossInFailover | Allows::StaleReadsInFailover => failovers(events, &always),
             Allows::LossInCrash { faults, of, age } => {
-                let is_cause =
-                    |fault: &&FaultWindow| faults.contains(&fault.kind.as_str()) && hits(events, fault, of);
-                let age = age.map_or(Nanos::MAX, |age| age.as_nanos() as Nanos + LAG);
-                let excuses = injected(events).filter(is_cause).map(|fault| Excuse {
-                    cause: Some(format!("{} at {}", fault.label, seconds(fault.injecting))),
-                    from: fault.injecting.saturating_sub(age),
-                    until: loses_until(events, fault, of),
-                    ..always.clone()
+                // A power loss that has dropped nothing is a mere kill.
+                let was_idle =
+                    |fault: &FaultWindow| fault.evidence.iter().any(|one| !one.effective && !one.neutral);
+                let crashes: Vec<&FaultWindow> = injected(events)
+                    .filter(|fault| {
+                        faults.contains(&fault.kind.as_str()) && !(faults == POWER_LOSS && was_idle(fault))
+                    })
+                    .collect();
+                let excuses = crashes.iter().filter_map(|fault| {
+                    let (lacking_since, until) = match of {
+                        Crashed::Leader => (0, leads_after(events, fault)?),
+                        Crashed::Majority => {
+                            lost_by(events, (fault, &crashes), events.replicas.len() / 2 + 1)?
+                        }
+                        Crashed::All => lost_by(events, (fault, &crashes), events.replicas.len())?,
+                    };
+                    Some(Excuse {
+                        cause: Some(format!("{} at {}", fault.label, seconds(fault.injecting))),
+                        from: age
+                            .map_or(0, |age| unsynced_since(events, fault, age))
+                            .max(lacking_since),
+                        until,
+                        ..always.clone()
+                    })
                 });
                 excuses.collect()
             }
@@ -82,51 +103,90 @@ fn injected(events: Events<'_>) -> impl Iterator<Item = &FaultWindow> {
     events.faults.iter().filter(|fault| fault.injected.is_some())
 }
 
+/// Whether it may keep its targets from getting writes at all.
+fn cuts_off(fault: &FaultWindow) -> bool {
+    fault.kind == "partition" || OUTAGES.contains(&fault.kind.as_str())
+}
+
 /// Until when its targets may lag.
 fn caught_up(fault: &FaultWindow) -> Nanos {
     fault.healed.map_or(Nanos::MAX, |healed| healed + CATCH_UP)
 }
 
-/// When a target of the fault is first seen to lead after it, while it may still lack what it has lost.
-fn leads_after(events: Events<'_>, fault: &FaultWindow) -> Option<Nanos> {
-    let period = fault.healing?..=caught_up(fault);
-    let mut samples = events
+/// Since when the targets of a crash may not have synced, if they do so within `age` while they run.
+fn unsynced_since(events: Events<'_>, crash: &FaultWindow, age: Duration) -> Nanos {
+    let age = age.as_nanos() as Nanos + LAG;
+    let hits_target = |fault: &FaultWindow| fault.targets.iter().any(|node| crash.targets.contains(node));
+    let outages =
+        injected(events).filter(|fault| OUTAGES.contains(&fault.kind.as_str()) && hits_target(fault));
+    let mut outages: Vec<&FaultWindow> = outages
+        .filter(|fault| fault.injecting < crash.injecting)
+        .collect();
+    outages.sort_by_key(|fault| Reverse(fault.injecting));
+    let earlier = |from: Nanos, outage: &FaultWindow| match outage.healed.is_none_or(|healed| healed >= from)
+    {
+        true => outage.injecting.saturating_sub(age),
+        false => from,
+    };
+    outages
+        .into_iter()
+        .fold(crash.injecting.saturating_sub(age), earlier)
+}
+
+/// When a target of the crash is first seen to lead after it, unless it has caught up with another leader before.
+fn leads_after(events: Events<'_>, crash: &FaultWindow) -> Option<Nanos> {
+    let period = crash.healing?..=caught_up(crash);
+    let mut before = events
         .samples
         .iter()
-        .filter(|sample| period.contains(&sample.time));
-    let leads = samples.find(|sample| sample.role == Role::Leader && fault.targets.contains(&sample.node));
-    leads.map(|sample| sample.time)
-}
-
-/// Whether a fault hits the nodes that have to lose a write.
-fn hits(events: Events<'_>, fault: &FaultWindow, of: Crashed) -> bool {
-    let needed = match of {
-        Crashed::Leader => return leads_after(events, fault).is_some(),
-        Crashed::Majority => events.replicas.len() / 2 + 1,
-        Crashed::All => events.replicas.len(),
+        .filter(|sample| sample.time <= crash.injecting);
+    let applied = before
+        .rfind(|sample| sample.role == Role::Leader)
+        .map_or(0, |leader| leader.applied);
+    let leads = |node: &String| {
+        let mut samples = events
+            .samples
+            .iter()
+            .filter(|sample| sample.node == *node && period.contains(&sample.time));
+        let has_all = |sample: &NodeSample| sample.role == Role::Follower && sample.applied > applied;
+        let first = samples.find(|sample| sample.role == Role::Leader || has_all(sample))?;
+        (first.role == Role::Leader).then_some(first.time)
     };
-    let is_replica = |node: &&String| events.replicas.contains(node);
-    let lacking = concurrent(events, fault).flat_map(|other| &other.targets);
-    let lacking: BTreeSet<&String> = lacking.filter(is_replica).collect();
-    fault.targets.iter().any(|node| is_replica(&node)) && lacking.len() >= needed
+    crash.targets.iter().filter_map(leads).max()
 }
 
-/// The faults whose targets may lack writes, or may be away, while those of this one lack them. It is one of them.
-fn concurrent<'a>(events: Events<'a>, fault: &'a FaultWindow) -> impl Iterator<Item = &'a FaultWindow> {
-    let back = fault.healed.map_or(Nanos::MAX, |healed| healed + LAG);
-    injected(events).filter(move |other| other.injecting <= back && caught_up(other) >= fault.injecting)
-}
-
-/// The last moment at which clients may be served from the state that the fault loses. The other nodes keep it for a while.
-fn loses_until(events: Events<'_>, fault: &FaultWindow, of: Crashed) -> Nanos {
-    let healed = match of {
-        Crashed::Leader => leads_after(events, fault),
-        // A node cannot serve before it is started again.
-        _ => concurrent(events, fault)
-            .map(|other| other.healing.unwrap_or(Nanos::MAX))
-            .max(),
+/// The period whose writes `needed` replicas may lack after a crash, which is one of `crashes`: they have crashed too, or another fault
+/// has kept them from the writes.
+fn lost_by(
+    events: Events<'_>,
+    (crash, crashes): (&FaultWindow, &[&FaultWindow]),
+    needed: usize,
+) -> Option<(Nanos, Nanos)> {
+    let back = crash.healed.map_or(Nanos::MAX, |healed| healed + LAG);
+    let is_concurrent = |other: &&FaultWindow| other.injecting <= back && caught_up(other) >= crash.injecting;
+    let are_enough = |faults: &[&FaultWindow]| {
+        let is_hit = |node: &&String| faults.iter().any(|fault| fault.targets.contains(node));
+        events.replicas.iter().filter(is_hit).count() >= needed
     };
-    healed.unwrap_or(Nanos::MAX)
+    let crashed: Vec<&FaultWindow> = crashes.iter().copied().filter(is_concurrent).collect();
+    let lacking: Vec<&FaultWindow> = injected(events)
+        .filter(|fault| cuts_off(fault))
+        .filter(is_concurrent)
+        .collect();
+    let (faults, since) = match are_enough(&crashed) {
+        true => (crashed, 0),
+        false => {
+            let first = lacking.iter().map(|fault| fault.injecting).min()?;
+            (lacking, first.saturating_sub(LAG))
+        }
+    };
+    // A node cannot serve before it is back.
+    let until = faults
+        .iter()
+        .map(|fault| fault.healing.unwrap_or(Nanos::MAX))
+        .max()?;
+    let hits_replica = crash.targets.iter().any(|node| events.replicas.contains(node));
+    (hits_replica && are_enough(&faults)).then_some((since, until))
 }
 
 /// A period in which a node was seen to lead, or could not be reached after that.
@@ -181,7 +241,7 @@ fn failovers(events: Events<'_>, template: &Excuse) -> Vec<Excuse> {
             .iter()
             .filter(|old| old.node != new.node && old.until >= last_end)
         {
-            let (from, fault) = lag_begins(events, old.last_seen.min(new.from), new.from);
+            let (from, fault) = lag_begins(events, &all, (old, new));
             let after = fault.map(|fault| format!(", after {} at {}", fault.label, seconds(fault.injecting)));
             let promotion = format!(
                 "the failover from {} to {} at {}",
@@ -206,21 +266,37 @@ fn failovers(events: Events<'_>, template: &Excuse) -> Vec<Excuse> {
     excuses
 }
 
-/// Since when a node that is `promoted` may lag, if its leader was `last_seen` then: since the first of the faults that follow each other
-/// without time to catch up. Also returns the last of them.
-fn lag_begins(events: Events<'_>, last_seen: Nanos, promoted: Nanos) -> (Nanos, Option<&FaultWindow>) {
-    let mut faults: Vec<&FaultWindow> = injected(events)
-        .filter(|fault| fault.injecting <= promoted)
-        .collect();
-    faults.sort_by_key(|fault| std::cmp::Reverse(caught_up(fault)));
-    let (mut from, mut chain) = (last_seen, Vec::new());
+/// Since when the `new` leader may lag: since the first of the faults on it or on a leader that follow each other without time to catch up.
+/// Also returns the one of them that has most likely ended the `old` leadership.
+fn lag_begins<'a>(
+    events: Events<'a>,
+    all: &[Leadership<'_>],
+    (old, new): (&Leadership<'_>, &Leadership<'_>),
+) -> (Nanos, Option<&'a FaultWindow>) {
+    let hits = |fault: &FaultWindow, node: &str| fault.targets.iter().any(|target| target == node);
+    let hits_leader = |fault: &FaultWindow| {
+        let mut leaders = all
+            .iter()
+            .filter(|one| one.from <= caught_up(fault) && one.until >= fault.injecting);
+        leaders.any(|leader| hits(fault, leader.node))
+    };
+    let faults = injected(events)
+        .filter(|fault| fault.injecting <= new.from && (hits(fault, new.node) || hits_leader(fault)));
+    let mut faults: Vec<&FaultWindow> = faults.collect();
+    faults.sort_by_key(|fault| Reverse(caught_up(fault)));
+    let (mut from, mut chain) = (old.last_seen.min(new.from), Vec::new());
     for fault in faults {
         if caught_up(fault) >= from {
             from = from.min(fault.injecting);
             chain.push(fault);
         }
     }
-    (from, chain.into_iter().max_by_key(|fault| fault.injecting))
+    (
+        from,
+        chain
+            .into_iter()
+            .max_by_key(|fault| (hits(fault, old.node), cuts_off(fault), fault.injecting)),
+    )
 }
 
 pub(super) fn seconds(time: Nanos) -> String {

@@ -11,7 +11,7 @@ mod weaken;
 #[cfg(test)]
 mod tests;
 
-use reports::record::{Anomaly, AnomalyKind, Check, CheckStatus, Citation, Witness};
+use reports::record::{Anomaly, AnomalyKind, Check, CheckStatus, Citation, FaultWindow, Nanos, Witness};
 
 use self::anomalies::Search;
 pub(crate) use self::excuses::Events;
@@ -46,6 +46,15 @@ pub(crate) struct Judged {
 pub(crate) fn judge(history: &History, options: &Options, terms: Terms<'_>) -> Judged {
     let mut checks = checker::check(history, options);
     let promise = terms.promise;
+    let passed = checks
+        .iter_mut()
+        .find(|check| check.name == LOST_WRITES && check.status == CheckStatus::Pass);
+    if let Some(check) = passed.filter(|_| could_hide_a_loss(history, terms.events.faults)) {
+        check.status = CheckStatus::Inconclusive;
+        check.detail =
+            "no write from before a fault was read after it; give `get` a weight, or raise `workload.keys`"
+                .to_owned();
+    }
     let is_weak = promise.allows(Allows::StaleReads) || promise.allows(Allows::LostUpdatesOnOneNode);
     if !is_weak && !checks.iter().any(is_violation) {
         return Judged {
@@ -72,7 +81,11 @@ pub(crate) fn judge(history: &History, options: &Options, terms: Terms<'_>) -> J
         (None, Some(violation)) => Some(case.excused(violation.clone(), &by_manual.excuses)),
         (None, None) => None,
     };
-    let mut checks: Vec<Check> = checks.into_iter().map(|check| deciding.decide(check)).collect();
+    let recorded_checks = checks;
+    let mut checks: Vec<Check> = recorded_checks
+        .iter()
+        .map(|check| deciding.decide(check.clone()))
+        .collect();
     checks.extend(by_manual.monotonic_reads.clone());
     // The checks of the order all see the same anomalies, so a violation leaves none of them excused.
     for check in checks
@@ -96,18 +109,48 @@ pub(crate) fn judge(history: &History, options: &Options, terms: Terms<'_>) -> J
     let excused: Vec<String> = named(CheckStatus::NotPromised).collect();
     let allowed = found.filter(|_| !excused.is_empty());
     let allowed = allowed.map(|found| {
-        let mut allowed = case.excused(found, &deciding.excuses);
+        let mut allowed = match case.hidden_loss(&found, &deciding.excuses, &recorded_checks) {
+            Some(loss) => case.excused(loss, deciding.excuses.iter().filter(|excuse| excuse.is_loss())),
+            None => case.excused(found, &deciding.excuses),
+        };
         (allowed.allowed, allowed.demand, allowed.checks) = (true, None, excused);
         allowed
     });
-    Judged {
-        checks,
-        anomalies: violation.into_iter().chain(allowed).collect(),
+    let mut anomalies: Vec<Anomaly> = violation.into_iter().chain(allowed).collect();
+    let hidden = anomalies
+        .iter_mut()
+        .find(|one| one.kind == AnomalyKind::ReadsOfLostWrites);
+    let passed = checks
+        .iter_mut()
+        .find(|check| check.name == LOST_WRITES && check.status == CheckStatus::Pass);
+    if let Some((loss, check)) = hidden.zip(passed) {
+        check.detail = loss.headline();
+        check.status = match loss.allowed {
+            true => CheckStatus::NotPromised,
+            false => CheckStatus::Violation,
+        };
+        loss.checks.push(check.name.clone());
     }
+    Judged { checks, anomalies }
+}
+
+/// Whether all keys were overwritten after the faults before anybody read them. Indexes would show a loss even then.
+fn could_hide_a_loss(history: &History, faults: &[FaultWindow]) -> bool {
+    let begins: Vec<Nanos> = faults.iter().filter_map(|fault| fault.injected).collect();
+    if begins.is_empty()
+        || history
+            .operations()
+            .iter()
+            .any(|operation| operation.index().is_some())
+    {
+        return false;
+    }
+    let recorded = Operation::all(history);
+    !Search::new(&recorded, &recorded).looks_across(&begins)
 }
 
 /// The moments at which a node may have lost what it had not synced, as far as the promise allows that.
-pub(crate) fn unsynced_losses(terms: Terms<'_>) -> Vec<u64> {
+pub(crate) fn unsynced_losses(terms: Terms<'_>) -> Vec<Nanos> {
     let promise = terms.demands.tighten(terms.promise);
     let kinds = promise
         .allowances
@@ -331,8 +374,20 @@ impl Case<'_> {
         broken
     }
 
+    /// What only a loss explains, although the final reads have `found` none: the keys were written again.
+    fn hidden_loss(&self, found: &Anomaly, excuses: &[Excuse], recorded_checks: &[Check]) -> Option<Anomaly> {
+        if found.kind == AnomalyKind::LostWrites || !excuses.iter().any(Excuse::is_loss) {
+            return None;
+        }
+        let mut without_losses = self.terms.promise.clone();
+        without_losses
+            .allowances
+            .retain(|allowance| !allowance.allows.is_loss());
+        self.trial(&without_losses, recorded_checks).violation
+    }
+
     /// An anomaly with the excuse that fits it best, and the demand that forbids it.
-    fn excused(&self, mut anomaly: Anomaly, excuses: &[Excuse]) -> Anomaly {
+    fn excused<'e>(&self, mut anomaly: Anomaly, excuses: impl IntoIterator<Item = &'e Excuse>) -> Anomaly {
         let proof = anomaly
             .witness
             .iter()
@@ -361,7 +416,12 @@ impl Case<'_> {
                 reached,
             ))
         };
-        if let Some(excuse) = excuses.iter().min_by_key(fit) {
+        if let Some(excuse) = excuses.into_iter().min_by_key(fit) {
+            let shows_as_reads =
+                [AnomalyKind::StaleReads, AnomalyKind::NonMonotonicReads].contains(&anomaly.kind);
+            if excuse.is_loss() && shows_as_reads {
+                anomaly.kind = AnomalyKind::ReadsOfLostWrites;
+            }
             anomaly.cause.clone_from(&excuse.cause);
             anomaly.promise = cited(excuse.allowance.manual);
             anomaly.demand = self.terms.demands.against(excuse.allowance.allows);

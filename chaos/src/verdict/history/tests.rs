@@ -213,8 +213,19 @@ fn a_failover_only_excuses_writes_from_its_fault_until_one_leader_is_left() {
 #[test]
 fn a_crash_only_excuses_what_the_settings_leave_unsynced() {
     let (kill, power) = ("kill", "power-loss");
+    let delayed =
+        "postgres, with: { postgresql.synchronous_commit: off, postgresql.wal_writer_delay: 15000 }";
     for (cluster, fault, targets, recent, old) in [
-        ("redis", kill, &["n1"][..], ALLOWED_LOSS, ALLOWED_LOSS),
+        (delayed, kill, &["n1"][..], ALLOWED_LOSS, ALLOWED_LOSS),
+        ("redis, with: { save: 1 1 }", kill, &["n1"], ALLOWED_LOSS, LOST),
+        (
+            "redis, with: { shutdown-on-sigterm: nosave }",
+            "stop",
+            &["n1"],
+            ALLOWED_LOSS,
+            ALLOWED_LOSS,
+        ),
+        ("redis", kill, &["n1"], ALLOWED_LOSS, ALLOWED_LOSS),
         ("redis", kill, &["n3"], LOST, LOST),
         ("redis", "stop", &["n1"], LOST, LOST),
         (
@@ -467,4 +478,111 @@ fn a_demand_forbids_what_the_manual_allows() {
         .read(300, "n2", Some("a"))
         .in_the_end(Some("b"));
     assert!(stale.judge("target: zookeeper", &no_loss).anomalies[0].allowed);
+}
+
+#[test]
+fn a_loss_is_called_a_loss_even_if_its_key_is_written_again() {
+    let story = Story::default()
+        .write(100, "a")
+        .write(200, "b")
+        .fault(300, "power-loss", &ALL);
+    let story = story
+        .read(5000, "n2", Some("a"))
+        .strong()
+        .write(6000, "c")
+        .in_the_end(Some("c"));
+    for cluster in ["target: redis", "target: zookeeper, with: { forceSync: no }"] {
+        assert_eq!(
+            story.finding(cluster),
+            Some((AnomalyKind::ReadsOfLostWrites, true)),
+            "{cluster}"
+        );
+        let Judged { checks, anomalies } = story.judge(cluster, &Demands::default());
+        let judgement = crate::verdict::Judgement::new(checks, anomalies, Some("none lost".to_owned()));
+        assert_eq!(
+            judgement.verdict.reason,
+            "acknowledged writes lost: 1 of 2 reads missed them"
+        );
+    }
+}
+
+#[test]
+fn a_failover_excuses_nothing_that_the_new_leader_has_acknowledged() {
+    let story = Story::default()
+        .write(100, "a")
+        .swap(47_000, "n2", ("a", "b"))
+        .in_the_end(Some("a"));
+    let story = story.fault(40_000, "partition", &["n1"]).failover(44_000, 50_000);
+    assert_eq!(story.finding("target: redis"), LOST);
+}
+
+#[test]
+fn unrelated_faults_do_not_widen_an_excuse() {
+    let failover = loss(30_000)
+        .fault(40_000, "kill", &["n1"])
+        .failover(44_000, 40_000);
+    assert_eq!(
+        failover
+            .clone()
+            .fault(29_000, "pause", &["n3"])
+            .finding("target: postgres"),
+        LOST
+    );
+    assert_eq!(
+        failover
+            .fault(29_000, "pause", &["n2"])
+            .finding("target: postgres"),
+        ALLOWED_LOSS
+    );
+
+    let cut = |at| loss(at).fault(60_000, "power-loss", &["n2"]);
+    assert_eq!(
+        cut(59_000)
+            .fault(58_000, "latency", &["n3"])
+            .finding("target: nats"),
+        LOST
+    );
+    assert_eq!(
+        cut(20_000)
+            .fault(58_000, "partition", &["n3"])
+            .finding("target: nats"),
+        LOST
+    );
+    let mut idle = loss(59_000).fault(60_000, "power-loss", &ALL);
+    idle.faults[0].evidence.push(crate::testbed::evidence_of(
+        false,
+        "all data was synced".to_owned(),
+    ));
+    assert_eq!(idle.finding("target: nats"), LOST);
+}
+
+#[test]
+fn a_node_does_not_sync_while_it_is_paused() {
+    let killed = loss(53_000).fault(60_000, "kill", &["n1"]);
+    let cluster = "target: redis, with: { appendonly: yes }";
+    assert_eq!(killed.finding(cluster), LOST);
+    assert_eq!(
+        killed.fault(55_500, "pause", &["n1"]).finding(cluster),
+        ALLOWED_LOSS
+    );
+}
+
+#[test]
+fn a_history_that_could_not_show_a_loss_does_not_pass() {
+    let before = || Story::default().write(100, "a").fault(200, "kill", &ALL);
+    let status = |story: Story| {
+        let checks = story
+            .write(3000, "b")
+            .in_the_end(Some("b"))
+            .judge("target: redis", &Demands::default())
+            .checks;
+        checks
+            .iter()
+            .find(|check| check.name == LOST_WRITES)
+            .unwrap()
+            .status
+    };
+    assert_eq!(status(before()), CheckStatus::Inconclusive);
+    assert_eq!(status(before().read(2000, "n1", Some("a"))), CheckStatus::Pass);
+    assert_eq!(status(before().read(2000, "n1", None)), CheckStatus::NotPromised);
 }

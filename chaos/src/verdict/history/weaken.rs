@@ -31,7 +31,7 @@ pub(super) fn weaken(
     let may_be_stale = |read: &Operation| {
         excuses.iter().any(|excuse| match excuse.allowance.allows {
             Allows::StaleReads => read.invoke.process < FIRST_STRONG_READER,
-            Allows::StaleReadsInFailover => excuse.reaches(read) && read.node() != excuse.survivor.as_deref(),
+            Allows::StaleReadsInFailover => excuse.reaches(read),
             _ => false,
         })
     };
