@@ -335,7 +335,7 @@ fn a_write_gap_after_the_first_write_counts_as_well() {
     );
     // Without faults, no recovery time would tell it.
     run.timeline.as_mut().unwrap().faults.clear();
-    let load_line = |run: &Run| brief(run, "")[1].clone();
+    let load_line = |run: &Run| brief(run, "")[2].clone();
     assert!(!load_line(&run).contains("write gap"));
     run.load.as_mut().unwrap().longest_write_gap = Some((2 * S, S));
     let text = load_line(&run);

@@ -4,7 +4,6 @@ use serde::{Deserialize, Serialize};
 
 use super::folder::{read_document, write_document};
 use super::{CheckStatus, Outcome, RecordError, RunFolder, VERDICT_FILE, Verdict, Witness};
-use crate::format::{grouped, plural};
 
 /// One kind of anomaly in a history.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -90,32 +89,6 @@ impl Anomaly {
             cause: None,
             promise: None,
             demand: None,
-        }
-    }
-
-    /// What happened and how often, in at most 100 characters.
-    pub fn headline(&self) -> String {
-        let some = |noun: &str| format!("{} of {}", grouped(self.count), plural(self.of, noun));
-        match self.kind {
-            AnomalyKind::LostWrites => some("acknowledged write") + " lost",
-            AnomalyKind::ReadsOfLostWrites => {
-                format!("acknowledged writes lost: {} missed them", some("read"))
-            }
-            AnomalyKind::WriteOrder => some("write") + " got an index that the store had passed already",
-            AnomalyKind::LostUpdates => format!(
-                "{} in {}",
-                plural(self.count, "lost update"),
-                plural(self.of, "acknowledged compare-and-swap")
-            ),
-            AnomalyKind::StaleReads => some("read") + " returned a stale value",
-            AnomalyKind::NonMonotonicReads => {
-                some("read") + " returned an older value than an earlier read at that node"
-            }
-            AnomalyKind::ImpossibleReads => some("read") + " returned a value that had not been written",
-            AnomalyKind::NotLinearizable => format!(
-                "the history of {} is not linearizable",
-                plural(self.of, "operation")
-            ),
         }
     }
 }

@@ -1,7 +1,7 @@
 //! What a run found, in the order and the parts in which every output lays it out.
 
 use super::Tone;
-use crate::format;
+use crate::format::{grouped, plural};
 use crate::record::{
     Anomaly, AnomalyKind, Check, CheckStatus, Citation, Event, EventKind, Function, Outcome, Run, RunFolder,
     Value, Witness,
@@ -90,6 +90,34 @@ impl<'a> JudgedRun<'a> {
     }
 }
 
+impl Anomaly {
+    /// What happened and how often, in at most 100 characters.
+    pub fn headline(&self) -> String {
+        let some = |noun: &str| format!("{} of {}", grouped(self.count), plural(self.of, noun));
+        match self.kind {
+            AnomalyKind::LostWrites => some("acknowledged write") + " lost",
+            AnomalyKind::ReadsOfLostWrites => {
+                format!("acknowledged writes lost: {} missed them", some("read"))
+            }
+            AnomalyKind::WriteOrder => some("write") + " got an index that the store had passed already",
+            AnomalyKind::LostUpdates => format!(
+                "{} in {}",
+                plural(self.count, "lost update"),
+                plural(self.of, "acknowledged compare-and-swap")
+            ),
+            AnomalyKind::StaleReads => some("read") + " returned a stale value",
+            AnomalyKind::NonMonotonicReads => {
+                some("read") + " returned an older value than an earlier read at that node"
+            }
+            AnomalyKind::ImpossibleReads => some("read") + " returned a value that had not been written",
+            AnomalyKind::NotLinearizable => format!(
+                "the history of {} is not linearizable",
+                plural(self.of, "operation")
+            ),
+        }
+    }
+}
+
 impl<'a> Finding<'a> {
     fn of(anomaly: &'a Anomaly) -> Finding<'a> {
         let is_excused = anomaly.allowed || anomaly.demand.is_some();
@@ -107,7 +135,7 @@ impl<'a> Finding<'a> {
                 true => cause.clone(),
                 false => format!(
                     "only {} of them are explained by {cause}",
-                    format::grouped(anomaly.excused)
+                    grouped(anomaly.excused)
                 ),
             }),
             promise: (anomaly.promise.as_ref())

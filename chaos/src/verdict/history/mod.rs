@@ -1,6 +1,6 @@
 //! Holds a history to the promise of its store, and to the demands of the user.
 //!
-//! The recorded history is checked first. If it fails, the [`excuses`] of the run [`weaken`] it, and it is checked again. A check that
+//! The recorded history is checked first. If it fails, the [`excuses`] of the run [`weaken()`] it, and it is checked again. A check that
 //! fails both times is a violation; one that only fails the first time has found an allowed anomaly.
 
 mod anomalies;
