@@ -36,7 +36,7 @@ pub(crate) enum Failure {
     )]
     Api(SocketAddr, std::io::Error),
     #[error(
-        "the store reports `{name}: {in_force}`, although the scenario says `{given}`, so the run would test something else; \
+        "the store reports `{name}: {in_force}`, but the scenario says `{given}`\n\
          correct the value, or leave out the --node-arg that overrides it"
     )]
     NotInForce {

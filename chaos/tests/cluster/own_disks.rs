@@ -22,7 +22,10 @@ fn disks(scratch: &Scratch) -> usize {
 fn begin(scratch: &Scratch) -> Child {
     let file = scratch.folder.path().join("dark.yaml");
     let fault = "power-loss: { target: n2, at: 1s, for: 50s }";
-    let text = format!("name: dark\nduration: 60s\ncluster: {{ target: nats }}\nfaults:\n  - {fault}\n");
+    // Without swaps, of which NATS 2.9 loses some.
+    let workload = "workload: { mix: { put: 1, get: 1 } }";
+    let text =
+        format!("name: dark\nduration: 60s\ncluster: {{ target: nats }}\n{workload}\nfaults:\n  - {fault}\n");
     fs::write(&file, text).unwrap();
     let [file, out] = [file, scratch.out()].map(|path| path.display().to_string());
     let mut run = chaos(&["run", &file, "--out", &out])

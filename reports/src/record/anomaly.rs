@@ -42,6 +42,8 @@ pub enum AnomalyKind {
     ReadsOfLostWrites,
     /// Writes got an index that is not above that of a write which was acknowledged before they began.
     WriteOrder,
+    /// The indexes in the responses contradict what clients saw in another way.
+    IndexOrder,
     /// Compare-and-swaps replaced a value that another one had replaced too.
     LostUpdates,
     /// Reads returned a value that was overwritten before they began.

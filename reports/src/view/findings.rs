@@ -105,6 +105,7 @@ impl Anomaly {
                 plural(self.count, "lost update"),
                 plural(self.of, "acknowledged compare-and-swap")
             ),
+            AnomalyKind::IndexOrder => "the indexes in the responses contradict what clients saw".to_owned(),
             AnomalyKind::StaleReads => some("read") + " returned a stale value",
             AnomalyKind::NonMonotonicReads => {
                 some("read") + " returned an older value than an earlier read at that node"
@@ -198,7 +199,8 @@ pub(crate) fn shortened(text: &str) -> String {
         text[..end].rfind(": "),
         text[..end].rfind(" ("),
     ];
-    let clause = ends.into_iter().flatten().next();
+    let is_outside_code = |at: &usize| text[..*at].matches('`').count().is_multiple_of(2);
+    let clause = ends.into_iter().flatten().find(is_outside_code);
     match clause {
         Some(at) => text[..at].to_owned(),
         None => format!("{} …", &text[..text[..end].rfind(' ').unwrap_or(end)]),

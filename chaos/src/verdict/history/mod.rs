@@ -350,12 +350,12 @@ impl Case<'_> {
             .or_else(|| search.write_order())
             .or_else(|| search.lost_updates(false))
             .or_else(|| search.stale_reads());
+        let kind = match failed.name.as_str() {
+            "index_order" => AnomalyKind::IndexOrder,
+            _ => AnomalyKind::NotLinearizable,
+        };
         let counts = (1, self.recorded.len() as u64);
-        Some(
-            named.unwrap_or_else(|| {
-                Anomaly::new(AnomalyKind::NotLinearizable, counts, failed.witness.clone())
-            }),
-        )
+        Some(named.unwrap_or_else(|| Anomaly::new(kind, counts, failed.witness.clone())))
     }
 
     /// A `violation` with the promise that it breaks. If more writes were `found` lost, the others are excused.
@@ -403,7 +403,9 @@ impl Case<'_> {
             let allows = excuse.allowance.allows;
             let is_its_kind = match anomaly.kind {
                 AnomalyKind::LostUpdates => allows == Allows::LostUpdatesOnOneNode,
-                AnomalyKind::StaleReads | AnomalyKind::NotLinearizable => allows == Allows::StaleReads,
+                AnomalyKind::StaleReads | AnomalyKind::NotLinearizable | AnomalyKind::IndexOrder => {
+                    allows == Allows::StaleReads
+                }
                 _ => false,
             };
             let reached = proof.iter().filter(|one| excuse.reaches(one)).count();
