@@ -43,24 +43,23 @@ async fn a_run_without_faults_has_a_complete_record() {
 async fn failures_of_every_kind_are_accounted_for() {
     let stub = Stub::start(3).await;
     stub.set(Fault::UnknownEvery(7));
-    let mut phase = 0;
-    let mut config = config(poisson(400), 2500);
+    let (mut phase, mut began) = (0, None);
+    let mut config = config(poisson(400), 3000);
     config.timeout = Duration::from_millis(300);
     let outcome = run_with(&stub, config, Outputs::in_memory(), |progress| {
-        let now = progress.elapsed.as_millis();
-        if phase == 0 && now > 400 {
-            phase = 1;
-            stub.lead(100);
-        } else if phase == 1 && now > 1000 {
-            phase = 2;
-            stub.lead(2);
-        } else if phase == 2 && now > 1400 {
-            phase = 3;
-            stub.freeze(true);
-        } else if phase == 3 && now > 1900 {
-            phase = 4;
-            stub.freeze(false);
+        // Each phase has its full length, even if the machine has delayed its beginning.
+        if began.is_some_and(|began: Instant| began.elapsed() < Duration::from_millis(600))
+            || progress.counts.ok == 0
+        {
+            return;
         }
+        match phase {
+            0 => stub.lead(100),
+            1 => stub.lead(2),
+            2 => stub.freeze(true),
+            _ => stub.freeze(false),
+        }
+        (phase, began) = (phase + 1, Some(Instant::now()));
     })
     .await
     .unwrap();

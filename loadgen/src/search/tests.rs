@@ -89,7 +89,8 @@ fn long_proof_mm1_capacity_is_found_within_five_percent() {
 }
 
 #[test]
-fn md1_capacity_is_found_within_five_percent() {
+#[ignore = "takes long: `cargo test-proofs` runs it"]
+fn long_proof_md1_capacity_is_found_within_five_percent() {
     let mut server = Server::new(2000.0, false, seed());
     // The service takes 0.5 ms of the 10 ms response time.
     let late = |rate: f64| 1.0 - md1_waiting(2000.0, rate, 0.0095);

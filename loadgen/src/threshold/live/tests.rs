@@ -248,7 +248,8 @@ fn only_thresholds_with_a_confidence_interval_widen_each_other() {
 
 /// In healthy runs that only just meet their limit.
 #[test]
-fn at_most_one_healthy_run_in_twenty_is_aborted() {
+#[ignore = "takes long: `cargo test-proofs` runs it"]
+fn long_proof_at_most_one_healthy_run_in_twenty_is_aborted() {
     // Neighbouring intervals are alike.
     let alike = |before: u64, now: u64| {
         let slow = 1 + (before % 99 + now % 99) / 2;
