@@ -41,6 +41,10 @@ async fn reports(cluster: &Cluster, name: &str, text: &str) {
     .await;
 }
 
+fn term(status: proto::raft::GetClusterStatusResponse) -> u64 {
+    status.header.unwrap_or_default().term
+}
+
 async fn fill(cluster: &Cluster, prefix: &str, count: usize) -> u64 {
     let (mut everybody, mut index) = (cluster.everybody(), 0);
     for number in 0..count {
@@ -109,8 +113,25 @@ async fn has_all_writes(dir: &TempDir) {
 #[tokio::test]
 async fn a_node_that_a_leader_contradicts_says_so_and_keeps_its_log_until_an_operator_decides() {
     let mut cluster = with_older_copies("", false).await;
+    cluster.launch(2);
+    let witness = eventually("a status", async || cluster.status(2).await).await;
+    cluster.kill(2);
     cluster.launch(0);
     cluster.launch(1);
+    // In the term of the lost writes, the third node would only notice at the next entry that it is sent.
+    eventually("a leader in a later term", async || {
+        let leader = cluster.leader().await;
+        let status = cluster
+            .status(leader)
+            .await
+            .map_err(|status| status.to_string())?;
+        if term(status) > term(witness.clone()) {
+            return Ok(());
+        }
+        server(&format!("ctl --endpoint {} transfer", cluster.address(leader)));
+        Err("an earlier term".to_owned())
+    })
+    .await;
     fill(&cluster, "new", 1).await;
     cluster.launch(2);
     reports(&cluster, "node3", "is quarantined: the leader").await;
@@ -164,7 +185,6 @@ async fn a_node_that_a_leader_contradicts_says_so_and_keeps_its_log_until_an_ope
 async fn the_snapshot_of_a_leader_that_lacks_acknowledged_writes_is_refused() {
     let flags = "--snapshot-entries 5 --snapshot-trailing 0";
     let mut cluster = with_older_copies(flags, false).await;
-    let term = |status: proto::raft::GetClusterStatusResponse| status.header.unwrap_or_default().term;
     cluster.launch(2);
     let witness = eventually("a status", async || cluster.status(2).await).await;
     cluster.kill(2);
