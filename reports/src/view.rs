@@ -17,7 +17,9 @@ use crate::record::{
 };
 
 pub use findings::JudgedRun;
-pub(crate) use findings::{Finding, PROOF_COLUMNS, claim, operation_text, proof_rows, shortened};
+pub(crate) use findings::{
+    Finding, PROOF_COLUMNS, claim, is_number_in_proof, operation_text, proof_rows, shortened,
+};
 pub(crate) use headline::{ALLOWED_ANOMALY, Opening, Tone, doubt, headline, load_headline};
 pub(crate) use notes::{notes, notes_without_latencies};
 

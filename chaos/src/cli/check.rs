@@ -9,7 +9,7 @@ use indicatif::{ProgressBar, ProgressStyle};
 use reports::cli::run_path;
 use reports::record::{
     Anomaly, Check, CheckStatus, Event, Nanos, Observation, Outcome, RecordError, Run, RunFolder, RunKind,
-    Verdict,
+    Timeline, Verdict,
 };
 use reports::{JudgedRun, with_causes};
 
@@ -19,7 +19,7 @@ use crate::history::read::{Format, ReadError};
 use crate::history::{History, LoadError, export, is_same_file, load};
 use crate::runner::SCENARIO_FILE;
 use crate::scenario::{Demands, Scenario};
-use crate::verdict::history::{Events, Judged, Terms, judge};
+use crate::verdict::history::{Events, Judged, Terms, is_violation, judge};
 use crate::verdict::{Judgement, history_options, recorded_settings, replicas, worth};
 
 #[derive(Debug, Args)]
@@ -100,7 +100,8 @@ pub(super) fn main(arguments: CheckArgs) -> ExitCode {
     let read = started.elapsed();
     let strict = Demands::default().or_strict(arguments.strict);
     let scenario = recorded_scenario(&arguments.history).map(|scenario| strict.applied_to(scenario));
-    let final_reads_from = final_reads_flag(arguments).or_else(|| recorded_final_reads(&arguments.history));
+    let timeline = recorded_timeline(&arguments.history).unwrap_or_default();
+    let final_reads_from = final_reads_flag(arguments).or(timeline.final_reads_from);
     let options = match check_options(arguments, &history, scenario.as_ref(), final_reads_from) {
         Ok(options) => options,
         Err(problem) => return usage_error(format!("error: {}: {problem}", path.display())),
@@ -109,7 +110,7 @@ pub(super) fn main(arguments: CheckArgs) -> ExitCode {
         mut checks,
         anomalies,
     } = match &scenario {
-        Some(scenario) => judge_run(arguments, scenario, &history, &options),
+        Some(scenario) => judge_run(arguments, scenario, &timeline, &history, &options),
         None => Judged {
             checks: checker::check(&history, &options),
             anomalies: Vec::new(),
@@ -170,14 +171,15 @@ pub(super) fn main(arguments: CheckArgs) -> ExitCode {
 }
 
 /// Checks the history of a run, with the excuses and the demands in its record.
-fn judge_run(arguments: &CheckArgs, scenario: &Scenario, history: &History, options: &Options) -> Judged {
+fn judge_run(
+    arguments: &CheckArgs,
+    scenario: &Scenario,
+    timeline: &Timeline,
+    history: &History,
+    options: &Options,
+) -> Judged {
     let folder = RunFolder::open(&arguments.history).ok();
-    let manifest = folder
-        .as_ref()
-        .and_then(|folder| folder.read_manifest().ok().flatten());
-    let timeline = folder
-        .and_then(|folder| folder.read_timeline().ok().flatten())
-        .unwrap_or_default();
+    let manifest = folder.and_then(|folder| folder.read_manifest().ok().flatten());
     let promise = &scenario.promise(&recorded_settings(scenario, manifest.as_ref()));
     let nodes = manifest.iter().flat_map(|manifest| &manifest.nodes);
     let nodes: Vec<String> = nodes.map(|node| node.id.clone()).collect();
@@ -195,11 +197,7 @@ fn judge_run(arguments: &CheckArgs, scenario: &Scenario, history: &History, opti
     // A run that was killed has no timeline, so the causes are unknown.
     if timeline.samples.is_empty() && terms.demands.tighten(promise).needs_causes(scenario.cuts_power()) {
         judged.anomalies.clear();
-        for check in judged
-            .checks
-            .iter_mut()
-            .filter(|check| check.status == CheckStatus::Violation)
-        {
+        for check in judged.checks.iter_mut().filter(|check| is_violation(check)) {
             check.status = CheckStatus::Inconclusive;
             check.detail = format!(
                 "without a timeline, it is unknown whether the manual allows this: {}",
@@ -410,10 +408,9 @@ fn recorded_scenario(folder: &Path) -> Option<Scenario> {
     scenario.inspect_err(|error| eprintln!("{note}\n{error}")).ok()
 }
 
-/// The start of the final reads, if `folder` is a run that had them.
-fn recorded_final_reads(folder: &Path) -> Option<Nanos> {
-    let timeline = RunFolder::open(folder).ok()?.read_timeline().ok()??;
-    timeline.final_reads_from
+/// The timeline, if `folder` is a run that has one.
+fn recorded_timeline(folder: &Path) -> Option<Timeline> {
+    RunFolder::open(folder).ok()?.read_timeline().ok()?
 }
 
 #[cfg(test)]

@@ -360,7 +360,7 @@ impl<'a> Session<'a> {
 }
 
 /// Prints warnings about a valid but suspicious scenario.
-fn print_warnings(selected: &SelectedScenario) {
+pub(super) fn print_warnings(selected: &SelectedScenario) {
     for warning in selected.scenario.warnings() {
         let source = &selected.source;
         print_stderr(&warning.render(&source.to_string(), &source.text()));

@@ -20,12 +20,12 @@ pub(super) struct TrustArgs {
 impl TrustArgs {
     /// Returns the run if it may be repeated, after asking the user if necessary. Otherwise, returns an error message.
     pub(super) fn confirm(&self, recorded: RecordedRun) -> Result<RecordedRun, String> {
-        let Some(demands) = demands(&recorded).filter(|_| !self.trust) else {
+        let Some(actions) = unchosen_actions(&recorded).filter(|_| !self.trust) else {
             return Ok(recorded);
         };
         let folder = recorded.folder.path().display();
         if io::stdin().is_terminal() && io::stderr().is_terminal() {
-            let question = format!("repeating {folder} would\n{demands}go on? [y/N] ");
+            let question = format!("repeating {folder} would\n{actions}go on? [y/N] ");
             return match agrees(&question, io::stdin().lock()) {
                 true => Ok(recorded),
                 false => Err("error: not confirmed; nothing was started".to_owned()),
@@ -36,38 +36,38 @@ impl TrustArgs {
             false => "",
         };
         Err(format!(
-            "error: repeating {folder} would\n{demands}nothing was started; if you want all this, add --trust{other_place}"
+            "error: repeating {folder} would\n{actions}nothing was started; if you want all this, add --trust{other_place}"
         ))
     }
 }
 
 /// What the folder makes a run do that its user has not chosen, as a list. Other machines are always part of it: their users may have
 /// agreed to one run, and not to the next.
-fn demands(recorded: &RecordedRun) -> Option<String> {
+fn unchosen_actions(recorded: &RecordedRun) -> Option<String> {
     let arguments = &recorded.arguments;
-    let mut demands = hazards(
+    let mut actions = hazards(
         &recorded.scenario.scenario,
         &arguments.node_arguments,
         arguments.toxiproxy.as_deref(),
     );
     // The simulator starts nothing.
-    if arguments.engine == Engine::Sim || is_sealed(&recorded.folder, &demands) {
-        demands.clear();
+    if arguments.engine == Engine::Sim || is_sealed(&recorded.folder, &actions) {
+        actions.clear();
     }
     if let Some(place) = recorded.place.as_ref().filter(|_| recorded.names_place) {
         let preview = place.preview(recorded.scenario.scenario.cluster.nodes.value as usize);
-        demands.extend(
+        actions.extend(
             place
                 .running()
                 .map(|_| "inject faults into a cluster that others may use".to_owned()),
         );
-        demands.push(format!("use {}", preview.hosts.join(", ")));
-        demands.extend(preview.steps);
+        actions.push(format!("use {}", preview.hosts.join(", ")));
+        actions.extend(preview.steps);
     }
-    let lines = demands
+    let lines = actions
         .iter()
-        .map(|demand| format!("  - {}\n", printable(demand)));
-    (!demands.is_empty()).then(|| lines.collect())
+        .map(|action| format!("  - {}\n", printable(action)));
+    (!actions.is_empty()).then(|| lines.collect())
 }
 
 fn agrees(question: &str, mut input: impl BufRead) -> bool {

@@ -10,7 +10,8 @@ use reports::{count, printable};
 use serde::Serialize;
 
 use super::selection::{Conditions, SelectedScenario, select_scenarios};
-use super::{exit_code, print_stderr, print_stdout, usage_error};
+use super::session::print_warnings;
+use super::{exit_code, print_stdout, usage_error};
 use crate::fault::{PlannedFault, Process};
 use crate::place::{self, Place, WriteVolume};
 use crate::runner::{QUOTA_PERCENT_MAX, hazards};
@@ -88,10 +89,7 @@ pub(super) fn main(arguments: &ValidateArgs) -> ExitCode {
     }
     let mut text = String::new();
     for selected in &selected {
-        let source = &selected.source;
-        for warning in selected.scenario.warnings() {
-            print_stderr(&warning.render(&source.to_string(), &source.text()));
-        }
+        print_warnings(selected);
         let preview = Preview::new(selected, place.as_ref(), arguments.seed);
         text += &match arguments.json {
             true => format!("{}\n", serde_json::json!(preview)),

@@ -10,7 +10,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use loadgen::target::Target;
-use loadgen::{Client, ClientOptions, EventWatch, LoadConfig, Outcome, Route, RunClock, Workload};
+use loadgen::{
+    Client, ClientOptions, EventWatch, LoadConfig, LoadError, Outcome, Outputs, Route, RunClock, RunData,
+    Workload,
+};
 use reports::record::{FaultWindow, NodeSample};
 use tokio::sync::Notify;
 use tokio::time::{Instant, sleep, timeout};
@@ -221,10 +224,15 @@ impl Driver<'_> {
         }))
     }
 
-    /// Runs the load and injects the faults.
-    async fn run_load(&self, testbed: &mut impl LiveTestbed) -> Result<(RunRecord, FinalReadInput), Failure> {
-        let (scenario, seed, on_event) = (self.run.scenario, self.run.options.seed, self.run.on_event);
-        let outputs = self.recorder.outputs(self.run.folder, self.event_hook())?;
+    /// Runs the load, with the strong reads beside it, until it is over or something stops it.
+    async fn generate_load(
+        &self,
+        config: LoadConfig,
+        client: Client,
+        strong_reader: Option<(Client, Workload)>,
+        outputs: Outputs,
+    ) -> Result<RunData, LoadError> {
+        let (scenario, on_event) = (self.run.scenario, self.run.on_event);
         let mut roles = RoleTracker::default();
         let progress = |progress: &loadgen::Progress| {
             roles.changes(&self.monitor).into_iter().for_each(on_event);
@@ -245,13 +253,6 @@ impl Driver<'_> {
                 () = online.halted() => {}
             }
         };
-        let mut config = scenario.load_config(seed);
-        self.keys.name(&mut config.workload);
-        let client = match scenario.workload.reads {
-            Reads::Linearizable => self.client.clone(),
-            reads => connect(scenario, &self.service, reads)?,
-        };
-        let strong_reader = self.strong_reader(&config)?;
         let strong_reads = async {
             match &strong_reader {
                 Some((client, keys)) => {
@@ -260,13 +261,27 @@ impl Driver<'_> {
                 None => std::future::pending().await,
             }
         };
+        tokio::select! {
+            load = loadgen::run(config, client, self.clock, outputs, progress, stop) => load,
+            never = strong_reads => match never {},
+        }
+    }
+
+    /// Runs the load and injects the faults.
+    async fn run_load(&self, testbed: &mut impl LiveTestbed) -> Result<(RunRecord, FinalReadInput), Failure> {
+        let (scenario, seed, on_event) = (self.run.scenario, self.run.options.seed, self.run.on_event);
+        let outputs = self.recorder.outputs(self.run.folder, self.event_hook())?;
+        let mut config = scenario.load_config(seed);
+        self.keys.name(&mut config.workload);
+        let client = match scenario.workload.reads {
+            Reads::Linearizable => self.client.clone(),
+            reads => connect(scenario, &self.service, reads)?,
+        };
+        let strong_reader = self.strong_reader(&config)?;
         let begin = self.clock.now();
         let failed = Notify::new();
         let load = async {
-            let load = tokio::select! {
-                load = loadgen::run(config, client, self.clock, outputs, progress, stop) => load,
-                never = strong_reads => match never {},
-            };
+            let load = self.generate_load(config, client, strong_reader, outputs).await;
             if load.is_err() {
                 failed.notify_one();
             }

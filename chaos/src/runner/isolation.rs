@@ -3,7 +3,7 @@
 //! Members that somebody else has started only use the proxies as far as the packet filter leads them there. Dropped bytes show that some
 //! of their connections do, but not that all do. A member that is really cut off from the majority cannot commit a write.
 
-use std::collections::HashMap;
+use std::collections::HashSet;
 
 use reports::count;
 use reports::record::{Event, EventKind, FaultWindow, Function, Nanos};
@@ -46,11 +46,11 @@ pub(super) fn check(windows: &mut [FaultWindow], plan: &[PlannedFault], nodes: &
 fn acknowledged_by(node: &str, events: &[Event], (from, until): (Nanos, Nanos)) -> usize {
     let first = events.partition_point(|event| event.time <= from);
     let within = events[first..].iter().take_while(|event| event.time < until);
-    let (mut pending, mut writes) = (HashMap::new(), 0);
+    let (mut pending, mut writes) = (HashSet::new(), 0);
     for event in within.filter(|event| matches!(event.f, Function::Write | Function::Cas)) {
         if event.kind == EventKind::Invoke {
-            pending.insert(event.process, event);
-        } else if pending.remove(&event.process).is_some() && event.kind == EventKind::Ok {
+            pending.insert(event.process);
+        } else if pending.remove(&event.process) && event.kind == EventKind::Ok {
             let is_answer_of_node = event.node.as_deref() == Some(node);
             writes += usize::from(is_answer_of_node);
         }

@@ -21,7 +21,7 @@ use reports::record::{
 };
 
 use self::availability::Availability;
-use self::history::{Events, Judged, Terms};
+use self::history::{Events, Judged, Terms, is_violation};
 pub(crate) use self::reason::{Judgement, worth};
 use self::recovery::Leaders;
 use self::writes::Writes;
@@ -365,7 +365,6 @@ fn invariant_checks(scenario: &Scenario, record: &RunRecord, terms: Terms<'_>) -
     let judge = |samples| invariants(scenario, record.unsupported_checks).judge(samples);
     let mut checks = judge(&record.samples);
     let losses = history::unsynced_losses(terms);
-    let is_violation = |check: &Check| check.status == CheckStatus::Violation;
     if losses.is_empty() || !checks.iter().any(is_violation) {
         return checks;
     }

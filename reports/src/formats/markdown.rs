@@ -107,14 +107,10 @@ fn finding(finding: &Finding<'_>) -> String {
 fn others(findings: &[Finding<'_>]) -> String {
     let mut text = String::new();
     for finding in findings.iter().take(ROWS_MAX) {
-        let what = match finding.detail {
-            Some(detail) => format!("{}: {detail}", finding.check),
-            None => finding.headline.clone(),
-        };
         text += &format!(
             "\n- **{}**: {}",
             format::check_status(finding.status),
-            escaped(&what)
+            escaped(&finding.listed())
         );
     }
     if text.is_empty() { text } else { text + "\n" }

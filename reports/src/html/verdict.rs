@@ -91,9 +91,8 @@ fn with_code(text: &str) -> Markup {
 fn proof(witness: &Witness) -> Markup {
     let rows = view::proof_rows(witness);
     let titles = PROOF_COLUMNS.into_iter().take(rows.first().map_or(0, Vec::len));
-    let is_number = |column: usize| !(2..=3).contains(&column);
     let column = |(n, title)| {
-        if is_number(n) {
+        if view::is_number_in_proof(n) {
             Column::Number(title)
         } else {
             Column::Text(title)
@@ -105,7 +104,7 @@ fn proof(witness: &Witness) -> Markup {
         @if !rows.is_empty() {
             (chart::table("data proof", &columns, &html! {
                 @for row in &rows {
-                    tr { @for (n, cell) in row.iter().enumerate() { td.(if is_number(n) { "number" } else { "text" }) { (cell) } } }
+                    tr { @for (n, cell) in row.iter().enumerate() { td.(if view::is_number_in_proof(n) { "number" } else { "text" }) { (cell) } } }
                 }
             }))
         }

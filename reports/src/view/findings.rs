@@ -120,6 +120,14 @@ impl Anomaly {
 }
 
 impl<'a> Finding<'a> {
+    /// As an entry in the list below the leading finding.
+    pub(crate) fn listed(&self) -> String {
+        match self.detail {
+            Some(detail) => format!("{}: {detail}", self.check),
+            None => self.headline.clone(),
+        }
+    }
+
     fn of(anomaly: &'a Anomaly) -> Finding<'a> {
         let is_excused = anomaly.allowed || anomaly.demand.is_some();
         Finding {
@@ -215,6 +223,11 @@ pub(crate) fn claim(witness: &Witness) -> &str {
 
 /// The columns of [`proof_rows`].
 pub(crate) const PROOF_COLUMNS: [&str; 5] = ["invoked", "completed", "node", "operation", "index"];
+
+/// Whether one of the [`PROOF_COLUMNS`] holds numbers.
+pub(crate) fn is_number_in_proof(column: usize) -> bool {
+    !(2..=3).contains(&column)
+}
 
 /// The operations of a witness in order of time. The last column is left out if no operation has an index.
 pub(crate) fn proof_rows(witness: &Witness) -> Vec<Vec<String>> {

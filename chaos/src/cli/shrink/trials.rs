@@ -137,7 +137,6 @@ impl TrialRunner {
         // The path that the scenario has if this run is kept.
         let path = self.folder.join(EXAMPLE_FOLDER).join(SCENARIO_FILE);
         let options = options(&self.arguments, path.display(), folder.to_owned(), self.seed)?;
-        let demands = self.demands.clone();
         let (stop, stopped) = watch::channel(false);
         let mut interrupt = self.interrupt.clone();
         let stopping = async {
@@ -155,7 +154,7 @@ impl TrialRunner {
             }
         };
         let result = tokio::select! {
-            result = run_demanding(self.place.as_ref(), (scenario, &demands), &options, stopped, &on_event) => result?,
+            result = run_demanding(self.place.as_ref(), (scenario, &self.demands), &options, stopped, &on_event) => result?,
             never = stopping => match never {},
         };
         match abort_notice(folder) {

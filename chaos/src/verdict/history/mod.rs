@@ -11,6 +11,8 @@ mod weaken;
 #[cfg(test)]
 mod tests;
 
+use std::cell::LazyCell;
+
 use reports::record::{Anomaly, AnomalyKind, Check, CheckStatus, Citation, FaultWindow, Nanos, Witness};
 
 use self::anomalies::Search;
@@ -46,10 +48,11 @@ pub(crate) struct Judged {
 pub(crate) fn judge(history: &History, options: &Options, terms: Terms<'_>) -> Judged {
     let mut checks = checker::check(history, options);
     let promise = terms.promise;
-    let passed = checks
-        .iter_mut()
-        .find(|check| check.name == LOST_WRITES && check.status == CheckStatus::Pass);
-    if let Some(check) = passed.filter(|_| could_hide_a_loss(history, terms.events.faults)) {
+    let recorded = LazyCell::new(|| Operation::all(history));
+    if let Some(check) = passed_lost_writes(&mut checks)
+        && let Some(begins) = faults_that_need_a_read(history, terms.events.faults)
+        && !Search::new(&recorded, recorded.iter()).looks_across(&begins)
+    {
         check.status = CheckStatus::Inconclusive;
         check.detail =
             "no write from before a fault was read after it; give `get` a weight, or raise `workload.keys`"
@@ -62,20 +65,25 @@ pub(crate) fn judge(history: &History, options: &Options, terms: Terms<'_>) -> J
             anomalies: Vec::new(),
         };
     }
-    let recorded = &Operation::all(history);
     let case = Case {
-        recorded,
+        recorded: &recorded,
         options,
         terms,
         checks_writes: is_weak && options.linearizable,
     };
-    checks.extend(case.check_writes(recorded));
+    checks.extend(case.check_writes(&recorded));
+    classify(&case, checks)
+}
+
+/// Divides what fails the checks of the recorded history into a violation and an allowed anomaly.
+fn classify(case: &Case<'_>, checks: Vec<Check>) -> Judged {
+    let Terms { promise, demands, .. } = case.terms;
     let by_manual = case.trial(promise, &checks);
-    let tightened = terms.demands.tighten(promise);
+    let tightened = demands.tighten(promise);
     let by_demands = (tightened != *promise).then(|| case.trial(&tightened, &checks));
     let deciding = by_demands.as_ref().unwrap_or(&by_manual);
 
-    let found = case.anomaly(recorded, &checks);
+    let found = case.anomaly(case.recorded, &checks);
     let violation = match (&by_manual.violation, &deciding.violation) {
         (Some(violation), _) => Some(case.broken_promise(violation, found.as_ref(), &by_manual.excuses)),
         (None, Some(violation)) => Some(case.excused(violation.clone(), &by_manual.excuses)),
@@ -120,10 +128,7 @@ pub(crate) fn judge(history: &History, options: &Options, terms: Terms<'_>) -> J
     let hidden = anomalies
         .iter_mut()
         .find(|one| one.kind == AnomalyKind::ReadsOfLostWrites);
-    let passed = checks
-        .iter_mut()
-        .find(|check| check.name == LOST_WRITES && check.status == CheckStatus::Pass);
-    if let Some((loss, check)) = hidden.zip(passed) {
+    if let Some((loss, check)) = hidden.zip(passed_lost_writes(&mut checks)) {
         check.detail = loss.headline();
         check.status = match loss.allowed {
             true => CheckStatus::NotPromised,
@@ -134,19 +139,22 @@ pub(crate) fn judge(history: &History, options: &Options, terms: Terms<'_>) -> J
     Judged { checks, anomalies }
 }
 
-/// Whether all keys were overwritten after the faults before anybody read them. Indexes would show a loss even then.
-fn could_hide_a_loss(history: &History, faults: &[FaultWindow]) -> bool {
+fn passed_lost_writes(checks: &mut [Check]) -> Option<&mut Check> {
+    checks
+        .iter_mut()
+        .find(|check| check.name == LOST_WRITES && check.status == CheckStatus::Pass)
+}
+
+/// When the faults began, if a loss stays hidden once all keys are overwritten before anybody reads them. Indexes would show it even then.
+fn faults_that_need_a_read(history: &History, faults: &[FaultWindow]) -> Option<Vec<Nanos>> {
     let begins: Vec<Nanos> = faults.iter().filter_map(|fault| fault.injected).collect();
-    if begins.is_empty()
-        || history
+    let has_indexes = || {
+        history
             .operations()
             .iter()
             .any(|operation| operation.index().is_some())
-    {
-        return false;
-    }
-    let recorded = Operation::all(history);
-    !Search::new(&recorded, &recorded).looks_across(&begins)
+    };
+    (!begins.is_empty() && !has_indexes()).then_some(begins)
 }
 
 /// The moments at which a node may have lost what it had not synced, as far as the promise allows that.
@@ -168,7 +176,7 @@ pub(crate) fn unsynced_losses(terms: Terms<'_>) -> Vec<Nanos> {
     faults.filter_map(|fault| fault.injected).collect()
 }
 
-fn is_violation(check: &Check) -> bool {
+pub(crate) fn is_violation(check: &Check) -> bool {
     check.status == CheckStatus::Violation
 }
 
@@ -287,10 +295,10 @@ impl Case<'_> {
                 .iter()
                 .any(|excuse| excuse.is_loss() && excuse.reaches(one))
         };
-        let outside = Search::new(self.recorded, self.recorded.iter().filter(|one| !is_lost(one)));
+        let outside = || Search::new(self.recorded, self.recorded.iter().filter(|one| !is_lost(one)));
         let between_nodes = promise
             .allows(Allows::LostUpdatesOnOneNode)
-            .then(|| outside.lost_updates(true));
+            .then(|| outside().lost_updates(true));
         let impossible = || Search::new(self.recorded, self.recorded).impossible_reads();
         if let Some(anomaly) = between_nodes.flatten().or_else(impossible) {
             let fails = |name: &str| {

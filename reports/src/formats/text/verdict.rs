@@ -1,7 +1,7 @@
 //! The verdict on a terminal: its headline, one proof, its cause, and what the store promises.
 
 use crate::format;
-use crate::view::{Finding, Opening, PROOF_COLUMNS, claim, proof_rows};
+use crate::view::{Finding, Opening, PROOF_COLUMNS, claim, is_number_in_proof, proof_rows};
 
 /// Below the text after a label.
 const INDENT: &str = "           ";
@@ -33,10 +33,7 @@ pub(super) fn lines(opening: &Opening<'_>) -> Vec<String> {
     let others: Vec<&Finding<'_>> = opening.others.iter().collect();
     super::limited(&mut lines, others, OTHERS_MAX, "finding", |finding| {
         let status = format::check_status(finding.status);
-        match finding.detail {
-            Some(detail) => format!("  {status:<12} {}: {detail}", finding.check),
-            None => format!("  {status:<12} {}", finding.headline),
-        }
+        format!("  {status:<12} {}", finding.listed())
     });
     lines
 }
@@ -59,7 +56,7 @@ fn proof(finding: &Finding<'_>) -> Vec<String> {
             0,
             PROOF_COLUMNS[..columns].iter().map(ToString::to_string).collect(),
         );
-        let table = format::aligned(&rows, |column| !(2..=3).contains(&column));
+        let table = format::aligned(&rows, is_number_in_proof);
         lines.extend(table.into_iter().map(|row| format!("{INDENT}{row}")));
     }
     lines
