@@ -1,5 +1,5 @@
 //! A store in one file, as an example: how to start, probe and observe `line-store`, a store of one node that only the tests have.
-//! `loadgen/src/target/example.rs` is the other half: it describes the protocol, and has the client and the command of a node.
+//! `loadgen/src/target/example/mod.rs` is the other half: it describes the protocol, and has the client and the command of a node.
 //!
 //! The tests below run whole scenarios on it. To get `target: lines` in the program, remove both `#[cfg(test)]` before `example` in
 //! `mod.rs`.

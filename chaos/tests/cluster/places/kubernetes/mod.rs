@@ -71,7 +71,7 @@ fn digest(cluster: &Cluster) -> String {
 
 /// Gives the login the role that the manual shows for pods that run already, in the namespace `demo`.
 fn allow_running_pods(cluster: &Cluster, labels: &str) {
-    let manual = include_str!("../../../README.md").lines().map(str::trim);
+    let manual = include_str!("../../../../README.md").lines().map(str::trim);
     let rules: Vec<&str> = manual
         .filter_map(|line| line.strip_prefix("- { apiGroups"))
         .collect();
@@ -197,7 +197,7 @@ fn the_running_store_passes_and_serves_after_a_killed_run() {
 #[ignore = "needs root and the programs of Kubernetes, which kubernetes/cluster.sh lists"]
 fn a_running_etcd_passes_and_serves_after_a_killed_run() {
     let cluster = Cluster::start();
-    cluster.write("etcd.yaml", include_str!("kubernetes/etcd.yaml"));
+    cluster.write("etcd.yaml", include_str!("etcd.yaml"));
     cluster.run("kubectl create namespace demo\nkubectl --namespace demo apply -f etcd.yaml");
     let ready = "kubectl --namespace demo wait --for condition=Ready pods etcd-0 etcd-1 etcd-2 > /dev/null";
     cluster.wait_until_silent(ready);

@@ -37,7 +37,7 @@ const PROGRAM: &str = "mariadbd";
 const PACKAGES: Package = Package::Debian("mariadb-server galera-4 rsync");
 /// The user as whom the servers of root run.
 const USER: &str = "mysql";
-const START: &str = include_str!("galera/start.sh");
+const START: &str = include_str!("start.sh");
 
 /// The setting that says when servers write and sync their log of commits.
 const FLUSH: &str = "innodb_flush_log_at_trx_commit";

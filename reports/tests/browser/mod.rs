@@ -1,6 +1,5 @@
 //! The pages in a real browser: they load without errors or requests, and their controls work.
 
-#[path = "browser/chromium.rs"]
 mod chromium;
 
 use std::fs;
