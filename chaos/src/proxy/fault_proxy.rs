@@ -4,7 +4,6 @@
 
 use std::net::SocketAddr;
 
-#[cfg(feature = "toxiproxy")]
 use super::Remote;
 use super::{Counters, Embedded, OnHosts, ProxyError, ProxyInfo, Toxic};
 use crate::remote::Agent;
@@ -17,7 +16,6 @@ pub enum FaultProxy {
     /// In this process for clients, and beside each node for its connections to others.
     OnHosts(OnHosts),
     /// A running toxiproxy-server.
-    #[cfg(feature = "toxiproxy")]
     Remote(Remote),
 }
 
@@ -27,7 +25,6 @@ macro_rules! delegate {
         match $self {
             Self::Embedded(embedded) => embedded.$method($($argument),*).await,
             Self::OnHosts(hosts) => hosts.$method($($argument),*).await,
-            #[cfg(feature = "toxiproxy")]
             Self::Remote(remote) => remote.$method($($argument),*).await,
         }
     };
@@ -46,20 +43,8 @@ impl FaultProxy {
     }
 
     /// Uses the toxiproxy-server at `url` (`http://host:port` or `host:port`), which must be running.
-    #[cfg(feature = "toxiproxy")]
     pub async fn remote(url: &str) -> Result<Self, ProxyError> {
         Remote::connect(url).await.map(Self::Remote)
-    }
-
-    /// Fails: this build has no support for toxiproxy-server.
-    #[cfg(not(feature = "toxiproxy"))]
-    pub async fn remote(url: &str) -> Result<Self, ProxyError> {
-        Err(ProxyError::Invalid {
-            what: format!(
-                "cannot use the toxiproxy server at {url}: this program was built without the feature `toxiproxy`; \
-                 build with it or use the embedded proxy"
-            ),
-        })
     }
 
     /// Whether `reset_peer` also resets connections that are already open. The Go server closes those with FIN.
@@ -152,7 +137,6 @@ impl FaultProxy {
         match self {
             Self::Embedded(embedded) => embedded.counters(proxy).await.map(Some),
             Self::OnHosts(hosts) => hosts.counters(proxy).await.map(Some),
-            #[cfg(feature = "toxiproxy")]
             Self::Remote(remote) => remote.proxy(proxy).await.map(|_| None),
         }
     }

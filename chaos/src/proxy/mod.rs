@@ -21,6 +21,8 @@ mod api;
 mod chain;
 #[cfg(test)]
 mod chain_tests;
+#[cfg(feature = "toxiproxy")]
+mod client_crate;
 mod connection;
 mod counters;
 mod cut;
@@ -30,12 +32,9 @@ mod fault_proxy;
 mod listener;
 mod on_hosts;
 mod orders;
-#[cfg(feature = "toxiproxy")]
 mod remote;
-#[cfg(feature = "toxiproxy")]
 mod remote_worker;
 mod seed;
-#[cfg(feature = "toxiproxy")]
 mod server_address;
 mod stage;
 mod toxic;
@@ -48,6 +47,5 @@ pub use fault_proxy::FaultProxy;
 pub(crate) use listener::reserve_port;
 pub use on_hosts::OnHosts;
 pub(crate) use orders::carry_out;
-#[cfg(feature = "toxiproxy")]
 pub use remote::Remote;
 pub use toxic::{ProxyInfo, Stream, Toxic, ToxicKind};

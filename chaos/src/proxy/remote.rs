@@ -1,12 +1,8 @@
 //! Controls a running toxiproxy-server.
 //!
-//! The client crate blocks, must not be created or dropped in async code, ignores HTTP statuses and panics on network
-//! errors. So it runs on its own thread, which handles one call at a time, catches panics, and reads every change back
-//! to confirm it.
+//! The HTTP clients block, so they run on a thread of their own, which handles one call at a time.
 
-use std::any::Any;
 use std::net::SocketAddr;
-use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::{Mutex, PoisonError, mpsc};
 use std::thread::JoinHandle;
 
@@ -39,7 +35,8 @@ impl Remote {
         let url_owned = url.to_owned();
         let resolved = tokio::task::spawn_blocking(move || server_address::resolve(&url_owned)).await;
         let server = resolved.map_err(|_| ProxyError::ShutDown)??;
-        server_address::check_environment(server.ip(), |name| std::env::var(name).ok())?;
+        #[cfg(feature = "toxiproxy")]
+        super::client_crate::check_environment(server.ip(), |name| std::env::var(name).ok())?;
         let (jobs, queue) = mpsc::channel::<Job>();
         let handle = std::thread::Builder::new()
             .name("toxiproxy-client".to_owned())
@@ -49,7 +46,7 @@ impl Remote {
                     job(&mut worker);
                 }
                 // An error can no longer be reported, and a stopped server has nothing left to delete.
-                let _ = catch_unwind(AssertUnwindSafe(|| worker.delete_created()));
+                let _ = worker.delete_created();
             })
             .map_err(|error| ProxyError::Invalid {
                 what: format!("cannot start a thread for the toxiproxy client: {error}"),
@@ -197,13 +194,8 @@ impl Remote {
         let (result_sender, result_receiver) = oneshot::channel();
         let job: Job = Box::new(move |worker| {
             worker.action = action;
-            let result = catch_unwind(AssertUnwindSafe(|| job(worker))).unwrap_or_else(|panic| {
-                // The panic may have poisoned the client's lock.
-                worker.reset_client();
-                Err(worker.panicked(panic_message(&*panic)))
-            });
             // The caller may have stopped waiting.
-            let _ = result_sender.send(result);
+            let _ = result_sender.send(job(worker));
         });
         {
             let thread = self.thread.lock().unwrap_or_else(PoisonError::into_inner);
@@ -212,10 +204,4 @@ impl Remote {
         }
         result_receiver.await.map_err(|_| ProxyError::ShutDown)?
     }
-}
-
-fn panic_message(panic: &(dyn Any + Send)) -> String {
-    let text = panic.downcast_ref::<&str>().map(|text| (*text).to_owned());
-    text.or_else(|| panic.downcast_ref::<String>().cloned())
-        .unwrap_or_else(|| "no panic message".to_owned())
 }

@@ -1,8 +1,8 @@
 //! The blocking half of the remote proxy: makes each call and reads back its effect.
 //!
-//! `toxiproxy_rust` adds toxics where it can. It ignores the HTTP status, fails on proxies with unknown toxics, and
-//! waits three times as long, so the other calls use HTTP directly. Either way, a call succeeds only if reading back
-//! confirms it.
+//! With the feature `toxiproxy`, `toxiproxy_rust` adds the toxics that it supports. All other calls use HTTP directly, since
+//! that crate ignores the HTTP status and fails on proxies with unknown toxics. Either way, a call succeeds only if reading
+//! back confirms it.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
@@ -11,10 +11,9 @@ use std::time::Duration;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::{Map, Value, json};
-use toxiproxy_rust::client::Client;
-use toxiproxy_rust::proxy::Proxy;
 
-use super::toxic::default_name;
+#[cfg(feature = "toxiproxy")]
+use super::client_crate::ClientCrate;
 use super::{ProxyError, ProxyInfo, Stream, Toxic, ToxicKind};
 
 /// How long to wait for one response.
@@ -45,7 +44,8 @@ struct ToxicResponse {
 
 pub(super) struct Worker {
     server: SocketAddr,
-    client: Client,
+    #[cfg(feature = "toxiproxy")]
+    client: ClientCrate,
     http: ureq::Agent,
     created: BTreeSet<String>,
     /// The current action, for error messages.
@@ -66,15 +66,12 @@ impl Worker {
             .new_agent();
         Self {
             server,
-            client: Client::new(server),
+            #[cfg(feature = "toxiproxy")]
+            client: ClientCrate::new(server),
             http,
             created: BTreeSet::new(),
             action: String::new(),
         }
-    }
-
-    pub(super) fn reset_client(&mut self) {
-        self.client = Client::new(self.server);
     }
 
     pub(super) fn version(&mut self) -> Result<(), ProxyError> {
@@ -153,21 +150,18 @@ impl Worker {
                 toxic: toxic.name.clone(),
             });
         }
-        // The client crate supports only the default names.
-        let is_default_name = toxic.name == default_name(toxic.kind.type_name(), toxic.stream);
-        let known = is_default_name
-            .then(|| self.client.find_proxy(proxy).ok())
-            .flatten();
-        if !known.is_some_and(|known| add_through_client(&known, toxic)) {
-            let body = json!({
-                "name": toxic.name,
-                "type": toxic.kind.type_name(),
-                "stream": toxic.stream.as_str(),
-                "toxicity": toxic.toxicity,
-                "attributes": attributes(&toxic.kind),
-            });
-            self.http("POST", &format!("proxies/{proxy}/toxics"), Some(&body))?;
+        #[cfg(feature = "toxiproxy")]
+        if self.client.add_toxic(proxy, toxic, &self.action)? {
+            return self.confirm_toxic(proxy, toxic);
         }
+        let body = json!({
+            "name": toxic.name,
+            "type": toxic.kind.type_name(),
+            "stream": toxic.stream.as_str(),
+            "toxicity": toxic.toxicity,
+            "attributes": attributes(&toxic.kind),
+        });
+        self.http("POST", &format!("proxies/{proxy}/toxics"), Some(&body))?;
         self.confirm_toxic(proxy, toxic)
     }
 
@@ -268,14 +262,6 @@ impl Worker {
             });
         }
         result
-    }
-
-    pub(super) fn panicked(&self, why: String) -> ProxyError {
-        ProxyError::ClientPanicked {
-            server: self.server.to_string(),
-            action: self.action.clone(),
-            why,
-        }
     }
 
     fn all_proxies(&self) -> Result<BTreeMap<String, ProxyResponse>, ProxyError> {
@@ -420,38 +406,6 @@ fn error_message(body: &str) -> String {
     let error = serde_json::from_str::<Value>(body).ok();
     let message = error.as_ref().and_then(|error| error.get("error")?.as_str());
     message.unwrap_or(body.trim()).to_owned()
-}
-
-/// Adds the toxic with `toxiproxy_rust`; `false` if that does not support it. `true` does not mean that it worked.
-fn add_through_client(proxy: &Proxy, toxic: &Toxic) -> bool {
-    let Toxic {
-        stream,
-        toxicity,
-        kind,
-        ..
-    } = toxic;
-    let values: Option<Vec<u32>> = kind
-        .attributes()
-        .into_iter()
-        .map(|(_, value)| u32::try_from(value).ok())
-        .collect();
-    let (Some(values), stream, toxicity) = (values, stream.to_string(), *toxicity) else {
-        return false;
-    };
-    match (kind, values.as_slice()) {
-        (ToxicKind::Latency { .. }, &[latency, jitter]) => {
-            proxy.with_latency(stream, latency, jitter, toxicity)
-        }
-        (ToxicKind::Bandwidth { .. }, &[rate]) => proxy.with_bandwidth(stream, rate, toxicity),
-        (ToxicKind::SlowClose { .. }, &[delay]) => proxy.with_slow_close(stream, delay, toxicity),
-        (ToxicKind::Timeout { .. }, &[timeout]) => proxy.with_timeout(stream, timeout, toxicity),
-        (ToxicKind::Slicer { .. }, &[average, variation, delay]) => {
-            proxy.with_slicer(stream, average, variation, delay, toxicity)
-        }
-        (ToxicKind::LimitData { .. }, &[bytes]) => proxy.with_limit_data(stream, bytes, toxicity),
-        _ => return false,
-    };
-    true
 }
 
 fn attributes(kind: &ToxicKind) -> Value {

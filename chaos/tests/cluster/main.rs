@@ -22,7 +22,6 @@ mod postgres;
 mod redis;
 mod settings;
 mod suites;
-#[cfg(feature = "toxiproxy")]
 mod toxiproxy;
 mod unplugged;
 mod up;

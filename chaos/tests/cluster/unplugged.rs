@@ -2,14 +2,10 @@
 
 use std::process::{Command, Stdio};
 
-use crate::runs::{Scratch, text};
-#[cfg(feature = "toxiproxy")]
-use crate::runs::{block_on, chaos, signal, wait_for_line};
-#[cfg(feature = "toxiproxy")]
+use crate::runs::{Scratch, block_on, chaos, signal, text, wait_for_line};
 use nix::sys::signal::Signal;
 
 /// A server with Toxiproxy's API, outside of the run.
-#[cfg(feature = "toxiproxy")]
 struct Server {
     url: String,
     /// Dropped to stop the server.
@@ -17,7 +13,6 @@ struct Server {
     thread: Option<std::thread::JoinHandle<()>>,
 }
 
-#[cfg(feature = "toxiproxy")]
 impl Server {
     fn start() -> Server {
         let (sender, receiver) = std::sync::mpsc::channel();
@@ -49,7 +44,6 @@ impl Server {
     }
 }
 
-#[cfg(feature = "toxiproxy")]
 impl Drop for Server {
     fn drop(&mut self) {
         drop(self.stop.take());
@@ -57,7 +51,6 @@ impl Drop for Server {
     }
 }
 
-#[cfg(feature = "toxiproxy")]
 #[test]
 fn heal_removes_the_leftovers_of_a_killed_run() {
     let (server, scratch) = (Server::start(), Scratch::new());
@@ -93,7 +86,6 @@ fn heal_removes_the_leftovers_of_a_killed_run() {
     }
 }
 
-#[cfg(feature = "toxiproxy")]
 #[test]
 fn a_toxiproxy_server_that_exits_during_a_run_is_an_environment_error() {
     let (server, scratch) = (Server::start(), Scratch::new());

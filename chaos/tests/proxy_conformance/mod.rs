@@ -21,7 +21,6 @@ macro_rules! conformance {
             })+
         }
 
-        #[cfg(feature = "toxiproxy")]
         mod over_http {
             use super::{control, cuts, rig, traffic};
 
@@ -31,7 +30,6 @@ macro_rules! conformance {
             })+
         }
 
-        #[cfg(feature = "toxiproxy")]
         mod real_server {
             use super::{control, cuts, rig, traffic};
 

@@ -7,7 +7,6 @@ use std::panic::AssertUnwindSafe;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-#[cfg(feature = "toxiproxy")]
 use crate::runs::toxiproxy::Server;
 use chaos::proxy::{Embedded, FaultProxy, Stream, Toxic, ToxicKind};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
@@ -22,7 +21,6 @@ pub(crate) struct Rig {
     /// The embedded proxy behind the HTTP API, if this test uses it.
     host: Option<Embedded>,
     /// The real server, if this test started it.
-    #[cfg(feature = "toxiproxy")]
     _server: Option<Server>,
     /// Only one test at a time may use a shared server, because a reset affects all proxies.
     _turn: Option<tokio::sync::MutexGuard<'static, ()>>,
@@ -33,13 +31,11 @@ impl Rig {
         Self {
             proxy: FaultProxy::embedded(seed()),
             host: None,
-            #[cfg(feature = "toxiproxy")]
             _server: None,
             _turn: None,
         }
     }
 
-    #[cfg(feature = "toxiproxy")]
     pub(crate) async fn over_http() -> Self {
         let host = Embedded::new(seed());
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
@@ -53,7 +49,6 @@ impl Rig {
         }
     }
 
-    #[cfg(feature = "toxiproxy")]
     pub(crate) async fn real_server() -> Self {
         static TURN: tokio::sync::Mutex<()> = tokio::sync::Mutex::const_new(());
         let turn = TURN.lock().await;

@@ -1,6 +1,5 @@
 //! Helpers to run the `chaos` program, each time in a new folder.
 
-#[cfg(feature = "toxiproxy")]
 pub(crate) mod toxiproxy;
 
 use std::fs;

@@ -156,7 +156,7 @@ impl CounterSnapshot {
     }
 }
 
-#[cfg(all(test, feature = "toxiproxy"))]
+#[cfg(test)]
 mod tests {
     #![allow(clippy::unwrap_used)]
 
