@@ -30,7 +30,7 @@ use super::packet_filter::PacketFilter;
 use super::run_lock::RunLock;
 use super::running_store;
 use crate::cluster::Freezer;
-use crate::proxy::{Embedded, ProxyError, carry_out};
+use crate::proxy::{self, Embedded, ProxyError};
 use crate::remote::{NodeOrder, NodeReport, Order, SEGMENTS_QUEUED_MAX, carry, with_version};
 use crate::testbed::StallMonitor;
 
@@ -167,7 +167,7 @@ impl Host {
                 let proxies = self.proxies.get().ok_or_else(|| {
                     Status::failed_precondition("this host has no proxies before its gateway is open")
                 })?;
-                carry_out(proxies, order).await.map_err(|error| match error {
+                proxy::handle(proxies, order).await.map_err(|error| match error {
                     ProxyError::ProxyNotFound { .. } => Status::not_found(error.to_string()),
                     error => refusal(&error),
                 })

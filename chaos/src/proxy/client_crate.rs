@@ -28,7 +28,11 @@ impl ClientCrate {
         if toxic.name != default_name(toxic.kind.type_name(), toxic.stream) {
             return Ok(false);
         }
-        let add = || self.client.find_proxy(proxy).is_ok_and(|proxy| add_to(&proxy, toxic));
+        let add = || {
+            self.client
+                .find_proxy(proxy)
+                .is_ok_and(|proxy| add_to(&proxy, toxic))
+        };
         catch_unwind(AssertUnwindSafe(add)).map_err(|panic| {
             // The panic may have poisoned the client's lock.
             *self = Self::new(self.server);

@@ -4,8 +4,8 @@
 
 use std::net::SocketAddr;
 
-use super::Remote;
-use super::{Counters, Embedded, OnHosts, ProxyError, ProxyInfo, Toxic};
+use super::request::ProxyRequest;
+use super::{Counters, Embedded, OnHosts, ProxyError, ProxyInfo, Remote, Toxic};
 use crate::remote::Agent;
 
 /// Where the fault proxies run.
@@ -19,12 +19,12 @@ pub enum FaultProxy {
     Remote(Remote),
 }
 
-/// Calls the same method of the current implementation.
+/// Calls the method of the current implementation, or sends the request of that name to the hosts.
 macro_rules! delegate {
-    ($self:ident.$method:ident($($argument:expr),*)) => {
+    ($self:ident.$method:ident($($argument:expr),*), $request:expr) => {
         match $self {
             Self::Embedded(embedded) => embedded.$method($($argument),*).await,
-            Self::OnHosts(hosts) => hosts.$method($($argument),*).await,
+            Self::OnHosts(hosts) => hosts.call($request).await,
             Self::Remote(remote) => remote.$method($($argument),*).await,
         }
     };
@@ -66,12 +66,18 @@ impl FaultProxy {
         listen: &str,
         upstream: &str,
     ) -> Result<SocketAddr, ProxyError> {
-        delegate!(self.create_at(name, listen, upstream))
+        delegate!(
+            self.create_at(name, listen, upstream),
+            ProxyRequest::CreateAt(name.to_owned(), listen.to_owned(), upstream.to_owned())
+        )
     }
 
     /// Opens the listener, or closes it and all connections. A disabled proxy refuses new connections.
     pub async fn set_enabled(&self, proxy: &str, enabled: bool) -> Result<(), ProxyError> {
-        delegate!(self.set_enabled(proxy, enabled))
+        delegate!(
+            self.set_enabled(proxy, enabled),
+            ProxyRequest::SetEnabled(proxy.to_owned(), enabled)
+        )
     }
 
     /// Changes the upstream of a proxy, and its listen address if one is given, which needs a fixed port. Closes the
@@ -82,67 +88,86 @@ impl FaultProxy {
         listen: Option<&str>,
         upstream: &str,
     ) -> Result<(), ProxyError> {
-        delegate!(self.redirect(proxy, listen, upstream))
+        delegate!(
+            self.redirect(proxy, listen, upstream),
+            ProxyRequest::Redirect(proxy.to_owned(), listen.map(str::to_owned), upstream.to_owned())
+        )
     }
 
     /// Adds a toxic after the existing ones, on live connections too.
     pub async fn add_toxic(&self, proxy: &str, toxic: Toxic) -> Result<(), ProxyError> {
-        delegate!(self.add_toxic(proxy, toxic))
+        delegate!(
+            self.add_toxic(proxy, toxic),
+            ProxyRequest::AddToxic(proxy.to_owned(), toxic)
+        )
     }
 
     /// Changes the attributes or toxicity of the toxic with that name. Type and stream cannot change.
     pub async fn update_toxic(&self, proxy: &str, toxic: &Toxic) -> Result<(), ProxyError> {
-        delegate!(self.update_toxic(proxy, toxic))
+        delegate!(
+            self.update_toxic(proxy, toxic),
+            ProxyRequest::UpdateToxic(proxy.to_owned(), toxic.clone())
+        )
     }
 
     /// Removes a toxic. Bytes it held are delivered at once; connections on which it dropped bytes (`timeout`) are
     /// closed.
     pub async fn remove_toxic(&self, proxy: &str, toxic: &str) -> Result<(), ProxyError> {
-        delegate!(self.remove_toxic(proxy, toxic))
+        delegate!(
+            self.remove_toxic(proxy, toxic),
+            ProxyRequest::RemoveToxic(proxy.to_owned(), toxic.to_owned())
+        )
     }
 
     /// The current state of one proxy.
     pub async fn proxy(&self, name: &str) -> Result<ProxyInfo, ProxyError> {
-        delegate!(self.proxy(name))
+        delegate!(self.proxy(name), ProxyRequest::Proxy(name.to_owned()))
     }
 
     /// The current state of all proxies, ordered by name.
     pub async fn proxies(&self) -> Result<Vec<ProxyInfo>, ProxyError> {
-        delegate!(self.proxies())
+        delegate!(self.proxies(), ProxyRequest::Proxies)
     }
 
     /// Removes all toxics from one proxy and enables it.
     pub async fn reset(&self, proxy: &str) -> Result<(), ProxyError> {
-        delegate!(self.reset(proxy))
+        delegate!(self.reset(proxy), ProxyRequest::Reset(proxy.to_owned()))
     }
 
     /// Removes all toxics from all proxies of the server and enables them.
     pub async fn reset_all(&self) -> Result<(), ProxyError> {
-        delegate!(self.reset_all())
+        delegate!(self.reset_all(), ProxyRequest::ResetAll)
     }
 
     /// Deletes a proxy and closes its connections.
     pub async fn delete(&self, proxy: &str) -> Result<(), ProxyError> {
-        delegate!(self.delete(proxy))
+        delegate!(self.delete(proxy), ProxyRequest::Delete(proxy.to_owned()))
     }
 
     /// Deletes all proxies. On a remote server, which others may use too, deletes only those created through this
     /// value.
     pub async fn delete_all(&self) -> Result<(), ProxyError> {
-        delegate!(self.delete_all())
+        delegate!(self.delete_all(), ProxyRequest::DeleteAll)
     }
 
     /// The traffic counters of a proxy since it was created; `None` for a remote server, which has none.
     pub async fn counters(&self, proxy: &str) -> Result<Option<Counters>, ProxyError> {
         match self {
             Self::Embedded(embedded) => embedded.counters(proxy).await.map(Some),
-            Self::OnHosts(hosts) => hosts.counters(proxy).await.map(Some),
+            Self::OnHosts(hosts) => hosts
+                .call(ProxyRequest::Counters(proxy.to_owned()))
+                .await
+                .map(Some),
             Self::Remote(remote) => remote.proxy(proxy).await.map(|_| None),
         }
     }
 
     /// Deletes the proxies created through this value and waits until they are gone. Later calls fail.
     pub async fn shutdown(&self) {
-        delegate!(self.shutdown());
+        match self {
+            Self::Embedded(embedded) => embedded.shutdown().await,
+            Self::OnHosts(hosts) => hosts.shutdown().await,
+            Self::Remote(remote) => remote.shutdown().await,
+        }
     }
 }

@@ -3,14 +3,12 @@
 //! Each proxy runs where its connections begin, which the name of its link says: `n2-n1` is beside node n2,
 //! `client-n2` on this machine. So the way to a proxy never crosses the network.
 
-use std::net::SocketAddr;
-
 use serde::de::DeserializeOwned;
+use serde_json::Value;
 use tokio::task::JoinSet;
 
-use super::orders::ProxyOrder;
-use super::toxic::check_name;
-use super::{Counters, Embedded, ProxyError, ProxyInfo, Toxic, carry_out};
+use super::request::{ProxyRequest, handle};
+use super::{Embedded, ProxyError};
 use crate::remote::{Agent, AgentError, Order};
 use crate::sockets::Callers;
 
@@ -24,7 +22,6 @@ pub struct OnHosts {
     agents: Vec<Agent>,
 }
 
-/// The calls of [`FaultProxy`](super::FaultProxy).
 impl OnHosts {
     pub(super) fn new(seed: u64, agents: Vec<Agent>) -> Self {
         Self {
@@ -33,124 +30,59 @@ impl OnHosts {
         }
     }
 
-    pub(super) async fn create_at(
-        &self,
-        name: &str,
-        listen: &str,
-        upstream: &str,
-    ) -> Result<SocketAddr, ProxyError> {
-        check_name("proxy", name)?;
-        let order = ProxyOrder::CreateAt(name.to_owned(), listen.to_owned(), upstream.to_owned());
-        self.execute(name, order).await
-    }
-
-    pub(super) async fn set_enabled(&self, proxy: &str, enabled: bool) -> Result<(), ProxyError> {
-        let order = ProxyOrder::SetEnabled(proxy.to_owned(), enabled);
-        self.execute(proxy, order).await
-    }
-
-    pub(super) async fn redirect(
-        &self,
-        proxy: &str,
-        listen: Option<&str>,
-        upstream: &str,
-    ) -> Result<(), ProxyError> {
-        let (listen, upstream) = (listen.map(str::to_owned), upstream.to_owned());
-        let order = ProxyOrder::Redirect(proxy.to_owned(), listen, upstream);
-        self.execute(proxy, order).await
-    }
-
-    pub(super) async fn add_toxic(&self, proxy: &str, toxic: Toxic) -> Result<(), ProxyError> {
-        toxic.check()?;
-        let order = ProxyOrder::AddToxic(proxy.to_owned(), toxic);
-        self.execute(proxy, order).await
-    }
-
-    pub(super) async fn update_toxic(&self, proxy: &str, toxic: &Toxic) -> Result<(), ProxyError> {
-        toxic.check()?;
-        let order = ProxyOrder::UpdateToxic(proxy.to_owned(), toxic.clone());
-        self.execute(proxy, order).await
-    }
-
-    pub(super) async fn remove_toxic(&self, proxy: &str, toxic: &str) -> Result<(), ProxyError> {
-        let order = ProxyOrder::RemoveToxic(proxy.to_owned(), toxic.to_owned());
-        self.execute(proxy, order).await
-    }
-
-    pub(super) async fn proxy(&self, name: &str) -> Result<ProxyInfo, ProxyError> {
-        self.execute(name, ProxyOrder::Proxy(name.to_owned())).await
-    }
-
-    pub(super) async fn proxies(&self) -> Result<Vec<ProxyInfo>, ProxyError> {
-        let elsewhere = self.execute_elsewhere::<Vec<ProxyInfo>>(ProxyOrder::Proxies);
-        let (here, elsewhere) = tokio::join!(self.here.proxies(), elsewhere);
-        let mut proxies = here?;
-        proxies.extend(elsewhere?.into_iter().flatten());
-        proxies.sort_by_cached_key(|proxy| proxy.name.clone());
-        Ok(proxies)
-    }
-
-    pub(super) async fn reset(&self, proxy: &str) -> Result<(), ProxyError> {
-        self.execute(proxy, ProxyOrder::Reset(proxy.to_owned())).await
-    }
-
-    pub(super) async fn reset_all(&self) -> Result<(), ProxyError> {
-        let elsewhere = self.execute_elsewhere::<()>(ProxyOrder::ResetAll);
-        let (here, elsewhere) = tokio::join!(self.here.reset_all(), elsewhere);
-        here.and(elsewhere.map(drop))
-    }
-
-    pub(super) async fn delete(&self, proxy: &str) -> Result<(), ProxyError> {
-        self.execute(proxy, ProxyOrder::Delete(proxy.to_owned())).await
-    }
-
-    pub(super) async fn delete_all(&self) -> Result<(), ProxyError> {
-        let elsewhere = self.execute_elsewhere::<()>(ProxyOrder::DeleteAll);
-        let (here, elsewhere) = tokio::join!(self.here.delete_all(), elsewhere);
-        here.and(elsewhere.map(drop))
-    }
-
-    pub(super) async fn counters(&self, proxy: &str) -> Result<Counters, ProxyError> {
-        self.execute(proxy, ProxyOrder::Counters(proxy.to_owned())).await
+    /// Sends the request to the host of its proxy, or to all hosts if it is for all proxies.
+    pub(super) async fn call<T: DeserializeOwned>(&self, request: ProxyRequest) -> Result<T, ProxyError> {
+        let result = self.send(request).await?;
+        serde_json::from_value(result).map_err(|error| ProxyError::Invalid {
+            what: format!("the result of a request to the proxies cannot be read: {error}"),
+        })
     }
 
     /// The agents keep running.
     pub(super) async fn shutdown(&self) {
-        let elsewhere = self.execute_elsewhere::<()>(ProxyOrder::DeleteAll);
-        let ((), elsewhere) = tokio::join!(self.here.shutdown(), elsewhere);
+        let ((), elsewhere) = tokio::join!(self.here.shutdown(), self.broadcast(&ProxyRequest::DeleteAll));
         if let Err(error) = elsewhere {
             // An agent that is gone has closed its proxies.
             tracing::debug!("{error}");
         }
     }
 
-    /// Carries out an order for one proxy on the host where it is.
-    async fn execute<T: DeserializeOwned>(&self, proxy: &str, order: ProxyOrder) -> Result<T, ProxyError> {
+    async fn send(&self, request: ProxyRequest) -> Result<Value, ProxyError> {
+        request.check()?;
+        let Some(proxy) = request.proxy() else {
+            let (here, elsewhere) =
+                tokio::join!(handle(&self.here, request.clone()), self.broadcast(&request));
+            return Ok(joined(here?, elsewhere?));
+        };
         match calling_node(proxy).and_then(|node| self.agents.get(node)) {
             Some(agent) => {
-                let result = agent.execute(Order::Proxy(order.as_json())).await;
+                let result = agent.execute(Order::Proxy(request.as_json())).await;
                 result.map_err(|error| proxy_error(proxy, error))
             }
-            None => {
-                let result = carry_out(&self.here, order).await?;
-                Ok(serde_json::from_value(result).expect("each order has one type of result"))
-            }
+            None => handle(&self.here, request).await,
         }
     }
 
-    /// Carries out an order on all other hosts at once. If it fails on one, the others still finish.
-    async fn execute_elsewhere<T>(&self, order: ProxyOrder) -> Result<Vec<T>, ProxyError>
-    where
-        T: DeserializeOwned + Send + 'static,
-    {
+    /// Sends the request to all other hosts at once. If it fails on one, the others still finish.
+    async fn broadcast(&self, request: &ProxyRequest) -> Result<Vec<Value>, ProxyError> {
         let calls = self.agents.iter().cloned().map(|agent| {
-            let order = Order::Proxy(order.as_json());
-            async move { agent.execute::<T>(order).await }
+            let order = Order::Proxy(request.as_json());
+            async move { agent.execute::<Value>(order).await }
         });
         let results = calls.collect::<JoinSet<_>>().join_all().await;
-        let results: Result<Vec<T>, AgentError> = results.into_iter().collect();
+        let results: Result<Vec<Value>, AgentError> = results.into_iter().collect();
         results.map_err(ProxyError::Agent)
     }
+}
+
+/// One result from those of all hosts: either nothing, or their proxies, ordered by name.
+fn joined(here: Value, elsewhere: Vec<Value>) -> Value {
+    let Value::Array(mut proxies) = here else {
+        return here;
+    };
+    proxies.extend(elsewhere.iter().filter_map(Value::as_array).flatten().cloned());
+    proxies.sort_by(|one, other| one["name"].as_str().cmp(&other["name"].as_str()));
+    Value::Array(proxies)
 }
 
 /// The node whose connections to others go through the proxy, counted from 0; `None` for clients.
@@ -173,7 +105,10 @@ fn proxy_error(proxy: &str, error: AgentError) -> ProxyError {
 mod tests {
     #![allow(clippy::unwrap_used)]
 
+    use serde_json::json;
+
     use super::*;
+    use crate::proxy::{Counters, FaultProxy};
 
     #[test]
     fn the_name_of_a_link_says_where_its_proxy_is() {
@@ -205,18 +140,28 @@ mod tests {
         assert!(matches!(error, ProxyError::Agent(_)), "{error}");
     }
 
+    #[test]
+    fn the_proxies_of_all_hosts_are_listed_by_name() {
+        let [a, b, c] = ["a", "b", "c"].map(|name| json!({ "name": name }));
+        assert_eq!(joined(json!([b]), vec![json!([c]), json!([a])]), json!([a, b, c]));
+        assert_eq!(joined(Value::Null, vec![Value::Null]), Value::Null);
+    }
+
     #[tokio::test]
     async fn clients_have_their_proxies_on_this_machine() {
-        let (proxies, name) = (OnHosts::new(1, Vec::new()), "client-n2");
+        let (proxies, name) = (FaultProxy::on_hosts(1, Vec::new()), "client-n2");
         let address = proxies
             .create_at(name, "127.0.0.1:0", "127.0.0.1:0")
             .await
             .unwrap();
-        let shown = proxies.here.proxy(name).await.unwrap();
+        let FaultProxy::OnHosts(hosts) = &proxies else {
+            unreachable!()
+        };
+        let shown = hosts.here.proxy(name).await.unwrap();
         assert_eq!(shown.listen, address.to_string());
         assert_eq!(proxies.proxy(name).await.unwrap(), shown);
         assert_eq!(proxies.proxies().await.unwrap(), [shown]);
-        assert_eq!(proxies.counters(name).await.unwrap(), Counters::default());
+        assert_eq!(proxies.counters(name).await.unwrap(), Some(Counters::default()));
         proxies.delete(name).await.unwrap();
         let error = proxies.reset(name).await.unwrap_err();
         assert!(matches!(error, ProxyError::ProxyNotFound { .. }), "{error}");
