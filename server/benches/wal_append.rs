@@ -22,7 +22,7 @@ use bytes::Bytes;
 use criterion::{BatchSize, Criterion, Throughput, criterion_group, criterion_main};
 use server::disk::OsDisk;
 use server::raft::{Entry, HardState, Io, Position};
-use server::wal::frame::{FrameBuffer, Place};
+use server::wal::frame::{FrameBuffer, FramePosition};
 use server::wal::{Wal, WalOptions, WalThread};
 
 const ENTRY_BYTES: usize = 256;
@@ -72,7 +72,7 @@ fn encode(criterion: &mut Criterion) {
             bencher.iter(|| {
                 frame.clear();
                 frame.push(&io);
-                let (header, bytes) = frame.seal(Place {
+                let (header, bytes) = frame.seal(FramePosition {
                     segment: 1,
                     lsn: 1,
                     durable_lsn: 0,

@@ -21,6 +21,12 @@ pub(crate) mod faults {
     pub type Trouble = crate::faults::DiskFaults;
 }
 
+pub(crate) mod frame {
+    #[deprecated(since = "0.2.0", note = "use `FramePosition`")]
+    #[doc(hidden)]
+    pub type Place = crate::wal::frame::FramePosition;
+}
+
 #[doc(hidden)]
 impl Core {
     #[deprecated(since = "0.2.0", note = "use `set_min_election_timeout`")]

@@ -5,7 +5,7 @@ use crate::wal_support::{
 use bytes::Bytes;
 use server::raft::{Entry, HardState, Io, NodeId, Position};
 use server::wal::WalOptions;
-use server::wal::frame::{FrameBuffer, FrameHeader, Place};
+use server::wal::frame::{FrameBuffer, FrameHeader, FramePosition};
 
 /// Builds the content of segment 1 frame by frame.
 struct Forge {
@@ -36,7 +36,7 @@ impl Forge {
             frame.open_log();
         }
         self.hard_state = io.hard_state.unwrap_or(self.hard_state);
-        let (header, bytes) = frame.seal(Place {
+        let (header, bytes) = frame.seal(FramePosition {
             segment: self.segment,
             lsn,
             durable_lsn,
@@ -125,7 +125,7 @@ fn an_image_of_a_frame_inside_a_payload_is_not_taken_for_a_frame() {
     forge.add(&first, 1, 0, end(1, 1));
     let mut fake = FrameBuffer::default();
     fake.push(&append(3, b"fake"));
-    let (_, image_of_frame) = fake.seal(Place {
+    let (_, image_of_frame) = fake.seal(FramePosition {
         segment: 1,
         lsn: 3,
         durable_lsn: 2,

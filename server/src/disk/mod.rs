@@ -158,7 +158,7 @@ impl Disk for OsDisk {
         File::open(dir)?.sync_all().map_err(|error| match error.kind() {
             io::ErrorKind::InvalidInput => io::Error::new(
                 io::ErrorKind::Unsupported,
-                "the file system cannot make the names of files durable (folders shared with a virtual machine cannot), so a node \
+                "the file system cannot make the names of files durable (directories shared with a virtual machine cannot), so a node \
                  could lose its log with the power; keep the data on another one",
             ),
             _ => error,
@@ -267,7 +267,7 @@ mod tests {
 
     #[test]
     fn a_file_system_that_cannot_make_names_durable_is_named_as_the_cause() {
-        // Nothing in `/proc` can be synced, as in folders shared with a virtual machine.
+        // Nothing in `/proc` can be synced, as in directories shared with a virtual machine.
         let error = OsDisk.sync_dir(Path::new("/proc")).unwrap_err().to_string();
         assert!(
             error.contains("cannot make the names of files durable"),

@@ -1,4 +1,4 @@
-//! A disk that cannot be changed through this program, for reading what somebody may need again just as it is.
+//! A read-only disk, for files that must stay unchanged.
 
 use std::fs::File;
 use std::io;

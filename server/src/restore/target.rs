@@ -133,8 +133,8 @@ fn check_unused(dir: &Path) -> Result<bool, RestoreError> {
         return Ok(true);
     }
     let is_marked = top.iter().any(|name| name == UNFINISHED_FILE);
-    let holds_only = |folder: &str, is_allowed: &dyn Fn(&str) -> bool| {
-        names(&dir.join(folder)).is_ok_and(|names| names.iter().all(|name| is_allowed(name)))
+    let holds_only = |directory: &str, is_allowed: &dyn Fn(&str) -> bool| {
+        names(&dir.join(directory)).is_ok_and(|names| names.iter().all(|name| is_allowed(name)))
     };
     let is_remnant = |name: &String| match name.as_str() {
         UNFINISHED_FILE => true,
@@ -165,13 +165,13 @@ fn names(dir: &Path) -> io::Result<Vec<String>> {
     }
 }
 
-/// Whether `path`, which need not exist, is `folder` or inside it.
-fn is_inside(path: &Path, folder: &Path) -> bool {
-    let (Ok(path), Ok(folder)) = (std::path::absolute(path), folder.canonicalize()) else {
+/// Whether `path`, which need not exist, is `directory` or inside it.
+fn is_inside(path: &Path, directory: &Path) -> bool {
+    let (Ok(path), Ok(directory)) = (std::path::absolute(path), directory.canonicalize()) else {
         return false;
     };
     let existing = path.ancestors().find_map(|above| above.canonicalize().ok());
-    existing.is_some_and(|existing| existing.starts_with(folder))
+    existing.is_some_and(|existing| existing.starts_with(directory))
 }
 
 #[cfg(test)]

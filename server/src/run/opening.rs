@@ -376,7 +376,7 @@ mod tests {
         wal.commit().unwrap();
     }
 
-    /// Copies a file or a folder, if it exists.
+    /// Copies a file or a directory, if it exists.
     fn copy(from: &Path, to: &Path) {
         if from.is_dir() {
             fs::create_dir(to).unwrap();

@@ -32,6 +32,8 @@ use crate::raft::{HardState, Index, Io, NodeId, Position};
 
 use super::record;
 use super::shape::Shape;
+#[doc(hidden)]
+pub use crate::compat::frame::*;
 
 /// Number of a frame, starting at 1, without gaps across all segments of a log.
 pub type Lsn = u64;
@@ -199,7 +201,7 @@ pub(super) fn unknown_in(segment: u64, bytes: &[u8]) -> Option<String> {
 
 /// The parameters of a new frame; see [`FrameHeader`] for the fields.
 #[derive(Debug, Clone, Copy)]
-pub struct Place {
+pub struct FramePosition {
     /// The segment.
     pub segment: u64,
     /// The number of the frame.
@@ -319,7 +321,7 @@ impl FrameBuffer {
     ///
     /// # Panics
     /// If the records exceed 4 GiB. The log refuses such requests earlier.
-    pub fn seal(&mut self, place: Place) -> (FrameHeader, &[u8]) {
+    pub fn seal(&mut self, position: FramePosition) -> (FrameHeader, &[u8]) {
         let frame_len = self.bytes.len();
         let payload_len = frame_len - HEADER_BYTES;
         let payload_crc = crc32c::crc32c(&self.bytes[HEADER_BYTES..]);
@@ -327,21 +329,21 @@ impl FrameBuffer {
         // The header never has a zero sector, so it can be filled in later.
         let behind_header = self.bytes.get(SECTOR_BYTES..).unwrap_or_default();
         let zero_sectors = zero_sectors(behind_header);
-        let extent = extent_bytes(frame_len, place.align_bytes);
+        let extent = extent_bytes(frame_len, position.align_bytes);
         self.bytes.resize(extent, 0);
         let mut header = FrameHeader {
-            segment: place.segment,
-            lsn: place.lsn,
-            durable_lsn: place.durable_lsn,
-            prev_crc: place.prev_crc,
+            segment: position.segment,
+            lsn: position.lsn,
+            durable_lsn: position.durable_lsn,
+            prev_crc: position.prev_crc,
             payload_len: u32::try_from(payload_len).expect("a group is far below 4 GiB"),
             payload_crc,
             records: self.records,
             zero_sectors,
             first_index: self.first_index,
-            end: place.end,
-            hard_state: place.hard_state,
-            suspect: place.suspect,
+            end: position.end,
+            hard_state: position.hard_state,
+            suspect: position.suspect,
             crc: 0,
         };
         header.write(&mut self.bytes);

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use super::error::{Corruption, WalError};
-use super::frame::{FrameBuffer, Lsn, Place, SECTOR_BYTES};
+use super::frame::{FrameBuffer, FramePosition, Lsn, SECTOR_BYTES};
 use super::prepare::Preparer;
 use super::record;
 use super::recover::{self, RecoveryInfo, Scan};
@@ -70,7 +70,7 @@ pub(super) struct HeldSegment {
 /// The segment after the current one.
 enum Next {
     Missing,
-    Ordered,
+    Requested,
     Ready(Segment),
 }
 
@@ -340,6 +340,10 @@ impl Wal {
             1
         };
         while self.held.len() > kept && self.held[0].index_max <= index {
+            assert!(
+                self.held[0].number < self.current.number,
+                "the current segment is never removed"
+            );
             let path = self.dir.join(segment::file_name(self.held[0].number));
             self.disk
                 .remove(&path)
@@ -389,7 +393,7 @@ impl Wal {
         let disk = Arc::clone(&self.disk);
         let (dir, options) = (self.dir.clone(), self.options.clone());
         self.preparer = Some(Preparer::start(disk, dir, options, Arc::clone(&self.stats)));
-        self.order_next();
+        self.request_next();
     }
 
     /// Validates a request and applies it to `shape`.
@@ -450,7 +454,22 @@ impl Wal {
     }
 
     fn write_frame(&mut self) -> Result<(), WalError> {
-        let (header, bytes) = self.frame.seal(Place {
+        let (offset, segment) = (self.offset, self.current.number);
+        assert!(self.lsn_next >= 1, "frames are numbered from 1");
+        assert!(
+            offset >= self.current.first_frame_at() && offset.is_multiple_of(self.current.align_bytes as u64),
+            "a frame at byte {offset} of segment {segment} would overwrite an acknowledged sector"
+        );
+        assert!(
+            self.frame_fits(),
+            "a frame at byte {offset} would extend segment {segment}"
+        );
+        let (term, term_written) = (self.shape.hard_state().term, self.written.hard_state().term);
+        assert!(
+            term >= term_written,
+            "term {term} would replace term {term_written} on disk"
+        );
+        let (header, bytes) = self.frame.seal(FramePosition {
             segment: self.current.number,
             lsn: self.lsn_next,
             durable_lsn: self.lsn_next - 1,
@@ -481,6 +500,10 @@ impl Wal {
         self.frame.clear();
         self.written.clone_from(&self.shape);
         let current = self.held.back_mut().expect("the current segment is held");
+        assert_eq!(
+            current.number, segment,
+            "the current segment is the last one held"
+        );
         current.index_max = current.index_max.max(mem::take(&mut self.staged_index_max));
         if let Some(preparer) = &mut self.preparer {
             preparer.report_usage(self.offset);
@@ -494,37 +517,42 @@ impl Wal {
         self.current = match mem::replace(&mut self.next, Next::Missing) {
             Next::Ready(segment) => segment,
             Next::Missing => Segment::prepare(&*self.disk, &self.dir, number, &self.options, 0)?,
-            Next::Ordered => match self.preparer.as_ref().and_then(Preparer::take) {
+            Next::Requested => match self.preparer.as_ref().and_then(Preparer::take) {
                 Some(segment) => segment?,
                 None => {
-                    self.next = Next::Ordered;
+                    self.next = Next::Requested;
                     let full = std::io::Error::from(std::io::ErrorKind::StorageFull);
                     let path = self.dir.join(segment::file_name(number));
                     return Err(WalError::io("prepare the log segment", &path, full));
                 }
             },
         };
+        assert_eq!(self.current.number, number, "segments are numbered without gaps");
         self.held.push_back(HeldSegment { number, index_max: 0 });
         self.stats.set_segments(self.held.len());
         self.offset = self.current.first_frame_at();
-        self.order_next();
+        self.request_next();
         Ok(())
     }
 
     /// Replaces the current segment, which is empty, with one large enough for the frame.
     fn enlarge(&mut self) -> Result<(), WalError> {
         let number = self.current.number;
+        assert!(
+            self.opens_segment(),
+            "segment {number} holds frames, and must not be replaced"
+        );
         let frame_bytes = self.frame.extent_bytes(self.options.align_bytes as usize) as u64;
         self.current = Segment::prepare(&*self.disk, &self.dir, number, &self.options, frame_bytes)?;
         self.offset = self.current.first_frame_at();
         Ok(())
     }
 
-    fn order_next(&mut self) {
+    fn request_next(&mut self) {
         if let (Some(preparer), Next::Missing) = (&mut self.preparer, &self.next) {
             preparer.prepare(self.current.number + 1);
             preparer.report_usage(self.offset);
-            self.next = Next::Ordered;
+            self.next = Next::Requested;
         }
     }
 }

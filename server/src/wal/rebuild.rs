@@ -9,7 +9,7 @@
 use std::path::Path;
 
 use super::error::WalError;
-use super::frame::{FrameBuffer, Place};
+use super::frame::{FrameBuffer, FramePosition};
 use super::log::{HeldSegment, WalOptions};
 use super::recover::{Rebuild, Scan, read_file};
 use super::segment;
@@ -46,7 +46,7 @@ pub(super) fn rebuild(
     let lsn = plan.bounds.lsn + 1;
     let mut frame = FrameBuffer::default();
     frame.open_with(lsn - 1, &scan.shape);
-    let (header, bytes) = frame.seal(Place {
+    let (header, bytes) = frame.seal(FramePosition {
         segment: damaged.number,
         lsn,
         durable_lsn: lsn - 1,

@@ -231,7 +231,11 @@ impl<'a> UnfinishedSegment<'a> {
 
     /// Writes the header. Afterwards everything but the name is durable.
     pub(super) fn seal(self) -> Result<Box<dyn DiskFile>, WalError> {
-        debug_assert!(self.is_full());
+        assert!(
+            self.is_full(),
+            "segment {} is sealed before it is filled with zeros",
+            self.number
+        );
         let header = header(self.number, self.segment_bytes, self.options);
         let copies = if self.options.align_bytes as usize > SECTOR_BYTES {
             2

@@ -8,6 +8,7 @@ use std::thread::{self, JoinHandle};
 use std::time::Duration;
 
 use super::error::WalError;
+use super::frame::HEADER_BYTES;
 use super::log::Wal;
 use super::stats::{WalStats, WalStatsSnapshot};
 use crate::raft::{Index, Io, IoSeq};
@@ -149,6 +150,10 @@ fn serve(
             wal.release(index)?;
         }
         if let Some(seq) = wal.staged_seq().filter(|seq| Some(*seq) != staged_before) {
+            assert!(
+                Some(seq) > staged_before && wal.staged_bytes() == HEADER_BYTES,
+                "request {seq} is acknowledged out of order, or before its frame is written"
+            );
             acknowledge(seq);
         }
     }

@@ -183,10 +183,10 @@ impl BackupArgs {
         let shown = self.file.display();
         let why = if self.file.is_dir() || self.file.file_name().is_none() {
             format!("{shown} is a directory; name the file to write")
-        } else if !folder_of(&self.file).is_dir() {
+        } else if !directory_of(&self.file).is_dir() {
             format!(
                 "there is no directory {} to write the backup to",
-                folder_of(&self.file).display()
+                directory_of(&self.file).display()
             )
         } else if !self.overwrite && fs::symlink_metadata(&self.file).is_ok() {
             exists(&self.file)
@@ -204,9 +204,9 @@ fn exists(file: &Path) -> String {
     )
 }
 
-fn folder_of(file: &Path) -> &Path {
+fn directory_of(file: &Path) -> &Path {
     match file.parent() {
-        Some(folder) if folder != Path::new("") => folder,
+        Some(directory) if directory != Path::new("") => directory,
         _ => Path::new("."),
     }
 }
@@ -271,8 +271,8 @@ impl PartialFile {
             true => fs::rename(&self.path, file),
             false => name_new(&self.path, file),
         };
-        let sync_name = || match File::open(folder_of(file))?.sync_all() {
-            // Some file systems, such as folders shared with a virtual machine, cannot.
+        let sync_name = || match File::open(directory_of(file))?.sync_all() {
+            // Some file systems, such as directories shared with a virtual machine, cannot.
             Err(error) if error.kind() == io::ErrorKind::InvalidInput => Ok(()),
             synced => synced,
         };
