@@ -277,7 +277,7 @@ fn no_crate_opts_out_of_the_lints() {
 fn records_and_pages_know_no_network_and_no_async() {
     for path in files("rs")
         .into_iter()
-        .filter(|path| path.starts_with("reports/src"))
+        .filter(|path| path.starts_with("reports/src") || path.starts_with("reports/record/src"))
     {
         let text = read(&path);
         for word in ["tokio", "async fn", "std::net", "tonic::"] {

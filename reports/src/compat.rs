@@ -1,9 +1,8 @@
 //! The names of earlier releases. Each module here is re-exported by the one whose name it has.
 
+use record::Measure;
+
 use crate::compare::{Metric, Recovered};
-use crate::percentiles::Latencies;
-use crate::record::{Confidence, Measure, Percentiles};
-use crate::statistics::EssRatio;
 
 pub(crate) mod detail {
     #[deprecated(since = "0.2.0", note = "use `WitnessContext`")]
@@ -32,20 +31,4 @@ impl Metric {
         Metric::Recovery(Recovered::WriteGap),
         Metric::Recovery(Recovered::ThroughputBack),
     ];
-}
-
-#[doc(hidden)]
-impl Latencies {
-    #[deprecated(since = "0.2.0", note = "use `percentiles_with_intervals`")]
-    pub fn percentiles_worth(&self, ess_ratio: impl Into<EssRatio>) -> Percentiles {
-        self.percentiles_with_intervals(ess_ratio)
-    }
-}
-
-#[doc(hidden)]
-impl Confidence {
-    #[deprecated(since = "0.2.0", note = "use `ess_ratio`")]
-    pub fn worth(&self, count: u64) -> EssRatio {
-        self.ess_ratio(count)
-    }
 }

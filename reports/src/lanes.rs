@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::record::{FaultWindow, Nanos, NodeInfo, NodeSample, Role};
+use record::{FaultWindow, Nanos, NodeInfo, NodeSample, Role};
 
 /// Maximum rows of the fault lane, so that the other charts stay on the screen.
 const ROWS_MAX: usize = 24;

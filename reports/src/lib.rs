@@ -15,47 +15,38 @@
 //! Compatibility: every public item of a release stays, with its signature. Earlier names are deprecated and hidden from this
 //! documentation; `.github/UPGRADING.md` lists their successors.
 
-mod causes;
 pub mod cli;
 mod colour;
 pub mod compare;
 mod compat;
 pub mod detail;
-mod format;
 pub mod formats;
-pub mod hlog;
 mod html;
 pub mod index;
 mod lanes;
 mod manual;
-mod output_file;
-pub mod percentiles;
 pub mod record;
-pub mod statistics;
 #[cfg(test)]
 mod tests;
-pub mod text_file;
 mod view;
 
 use std::path::PathBuf;
 
-pub use causes::with_causes;
-pub use colour::ColorMode;
-pub use format::{
+pub use ::record::format::{
     command as shell_command, command_line, count, count_all, duration, grouped, printable, quantity,
 };
+pub use ::record::{OutputFile, hlog, percentiles, statistic, statistics, text_file, with_causes};
+pub use colour::ColorMode;
 pub use formats::{
     LINES_MAX, SUMMARY_VERSION, brief_summary, full_summary, hgrm, run_markdown, suite, summary,
     summary_json, trace,
 };
 pub use html::{ComparedRuns, ComparisonHeadline, render, render_comparison, render_gallery, render_index};
 pub use manual::Manual;
-pub use output_file::OutputFile;
-pub use record::statistic;
 pub use view::JudgedRun;
 
+use ::record::{REPORT_FILE, RecordError, Run, RunFolder};
 use detail::Detail;
-use record::{REPORT_FILE, RecordError, Run, RunFolder};
 
 /// Reads a run folder and writes its `report.html`; returns its path.
 pub fn render_folder(folder: &RunFolder) -> Result<PathBuf, RecordError> {

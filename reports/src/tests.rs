@@ -6,18 +6,18 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 
+use record::hlog::LogWriter;
+use record::percentiles::Latencies;
+use record::statistic::{Output, Point, STATISTICS, Source, Statistic};
+use record::{
+    Counts, FaultWindow, Interval, LATENCY_FILE, Load, LoadPhase, LoadVerdict, LoopKind, Operation,
+    OperationLoad, Percentiles, ProcessRole, ProcessUse, Recovery, Resources, Run, RunFolder, Timeline,
+};
 use serde_json::Value;
 
 use crate::compare::{NOISE, Trial, compare};
 use crate::detail::Detail;
 use crate::formats::{FORMATS, FinishedRun, Selection, named};
-use crate::hlog::LogWriter;
-use crate::percentiles::Latencies;
-use crate::record::statistic::{Output, Point, STATISTICS, Source, Statistic};
-use crate::record::{
-    Counts, FaultWindow, Interval, LATENCY_FILE, Load, LoadPhase, LoadVerdict, LoopKind, Operation,
-    OperationLoad, Percentiles, ProcessRole, ProcessUse, Recovery, Resources, Run, RunFolder, Timeline,
-};
 use crate::{brief_summary, render, run_markdown, summary, summary_json};
 
 const SECOND: u64 = 1_000_000_000;

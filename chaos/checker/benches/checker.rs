@@ -15,7 +15,7 @@ use std::time::Duration;
 
 use checker::{Options, check_history, outcome};
 use criterion::{BenchmarkId, Criterion, Throughput, criterion_group, criterion_main};
-use reports::record::Outcome;
+use record::Outcome;
 use support::{Simulation, simulate};
 
 fn one_key(criterion: &mut Criterion) {

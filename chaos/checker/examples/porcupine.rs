@@ -26,7 +26,7 @@ use std::{env, thread};
 use checker::history::History;
 use checker::history::write::{Format, WriteError, Writer};
 use checker::{CheckStatus, check_linearizable};
-use reports::record::{Event, EventKind, Function, Value};
+use record::{Event, EventKind, Function, Value};
 use support::{Simulation, simulate};
 
 const SEED: u64 = 1;

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use reports::count_all;
-use reports::record::{Check, CheckStatus, Nanos, NodeSample, Role};
+use record::format::count_all;
+use record::{Check, CheckStatus, Nanos, NodeSample, Role};
 
 use super::witness::seconds;
 

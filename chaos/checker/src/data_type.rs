@@ -3,7 +3,7 @@
 //! The caller sets the data type, or it is inferred from the functions and results in the history. If it does not support an
 //! operation in the history, the history is rejected.
 
-use reports::record::{EventKind, Function};
+use record::{EventKind, Function};
 
 use super::models;
 use super::witness::{display_result, display_time, display_value};

@@ -4,7 +4,7 @@
 
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
-use reports::record::{Event, EventKind, Function, Value, Witness};
+use record::{Event, EventKind, Function, Value, Witness};
 use testkit::{rounds, seed};
 
 use crate::history::History;

@@ -44,7 +44,7 @@ mod differential;
 #[doc = include_str!("../README.md")]
 struct Readme;
 
-use reports::record::{Event, Nanos, Observation};
+use record::{Event, Nanos, Observation};
 
 use crate::history::History;
 use linearizable::Parameters;
@@ -57,7 +57,7 @@ pub use index::{IndexFault, IndexOrder};
 pub use invariants::{BrokenInvariant, Invariants};
 pub use lost::{LostWrites, lost_writes};
 pub use observed::check_observations;
-pub use reports::record::{Check, CheckStatus, Outcome, Verdict, Witness};
+pub use record::{Check, CheckStatus, Outcome, Verdict, Witness};
 
 /// The data types that a key can have.
 pub const DATA_TYPES: &[&str] = models::NAMES;
@@ -211,7 +211,7 @@ pub fn verdict(checks: Vec<Check>) -> Verdict {
     let reason = match made.iter().find(as_severe) {
         None => String::from("no check was run"),
         Some(_) if outcome == Outcome::Pass => {
-            let made = reports::count_all(made.len(), "check");
+            let made = record::format::count_all(made.len(), "check");
             format!("{made} passed{}", not_checked(&checks))
         }
         Some(check) => match &check.witness {

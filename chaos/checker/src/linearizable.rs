@@ -4,8 +4,8 @@
 
 use std::thread;
 
-use reports::count;
-use reports::record::{Check, CheckStatus, EventKind, Witness};
+use record::format::count;
+use record::{Check, CheckStatus, EventKind, Witness};
 
 use super::budget::Budget;
 use super::general::{self, SearchResult};

@@ -3,8 +3,8 @@
 //! The check only compares acknowledged writes with the last successful read of each key. So it also finds lost writes in histories
 //! that are linearizable because of many operations of unknown outcome.
 
-use reports::count;
-use reports::record::{Check, CheckStatus, Event, EventKind, Nanos, Value, Witness};
+use record::format::count;
+use record::{Check, CheckStatus, Event, EventKind, Nanos, Value, Witness};
 
 use super::register::{ABSENT, Action, Op, OperationsByKey, Register, ValueId, ValueNumbers};
 use super::witness::{display_value, seconds};

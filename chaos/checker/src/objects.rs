@@ -1,6 +1,6 @@
 //! Checks the operations on one key with the model of its data type: list, text, set, counter or mutex.
 
-use reports::record::{EventKind, Function, Nanos, Witness};
+use record::{EventKind, Function, Nanos, Witness};
 
 use super::general::{Call, NEVER, SearchResult};
 use super::linearizable::{KeyResult, Parameters, RAISE_BUDGET};

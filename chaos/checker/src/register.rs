@@ -2,7 +2,7 @@
 
 use std::collections::HashMap;
 
-use reports::record::{EventKind, Function};
+use record::{EventKind, Function};
 
 use crate::general::Call;
 pub(super) use crate::general::NEVER;

@@ -1,6 +1,6 @@
 //! Descriptions of violations: a sentence, and at most four operations that prove it.
 
-use reports::record::{Nanos, Witness};
+use record::{Nanos, Witness};
 
 use super::register::{Action, Op, Register};
 use super::zones::{Contradiction, Zone};

@@ -1,7 +1,7 @@
 //! Convergence after the load, and the verdict of several checks. The tests of the invariants are in `src/invariants`.
 
 use checker::{converges, converges_while_others_write, outcome, verdict};
-use reports::record::{Check, CheckStatus, NodeSample, Outcome, Role};
+use record::{Check, CheckStatus, NodeSample, Outcome, Role};
 
 const SECOND: u64 = 1_000_000_000;
 

@@ -2,7 +2,7 @@
 
 use checker::history::{History, HistoryError};
 use checker::{IndexOrder, Options, check_history, lost_writes, outcome};
-use reports::record::{Event, EventKind, Function, Outcome, Value};
+use record::{Event, EventKind, Function, Outcome, Value};
 
 fn event(process: u64, kind: EventKind, f: Function, value: Value, time: u64) -> Event {
     let key = String::from("k");

@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 
 use checker::history::read::{self, Format, ReadError, Summary};
 use checker::history::{Event, Value};
-use reports::record::EventKind;
+use record::EventKind;
 
 fn file(name: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR"))

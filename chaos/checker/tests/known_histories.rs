@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 
 use checker::history::load;
 use checker::{self, Options, outcome};
-use reports::record::{Check, Outcome};
+use record::{Check, Outcome};
 
 const FINAL_READS_FROM: u64 = 100_000_000_000;
 

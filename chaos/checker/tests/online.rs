@@ -7,7 +7,7 @@ use checker::{IndexFault, IndexOrder, Options, check_history, outcome};
 use rand::seq::IteratorRandom;
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
-use reports::record::{Event, EventKind, Function, Outcome, Value};
+use record::{Event, EventKind, Function, Outcome, Value};
 use testkit::seed;
 
 /// The first event that contradicts earlier ones.

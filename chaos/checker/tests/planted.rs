@@ -7,7 +7,7 @@ use checker::{Options, check_history, outcome};
 use rand::seq::IndexedRandom;
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
-use reports::record::{CheckStatus, Event, EventKind, Function, Outcome, Value};
+use record::{CheckStatus, Event, EventKind, Function, Outcome, Value};
 use testkit::seed;
 
 /// The event numbers of an invocation and its completion.

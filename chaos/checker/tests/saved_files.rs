@@ -4,7 +4,7 @@ use std::io::Write;
 
 use checker::history::Event;
 use checker::history::read::{self, ReadError, Summary};
-use reports::text_file::INVALID_TEXT;
+use record::text_file::INVALID_TEXT;
 
 /// The clean files.
 const FILES: [(&str, &str); 6] = [

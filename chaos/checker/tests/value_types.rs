@@ -4,7 +4,7 @@ use std::fs;
 
 use checker::history::{History, export, load};
 use checker::{CheckStatus, Options};
-use reports::record::Check;
+use record::Check;
 
 /// A function, a key, and the value of its completion. One process does them in order.
 type Step<'a> = (&'a str, &'a str, &'a str);

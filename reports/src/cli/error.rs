@@ -1,8 +1,8 @@
 //! Errors of commands, by what the user can do about them.
 
+use record::{RecordError, with_causes};
+
 use crate::formats::FormatError;
-use crate::record::RecordError;
-use crate::with_causes;
 
 /// Error of a command. Each program maps it to its own exit codes.
 #[derive(Debug, thiserror::Error)]

@@ -7,11 +7,10 @@ use std::io::{self, BufWriter, ErrorKind, Write};
 use std::path::{Path, PathBuf};
 
 use clap::Args;
+use record::{OutputFile, Suite};
 
 use super::{CommandError, note, recorded};
-use crate::OutputFile;
 use crate::formats::{FinishedRun, Format, FormatError, Selection, with_histograms};
-use crate::record::Suite;
 use crate::view;
 
 /// Arguments of `export`.

@@ -8,14 +8,14 @@ use std::path::{Path, PathBuf};
 use std::{fs, io};
 
 use clap::Args;
+use record::statistic::{self, Output};
+use record::{
+    DEFAULT_RUNS_ROOT, Load, Manifest, Nanos, Percentiles, RecordError, Run, RunFolder, RunKind, format,
+};
 use serde::Serialize;
 
 use super::{CommandError, note, print};
-use crate::record::statistic::{self, Output};
-use crate::record::{
-    DEFAULT_RUNS_ROOT, Load, Manifest, Nanos, Percentiles, RecordError, Run, RunFolder, RunKind,
-};
-use crate::{format, printable, view, with_causes};
+use crate::{printable, view, with_causes};
 
 /// Maximum number of folders; further ones are reported on standard error.
 const FOLDERS_MAX: usize = 10_000;

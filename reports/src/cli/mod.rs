@@ -17,11 +17,11 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
 use clap::{CommandFactory, Parser, Subcommand};
+use record::{DEFAULT_RUNS_ROOT, Run, io_error};
 
 use crate::detail::Detail;
 use crate::formats::{FinishedRun, Selection, named};
 use crate::index::{Index, benchmarks};
-use crate::record::{DEFAULT_RUNS_ROOT, Run, io_error};
 use crate::{JudgedRun, Manual, OutputFile, printable, render_index, with_causes, write_report};
 
 pub use error::CommandError;

@@ -3,11 +3,11 @@
 use std::path::PathBuf;
 
 use clap::Args;
+use record::Suite;
 
 use super::{CommandError, print, recorded};
 use crate::ColorMode;
 use crate::formats::{FinishedRun, Selection, named};
-use crate::record::Suite;
 
 /// Arguments of `show`.
 #[derive(Debug, Args)]

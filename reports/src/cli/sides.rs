@@ -6,11 +6,11 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 use clap::Args;
+use record::{Run, RunFolder};
 
 use super::{CommandError, recorded};
 use crate::compare::{Difference, Trial, all_differences};
 use crate::printable;
-use crate::record::{Run, RunFolder};
 
 /// Maximum number of runs per side, because a comparison keeps all pairs in memory.
 pub const RUNS_MAX: usize = 1000;

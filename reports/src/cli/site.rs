@@ -9,13 +9,14 @@ use std::fs;
 use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 
+use record::{OutputFile, RecordError, Run, RunFolder, format, io_error};
+
 use super::{CommandError, note};
 use crate::JudgedRun;
 use crate::detail::Detail;
 use crate::html::render_in_site;
 use crate::index::{Index, IndexedRun};
-use crate::record::{RecordError, Run, RunFolder, io_error};
-use crate::{OutputFile, format, render_index};
+use crate::render_index;
 
 /// Name of every page, because hosts show it for the URL of its folder.
 const PAGE_FILE: &str = "index.html";

@@ -1,9 +1,7 @@
 //! Check results on both sides. A violation matters more than any performance number.
 
+use record::{CheckStatus, Run, format};
 use serde::Serialize;
-
-use crate::format;
-use crate::record::{CheckStatus, Run};
 
 /// Results of one check in all runs.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]

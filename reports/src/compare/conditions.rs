@@ -5,7 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::record::{Load, Machine, Manifest, Run};
+use record::{Load, Machine, Manifest, Run};
 use serde::Serialize;
 use serde_json::Value;
 

@@ -2,11 +2,11 @@
 
 use std::collections::BTreeMap;
 
+use record::format::count;
+use record::statistics::{Interval, holm, mann_whitney, median, ratio, smallest_p};
 use serde::Serialize;
 
 use super::trial::{Doubt, Metric, Trial};
-use crate::format::count;
-use crate::statistics::{Interval, holm, mann_whitney, median, ratio, smallest_p};
 
 /// Significance level for all metrics together.
 pub const ALPHA: f64 = 0.05;

@@ -1,7 +1,8 @@
 //! Terminal output of a comparison.
 
+use record::format::{count, printable, quantity, ratio};
+
 use super::{Change, Comparison, ComparisonVerdict, Difference, MetricComparison};
-use crate::format::{count, printable, quantity, ratio};
 
 /// The result of each metric, the differences in conditions, and notes.
 pub fn text(comparison: &Comparison, differences: &[(String, Difference)], force: bool) -> String {

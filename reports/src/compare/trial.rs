@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
-use crate::format::count;
-use crate::record::statistic::{self, Better, Output, Point, STATISTICS, Source, Statistic};
-use crate::record::{
+use record::format::count;
+use record::statistic::{self, Better, Output, Point, STATISTICS, Source, Statistic};
+use record::{
     FaultWindow, Load, LoadVerdict, Measure, OperationLoad, Percentiles, Resources, Run, ThresholdUnit,
     Timeline,
 };
@@ -24,7 +24,7 @@ pub enum Metric {
     OtherLatency(Measure, &'static str),
 }
 
-/// Times in [`crate::record::Recovery`].
+/// Times in [`record::Recovery`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Recovered {
     /// Time from a fault to a new leader.

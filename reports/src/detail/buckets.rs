@@ -3,8 +3,7 @@
 //! The histograms of the record are finer, but would take four times the space.
 
 use hdrhistogram::Histogram;
-
-use crate::record::Nanos;
+use record::Nanos;
 
 /// Resolution of the smallest buckets, in nanoseconds.
 pub(crate) const RESOLUTION: Nanos = 100;

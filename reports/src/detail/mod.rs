@@ -20,8 +20,8 @@ pub use slices::{SLICES_MAX, Series, Slices};
 pub use witness_context::{Operation, WitnessContext};
 pub(crate) use witness_context::{seen, written};
 
-use crate::hlog::{HlogProblem, IntervalLog};
-use crate::record::{HISTORY_FILE, LATENCY_FILE, LoopKind, Run, RunFolder};
+use record::hlog::{HlogProblem, IntervalLog};
+use record::{HISTORY_FILE, LATENCY_FILE, LoopKind, Run, RunFolder};
 
 #[doc(hidden)]
 pub use crate::compat::detail::*;
@@ -73,7 +73,7 @@ impl Detail {
             Err(error) if is_absent(&error.problem) => {}
             Err(error) => self.notes.push(format!(
                 "{LATENCY_FILE} is unreadable, so percentiles of parts of the run are missing: {}",
-                crate::with_causes(&error)
+                record::with_causes(&error)
             )),
         }
     }
@@ -82,7 +82,7 @@ impl Detail {
         let reader = match folder.history_reader() {
             Ok(Some(reader)) => reader,
             Ok(None) => return,
-            Err(error) => return self.notes.push(crate::with_causes(&error)),
+            Err(error) => return self.notes.push(record::with_causes(&error)),
         };
         let mut operations = OperationCollector::default();
         let mut contexts = witness_context::Collector::of(run.verdict.as_ref());
@@ -98,7 +98,7 @@ impl Detail {
                     self.notes.push(format!(
                         "{HISTORY_FILE} is unreadable from some point on, so later operations are missing and this page cannot \
                          check proofs: {}",
-                        crate::with_causes(&error)
+                        record::with_causes(&error)
                     ));
                     break;
                 }

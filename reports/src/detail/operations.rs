@@ -4,8 +4,9 @@
 
 use std::collections::HashMap;
 
+use record::{Event, EventKind, Function, Nanos};
+
 use super::packed::Packer;
-use crate::record::{Event, EventKind, Function, Nanos};
 
 /// Maximum number of operations in a page.
 pub const OPERATIONS_MAX: usize = 100_000;
@@ -304,7 +305,7 @@ mod tests {
 
     use super::super::packed::unpack;
     use super::*;
-    use crate::record::Value;
+    use record::Value;
 
     fn event(process: u64, kind: EventKind, time: Nanos) -> Event {
         Event {

@@ -2,10 +2,11 @@
 
 use std::collections::BTreeMap;
 
+use record::hlog::IntervalLog;
+use record::{Measure, Nanos, Operation, OutcomeKind};
+
 use super::Buckets;
 use super::packed::Packer;
-use crate::hlog::IntervalLog;
-use crate::record::{Measure, Nanos, Operation, OutcomeKind};
 
 /// Maximum number of slices in a page; the intervals of longer runs are merged.
 pub const SLICES_MAX: usize = 600;
@@ -159,7 +160,7 @@ mod tests {
 
     use super::super::packed::unpack;
     use super::*;
-    use crate::hlog::Entry;
+    use record::hlog::Entry;
 
     const SECOND: i64 = 1_000_000_000;
 

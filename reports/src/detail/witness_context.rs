@@ -5,7 +5,7 @@
 
 use std::collections::HashMap;
 
-use crate::record::{Event, EventKind, Function, MISMATCH, Nanos, Value, Verdict, Witness};
+use record::{Event, EventKind, Function, MISMATCH, Nanos, Value, Verdict, Witness};
 
 /// Maximum number of concurrent operations; those closest to the middle of the witness are kept.
 const NEIGHBOURS_MAX: usize = 40;
@@ -178,7 +178,7 @@ pub(crate) fn written(invoke: &Event) -> Option<Option<String>> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::record::{Check, CheckStatus, Function, Outcome, Value};
+    use record::{Check, CheckStatus, Function, Outcome, Value};
 
     fn event(process: u64, kind: EventKind, key: &str, time: Nanos) -> Event {
         Event::bare(process, kind, Function::Read, key.into(), Value::Absent, time)

@@ -8,11 +8,11 @@
 use std::collections::BTreeMap;
 use std::io::Write;
 
+use record::statistic::{self, Output, Point};
+use record::{Load, Percentiles, Run, ThresholdUnit};
 use serde::Serialize;
 
 use super::{FinishedRun, Format, FormatError};
-use crate::record::statistic::{self, Output, Point};
-use crate::record::{Load, Percentiles, Run, ThresholdUnit};
 
 /// Maximum length of the run's name within a benchmark's name, which Bencher limits to 1024 characters.
 const NAME_CHARS_MAX: usize = 900;

@@ -6,9 +6,10 @@
 
 use std::io::Write;
 
+use record::statistic::{self, Output, Point};
+use record::{Interval, Load, LoopKind, Measure, Nanos, OperationLoad, Percentiles};
+
 use super::{FinishedRun, Format, FormatError};
-use crate::record::statistic::{self, Output, Point};
-use crate::record::{Interval, Load, LoopKind, Measure, Nanos, OperationLoad, Percentiles};
 
 /// Totals as CSV.
 pub(super) struct Csv;

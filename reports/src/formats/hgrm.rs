@@ -9,9 +9,9 @@
 use std::io::Write;
 
 use hdrhistogram::Histogram;
+use record::hlog::fixed;
 
 use super::{FinishedRun, Format, FormatError};
-use crate::hlog::fixed;
 
 /// Rows per halving of the distance to 100 %, the default of the Java tools.
 pub const TICKS_PER_HALF_DISTANCE: u32 = 5;
@@ -344,5 +344,38 @@ mod tests {
         let mut lines: Vec<&str> = text.lines().collect();
         lines.swap(3, 5);
         assert!(read(&lines.join("\n")).is_err_and(|error| error.problem.contains("out of order")));
+    }
+
+    #[test]
+    fn damaged_payloads_of_interval_logs_never_panic() {
+        use base64::Engine;
+        use hdrhistogram::serialization::{Serializer, V2Serializer};
+        use proptest::prelude::*;
+        use record::hlog::{IntervalLog, merge};
+
+        let mut values = Histogram::<u64>::new(3).unwrap();
+        for value in [0, 1, 900, 70_000, 1 << 40] {
+            values.record(value).unwrap();
+        }
+        let mut plain = Vec::new();
+        V2Serializer::new().serialize(&values, &mut plain).unwrap();
+        let change = (0..plain.len(), any::<u8>());
+        let check = |changes: Vec<(usize, u8)>| {
+            let mut bytes = plain.clone();
+            for (at, byte) in changes {
+                bytes[at] = byte;
+            }
+            let payload = base64::engine::general_purpose::STANDARD.encode(&bytes);
+            let text = format!("0.000,1.000,0.000,{payload}\n");
+            if let Ok(log) = IntervalLog::read(text.as_bytes()) {
+                let twice = merge(&[log.clone(), log]);
+                let total = twice.total(None).unwrap();
+                render(&total, 5, 1e6);
+                twice.write(std::io::sink()).unwrap();
+            }
+            Ok(())
+        };
+        let mut runner = proptest::test_runner::TestRunner::new(testkit::properties(64));
+        runner.run(&prop::collection::vec(change, 1..5), check).unwrap();
     }
 }

@@ -7,11 +7,10 @@ use std::io::Write;
 use std::time::Duration;
 
 use quick_junit::{NonSuccessKind, Report, TestCase, TestCaseStatus, TestSuite};
+use record::{Anomaly, CheckStatus, Run, Suite, ThresholdVerdict, format};
 
 use super::suite::{NotWritten, junit};
 use super::{FinishedRun, Format, FormatError};
-use crate::format;
-use crate::record::{Anomaly, CheckStatus, Run, Suite, ThresholdVerdict};
 use crate::view::ALLOWED_ANOMALY;
 
 /// JUnit's XML format.

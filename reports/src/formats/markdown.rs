@@ -2,11 +2,11 @@
 
 use std::io::Write;
 
+use record::{Run, Suite, format};
+
 use super::suite::{escaped, markdown, one_line};
 use super::text::rerun_command;
 use super::{FinishedRun, Format, FormatError};
-use crate::format;
-use crate::record::{Run, Suite};
 use crate::view::{self, Finding, JudgedRun, PROOF_COLUMNS, Traffic};
 
 /// Markdown summary.

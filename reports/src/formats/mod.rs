@@ -26,9 +26,9 @@ use std::io::{self, Write};
 
 use clap::ValueEnum;
 use clap::builder::PossibleValue;
+use record::hlog::IntervalLog;
+use record::{LOAD_FILE, Load, RecordError, Run, RunFolder, Suite};
 
-use crate::hlog::IntervalLog;
-use crate::record::{LOAD_FILE, Load, RecordError, Run, RunFolder, Suite};
 use crate::view::JudgedRun;
 
 pub use markdown::run_markdown;

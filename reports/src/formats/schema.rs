@@ -2,11 +2,10 @@
 //!
 //! The schema is derived from the types that read and write the files. Like readers, it allows unknown fields.
 
+use record::{Load, Manifest, Operation, OutcomeKind, SCHEMA_VERSION};
 use schemars::generate::SchemaSettings;
 use schemars::{JsonSchema, Schema};
 use serde_json::{Value, json};
-
-use crate::record::{Load, Manifest, Operation, OutcomeKind, SCHEMA_VERSION};
 
 /// Schema of `load.json`.
 pub fn load() -> Value {

@@ -3,11 +3,10 @@
 use std::time::Duration;
 
 use clap::Args;
+use record::hlog::{HlogError, HlogProblem, IntervalLog};
+use record::{LATENCY_FILE, RunFolder, with_causes};
 
 use super::FORMATS;
-use crate::hlog::{HlogError, HlogProblem, IntervalLog};
-use crate::record::{LATENCY_FILE, RunFolder};
-use crate::with_causes;
 
 /// Filters for the histograms of a run; the default selects all.
 #[derive(Debug, Clone, Default, Args)]

@@ -9,13 +9,12 @@
 use std::collections::HashMap;
 use std::io::{self, Write};
 
+use record::statistic::{self, Output};
+use record::{Event, EventKind, HistoryReader, Nanos, RecordError, Run, Timeline, format};
 use serde_json::{Value, json};
 
 use super::{FinishedRun, Format, FormatError};
-use crate::format;
 use crate::lanes::{all_fault_rows, role_segments};
-use crate::record::statistic::{self, Output};
-use crate::record::{Event, EventKind, HistoryReader, Nanos, RecordError, Run, Timeline};
 use crate::view::Traffic;
 
 /// Trace events for Perfetto.

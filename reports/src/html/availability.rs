@@ -4,12 +4,11 @@
 //! shorter gaps.
 
 use maud::html;
+use record::{FaultWindow, Load, Nanos, format};
 
 use super::axis::TimeAxis;
 use super::chart::{self, Column::Number, Figure, Spanned, Table};
 use super::rows::{BAR, ROW, TOP, row_name};
-use crate::format;
-use crate::record::{FaultWindow, Load, Nanos};
 
 /// Maximum number of gaps, the longest ones.
 const GAPS_MAX: usize = 1000;

@@ -2,8 +2,7 @@
 //!
 //! Every coordinate is finite and inside the plot, whatever the data: no `NaN` reaches the page.
 
-use crate::format;
-use crate::record::Nanos;
+use record::{Nanos, format};
 
 /// Width of every chart; its unit is one CSS pixel on a wide screen.
 pub(super) const WIDTH: f64 = 1000.0;

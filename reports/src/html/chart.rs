@@ -6,10 +6,9 @@
 //! (`hidden`), which the style sheet overrides.
 
 use maud::{Markup, html};
+use record::{FaultWindow, Nanos, format};
 
 use super::axis::{LEFT, RIGHT, TimeAxis, ValueAxis, WIDTH, px};
-use crate::format;
-use crate::record::{FaultWindow, Nanos};
 
 /// Space under a plot for the time labels.
 pub(super) const TIME_LABELS: f64 = 22.0;

@@ -3,6 +3,7 @@
 //! Runs with different conditions get an explanation and no numbers. Verdicts come from [`crate::compare`].
 
 use maud::{Markup, html};
+use record::format;
 
 use super::axis::px;
 use super::chart::{
@@ -16,7 +17,6 @@ use crate::compare::{
     found_in_new, readable,
 };
 use crate::detail::{Buckets, Slices};
-use crate::format;
 
 /// The content of a comparison page.
 pub struct ComparedRuns<'a> {

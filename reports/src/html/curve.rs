@@ -4,13 +4,12 @@
 //! enough space. Lines end where fewer than ten values lie beyond a percentile, because further points would be chance.
 
 use maud::{Markup, html};
+use record::statistics::BEYOND_MIN;
+use record::{Measure, Nanos, format};
 
 use super::axis::{LEFT, RIGHT, ValueAxis, WIDTH, px};
 use super::chart;
 use crate::detail::{Buckets, Series, Slices};
-use crate::format;
-use crate::record::{Measure, Nanos};
-use crate::statistics::BEYOND_MIN;
 
 const TOP: f64 = 8.0;
 const HEIGHT: f64 = 220.0;

@@ -4,9 +4,8 @@
 //! Every sentence is true for any record with this outcome. A record that contradicts itself gets none.
 
 use maud::{Markup, html};
+use record::{Check, CheckStatus, FaultWindow, LoopKind, Outcome, Run, Verdict, format};
 
-use crate::format;
-use crate::record::{Check, CheckStatus, FaultWindow, LoopKind, Outcome, Run, Verdict};
 use crate::view::{self, Traffic};
 
 /// The explanation of a verdict, to be placed right below it; `None` without a verdict.
@@ -194,7 +193,7 @@ mod tests {
 
     use super::CheckStatus::{Inconclusive, Liveness, NotPromised, Pass, Skipped, Violation};
     use super::*;
-    use crate::record::{Load, LoadVerdict, Recovery, Timeline};
+    use record::{Load, LoadVerdict, Recovery, Timeline};
 
     fn explained(outcome: Outcome, checks: &[(&str, CheckStatus)]) -> Option<String> {
         let checks = checks.iter();

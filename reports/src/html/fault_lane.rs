@@ -3,14 +3,13 @@
 //! A bar is solid only while the fault was confirmed to be active.
 
 use maud::{Markup, html};
+use record::{FaultWindow, Nanos, Phase, Timeline, format};
 
 use super::axis::{LEFT, RIGHT, TimeAxis, px};
 use super::chart::{self, Column, FaultSpan, Figure, Spanned, Table};
 use super::record_files::RecordFiles;
 use super::rows::{BAR, ROW, TOP, row_name, text_width};
-use crate::format;
 use crate::lanes::fault_rows;
-use crate::record::{FaultWindow, Nanos, Phase, Timeline};
 
 /// Maximum number of rows in the data table.
 const TABLE_ROWS_MAX: usize = 2000;

@@ -1,14 +1,13 @@
 //! The page of a gallery.
 
 use maud::{Markup, html};
+use record::{Gallery, GalleryCell, REPORT_FILE, format};
 
 use super::chart::{
     self,
     Column::{Number, Text},
 };
 use super::{shell, tables};
-use crate::format;
-use crate::record::{Gallery, GalleryCell, REPORT_FILE};
 
 /// Renders the page, with relative links to the reports of the runs.
 pub fn render_gallery(gallery: &Gallery) -> String {

@@ -3,13 +3,12 @@
 //! Unlike percentile lines, it shows multimodal distributions, such as fast and slow responses.
 
 use maud::html;
+use record::{FaultWindow, Nanos, format};
 
 use super::axis::{TimeAxis, ValueAxis, px};
 use super::chart::{self, Figure, Spanned, Table};
 use super::png;
 use crate::detail::{Buckets, Slices};
-use crate::format;
-use crate::record::{FaultWindow, Nanos};
 
 const TOP: f64 = 6.0;
 const HEIGHT: f64 = 150.0;
@@ -114,7 +113,7 @@ impl Spanned {
 mod tests {
     use super::*;
     use crate::detail::Series;
-    use crate::record::Measure;
+    use record::Measure;
 
     #[test]
     fn gaps_between_slices_stay_empty() {

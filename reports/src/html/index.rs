@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use maud::{Markup, html};
+use record::{RunKind, format};
 
 use super::axis::px;
 use super::chart::{
@@ -10,9 +11,7 @@ use super::chart::{
     Column::{Number, Text},
 };
 use super::{caveats, mutants, shell, tone_class};
-use crate::format;
 use crate::index::{Benchmark, Index, IndexedRun};
-use crate::record::RunKind;
 
 const SCRIPT: &str = include_str!("script/index.js");
 

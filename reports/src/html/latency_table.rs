@@ -1,15 +1,14 @@
 //! Latency percentiles and outcomes by operation. Missing numbers have an explanation.
 
 use maud::{Markup, html};
+use record::statistic::{self, Output, Point};
+use record::statistics::supported_rank;
+use record::{Counts, OperationLoad, Percentiles, format};
 
 use super::chart::{
     self,
     Column::{Number, Text},
 };
-use crate::format;
-use crate::record::statistic::{self, Output, Point};
-use crate::record::{Counts, OperationLoad, Percentiles};
-use crate::statistics::supported_rank;
 use crate::view::Traffic;
 
 /// Two tables: percentiles by operation and measure, and counts by outcome.

@@ -5,12 +5,11 @@
 //! averaged.
 
 use maud::{Markup, html};
+use record::statistic::{self, Output, Point, Statistic};
+use record::{FaultWindow, Interval, Measure, Nanos, Percentiles, format};
 
 use super::axis::{RIGHT, TimeAxis, ValueAxis, fine, px};
 use super::chart::{self, Column, Figure, Spanned, Table};
-use crate::format;
-use crate::record::statistic::{self, Output, Point, Statistic};
-use crate::record::{FaultWindow, Interval, Measure, Nanos, Percentiles};
 use crate::view::{Traffic, seconds};
 
 /// Maximum number of distinguishable columns.
@@ -89,18 +88,16 @@ fn join(a: &Interval, b: &Interval) -> Interval {
     }
 }
 
-impl Interval {
-    fn per_second(&self, n: u64) -> f64 {
-        n as f64 / seconds(self.end - self.start)
-    }
+fn per_second(slot: &Interval, n: u64) -> f64 {
+    n as f64 / seconds(slot.end - slot.start)
+}
 
-    fn not_unknown(&self) -> u64 {
-        self.counts.ok.saturating_add(self.counts.failed)
-    }
+fn not_unknown(slot: &Interval) -> u64 {
+    slot.counts.ok.saturating_add(slot.counts.failed)
+}
 
-    fn ended(&self) -> u64 {
-        self.not_unknown().saturating_add(self.counts.unknown)
-    }
+fn ended(slot: &Interval) -> u64 {
+    not_unknown(slot).saturating_add(slot.counts.unknown)
 }
 
 /// Operations per second by outcome.
@@ -114,7 +111,7 @@ pub(super) fn throughput(
     let offered = traffic.planned.is_some() && traffic.measure == Measure::Response;
     let max = all
         .iter()
-        .map(|s| s.per_second(s.ended().max(if offered { s.planned } else { 0 })))
+        .map(|s| per_second(s, ended(s).max(if offered { s.planned } else { 0 })))
         .fold(0.0, f64::max);
     let axis = ValueAxis::linear(TOP, HEIGHT, max, format::rate);
     let area = |above: fn(&Interval) -> u64, below: fn(&Interval) -> u64| {
@@ -122,17 +119,17 @@ pub(super) fn throughput(
             all,
             time,
             &axis,
-            |s| s.per_second(below(s)),
-            |s| s.per_second(above(s)),
+            |s| per_second(s, below(s)),
+            |s| per_second(s, above(s)),
         )
     };
     let content = html! {
         path.ok d=(area(|s| s.counts.ok, |_| 0)) {}
-        path.failed d=(area(Interval::not_unknown, |s| s.counts.ok)) {}
-        path.unknown d=(area(Interval::ended, Interval::not_unknown)) {}
+        path.failed d=(area(not_unknown, |s| s.counts.ok)) {}
+        path.unknown d=(area(ended, not_unknown)) {}
         // Above the areas, which would hide them, and below the line.
         (chart::fault_bands(faults, time, TOP, HEIGHT))
-        @if offered { path.offered d=(steps(all, time, |s| Some(axis.y(s.per_second(s.planned))))) {} }
+        @if offered { path.offered d=(steps(all, time, |s| Some(axis.y(per_second(s, s.planned))))) {} }
         // Marks for counts that are too small to be visible as an area.
         path.failed-mark d=(marks(all, time, TOP - 9.0, |s| s.counts.failed > 0)) {}
         path.unknown-mark d=(marks(all, time, TOP - 4.5, |s| s.counts.unknown > 0)) {}
@@ -173,11 +170,11 @@ fn throughput_summary(traffic: &Traffic<'_>, slots: &[Interval]) -> String {
     }
     let lowest = slots
         .iter()
-        .min_by(|a, b| a.per_second(a.counts.ok).total_cmp(&b.per_second(b.counts.ok)));
+        .min_by(|a, b| per_second(a, a.counts.ok).total_cmp(&per_second(b, b.counts.ok)));
     if let Some(lowest) = lowest.filter(|_| slots.len() > 1) {
         text += &format!(
             " Lowest: {} from {} to {}.",
-            format::rate(lowest.per_second(lowest.counts.ok)),
+            format::rate(per_second(lowest, lowest.counts.ok)),
             format::timestamp(lowest.start),
             format::timestamp(lowest.end)
         );
@@ -419,7 +416,7 @@ fn marks(slots: &[Interval], time: &TimeAxis, y: f64, has: impl Fn(&Interval) ->
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::record::Counts;
+    use record::Counts;
 
     fn interval(start: Nanos, end: Nanos, ok: u64, p50: Option<Nanos>) -> Interval {
         Interval {

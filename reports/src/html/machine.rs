@@ -3,6 +3,7 @@
 //! Processes that were not sampled throughout have no totals.
 
 use maud::{Markup, html};
+use record::{FaultWindow, Nanos, ProcessUse, Resources, format};
 
 use super::axis::{TimeAxis, ValueAxis};
 use super::chart::{
@@ -10,8 +11,6 @@ use super::chart::{
     Column::{Number, Text},
     Figure, Table,
 };
-use crate::format;
-use crate::record::{FaultWindow, Nanos, ProcessUse, Resources};
 
 const TOP: f64 = 8.0;
 const HEIGHT: f64 = 90.0;

@@ -4,11 +4,10 @@
 //! arrow that ends in a cross is a lost message.
 
 use maud::{Markup, html};
+use record::{Messages, PassedMessage, format};
 
 use super::axis::px;
 use super::chart;
-use crate::format;
-use crate::record::{Messages, PassedMessage};
 
 /// Maximum number of messages in the diagram.
 const DRAWN_MAX: usize = 150;

@@ -32,6 +32,9 @@ mod verdict;
 mod witness;
 
 use maud::{Markup, html};
+use record::statistic::{self, Output, Point};
+use record::statistics::QUANTILE_SCALE;
+use record::{Outcome, Run, RunKind, Timeline};
 
 use self::axis::TimeAxis;
 use self::chart::Figure;
@@ -41,9 +44,6 @@ pub use self::index::render_index;
 use self::load_charts::Slots;
 use self::record_files::RecordFiles;
 use crate::detail::{Detail, Series, Slices};
-use crate::record::statistic::{self, Output, Point};
-use crate::record::{Outcome, Run, RunKind, Timeline};
-use crate::statistics::QUANTILE_SCALE;
 use crate::view::{self, JudgedRun, Opening, Tone, Traffic};
 
 /// The interactive part of a page: one script, concatenated from parts.

@@ -5,14 +5,13 @@
 use std::collections::BTreeSet;
 
 use maud::{Markup, html};
+use record::statistics::told_share;
+use record::{Aim, MutantRuns, MutantScore, MutantTrials, format};
 
 use super::chart::{
     self,
     Column::{Number, Text},
 };
-use crate::format;
-use crate::record::{Aim, MutantRuns, MutantScore, MutantTrials};
-use crate::statistics::told_share;
 
 /// The section of an index.
 pub(super) fn section(score: &MutantScore) -> Markup {

@@ -3,13 +3,12 @@
 //! Only times with a sample are coloured.
 
 use maud::{Markup, html};
+use record::{NodeInfo, NodeSample, Role, Timeline, format};
 
 use super::axis::{TimeAxis, px};
 use super::chart::{self, Column, Figure, Spanned, Table};
 use super::rows::{BAR, ROW, TOP, row_name, text_width};
-use crate::format;
 use crate::lanes::{Segment, role_segments};
-use crate::record::{NodeInfo, NodeSample, Role, Timeline};
 use crate::view::rival_leaders;
 
 /// Maximum number of rows in the data table.

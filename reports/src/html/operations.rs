@@ -1,13 +1,12 @@
 //! All operations, or a sample of them, on a canvas that the script draws: there are too many for an SVG.
 
 use maud::{Markup, html};
+use record::{Function, format};
 
 use super::axis::TimeAxis;
 use super::chart;
 use super::record_files::RecordFiles;
 use crate::detail::Operations;
-use crate::format;
-use crate::record::Function;
 
 /// Height of a row.
 const ROW: f64 = 9.0;

@@ -1,16 +1,15 @@
 //! Latencies before, during and after the faults.
 
 use maud::{Markup, html};
+use record::statistic::{self, Output, Point};
+use record::statistics::supported_rank;
+use record::{Phase, format};
 
 use super::chart::{
     self,
     Column::{Number, Text},
 };
 use crate::detail::{Buckets, Slices};
-use crate::format;
-use crate::record::Phase;
-use crate::record::statistic::{self, Output, Point};
-use crate::statistics::supported_rank;
 
 /// One row per phase; `None` if there is only one.
 pub(super) fn section(phases: &[Phase], slices: &Slices) -> Option<Markup> {

@@ -4,10 +4,10 @@
 //! written a value that these observed. The remaining operations are irrelevant: a read returns the value of the last
 //! write before it, and all candidates for that are included.
 
+use record::{Event, EventKind, Function, Witness};
 use serde_json::{Value, json};
 
 use crate::detail::{Operation, WitnessContext, seen, written};
-use crate::record::{Event, EventKind, Function, Witness};
 
 /// Maximum number of operations, because the script tries all orders.
 const OPERATIONS_MAX: usize = 20;

@@ -1,8 +1,7 @@
 //! Mentions of the files in the folder of a run. They only help readers who have that folder.
 
 use maud::{Markup, html};
-
-use crate::format;
+use record::format;
 
 /// Whether the readers of a page have the files of its run.
 #[derive(Debug, Clone, Copy)]

@@ -39,7 +39,7 @@ pub(super) fn page(title: &str, body: &Markup, script: &str) -> String {
     };
     // Names from a record must not change the writing direction of the page.
     page.into_string()
-        .replace(crate::format::is_bidi_or_zero_width, "\u{fffd}")
+        .replace(record::format::is_bidi_or_zero_width, "\u{fffd}")
         // Where styles are blocked, the columns of a table would run into each other without this old attribute.
         .replace("<table ", "<table cellpadding=\"6\" ")
 }

@@ -3,14 +3,13 @@
 //! Missing numbers have an explanation.
 
 use maud::{Markup, html};
+use record::{CheckStatus, Evidence, FaultWindow, HostInfo, Manifest, Nanos, Recovery, Verdict, format};
 
 use super::chart::{
     self,
     Column::{Number, Text},
 };
 use super::record_files::RecordFiles;
-use crate::format;
-use crate::record::{CheckStatus, Evidence, FaultWindow, HostInfo, Manifest, Nanos, Recovery, Verdict};
 use crate::view::{self, Traffic};
 
 const ERROR_ROWS_MAX: usize = 50;

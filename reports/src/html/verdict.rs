@@ -1,12 +1,11 @@
 //! The top of a page: the headline, one proof, its cause and what the store promises. Further findings are folded.
 
 use maud::{Markup, html};
+use record::{Witness, format};
 
 use super::chart::{self, Column};
 use super::tables::badge;
 use super::{banner_of, tone_class};
-use crate::format;
-use crate::record::Witness;
 use crate::view::{self, Finding, Opening, PROOF_COLUMNS, Tone};
 
 /// Maximum number of folded findings; the table of checks has all.

@@ -3,6 +3,7 @@
 //! An operation without a known end is drawn open-ended.
 
 use maud::{Markup, html};
+use record::{Event, EventKind, FaultWindow, Nanos, Witness, format};
 
 use super::axis::{LEFT, RIGHT, TimeAxis, px};
 use super::chart::{
@@ -14,8 +15,6 @@ use super::proof;
 use super::record_files::RecordFiles;
 use super::rows::text_width;
 use crate::detail::{Operation, WitnessContext};
-use crate::format;
-use crate::record::{Event, EventKind, FaultWindow, Nanos, Witness};
 use crate::view::operation_text;
 
 const TOP: f64 = 6.0;

@@ -9,10 +9,10 @@ use std::path::{Path, PathBuf};
 
 pub use criterion::{Benchmark, benchmarks};
 
+use record::{MANIFEST_FILE, Manifest, MutantScore, Nanos, REPORT_FILE, Run, RunFolder, with_causes};
+
 use crate::compare::{differing_options, options};
-use crate::record::{MANIFEST_FILE, Manifest, MutantScore, Nanos, REPORT_FILE, Run, RunFolder};
 use crate::view::{self, Tone, Traffic};
-use crate::with_causes;
 
 /// Maximum depth of run folders: suite, scenario, run.
 const DEPTH_MAX: usize = 4;

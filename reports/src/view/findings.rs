@@ -1,11 +1,12 @@
 //! What a run found, in the order and the parts in which every output lays it out.
 
-use super::Tone;
-use crate::format::{grouped, plural};
-use crate::record::{
+use record::format::grouped;
+use record::{
     Anomaly, AnomalyKind, Check, CheckStatus, Citation, Event, EventKind, Function, Outcome, Run, RunFolder,
     Value, Witness,
 };
+
+use super::Tone;
 
 /// Maximum length of a headline, in characters. With the longest word of a verdict before it, it is a line of 100.
 const HEADLINE_MAX: usize = 80;
@@ -87,35 +88,6 @@ impl<'a> JudgedRun<'a> {
                 })
         });
         (leads.then(|| findings.remove(0)), findings)
-    }
-}
-
-impl Anomaly {
-    /// What happened and how often, in at most 100 characters.
-    pub fn headline(&self) -> String {
-        let some = |noun: &str| format!("{} of {}", grouped(self.count), plural(self.of, noun));
-        match self.kind {
-            AnomalyKind::LostWrites => some("acknowledged write") + " lost",
-            AnomalyKind::ReadsOfLostWrites => {
-                format!("acknowledged writes lost: {} missed them", some("read"))
-            }
-            AnomalyKind::WriteOrder => some("write") + " got an index that the store had passed already",
-            AnomalyKind::LostUpdates => format!(
-                "{} in {}",
-                plural(self.count, "lost update"),
-                plural(self.of, "acknowledged compare-and-swap")
-            ),
-            AnomalyKind::IndexOrder => "the indexes in the responses contradict what clients saw".to_owned(),
-            AnomalyKind::StaleReads => some("read") + " returned a stale value",
-            AnomalyKind::NonMonotonicReads => {
-                some("read") + " returned an older value than an earlier read at that node"
-            }
-            AnomalyKind::ImpossibleReads => some("read") + " returned a value that had not been written",
-            AnomalyKind::NotLinearizable => format!(
-                "the history of {} is not linearizable",
-                plural(self.of, "operation")
-            ),
-        }
     }
 }
 

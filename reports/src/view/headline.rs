@@ -1,10 +1,10 @@
 //! The verdict of a run, in the same words on every page, list, summary and export.
 
-use super::{Finding, JudgedRun, shortened};
-use crate::format;
-use crate::record::{
-    CheckStatus, Counts, Load, LoadVerdict, LoopKind, Operation, OperationLoad, Outcome, Run,
+use record::{
+    CheckStatus, Counts, Load, LoadVerdict, LoopKind, Operation, OperationLoad, Outcome, Run, format,
 };
+
+use super::{Finding, JudgedRun, shortened};
 
 /// The word for a run that only passes because the manual of the store allows what was found.
 pub(crate) const ALLOWED_ANOMALY: &str = "Allowed anomaly";

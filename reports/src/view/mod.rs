@@ -9,11 +9,10 @@ mod notes;
 
 use std::collections::BTreeMap;
 
-use crate::format;
-use crate::record::statistic::{self, Output, Point};
-use crate::record::{
+use record::statistic::{self, Output, Point};
+use record::{
     Counts, FaultWindow, Interval, Load, LoopKind, Measure, Nanos, NodeSample, Operation, OperationLoad,
-    OutcomeKind, Percentiles, Role, Run,
+    OutcomeKind, Percentiles, Role, Run, format,
 };
 
 pub use findings::JudgedRun;

@@ -1,8 +1,8 @@
 //! Notes for the reader of a run: gaps and contradictions in its record.
 
+use record::{CheckStatus, Load, LoadVerdict, LoopKind, Manifest, Outcome, Run, format};
+
 use super::{effective, missed_reads, missed_reads_text, rival_leaders};
-use crate::format;
-use crate::record::{CheckStatus, Load, LoadVerdict, LoopKind, Manifest, Outcome, Run};
 
 /// Warnings for the reader: gaps and contradictions in the record.
 pub(crate) fn notes(run: &Run) -> Vec<String> {

@@ -3,7 +3,7 @@
 use std::collections::HashMap;
 
 use hashbrown::DefaultHashBuilder;
-use reports::record::{EventKind, Function, Nanos};
+use record::{EventKind, Function, Nanos};
 
 use super::{ABSENT, Event, History, HistoryError, NONE, NOT_REPORTED, Operation, Value, ValueId};
 

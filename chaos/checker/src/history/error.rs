@@ -1,6 +1,6 @@
 //! Errors in the events of a history.
 
-use reports::record::Nanos;
+use record::Nanos;
 
 /// Why a sequence of events is not a valid history. Events are numbered from 1.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]

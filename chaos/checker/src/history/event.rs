@@ -4,7 +4,7 @@
 
 use std::borrow::Cow;
 
-use reports::record::{self, EventKind, Function, Nanos};
+use record::{EventKind, Function, Nanos};
 
 /// The invocation or completion of an operation.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -4,7 +4,7 @@ use std::fs::File;
 use std::io::{self, Write};
 use std::path::Path;
 
-use reports::record::EventKind;
+use record::EventKind;
 
 use super::write::{Format, WriteError, Writer};
 use super::{Event, Function, History, read, scalar};

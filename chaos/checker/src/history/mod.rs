@@ -22,7 +22,7 @@ mod round_trip;
 use std::collections::HashMap;
 
 use hashbrown::DefaultHashBuilder;
-use reports::record::{self, EventKind, Nanos};
+use record::{EventKind, Nanos};
 
 pub use builder::Builder;
 pub use error::HistoryError;
@@ -30,8 +30,8 @@ pub use event::{Event, Value};
 pub use export::{export, is_same_file};
 pub(crate) use interner::Interner;
 pub use load::{LoadError, load};
+pub use record::Function;
 pub use recorder::{Client, PendingRead, PendingSwap, PendingWrite, Recorder};
-pub use reports::record::Function;
 use types::Types;
 
 /// The number of a value in its history.

@@ -4,7 +4,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Instant;
 
-use reports::record::{Event, EventKind, Function, MISMATCH, Nanos, Value};
+use record::{Event, EventKind, Function, MISMATCH, Nanos, Value};
 
 use super::History;
 

@@ -8,7 +8,7 @@ use std::fs::File;
 use proptest::collection::vec;
 use proptest::option;
 use proptest::prelude::*;
-use reports::record::EventKind;
+use record::EventKind;
 
 use super::read::{self, ReadError};
 use super::write::{Format, Writer, clock};

@@ -6,7 +6,7 @@
 
 use std::borrow::Cow;
 
-use reports::record::{self, Witness};
+use record::Witness;
 
 use super::read::{self, Format};
 use super::scalar::{self, MARK, Scalar};

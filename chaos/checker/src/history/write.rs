@@ -14,7 +14,7 @@
 use std::collections::HashMap;
 use std::io::{self, BufWriter, Write};
 
-use reports::record::{EventKind, Nanos};
+use record::{EventKind, Nanos};
 
 use super::event::kind_name;
 use super::scalar::Scalar;
@@ -183,7 +183,7 @@ impl<W: Write> Writer<W> {
     }
 }
 
-/// Writes an event exactly as [`reports::record::Event`] is serialised.
+/// Writes an event exactly as [`record::Event`] is serialised.
 fn json(line: &mut Vec<u8>, event: &Event<'_>, number: u64) -> io::Result<()> {
     let (kind, f) = (kind_name(event.kind), event.f.as_str());
     write!(

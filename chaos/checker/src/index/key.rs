@@ -3,7 +3,7 @@
 use std::collections::{HashMap, VecDeque};
 
 use foldhash::fast::FixedState;
-use reports::record::{Event, EventKind, Function, Nanos};
+use record::{Event, EventKind, Function, Nanos};
 
 use super::fingerprint::Fingerprint;
 use super::{IndexFault, Request};
@@ -440,7 +440,7 @@ impl Key {
 
 #[cfg(test)]
 mod tests {
-    use reports::record::Value;
+    use record::Value;
 
     use super::*;
 

@@ -33,7 +33,7 @@ mod key;
 use std::collections::HashMap;
 
 use foldhash::fast::FixedState;
-use reports::record::{Check, CheckStatus, Event, EventKind, Function, Value, Witness};
+use record::{Check, CheckStatus, Event, EventKind, Function, Value, Witness};
 
 use self::fingerprint::Fingerprint;
 use self::key::{Invocation, Key, Response};
@@ -260,7 +260,7 @@ pub(super) fn check(history: &History, initial: Option<&str>) -> Option<Check> {
     let checked = format!(
         "{} of {} had an index",
         order.checked,
-        reports::count(order.checked + order.unchecked, "response")
+        record::format::count(order.checked + order.unchecked, "response")
     );
     let (status, detail, witness) = match faults.first() {
         None => (CheckStatus::Pass, format!("{checked}, all consistent"), None),

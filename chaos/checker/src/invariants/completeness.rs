@@ -11,7 +11,7 @@
 use std::collections::BTreeMap;
 use std::ops::Bound::{Excluded, Included, Unbounded};
 
-use reports::record::{NodeLog, Role};
+use record::{NodeLog, Role};
 
 use super::{Coverage, Invariant, Sample, Source, has_entry};
 

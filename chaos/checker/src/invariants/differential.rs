@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
-use reports::record::{CheckStatus, NodeLog, NodeSample, Role};
+use record::{CheckStatus, NodeLog, NodeSample, Role};
 
 use super::raft_model::{Cluster, FAULTS, Fault};
 use super::{BrokenInvariant, Invariants};

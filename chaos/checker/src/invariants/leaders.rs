@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use reports::record::Role;
+use record::Role;
 
 use super::{Coverage, Invariant, Sample, Source};
 

@@ -9,7 +9,7 @@
 
 use std::collections::{BTreeMap, HashMap};
 
-use reports::count;
+use record::format::count;
 
 use super::{Coverage, Invariant, Sample, Source};
 

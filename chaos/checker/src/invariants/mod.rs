@@ -34,7 +34,7 @@ mod tests;
 
 use std::fmt;
 
-use reports::record::{Check, CheckStatus, Nanos, NodeLog, NodeSample};
+use record::{Check, CheckStatus, Nanos, NodeLog, NodeSample};
 
 use self::applied::Applied;
 use self::completeness::Completeness;
@@ -210,7 +210,7 @@ impl<I: Invariant> Monitor for Monitored<I> {
         let (status, detail) = match (&self.violation, self.invariant.coverage()) {
             (Some(sentence), _) => (CheckStatus::Violation, sentence.clone()),
             (None, _) if samples < SAMPLES_MIN => {
-                let samples = reports::count(samples, "sample");
+                let samples = record::format::count(samples, "sample");
                 let detail = format!("only {samples} of nodes; at least {SAMPLES_MIN} are needed");
                 (CheckStatus::Inconclusive, detail)
             }

@@ -8,8 +8,8 @@
 
 use std::collections::HashMap;
 
-use reports::count;
-use reports::record::{Nanos, NodeSample, Role};
+use record::format::count;
+use record::{Nanos, NodeSample, Role};
 
 use super::{Coverage, Invariant, Sample, has_entry, seconds};
 

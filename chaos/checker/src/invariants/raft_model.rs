@@ -3,7 +3,7 @@
 
 use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
-use reports::record::{NodeLog, NodeSample, Role};
+use record::{NodeLog, NodeSample, Role};
 
 /// A step that the protocol forbids.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use reports::count;
+use record::format::count;
 
 use super::{Coverage, Invariant, Sample, Source};
 

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 
-use reports::record::{Change, EventKind, Function, Nanos, ScanAnswer, Witness};
+use record::{Change, EventKind, Function, Nanos, ScanAnswer, Witness};
 
 use super::{display_change, display_reported, node_at};
 use crate::history::{ABSENT, History, NOT_REPORTED, Operation, ValueId};

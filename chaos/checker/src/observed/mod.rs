@@ -15,7 +15,7 @@ mod watches;
 #[cfg(test)]
 mod tests;
 
-use reports::record::{Change, Check, CheckStatus, Nanos, Observation, Witness};
+use record::{Change, Check, CheckStatus, Nanos, Observation, Witness};
 
 use self::known::KnownChanges;
 use self::scans::Scans;

@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, HashMap};
 use std::ops::Bound;
 
-use reports::count;
-use reports::record::{Change, Check, Nanos, Observation, ScanAnswer, Witness};
+use record::format::count;
+use record::{Change, Check, Nanos, Observation, ScanAnswer, Witness};
 
 use super::known::{KnownChange, KnownChanges};
 use super::{display_change, display_reported, node_at, to_check};

@@ -2,8 +2,8 @@
 
 use std::collections::HashMap;
 
-use reports::count;
-use reports::record::{Check, CheckStatus, Observation, StampReply, StampedAnswer, Witness};
+use record::format::count;
+use record::{Check, CheckStatus, Observation, StampReply, StampedAnswer, Witness};
 
 use super::known::KnownChanges;
 use super::{node_at, to_check};
@@ -48,9 +48,7 @@ fn duplicates(known: &KnownChanges<'_>) -> Option<Box<Witness>> {
     let (number, first, second) = *known.duplicates.first()?;
     let (began, _) = known.history.both_ends(number as usize);
     let value = match &began.value {
-        reports::record::Value::One(text) | reports::record::Value::Pair(_, Some(text)) => {
-            Some(text.as_str())
-        }
+        record::Value::One(text) | record::Value::Pair(_, Some(text)) => Some(text.as_str()),
         _ => None,
     };
     let sentence = format!(

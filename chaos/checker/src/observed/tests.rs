@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::SeedableRng;
-use reports::record::{
+use record::{
     Change, Check, CheckStatus, Event, EventKind, Function, Nanos, Observation, ScanAnswer, StampReply,
     StampedAnswer, Value, WatchMessage,
 };

@@ -2,8 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use reports::count;
-use reports::record::{Change, Check, CheckStatus, Nanos, Observation, WatchMessage, Witness};
+use record::format::count;
+use record::{Change, Check, CheckStatus, Nanos, Observation, WatchMessage, Witness};
 
 use super::known::{KnownChange, KnownChanges};
 use super::{display_change, display_reported, node_at, to_check};

@@ -5,7 +5,7 @@ use std::collections::{BinaryHeap, HashMap};
 
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
-use reports::record::{Event, EventKind, Function, Value};
+use record::{Event, EventKind, Function, Value};
 
 /// The parameters of a simulation.
 #[derive(Clone, Copy)]

@@ -5,8 +5,9 @@
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 
-use crate::record::latest::{self, LATEST};
-use crate::record::{DEFAULT_RUNS_ROOT, RecordError, RunFolder};
+use record::latest::{self, LATEST};
+use record::{DEFAULT_RUNS_ROOT, RecordError, RunFolder};
+
 use crate::{printable, with_causes};
 
 #[cfg(test)]

@@ -5,11 +5,11 @@
 use std::fs;
 use std::os::unix::fs::symlink;
 
+use record::{MANIFEST_FILE, REPORT_FILE, SUITE_FILE, Suite};
 use serde_json::json;
 use tempfile::TempDir;
 
 use super::*;
-use crate::record::{MANIFEST_FILE, REPORT_FILE, SUITE_FILE, Suite};
 
 /// A working directory.
 struct Here(TempDir);

@@ -1,6 +1,6 @@
 //! Runs with few or no successful operations.
 
-use crate::record::Interval;
+use record::Interval;
 
 use super::*;
 

@@ -4,14 +4,14 @@
 
 use std::collections::BTreeSet;
 
-use crate::record::statistic::{STATISTICS, Source};
-use crate::record::{
-    Counts, HostInfo, Load, LoadVerdict, LoopKind, Machine, Manifest, Measure, NodeInfo, OperationLoad,
-    Percentiles, ProcessRole, Run, RunKind, ThresholdUnit,
-};
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::SeedableRng;
 use rand_distr::{Distribution, StandardNormal};
+use record::statistic::{STATISTICS, Source};
+use record::{
+    Counts, HostInfo, Load, LoadVerdict, LoopKind, Machine, Manifest, Measure, NodeInfo, OperationLoad,
+    Percentiles, ProcessRole, Run, RunKind, ThresholdUnit,
+};
 use serde_json::{Value, json};
 
 use super::*;
@@ -300,7 +300,7 @@ fn run() -> Run {
             },
             total: Some(total),
             client_cpu: Some(1_000_000_000),
-            phases: vec![crate::record::LoadPhase {
+            phases: vec![record::LoadPhase {
                 name: "steady".into(),
                 start: 2_000_000_000,
                 end: 12_000_000_000,
@@ -321,12 +321,12 @@ fn a_trial_is_built_from_the_record() {
     assert_eq!(trial.metrics[&Metric::ClientCpu], 20_000.0);
     assert!(trial.warnings.is_empty(), "{:?}", trial.warnings);
 
-    let process = |role, cpu_us_per_ok| crate::record::ProcessUse {
+    let process = |role, cpu_us_per_ok| record::ProcessUse {
         role,
         cpu_us_per_ok,
         ..Default::default()
     };
-    let mut resources = crate::record::Resources {
+    let mut resources = record::Resources {
         processes: vec![
             process(ProcessRole::Client, Some(20.0)),
             process(ProcessRole::Server, Some(4.5)),

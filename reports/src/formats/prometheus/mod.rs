@@ -11,14 +11,14 @@ mod labels;
 use std::io::Write;
 
 use hdrhistogram::Histogram;
+use record::hlog::IntervalLog;
+use record::statistic::{self, Output, Point};
+use record::statistics::QUANTILE_SCALE;
+use record::{Counts, Load, Nanos, Tag, ThresholdUnit};
 
 pub use labels::{LabelError, Labels, RESERVED};
 
 use super::{FinishedRun, Format, FormatError};
-use crate::hlog::IntervalLog;
-use crate::record::statistic::{self, Output, Point};
-use crate::record::{Counts, Load, Nanos, Tag, ThresholdUnit};
-use crate::statistics::QUANTILE_SCALE;
 use crate::view::{Tone, load_headline};
 
 /// Prometheus text format.

@@ -7,10 +7,9 @@
 use std::time::Duration;
 
 use quick_junit::{NonSuccessKind, Report, SerializeError, TestCase, TestCaseStatus, TestSuite};
+use record::{Outcome, Suite, SuiteRun, format};
 
 use super::{reason, word};
-use crate::format;
-use crate::record::{Outcome, Suite, SuiteRun};
 
 /// The XML could not be written.
 #[derive(Debug, thiserror::Error)]

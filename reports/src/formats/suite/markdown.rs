@@ -1,8 +1,8 @@
 //! Results of a suite as Markdown, for a GitHub job summary.
 
+use record::{Finding, Suite, SuiteRun, format};
+
 use super::{LEGEND, MEASURES, cells, headline, listed, not_passed, passed, reason, word};
-use crate::format;
-use crate::record::{Finding, Suite, SuiteRun};
 
 /// Maximum number of listed runs that did not pass.
 const RUNS_MAX: usize = 50;

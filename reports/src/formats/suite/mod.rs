@@ -11,8 +11,8 @@ pub use markdown::{SUMMARY_BYTES_MAX, markdown, markdown_within};
 pub(super) use markdown::{escaped, one_line};
 pub use table::{COLUMNS_MAX, faults, table};
 
-use crate::format;
-use crate::record::{Median, Outcome, Recoveries, ScenarioRuns, Suite, SuiteRun};
+use record::{Median, Outcome, Recoveries, ScenarioRuns, Suite, SuiteRun, format};
+
 use crate::view::{ALLOWED_ANOMALY, shortened};
 
 /// Titles of the recovery columns, in the order of [`cells`].

@@ -1,8 +1,8 @@
 //! Results of a suite on a terminal, one line per scenario.
 
+use record::{ScenarioRuns, Suite, SuiteRun, format};
+
 use super::{LEGEND, MEASURES, cells, headline, listed, not_passed, passed, reason, word};
-use crate::format;
-use crate::record::{ScenarioRuns, Suite, SuiteRun};
 
 /// Maximum width of the table. Scenario names are truncated to fit.
 pub const COLUMNS_MAX: usize = 100;

@@ -5,9 +5,9 @@
 use std::path::PathBuf;
 
 use quick_junit::{Report, TestCaseStatus};
+use record::{FaultRuns, Finding, ScenarioRuns, SuiteRun};
 
 use super::*;
-use crate::record::{FaultRuns, Finding, ScenarioRuns, SuiteRun};
 
 const MS: u64 = 1_000_000;
 

@@ -1,11 +1,11 @@
 //! The summary that fits a glance: the verdict, the numbers that matter most, and everything that qualifies them.
 
+use record::statistic::{self, Output, Point};
+use record::{FaultWindow, Nanos, Percentiles, Run, RunKind, format};
+
 use super::{
     add_notes, effective_size_without_interval, joined, p99_with_failures, rates, rerun_command, verdict,
 };
-use crate::format;
-use crate::record::statistic::{self, Output, Point};
-use crate::record::{FaultWindow, Nanos, Percentiles, Run, RunKind};
 use crate::view::{self, JudgedRun, Traffic};
 
 /// A run has fewer notes, unless its record contradicts itself.

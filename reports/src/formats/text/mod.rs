@@ -9,17 +9,16 @@ mod verdict;
 
 use std::io::{self, Write};
 
+use record::statistic::{self, Output, Point};
+use record::statistics::QUANTILE_SCALE;
+use record::{
+    Check, CheckStatus, FaultWindow, Measure, Operation, OperationLoad, Percentiles, ProcessRole, Run,
+    RunKind, Suite, format,
+};
 use serde_json::{Value, json};
 
 use super::suite::{faults, table};
 use super::{FinishedRun, Format, FormatError};
-use crate::format;
-use crate::record::statistic::{self, Output, Point};
-use crate::record::{
-    Check, CheckStatus, FaultWindow, Measure, Operation, OperationLoad, Percentiles, ProcessRole, Run,
-    RunKind, Suite,
-};
-use crate::statistics::QUANTILE_SCALE;
 use crate::view::{self, JudgedRun, Opening, Traffic};
 
 pub use brief::brief_summary;

@@ -1,6 +1,7 @@
 //! The verdict on a terminal: its headline, one proof, its cause, and what the store promises.
 
-use crate::format;
+use record::format;
+
 use crate::view::{Finding, Opening, PROOF_COLUMNS, claim, is_number_in_proof, proof_rows};
 
 /// Below the text after a label.

@@ -30,7 +30,7 @@ pub enum ReadError {
     #[error(
         "no events in the {} of {file}; supported are history.jsonl, Jepsen's history.edn, history.txt and logs, \
         and porcupine's key-value text",
-        reports::count(lines, "line")
+        record::format::count(lines, "line")
     )]
     NoEvents {
         /// The path as given.

@@ -6,7 +6,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use reports::text_file::Utf8Reader;
+use record::text_file::Utf8Reader;
 
 /// The size of a read. A chunk with a longer line takes several.
 const CHUNK_BYTES: usize = 256 * 1024;

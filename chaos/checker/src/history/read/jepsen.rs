@@ -16,7 +16,7 @@
 use std::borrow::Cow;
 use std::collections::HashMap;
 
-use reports::record::{EventKind, Nanos};
+use record::{EventKind, Nanos};
 
 use super::edn::{Form, Forms, Kind};
 use super::error::ParseError;

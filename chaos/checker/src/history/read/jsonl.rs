@@ -1,4 +1,4 @@
-//! Parses `history.jsonl`: one event per line, as [`reports::record::Event`] is serialised.
+//! Parses `history.jsonl`: one event per line, as [`record::Event`] is serialised.
 //!
 //! The faster parser in `scan` handles lines in exactly that form. This one uses `serde_json` and handles all other lines, for example
 //! with fields in another order, whitespace, escapes or unknown fields. Both return the same result for the same line.
@@ -179,7 +179,7 @@ fn side(part: Option<&RawValue>) -> Result<Option<Cow<'_, str>>, &'static str> {
 #[allow(clippy::unwrap_used)]
 mod tests {
     use proptest::prelude::*;
-    use reports::record::{self, Event, EventKind};
+    use record::{Event, EventKind};
 
     use super::super::scan::scan;
     use super::*;

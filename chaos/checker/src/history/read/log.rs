@@ -10,7 +10,7 @@
 //! Columns are separated by tabs or spaces. An error or a `:hint` may follow the value. The hint is the etcd revision of the write, or
 //! of the write that a read observed, and becomes the index of the event. The order of lines is the clock.
 
-use reports::record::EventKind;
+use record::EventKind;
 
 use super::edn::{Forms, Kind};
 use super::error::ParseError;

@@ -31,8 +31,8 @@ use std::borrow::Cow;
 use std::io::ErrorKind;
 use std::path::Path;
 
-use reports::record::{EventKind, Nanos};
-use reports::text_file::INVALID_TEXT;
+use record::text_file::INVALID_TEXT;
+use record::{EventKind, Nanos};
 
 use super::{Event, Function, Value, scalar};
 use collect::Collector;

@@ -6,7 +6,7 @@
 use std::borrow::Cow;
 use std::num::NonZeroU64;
 
-use reports::record::{EventKind, Nanos};
+use record::{EventKind, Nanos};
 
 use crate::history::{Event, Function, NONE, Value, scalar};
 

@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use reports::count;
+use record::format::count;
 
 use super::Format;
 

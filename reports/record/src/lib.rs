@@ -1,0 +1,32 @@
+//! Internal: what all packages of Whitewater share. Its items may change in any version; `reports` re-exports the supported ones.
+//!
+//! The types at the top are the record of a run: [`Event`]s of a history, [`Observation`]s, the [`Timeline`], the [`Verdict`], and the
+//! other files of a [`RunFolder`]. Beside them are interval logs ([`hlog`]), [`percentiles`] and [`statistics`], and helpers for text:
+//! [`mod@format`] for numbers, [`text_file`] for what users write, [`OutputFile`] for what commands write.
+//!
+//! This crate has no network access and no async code.
+
+mod causes;
+mod compat;
+pub mod format;
+mod history;
+pub mod hlog;
+mod observation;
+mod output_file;
+pub mod percentiles;
+mod run_folder;
+pub mod statistics;
+pub mod text_file;
+mod timeline;
+mod verdict;
+
+pub use causes::with_causes;
+pub use history::{Event, EventKind, Function, MISMATCH, Value};
+pub use observation::{Change, Observation, ScanAnswer, StampReply, StampedAnswer, WatchMessage};
+pub use output_file::OutputFile;
+pub use run_folder::*;
+pub use timeline::{Evidence, FaultWindow, Halt, NodeLog, NodeSample, Phase, Recovery, Role, Timeline};
+pub use verdict::{Check, CheckStatus, Outcome, Verdict, Witness};
+
+/// Nanoseconds since the start of the run.
+pub type Nanos = u64;

@@ -1,0 +1,169 @@
+//! What the checks of a history found, as data: the key `anomalies` of `verdict.json`.
+
+use serde::{Deserialize, Serialize};
+
+use super::folder::{read_document, write_document};
+use super::{RecordError, RunFolder, VERDICT_FILE};
+use crate::format::{grouped, plural};
+use crate::{CheckStatus, Outcome, Verdict, Witness};
+
+/// One kind of anomaly in a history.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Anomaly {
+    /// What happened.
+    pub kind: AnomalyKind,
+    /// How often it is proved; what is counted depends on the kind.
+    pub count: u64,
+    /// Among how many.
+    pub of: u64,
+    /// How many of them the manual of the store allows in this run.
+    pub excused: u64,
+    /// Whether it leaves the exit code at 0: the manual allows all of them, and the user demands no more.
+    pub allowed: bool,
+    /// The checks that fail because of it.
+    pub checks: Vec<String>,
+    /// The proof of one of them.
+    pub witness: Option<Witness>,
+    /// The event of the run that explains the excused ones, if they need one.
+    pub cause: Option<String>,
+    /// What the store promises, or what its manual allows.
+    pub promise: Option<Citation>,
+    /// The check of the scenario, or the flag, that forbids what the manual allows.
+    pub demand: Option<String>,
+}
+
+/// Kinds of anomalies.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+#[non_exhaustive]
+pub enum AnomalyKind {
+    /// The final reads lack acknowledged writes.
+    LostWrites,
+    /// Reads missed acknowledged writes that were lost. The final reads do not show that, because the keys were written again.
+    ReadsOfLostWrites,
+    /// Writes got an index that is not above that of a write which was acknowledged before they began.
+    WriteOrder,
+    /// The indexes in the responses contradict what clients saw in another way.
+    IndexOrder,
+    /// Compare-and-swaps replaced a value that another one had replaced too.
+    LostUpdates,
+    /// Reads returned a value that was overwritten before they began.
+    StaleReads,
+    /// Reads returned an older value than an earlier read at the same node.
+    NonMonotonicReads,
+    /// Reads returned a value that no write can have stored by then.
+    ImpossibleReads,
+    /// No order of the operations explains their responses. Also stands for kinds of later versions.
+    #[serde(other)]
+    NotLinearizable,
+}
+
+/// A statement of a manual.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Citation {
+    /// What it says, as a sentence without a full stop.
+    pub words: String,
+    /// The address of the page, or the path of a file.
+    pub source: String,
+}
+
+impl Citation {
+    /// What `source` says.
+    pub fn new(words: &str, source: &str) -> Citation {
+        Citation {
+            words: words.to_owned(),
+            source: source.to_owned(),
+        }
+    }
+}
+
+impl Anomaly {
+    /// An anomaly that nothing excuses, `count` times among `of`.
+    pub fn new(kind: AnomalyKind, (count, of): (u64, u64), witness: Option<Witness>) -> Anomaly {
+        Anomaly {
+            kind,
+            count,
+            of,
+            excused: 0,
+            allowed: false,
+            checks: Vec::new(),
+            witness,
+            cause: None,
+            promise: None,
+            demand: None,
+        }
+    }
+
+    /// What happened and how often, in at most 100 characters.
+    pub fn headline(&self) -> String {
+        let some = |noun: &str| format!("{} of {}", grouped(self.count), plural(self.of, noun));
+        match self.kind {
+            AnomalyKind::LostWrites => some("acknowledged write") + " lost",
+            AnomalyKind::ReadsOfLostWrites => {
+                format!("acknowledged writes lost: {} missed them", some("read"))
+            }
+            AnomalyKind::WriteOrder => some("write") + " got an index that the store had passed already",
+            AnomalyKind::LostUpdates => format!(
+                "{} in {}",
+                plural(self.count, "lost update"),
+                plural(self.of, "acknowledged compare-and-swap")
+            ),
+            AnomalyKind::IndexOrder => "the indexes in the responses contradict what clients saw".to_owned(),
+            AnomalyKind::StaleReads => some("read") + " returned a stale value",
+            AnomalyKind::NonMonotonicReads => {
+                some("read") + " returned an older value than an earlier read at that node"
+            }
+            AnomalyKind::ImpossibleReads => some("read") + " returned a value that had not been written",
+            AnomalyKind::NotLinearizable => format!(
+                "the history of {} is not linearizable",
+                plural(self.of, "operation")
+            ),
+        }
+    }
+}
+
+#[derive(Serialize)]
+struct Document<'a> {
+    #[serde(flatten)]
+    verdict: &'a Verdict,
+    allowed_anomaly: bool,
+    anomalies: &'a [Anomaly],
+}
+
+#[derive(Deserialize)]
+struct Anomalies {
+    #[serde(default)]
+    anomalies: Vec<Anomaly>,
+}
+
+impl Verdict {
+    /// Whether the outcome is [`Outcome::Pass`] only because the manual of the store allows what was found.
+    pub fn is_allowed_anomaly(&self) -> bool {
+        let mut checks = self.checks.iter();
+        self.outcome == Outcome::Pass && checks.any(|check| check.status == CheckStatus::NotPromised)
+    }
+
+    /// The content of `verdict.json`.
+    pub fn document<'a>(&'a self, anomalies: &'a [Anomaly]) -> impl Serialize + 'a {
+        Document {
+            verdict: self,
+            allowed_anomaly: self.is_allowed_anomaly(),
+            anomalies,
+        }
+    }
+}
+
+impl RunFolder {
+    /// Writes `verdict.json`, with the anomalies behind the verdict.
+    pub fn write_verdict_with(&self, verdict: &Verdict, anomalies: &[Anomaly]) -> Result<(), RecordError> {
+        write_document(&self.file(VERDICT_FILE), &verdict.document(anomalies))
+    }
+
+    /// Reads the anomalies in `verdict.json`. Those of version 0.1.0 have none.
+    pub fn read_anomalies(&self) -> Result<Vec<Anomaly>, RecordError> {
+        let read: Option<Anomalies> = read_document(&self.file(VERDICT_FILE))?;
+        Ok(read.map(|read| read.anomalies).unwrap_or_default())
+    }
+}

@@ -1,0 +1,335 @@
+//! The run folder on disk.
+//!
+//! Documents are written atomically (temporary file in the same folder, synced, renamed). A run never overwrites another.
+//! A document with a newer schema is refused before it is parsed; unknown fields are ignored. This module reads no clock:
+//! the time in a folder's name is an argument.
+
+use std::fs;
+use std::io;
+use std::path::{Path, PathBuf};
+
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+
+use super::error::io_error;
+use super::messages::{MESSAGES_FILE, Messages};
+use super::{
+    History, HistoryReader, HistoryWriter, LineReader, LineWriter, Lines, Load, Manifest, RecordError,
+    SCHEMA_VERSION, rfc3339,
+};
+use crate::output_file::OutputFile;
+use crate::{Observation, Timeline, Verdict};
+
+/// Default folder for runs, relative to the working directory.
+pub const DEFAULT_RUNS_ROOT: &str = "target/runs";
+
+/// Name of the manifest in a run folder.
+pub const MANIFEST_FILE: &str = "manifest.json";
+/// Name of the history in a run folder.
+pub const HISTORY_FILE: &str = "history.jsonl";
+/// Name of the observations in a run folder.
+pub const OBSERVATIONS_FILE: &str = "observations.jsonl";
+/// Name of the histogram log in a run folder.
+pub const LATENCY_FILE: &str = "latency.hlog";
+/// Name of the load numbers in a run folder.
+pub const LOAD_FILE: &str = "load.json";
+/// Name of the timeline in a run folder.
+pub const TIMELINE_FILE: &str = "timeline.json";
+/// Name of the verdict in a run folder.
+pub const VERDICT_FILE: &str = "verdict.json";
+/// Name of the page in a run folder.
+pub const REPORT_FILE: &str = "report.html";
+
+/// A folder with any of these files is a run.
+pub(super) const RUN_FILES: [&str; 5] = [
+    MANIFEST_FILE,
+    HISTORY_FILE,
+    LOAD_FILE,
+    TIMELINE_FILE,
+    VERDICT_FILE,
+];
+
+/// Maximum number of runs with the same name within one second.
+const SAME_SECOND_MAX: u32 = 1000;
+
+/// The folder of one run.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct RunFolder {
+    path: PathBuf,
+}
+
+impl RunFolder {
+    /// Creates the folder (and its parents) for a new run. An existing folder must be empty.
+    pub fn create(path: impl Into<PathBuf>) -> Result<RunFolder, RecordError> {
+        let path = path.into();
+        fs::create_dir_all(&path).map_err(io_error("create the folder", &path))?;
+        let mut entries = fs::read_dir(&path).map_err(io_error("list", &path))?;
+        if entries.next().is_some() {
+            return Err(RecordError::NotEmpty { path });
+        }
+        Ok(RunFolder { path })
+    }
+
+    /// Opens the folder of an existing run, which may be incomplete.
+    pub fn open(path: impl Into<PathBuf>) -> Result<RunFolder, RecordError> {
+        let path = path.into();
+        match fs::metadata(&path) {
+            Err(error) if error.kind() != io::ErrorKind::NotFound => {
+                return Err(io_error("open", &path)(error));
+            }
+            _ => {}
+        }
+        if !RUN_FILES.iter().any(|name| path.join(name).is_file()) {
+            return Err(RecordError::NotARun { path });
+        }
+        let folder = RunFolder { path };
+        // The other files have no version of their own.
+        folder.check_schema(MANIFEST_FILE)?;
+        Ok(folder)
+    }
+
+    /// Path of the folder.
+    pub fn path(&self) -> &Path {
+        &self.path
+    }
+
+    /// Name of the folder.
+    pub fn name(&self) -> String {
+        // `.` has no file name until it is resolved.
+        let path = self.path.canonicalize().unwrap_or_else(|_| self.path.clone());
+        path.file_name()
+            .map_or_else(|| "run".into(), |name| name.to_string_lossy().into_owned())
+    }
+
+    /// Path of a file in the folder.
+    pub fn file(&self, name: &str) -> PathBuf {
+        self.path.join(name)
+    }
+
+    /// Folder for a node's data and log; not created here.
+    pub fn node_dir(&self, id: &str) -> PathBuf {
+        self.path.join("nodes").join(file_name(id))
+    }
+
+    /// Writes `manifest.json`.
+    pub fn write_manifest(&self, manifest: &Manifest) -> Result<(), RecordError> {
+        self.write_json(MANIFEST_FILE, manifest)
+    }
+
+    /// Reads `manifest.json`, if there is one.
+    pub fn read_manifest(&self) -> Result<Option<Manifest>, RecordError> {
+        self.read_json(MANIFEST_FILE)
+    }
+
+    /// Writes `load.json`.
+    pub fn write_load(&self, load: &Load) -> Result<(), RecordError> {
+        self.write_json(LOAD_FILE, load)
+    }
+
+    /// Reads `load.json`, if there is one.
+    pub fn read_load(&self) -> Result<Option<Load>, RecordError> {
+        self.read_json(LOAD_FILE)
+    }
+
+    /// Writes `timeline.json`.
+    pub fn write_timeline(&self, timeline: &Timeline) -> Result<(), RecordError> {
+        self.write_json(TIMELINE_FILE, timeline)
+    }
+
+    /// Reads `timeline.json`, if there is one.
+    pub fn read_timeline(&self) -> Result<Option<Timeline>, RecordError> {
+        self.read_json(TIMELINE_FILE)
+    }
+
+    /// Writes `verdict.json`.
+    pub fn write_verdict(&self, verdict: &Verdict) -> Result<(), RecordError> {
+        self.write_json(VERDICT_FILE, verdict)
+    }
+
+    /// Reads `verdict.json`, if there is one.
+    pub fn read_verdict(&self) -> Result<Option<Verdict>, RecordError> {
+        self.read_json(VERDICT_FILE)
+    }
+
+    /// Writes `messages.json`.
+    pub fn write_messages(&self, messages: &Messages) -> Result<(), RecordError> {
+        self.write_json(MESSAGES_FILE, messages)
+    }
+
+    /// Reads `messages.json`, if there is one.
+    pub fn read_messages(&self) -> Result<Option<Messages>, RecordError> {
+        self.read_json(MESSAGES_FILE)
+    }
+
+    /// Creates `history.jsonl`, which must not exist.
+    pub fn history_writer(&self) -> Result<HistoryWriter, RecordError> {
+        HistoryWriter::create(&self.file(HISTORY_FILE))
+    }
+
+    /// Reads `history.jsonl` event by event, if there is one.
+    pub fn history_reader(&self) -> Result<Option<HistoryReader>, RecordError> {
+        let path = self.file(HISTORY_FILE);
+        if path.is_file() {
+            HistoryReader::open(&path).map(Some)
+        } else {
+            Ok(None)
+        }
+    }
+
+    /// Reads the whole of `history.jsonl`, if there is one.
+    pub fn read_history(&self) -> Result<Option<History>, RecordError> {
+        self.history_reader()?.map(HistoryReader::read_all).transpose()
+    }
+
+    /// Creates `observations.jsonl`, which must not exist.
+    pub fn observation_writer(&self) -> Result<LineWriter<Observation>, RecordError> {
+        LineWriter::create(&self.file(OBSERVATIONS_FILE))
+    }
+
+    /// Reads the whole of `observations.jsonl`, if there is one.
+    pub fn read_observations(&self) -> Result<Option<Lines<Observation>>, RecordError> {
+        let path = self.file(OBSERVATIONS_FILE);
+        match path.is_file() {
+            true => LineReader::open(&path)?.read_all().map(Some),
+            false => Ok(None),
+        }
+    }
+
+    /// Writes a file atomically, even if the machine crashes.
+    pub fn write_file(&self, name: &str, content: &[u8]) -> Result<PathBuf, RecordError> {
+        let path = self.file(name);
+        write_atomically(&path, content)?;
+        Ok(path)
+    }
+
+    fn write_json<T: Serialize>(&self, name: &str, value: &T) -> Result<(), RecordError> {
+        write_document(&self.file(name), value)
+    }
+
+    fn read_json<T: DeserializeOwned>(&self, name: &str) -> Result<Option<T>, RecordError> {
+        read_document(&self.file(name))
+    }
+
+    fn check_schema(&self, name: &str) -> Result<(), RecordError> {
+        let path = self.file(name);
+        match read_optional(&path)? {
+            Some(text) => check_schema_text(&path, &text),
+            None => Ok(()),
+        }
+    }
+}
+
+/// Writes a JSON document atomically.
+pub(super) fn write_document<T: Serialize>(path: &Path, value: &T) -> Result<(), RecordError> {
+    let mut text = serde_json::to_vec_pretty(value).map_err(|source| RecordError::Malformed {
+        path: path.to_owned(),
+        source,
+    })?;
+    text.push(b'\n');
+    write_atomically(path, &text)
+}
+
+/// Reads a JSON document; `None` if it does not exist. A newer schema is an error.
+pub(super) fn read_document<T: DeserializeOwned>(path: &Path) -> Result<Option<T>, RecordError> {
+    let Some(text) = read_optional(path)? else {
+        return Ok(None);
+    };
+    check_schema_text(path, &text)?;
+    serde_json::from_slice(&text)
+        .map(Some)
+        .map_err(|source| RecordError::Malformed {
+            path: path.to_owned(),
+            source,
+        })
+}
+
+fn read_optional(path: &Path) -> Result<Option<Vec<u8>>, RecordError> {
+    match fs::read(path) {
+        Ok(text) => Ok(Some(text)),
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
+        Err(error) => Err(io_error("read", path)(error)),
+    }
+}
+
+/// Creates a new folder `<root>/<name>-<YYYYMMDDTHHMMSS>` (UTC) for [`RunFolder::create`]. Further ones within the same
+/// second get `-2` and so on, which is safe with concurrent processes.
+pub fn default_run_path(root: &Path, name: &str, unix_time_ms: u64) -> Result<PathBuf, RecordError> {
+    fs::create_dir_all(root).map_err(io_error("create the folder", root))?;
+    let timestamp: String = rfc3339(unix_time_ms)
+        .chars()
+        .take_while(|c| *c != 'Z')
+        .filter(|c| !matches!(c, '-' | ':'))
+        .collect();
+    let base = format!("{}-{timestamp}", file_name(name));
+    for n in 1..=SAME_SECOND_MAX {
+        let path = root.join(if n == 1 {
+            base.clone()
+        } else {
+            format!("{base}-{n}")
+        });
+        match fs::create_dir(&path) {
+            Ok(()) => return Ok(path),
+            Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {}
+            Err(error) => return Err(io_error("create the folder", &path)(error)),
+        }
+    }
+    Err(RecordError::NotEmpty {
+        path: root.join(base),
+    })
+}
+
+/// Serializes a path as text; invalid UTF-8 is replaced.
+pub(super) fn as_text<S: serde::Serializer>(path: &Path, serializer: S) -> Result<S::Ok, S::Error> {
+    serializer.serialize_str(&path.to_string_lossy())
+}
+
+/// A safe file name: no path separators, and nothing that a shell would need quoted.
+fn file_name(name: &str) -> String {
+    let clean: String = name
+        .chars()
+        .map(|c| {
+            if c.is_ascii_alphanumeric() || matches!(c, '-' | '_' | '.') {
+                c
+            } else {
+                '-'
+            }
+        })
+        .collect();
+    let clean = clean.trim_start_matches(['.', '-']);
+    if clean.is_empty() {
+        "run".into()
+    } else {
+        clean.chars().take(100).collect()
+    }
+}
+
+#[derive(Deserialize)]
+struct Header {
+    schema: Option<u64>,
+    tool_version: Option<String>,
+    kind: Option<serde_json::Value>,
+}
+
+fn check_schema_text(path: &Path, text: &[u8]) -> Result<(), RecordError> {
+    // Other content fails later, with a better message.
+    let Ok(header) = serde_json::from_slice::<Header>(text) else {
+        return Ok(());
+    };
+    match header.schema {
+        Some(found) if found > u64::from(SCHEMA_VERSION) => Err(RecordError::FutureSchema {
+            path: path.to_owned(),
+            found,
+            tool: match header.kind.as_ref().and_then(|k| k.as_str()) {
+                Some("chaos" | "suite") => "chaos` and `reports".into(),
+                Some("load") => "loadgen` and `reports".into(),
+                _ => "reports".into(),
+            },
+            writer_version: header.tool_version,
+        }),
+        _ => Ok(()),
+    }
+}
+
+fn write_atomically(path: &Path, content: &[u8]) -> Result<(), RecordError> {
+    OutputFile::write(path, content).map_err(io_error("write", path))
+}

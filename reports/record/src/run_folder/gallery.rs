@@ -1,0 +1,99 @@
+//! The results of `chaos run --gallery`: what is publicly known about stores, and whether it showed.
+
+use std::collections::BTreeMap;
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use crate::Outcome;
+
+/// File name in the folder of a gallery.
+pub const GALLERY_FILE: &str = "gallery.json";
+/// File name of its page.
+pub const GALLERY_PAGE: &str = "gallery.html";
+
+/// All results.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
+pub struct Gallery {
+    /// Start time, RFC 3339 in UTC.
+    pub started_at: String,
+    /// The results, two for each known problem: with the settings that show it, and with those that prevent it.
+    pub cells: Vec<GalleryCell>,
+}
+
+/// The runs of one scenario.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
+pub struct GalleryCell {
+    /// Name of the scenario.
+    pub scenario: String,
+    /// What happens in it.
+    pub about: String,
+    /// The store.
+    pub store: String,
+    /// Its version; absent if it is not installed.
+    pub version: Option<String>,
+    /// Its settings, by name.
+    pub with: BTreeMap<String, String>,
+    /// The words of the manual that allow what was found, and where they stand; absent for a violation, and if nothing was found.
+    pub documented: Option<String>,
+    /// The check that finds the problem.
+    pub check: String,
+    /// Whether the problem should show.
+    pub expected: bool,
+    /// Number of runs with a result.
+    pub runs: u32,
+    /// Number of runs that found it.
+    pub found: u32,
+    /// Median time from the start of the load to the first proof, in seconds.
+    pub seconds: Option<f64>,
+    /// What was found first, in one sentence.
+    pub sentence: Option<String>,
+    /// The command that repeats the first run.
+    pub command: Vec<String>,
+    /// Folder of the first run, relative to that of the gallery.
+    pub folder: String,
+    /// Why there is no result, such as the command that installs the store.
+    pub missing: Option<String>,
+}
+
+impl GalleryCell {
+    /// The verdict of what was found, in lower case; `None` if nothing was.
+    pub fn verdict(&self) -> Option<&'static str> {
+        (self.found > 0).then_some(match (&self.documented, self.check.as_str()) {
+            (Some(_), _) => "allowed anomaly",
+            (None, "converges" | "recovers_within") => Outcome::Liveness.name(),
+            (None, _) => Outcome::Violation.name(),
+        })
+    }
+
+    /// Whether at least nine of ten runs showed an expected problem, or none showed an unexpected one; `None` without runs.
+    pub fn is_as_expected(&self) -> Option<bool> {
+        (self.runs > 0).then_some(match self.expected {
+            true => self.found * 10 >= self.runs * 9,
+            false => self.found == 0,
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn nine_of_ten_runs_show_a_problem_and_one_disproves_its_cure() {
+        let cell = |expected, runs, found| {
+            let cell = GalleryCell {
+                expected,
+                runs,
+                found,
+                ..GalleryCell::default()
+            };
+            cell.is_as_expected()
+        };
+        assert_eq!(cell(true, 0, 0), None);
+        assert_eq!(cell(true, 10, 9), Some(true));
+        assert_eq!(cell(true, 10, 8), Some(false));
+        assert_eq!(cell(false, 10, 0), Some(true));
+        assert_eq!(cell(false, 10, 1), Some(false));
+    }
+}

@@ -1,0 +1,128 @@
+//! `manifest.json`: who ran what, where.
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use crate::Nanos;
+
+/// Command, machine and configuration of a run.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
+pub struct Manifest {
+    /// [`super::SCHEMA_VERSION`] of the writer.
+    pub schema: u32,
+    /// Kind of the run.
+    pub kind: RunKind,
+    /// Name of the run or scenario.
+    pub name: String,
+    /// Purpose of the run, in one sentence; may be empty.
+    pub about: String,
+    /// Wall-clock start, RFC 3339 in UTC.
+    pub started_at: String,
+    /// Duration of the load in nanoseconds.
+    pub duration: Nanos,
+    /// Random seed.
+    pub seed: u64,
+    /// The command that repeats the run, seed included.
+    pub command: Vec<String>,
+    /// Version of the tool that ran it.
+    pub tool_version: String,
+    /// Git commit of the working tree it ran in, with `-dirty` where it had changes; absent outside a checkout.
+    pub commit: Option<String>,
+    /// SHA-256 of the executable, in hex.
+    pub binary_sha256: Option<String>,
+    /// The machine that it ran on.
+    pub machine: Machine,
+    /// The nodes under test.
+    pub nodes: Vec<NodeInfo>,
+    /// The whole resolved configuration (scenario or load options), as the tool understood it.
+    pub configuration: serde_json::Value,
+    /// Whether the run was interrupted, so that its record is incomplete.
+    pub partial: bool,
+}
+
+impl Manifest {
+    /// Whether somebody else had started the nodes before the run. They go on after it.
+    pub fn nodes_ran_before(&self) -> bool {
+        self.configuration["cluster"]["runs_already"] == true
+    }
+
+    /// Records that somebody else had started the nodes before the run, as one of the settings of their cluster.
+    pub fn set_nodes_ran_before(&mut self) {
+        self.configuration["cluster"]["runs_already"] = true.into();
+    }
+}
+
+/// Kinds of runs.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "lowercase")]
+pub enum RunKind {
+    /// `loadgen run`.
+    Load,
+    /// `chaos run`.
+    Chaos,
+}
+
+/// The machine that made the load, and on which local nodes ran. Values that could not be read are absent.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
+pub struct Machine {
+    /// Kernel and release.
+    pub os: Option<String>,
+    /// Processor model.
+    pub cpu: Option<String>,
+    /// Logical processors that this process may use.
+    pub cores: Option<u32>,
+    /// Memory in bytes.
+    pub memory_bytes: Option<u64>,
+    /// Load average over one minute when the run began.
+    pub load_average: Option<f64>,
+    /// Median latency of `fdatasync` after a 4 KiB write, in nanoseconds, on the disk of local nodes, or else of the run
+    /// folder.
+    pub fsync_p50: Option<Nanos>,
+    /// 99th percentile of the same.
+    pub fsync_p99: Option<Nanos>,
+    /// The hosts of the nodes, in their order, if those did not run on this machine.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub hosts: Vec<HostInfo>,
+}
+
+/// Another machine, or a container, on which a node ran. Values that are unknown are absent.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct HostInfo {
+    /// Name by which it was reached.
+    pub name: String,
+    /// Time between an order to it and the reply, in nanoseconds.
+    pub round_trip: Nanos,
+    /// How far its clock was ahead of the one of the machine that made the load, in milliseconds; negative if it was
+    /// behind.
+    pub clock_offset_ms: i64,
+    /// Kernel and release.
+    pub os: Option<String>,
+    /// Logical processors.
+    pub cores: Option<u32>,
+}
+
+/// One node under test.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct NodeInfo {
+    /// Id, for example `n1`; the endpoint if the node did not report one.
+    pub id: String,
+    /// Address that clients used.
+    pub endpoint: String,
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used)]
+
+    use super::*;
+
+    #[test]
+    fn a_machine_without_hosts_is_written_as_before_there_were_any() {
+        let machine = serde_json::to_value(Machine::default()).unwrap();
+        assert_eq!(machine.get("hosts"), None);
+        assert_eq!(
+            serde_json::from_value::<Machine>(machine).unwrap(),
+            Machine::default()
+        );
+    }
+}

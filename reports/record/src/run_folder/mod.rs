@@ -1,0 +1,54 @@
+//! The run folder: the files that every load or chaos run writes. The documentation of `reports::record` lists them.
+
+mod anomaly;
+mod digest;
+mod error;
+mod folder;
+mod gallery;
+mod identity;
+mod journal;
+pub mod latest;
+mod load;
+mod manifest;
+mod messages;
+mod mutants;
+mod operation;
+mod points;
+mod probe;
+mod resources;
+mod run;
+pub mod statistic;
+mod suite;
+mod tag;
+mod threshold;
+
+pub use anomaly::{Anomaly, AnomalyKind, Citation};
+pub use digest::HistoryDigest;
+pub use error::{RecordError, io_error};
+pub use folder::{
+    DEFAULT_RUNS_ROOT, HISTORY_FILE, LATENCY_FILE, LOAD_FILE, MANIFEST_FILE, OBSERVATIONS_FILE, REPORT_FILE,
+    RunFolder, TIMELINE_FILE, VERDICT_FILE, default_run_path,
+};
+pub use gallery::{GALLERY_FILE, GALLERY_PAGE, Gallery, GalleryCell};
+pub use identity::{drawn_seed, rfc3339, unix_time_ms};
+pub use journal::{History, HistoryReader, HistoryWriter, LineReader, LineWriter, Lines, TornLine};
+pub use load::{
+    Confidence, Counts, EffectiveCounts, EndpointLoad, FurtherPercentile, Interval, Lag, Load, LoadPhase,
+    LoadVerdict, LoopKind, Measure, OperationLoad, OutcomeLoad, Percentiles, TermLoad,
+};
+pub use manifest::{HostInfo, Machine, Manifest, NodeInfo, RunKind};
+pub use messages::{MESSAGES_FILE, Messages, PassedMessage};
+pub use mutants::{Aim, MUTANTS_FILE, MutantRuns, MutantScore, MutantTrials};
+pub use operation::{Operation, OutcomeKind};
+pub use probe::{FSYNC_PROBE_WRITES, binary_sha256, git_commit, own_sha256};
+pub use resources::{
+    Bottleneck, BottleneckKind, FsyncUse, MachineSample, MachineUse, ProcessRole, ProcessSample, ProcessUse,
+    RESOURCES_FILE, ResourceSample, Resources, SAMPLES_MAX, THREADS_LISTED_MAX, ThreadUse,
+};
+pub use run::Run;
+pub use suite::{FaultRuns, Finding, Median, Recoveries, SUITE_FILE, ScenarioRuns, Suite, SuiteRun};
+pub use tag::Tag;
+pub use threshold::{ThresholdResult, ThresholdUnit, ThresholdVerdict};
+
+/// Version of the schema that this crate writes.
+pub const SCHEMA_VERSION: u32 = 1;

@@ -1,0 +1,112 @@
+//! `verdict.json`: the results of the checks.
+
+use serde::{Deserialize, Serialize};
+
+/// The outcome of a run, with all checks.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub struct Verdict {
+    /// The most severe outcome of all checks.
+    pub outcome: Outcome,
+    /// The reason. Its first line is the headline; each further line is another statement.
+    pub reason: String,
+    /// All requested checks.
+    pub checks: Vec<Check>,
+}
+
+/// Outcomes by severity, the most severe last. [`Outcome::exit_code`] is the exit code of the process.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Outcome {
+    /// No check failed, all faults had an effect, and there was enough traffic. See also [`Verdict::is_allowed_anomaly`].
+    Pass,
+    /// Stopped by the user; faults were healed, and the record is partial.
+    Interrupted,
+    /// The checks could not decide.
+    Inconclusive,
+    /// The run could not be completed: the tool, its environment or the start of the store failed.
+    Error,
+    /// The store did not recover in time.
+    Liveness,
+    /// The store violated a safety property.
+    Violation,
+}
+
+impl Outcome {
+    /// Name for people.
+    pub fn name(self) -> &'static str {
+        match self {
+            Outcome::Pass => "pass",
+            Outcome::Interrupted => "interrupted",
+            Outcome::Inconclusive => "inconclusive",
+            Outcome::Error => "error",
+            Outcome::Liveness => "liveness violation",
+            Outcome::Violation => "violation",
+        }
+    }
+
+    /// Exit code of `chaos` for this outcome.
+    pub fn exit_code(self) -> u8 {
+        match self {
+            Outcome::Pass => 0,
+            Outcome::Violation => 1,
+            Outcome::Liveness => 3,
+            Outcome::Inconclusive => 4,
+            Outcome::Error => 5,
+            Outcome::Interrupted => 130,
+        }
+    }
+}
+
+/// One check.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub struct Check {
+    /// Name, for example `linearizable`, `lost_writes`.
+    pub name: String,
+    /// The result.
+    pub status: CheckStatus,
+    /// What was checked and found, as a sentence with numbers.
+    pub detail: String,
+    /// Proof of a violation.
+    pub witness: Option<Witness>,
+}
+
+impl Check {
+    /// A check without a witness.
+    pub fn new(name: &str, status: CheckStatus, detail: String) -> Check {
+        Check {
+            name: name.to_owned(),
+            status,
+            detail,
+            witness: None,
+        }
+    }
+}
+
+/// Result of a check.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum CheckStatus {
+    /// The property holds.
+    Pass,
+    /// A safety property is violated.
+    Violation,
+    /// A liveness property is violated.
+    Liveness,
+    /// Undecided, for the reason in `detail`.
+    Inconclusive,
+    /// Not checked, because the store does not expose the data it needs.
+    Skipped,
+    /// The property does not hold, and the manual of the store allows that in this run.
+    NotPromised,
+}
+
+/// A small set of operations that proves a violation.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub struct Witness {
+    /// The key of the operations.
+    pub key: String,
+    /// Description of the violation, with nodes, values and times.
+    pub sentence: String,
+    /// The operations, each as its invocation and, if it completed, its completion.
+    pub operations: Vec<(crate::Event, Option<crate::Event>)>,
+}
