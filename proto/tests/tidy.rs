@@ -5,6 +5,7 @@
 use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
+use std::process::Command;
 
 fn root() -> &'static Path {
     Path::new(env!("CARGO_MANIFEST_DIR"))
@@ -284,6 +285,27 @@ fn records_and_pages_know_no_network_and_no_async() {
             assert!(!text.contains(word), "{} mentions {word}", path.display());
         }
     }
+}
+
+/// It is the one library for strangers, who build all that it needs.
+#[test]
+fn the_checker_builds_at_most_25_crates() {
+    let tree = Command::new(env!("CARGO"))
+        .args(["tree", "--offline", "--locked", "--package=checker"])
+        .args(["--edges=normal,build", "--prefix=none"])
+        // It is to be counted with its own features.
+        .env_remove("CARGO_RESOLVER_FEATURE_UNIFICATION")
+        .current_dir(root())
+        .output()
+        .unwrap();
+    assert!(tree.status.success(), "{}", String::from_utf8_lossy(&tree.stderr));
+    let tree = String::from_utf8(tree.stdout).unwrap();
+    let crates: BTreeSet<&str> = tree.lines().filter_map(|line| line.split(" (").next()).collect();
+    assert!(
+        (2..=25).contains(&crates.len()),
+        "{} crates: {crates:?}",
+        crates.len()
+    );
 }
 
 /// Modules that import each other, directly or through others, are one: nobody can read, test or replace any of them alone.

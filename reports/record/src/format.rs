@@ -3,7 +3,9 @@
 use std::fmt::Display;
 use std::path::Path;
 
-use crate::{CheckStatus, Nanos, Role, ThresholdUnit};
+#[cfg(feature = "runs")]
+use crate::ThresholdUnit;
+use crate::{CheckStatus, Nanos, Role};
 
 /// A duration: `850 ns`, `1.23 ms`, `12.3 s`, `4 min 10 s`.
 pub fn duration(nanos: Nanos) -> String {
@@ -58,6 +60,7 @@ pub fn rate(per_second: f64) -> String {
 }
 
 /// The value of a statistic, with its unit.
+#[cfg(feature = "runs")]
 pub fn quantity(value: f64, unit: ThresholdUnit) -> String {
     match unit {
         ThresholdUnit::Nanoseconds if !value.is_finite() => "never".into(),

@@ -4,17 +4,24 @@
 //! other files of a [`RunFolder`]. Beside them are interval logs ([`hlog`]), [`percentiles`] and [`statistics`], and helpers for text:
 //! [`mod@format`] for numbers, [`text_file`] for what users write, [`OutputFile`] for what commands write.
 //!
+//! The run folder, logs, percentiles and statistics need the feature `runs`. `checker` leaves it out, to build few crates.
+//!
 //! This crate has no network access and no async code.
 
 mod causes;
+#[cfg(feature = "runs")]
 mod compat;
 pub mod format;
 mod history;
+#[cfg(feature = "runs")]
 pub mod hlog;
 mod observation;
 mod output_file;
+#[cfg(feature = "runs")]
 pub mod percentiles;
+#[cfg(feature = "runs")]
 mod run_folder;
+#[cfg(feature = "runs")]
 pub mod statistics;
 pub mod text_file;
 mod timeline;
@@ -24,6 +31,7 @@ pub use causes::with_causes;
 pub use history::{Event, EventKind, Function, MISMATCH, Value};
 pub use observation::{Change, Observation, ScanAnswer, StampReply, StampedAnswer, WatchMessage};
 pub use output_file::OutputFile;
+#[cfg(feature = "runs")]
 pub use run_folder::*;
 pub use timeline::{Evidence, FaultWindow, Halt, NodeLog, NodeSample, Phase, Recovery, Role, Timeline};
 pub use verdict::{Check, CheckStatus, Outcome, Verdict, Witness};

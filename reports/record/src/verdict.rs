@@ -13,6 +13,14 @@ pub struct Verdict {
     pub checks: Vec<Check>,
 }
 
+impl Verdict {
+    /// Whether the outcome is [`Outcome::Pass`] only because the manual of the store allows what was found.
+    pub fn is_allowed_anomaly(&self) -> bool {
+        let mut checks = self.checks.iter();
+        self.outcome == Outcome::Pass && checks.any(|check| check.status == CheckStatus::NotPromised)
+    }
+}
+
 /// Outcomes by severity, the most severe last. [`Outcome::exit_code`] is the exit code of the process.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]

@@ -4,7 +4,7 @@ use std::fs::File;
 use std::io::{self, Write};
 use std::path::Path;
 
-use record::EventKind;
+use record::{EventKind, OutputFile};
 
 use super::write::{Format, WriteError, Writer};
 use super::{Event, Function, History, read, scalar};
@@ -27,14 +27,7 @@ pub fn export(history: &History, path: &Path) -> Result<(), WriteError> {
     }
     // A symbolic link stays, and its target is replaced.
     let path = path.canonicalize().unwrap_or_else(|_| path.to_owned());
-    let folder = path.parent().filter(|folder| *folder != Path::new(""));
-    let folder = folder.unwrap_or(Path::new("."));
-    let mut unfinished = tempfile::Builder::new();
-    let unfinished = unfinished
-        .prefix(".export-")
-        .permissions(std::os::unix::fs::PermissionsExt::from_mode(0o666));
-    let file = write(history, unfinished.tempfile_in(folder)?)?;
-    file.persist(path).map_err(|error| error.error)?;
+    write(history, OutputFile::create(&path)?)?.finish()?;
     Ok(())
 }
 

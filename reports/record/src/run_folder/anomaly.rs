@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 use super::folder::{read_document, write_document};
 use super::{RecordError, RunFolder, VERDICT_FILE};
 use crate::format::{grouped, plural};
-use crate::{CheckStatus, Outcome, Verdict, Witness};
+use crate::{Verdict, Witness};
 
 /// One kind of anomaly in a history.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -139,12 +139,6 @@ struct Anomalies {
 }
 
 impl Verdict {
-    /// Whether the outcome is [`Outcome::Pass`] only because the manual of the store allows what was found.
-    pub fn is_allowed_anomaly(&self) -> bool {
-        let mut checks = self.checks.iter();
-        self.outcome == Outcome::Pass && checks.any(|check| check.status == CheckStatus::NotPromised)
-    }
-
     /// The content of `verdict.json`.
     pub fn document<'a>(&'a self, anomalies: &'a [Anomaly]) -> impl Serialize + 'a {
         Document {

@@ -8,6 +8,8 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use record::text_file::Utf8Reader;
 
+use super::zstd::ZstdDecoder;
+
 /// The size of a read. A chunk with a longer line takes several.
 const CHUNK_BYTES: usize = 256 * 1024;
 
@@ -125,7 +127,7 @@ fn decompressed(mut input: impl Read + Send + 'static) -> io::Result<Box<dyn Rea
     Ok(if gzip {
         Box::new(flate2::read::MultiGzDecoder::new(whole))
     } else if zstd {
-        Box::new(zstd::stream::read::Decoder::new(whole)?)
+        Box::new(ZstdDecoder::new(whole))
     } else {
         Box::new(whole)
     })

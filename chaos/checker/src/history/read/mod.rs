@@ -23,6 +23,7 @@ mod log;
 mod scan;
 mod summary;
 mod values;
+mod zstd;
 
 #[cfg(test)]
 mod tests;

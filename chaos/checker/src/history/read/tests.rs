@@ -459,7 +459,7 @@ fn compression_is_detected_by_content_and_progress_counts_compressed_bytes() {
     let gzip = gzip.finish().unwrap();
     // Concatenated gzip files are a valid gzip file.
     let twice = [gzip.clone(), gzip.clone()].concat();
-    let zstd = zstd::stream::encode_all(&plain[..], 1).unwrap();
+    let zstd = ruzstd::encoding::compress_to_vec(&plain[..], ruzstd::encoding::CompressionLevel::Fastest);
     for (content, events) in [
         (plain, 10_000),
         (gzip.clone(), 10_000),
