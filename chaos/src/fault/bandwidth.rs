@@ -20,7 +20,7 @@ fields! {
         /// Which of its links: to other nodes, to clients, or all.
         #[serde(default)]
         pub links: Placed<Links>,
-        /// Bandwidth of each link in each direction.
+        /// Bandwidth of each link in each direction, 1KB/s to 100MB/s.
         pub rate: Placed<ByteRate>,
     }
 }

@@ -20,10 +20,10 @@ fields! {
     lasting Clock aimed at target {
         /// The node whose clock is skewed.
         pub target: Placed<Target>,
-        /// Sets the clock forward or back: `5s`, `-5s`.
+        /// Sets the clock forward or back, by 100ms to 24h: `5s`, `-5s`. The fault needs `jump`, `drift` or both.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         pub jump: Option<Placed<Jump>>,
-        /// Makes the clock run faster or slower: `20%`, `-20%`.
+        /// Makes the clock run faster or slower, from `-90%` to `200%`.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         pub drift: Option<Placed<Drift>>,
     }

@@ -24,10 +24,10 @@ fields! {
         pub target: Placed<Target>,
         /// The kind of disk fault.
         pub effect: Placed<Effect>,
-        /// With `slow`: extra time for each sync and read.
+        /// Extra time for each sync and read, at least 1ms. Only for `slow`, which needs `delay`, `rate` or both.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         pub delay: Option<Placed<Span>>,
-        /// With `slow`: the throughput for reads and writes.
+        /// The throughput of reads and writes, 1KB/s to 100MB/s. Only for `slow`.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         pub rate: Option<Placed<ByteRate>>,
     }

@@ -36,7 +36,7 @@ macro_rules! fields {
             /// Duration, or maximum duration with `until`.
             #[serde(rename = "for")]
             pub length: $crate::syntax::Placed<$crate::syntax::Span>,
-            /// Ends the fault as soon as this holds, for example `follower_lag > 10000`. If it never does, the fault counts as failed.
+            /// Ends the fault as soon as this holds, for example `follower_lag > 10000`. If it never does, the fault counts as without effect.
             #[serde(default, skip_serializing_if = "Option::is_none")]
             pub until: Option<$crate::syntax::Placed<$crate::syntax::Condition>>,
         } }
@@ -82,7 +82,7 @@ macro_rules! fields {
             /// Repeats the fault: time from one start to the next.
             #[serde(default, skip_serializing_if = "Option::is_none")]
             pub every: Option<$crate::syntax::Placed<$crate::syntax::Span>>,
-            /// Number of repetitions. Without it, `every` repeats the fault as long as it fits into the run.
+            /// How often the fault is injected in all. Without it, `every` repeats the fault as long as it fits into the run.
             #[serde(default, skip_serializing_if = "Option::is_none")]
             pub times: Option<$crate::syntax::Placed<u32>>,
             /// After `at`, waits until this condition holds, for example `leader == n2`.

@@ -23,7 +23,7 @@ fields! {
         /// Which of its links: to other nodes, to clients, or all.
         #[serde(default)]
         pub links: Placed<Links>,
-        /// Extra latency in each direction.
+        /// Extra latency in each direction, at least 1ms.
         pub delay: Placed<Span>,
         /// Varies the latency: each delay is uniformly distributed over `delay ± jitter`.
         #[serde(default, skip_serializing_if = "Option::is_none")]

@@ -17,7 +17,7 @@ fields! {
         /// What happens to data sent over a cut link.
         #[serde(default)]
         pub mode: Placed<Mode>,
-        /// The node or nodes to cut off; a random node by default.
+        /// The node or nodes to cut off. The shapes `ring`, `bridge` and `chain` have no target.
         #[serde(default)]
         pub target: Placed<Target>,
     }

@@ -27,9 +27,9 @@ fields! {
         /// Which of its links: to other nodes, to clients, or all.
         #[serde(default)]
         pub links: Placed<Links>,
-        /// Average size of a piece in bytes; sizes vary by half of this.
+        /// Average size of a piece in bytes, 1 to 16,384; sizes vary by half of this.
         pub size: Placed<u32>,
-        /// Pause between two pieces.
+        /// Pause between two pieces, at least 100us.
         pub pause: Placed<Span>,
     }
 }

@@ -22,7 +22,7 @@ fields! {
         /// Which of its links: to other nodes, to clients, or all.
         #[serde(default)]
         pub links: Placed<Links>,
-        /// How much later the other end learns that a connection was closed.
+        /// How much later the other end learns that a connection was closed, at least 10ms.
         pub delay: Placed<Span>,
     }
 }

@@ -11,11 +11,11 @@ use serde::{Deserialize, Serialize};
 use super::{Faults, Feature, Placed, Rate, Share, Span, Store, Within};
 use crate::store::{Promise, Settings, Setup};
 
-/// A scenario, with every default filled in.
+/// A run of a cluster under load and faults, and the checks that it must pass.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Scenario {
-    /// Name of the scenario and of the run's folder: lower-case letters, digits and hyphens.
+    /// Name of the scenario and of its run folder: lower-case letters, digits and hyphens.
     pub name: Placed<String>,
     /// What the scenario tests, in one sentence.
     #[serde(default)]
@@ -28,7 +28,7 @@ pub struct Scenario {
     pub workload: Workload,
     /// How long the load lasts.
     pub duration: Placed<Span>,
-    /// Seeds everything random; if absent, each run has a random seed.
+    /// The seed of everything random. By default, each run draws one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub seed: Option<u64>,
     /// The faults to inject.
@@ -53,7 +53,7 @@ pub struct Cluster {
     pub with: BTreeMap<String, Placed<Setting>>,
 }
 
-/// The value of a setting. The store gets it as it is written in the file: `no` and `0600` are texts.
+/// The value of a setting. The store gets it as it is written in the file: `no` and `0600` are strings.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(untagged)]
 pub enum Setting {
@@ -77,27 +77,27 @@ pub struct Workload {
     pub keys: Placed<u32>,
     /// Number of clients.
     pub clients: Placed<u32>,
-    /// Operations per second of all clients together; absent in a closed loop.
+    /// Open loop: operations per second of all clients together. The default is 400/s, unless the loop is `closed`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub rate: Option<Placed<Rate>>,
     /// Closed loop: each client waits for a response before it starts its next operation.
     pub closed: Placed<bool>,
-    /// Size of a value in bytes.
+    /// Size of a value in bytes, 16 to 1,000,000.
     pub value_size: Placed<u32>,
     /// How long a client waits for a response before it records the outcome as unknown.
     pub timeout: Placed<Span>,
     /// Consistency of reads. The checks report stale ones, whatever is set here. The final read of every key is always
     /// linearizable.
     pub reads: Reads,
-    /// Number of additional clients that watch all keys. Only `raft` supports them.
+    /// Number of auxiliary clients that watch all keys. Only `raft` supports them.
     pub watches: Placed<u32>,
-    /// Number of additional clients that scan ranges of keys. Only `raft` supports them.
+    /// Number of auxiliary clients that scan ranges of keys. Only `raft` supports them.
     pub scans: Placed<u32>,
-    /// Number of additional clients that write in sessions and retry unanswered requests. Only `raft` supports them.
+    /// Number of auxiliary clients that write in sessions and retry unanswered requests. Only `raft` supports them.
     pub sessions: Placed<u32>,
 }
 
-/// Weights of the operations, relative to their sum.
+/// Weights of the operations, relative to their sum. An operation that a mix leaves out has the weight 0.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 pub struct Mix {
@@ -115,11 +115,11 @@ pub struct Mix {
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 pub struct Checks {
-    /// The history is linearizable: one order of all operations explains every response and respects real time. Naming this check
-    /// demands it, whatever the manual of the store allows.
+    /// The history is linearizable: one order of all operations explains every response and respects real time. Writing `true`
+    /// demands it, whatever the store's documentation allows.
     pub linearizable: bool,
-    /// Whether acknowledged writes may be missing at the end. `none`, written out, forbids even a loss that the manual of the store
-    /// allows.
+    /// Whether acknowledged writes may be missing at the end. Writing `none` forbids even a loss that the store's
+    /// documentation allows.
     pub lost_writes: LostWrites,
     /// No term has two leaders.
     pub one_leader_per_term: bool,
@@ -127,7 +127,7 @@ pub struct Checks {
     pub converges: Within,
     /// After each fault is healed, a write succeeds within this time.
     pub recovers_within: Within,
-    /// With fewer acknowledged operations, the run is inconclusive.
+    /// With fewer acknowledged operations, the run is inconclusive. The default is 100.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub min_acknowledged: Option<u64>,
     /// The share of faults that must show an effect; with less, the run is inconclusive. The default is 100 %, or 70 %

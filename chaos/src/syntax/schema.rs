@@ -50,7 +50,7 @@ impl JsonSchema for Condition {
     }
 
     fn json_schema(_: &mut SchemaGenerator) -> Schema {
-        json_schema!({ "type": "string", "pattern": PATTERN, "description": format!("It is {FORM}.") })
+        json_schema!({ "type": "string", "pattern": PATTERN, "description": format!("The state of the cluster, as {FORM}.") })
     }
 }
 
