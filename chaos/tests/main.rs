@@ -19,6 +19,7 @@ mod proxy_remote;
 mod runs;
 mod scenario_errors;
 mod scenario_files;
+mod scenario_reference;
 mod scenario_schema;
 mod short_run;
 mod simulator;

@@ -85,14 +85,13 @@ fn every_field_has_a_description() {
 
 #[test]
 fn the_manual_lists_every_fault() {
-    let manual = include_str!("../README.md");
-    let (_, section) = manual.split_once("\n## Faults\n").unwrap();
-    let (section, _) = section.split_once("\n## ").unwrap();
-    let table: String = section.lines().filter(|line| line.starts_with('|')).collect();
+    let manual = include_str!("../docs/faults.md");
+    let (table, _) = manual.split_once("\n## ").unwrap();
+    let table: String = table.lines().filter(|line| line.starts_with('|')).collect();
     let mut missing = names_of("Fault");
     missing.retain(|name| !table.contains(&format!("`{name}`")));
     assert!(
         missing.is_empty(),
-        "add to the table in the section \"Faults\" of chaos/README.md: {missing:?}"
+        "add to the first table of chaos/docs/faults.md: {missing:?}"
     );
 }

@@ -164,28 +164,73 @@ fn only_the_testkit_reads_seeds() {
     }
 }
 
+/// The links of a manual within the repository: the file from the root on, and the heading, if any.
+fn links(manual: &Path) -> Vec<(PathBuf, String)> {
+    let mut found = Vec::new();
+    for link in read(manual).split("](").skip(1) {
+        let link = link.split(')').next().unwrap();
+        if link.starts_with("https://") {
+            continue;
+        }
+        let (relative, heading) = link.split_once('#').unwrap_or((link, ""));
+        let mut file = manual.to_owned();
+        if !relative.is_empty() {
+            file.pop();
+        }
+        for part in relative.split('/').filter(|part| !part.is_empty()) {
+            if part == ".." {
+                assert!(file.pop(), "{}: {link} leaves the repository", manual.display());
+            } else {
+                file.push(part);
+            }
+        }
+        found.push((file, heading.to_owned()));
+    }
+    found
+}
+
 #[test]
 fn links_in_the_manuals_lead_somewhere() {
+    let mut broken = Vec::new();
     for manual in manuals() {
-        let folder = manual.parent().unwrap();
-        for link in read(&manual).split("](").skip(1) {
-            let link = link.split(')').next().unwrap();
-            if link.starts_with("https://") {
-                continue;
+        for (file, heading) in links(&manual) {
+            let exists = root().join(&file).exists();
+            if !exists || !(heading.is_empty() || anchors(&read(&file)).contains(&heading)) {
+                broken.push(format!(
+                    "{} links to {}#{heading}",
+                    manual.display(),
+                    file.display()
+                ));
             }
-            let (file, heading) = link.split_once('#').unwrap_or((link, ""));
-            let file = match file {
-                "" => manual.clone(),
-                file => folder.join(file),
-            };
-            assert!(
-                root().join(&file).exists()
-                    && (heading.is_empty() || anchors(&read(&file)).iter().any(|anchor| anchor == heading)),
-                "{} links to {link}, which does not exist",
-                manual.display()
-            );
         }
     }
+    assert!(broken.is_empty(), "{broken:#?}");
+}
+
+#[test]
+fn the_readme_has_at_most_100_lines() {
+    let lines = read("README.md").lines().count();
+    assert!(
+        lines <= 100,
+        "README.md has {lines} lines: move details to a page"
+    );
+}
+
+#[test]
+fn every_page_is_within_two_clicks_of_the_readme() {
+    let mut reached = BTreeSet::from([PathBuf::from("README.md")]);
+    for _ in 0..2 {
+        let pages = reached
+            .iter()
+            .filter(|file| file.extension().is_some_and(|ending| ending == "md"));
+        let linked: Vec<_> = pages
+            .filter(|page| root().join(page).exists())
+            .flat_map(|page| links(page))
+            .collect();
+        reached.extend(linked.into_iter().map(|(file, _)| file));
+    }
+    let hidden: Vec<PathBuf> = manuals().filter(|page| !reached.contains(page)).collect();
+    assert!(hidden.is_empty(), "add to the table of a README: {hidden:?}");
 }
 
 /// The names by which links refer to the headings of a text, as on GitHub and GitLab.

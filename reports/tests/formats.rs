@@ -118,8 +118,8 @@ fn check_verdict(here: &Path, word: &str, reason: &str) {
 }
 
 #[test]
-fn the_readme_lists_every_format() {
-    let manual = fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/README.md")).unwrap();
+fn the_manual_lists_every_format() {
+    let manual = fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/docs/formats.md")).unwrap();
     for format in FORMATS {
         assert!(manual.contains(&format!("`{}`", format.name())), "{format:?}");
     }

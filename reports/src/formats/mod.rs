@@ -1,7 +1,7 @@
 //! Export formats for finished runs, one file each.
 //!
 //! **To add a format**, write a file here with a type that implements [`Format`], declare the file below, list the type in
-//! [`FORMATS`], and add a row to the table in `README.md`. `reports export` and `loadgen export` then accept it and list it
+//! [`FORMATS`], and add a row to the table in `docs/formats.md`. `reports export` and `loadgen export` then accept it and list it
 //! in their help. `examples/own_format.rs` is a complete example.
 //!
 //! The output depends only on the record, not on a clock or the network. Text from a record is escaped as the format

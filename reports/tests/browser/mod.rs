@@ -181,7 +181,7 @@ fn the_page_verifies_a_witness() {
     );
 }
 
-/// Takes the screenshots of the README from the run in `WHITEWATER_PICTURES`: `WHITEWATER_PICTURES=RUN cargo test -p reports --test
+/// Takes the screenshots of the manuals from the run in `WHITEWATER_PICTURES`: `WHITEWATER_PICTURES=RUN cargo test -p reports --test
 /// integration pictures -- --ignored`.
 #[test]
 #[ignore = "needs a browser (Debian: chromium)"]

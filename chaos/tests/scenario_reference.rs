@@ -1,0 +1,247 @@
+//! Generates `docs/scenario-reference.md` from the JSON Schema of scenarios. `UPDATE_GOLDEN=1` rewrites the page.
+
+use std::fmt::Write as _;
+
+use serde_json::Value;
+
+const HEAD: &str = "# Scenario reference
+
+Every field of a [scenario](scenarios.md). [Faults](faults.md) explains targets and timing, and [Checks](checks.md) the verdict.
+
+<!-- Generated from `chaos schema`: edit the doc comments in chaos/src, and run `UPDATE_GOLDEN=1 cargo test -p chaos`. -->
+";
+
+/// The definitions that are parts of a scenario, in the order of the page.
+const PARTS: [&str; 4] = ["Cluster", "Workload", "Mix", "Checks"];
+
+/// The fields that faults share. They are described once.
+const TIMING: [&str; 6] = ["at", "for", "every", "times", "when", "until"];
+
+/// The elements of an array; none if it is absent.
+fn elements(array: &Value) -> &[Value] {
+    array.as_array().map_or(&[], Vec::as_slice)
+}
+
+/// The description in one line.
+fn description(schema: &Value) -> String {
+    let text = schema["description"].as_str();
+    let text = text.unwrap_or_else(|| panic!("no description, so add a doc comment: {schema}"));
+    text.split_whitespace().collect::<Vec<_>>().join(" ")
+}
+
+/// The name of the definition that a schema refers to.
+fn definition(schema: &Value) -> Option<&str> {
+    let reference = schema["$ref"].as_str().or(schema["allOf"][0]["$ref"].as_str())?;
+    reference.strip_prefix("#/definitions/")
+}
+
+/// The heading of a definition: its name as words, or the usual term.
+fn heading(definition: &str) -> String {
+    let name = match definition {
+        "Span" => "Duration",
+        "Within" => "Deadline",
+        "Share" => "Percentage",
+        "Fault" => "Faults",
+        name => name,
+    };
+    let mut words = String::new();
+    for letter in name.chars() {
+        if letter.is_uppercase() && !words.is_empty() {
+            words.push(' ');
+            words.push(letter.to_ascii_lowercase());
+        } else {
+            words.push(letter);
+        }
+    }
+    words
+}
+
+fn type_name(schema: &Value) -> String {
+    if let Some(definition) = definition(schema) {
+        let name = heading(definition).to_lowercase();
+        return format!("[{name}](#{})", name.replace(' ', "-"));
+    }
+    // An optional field has `null` as its second type.
+    if let Some(required) = elements(&schema["anyOf"]).first() {
+        return type_name(required);
+    }
+    match schema["type"].as_str().or(schema["type"][0].as_str()) {
+        Some("array") => format!("list of {}", type_name(&schema["items"])),
+        Some("object") => format!("map to {}", type_name(&schema["additionalProperties"])),
+        Some(simple) => simple.to_owned(),
+        None => panic!("no type: {schema}"),
+    }
+}
+
+/// A value as it is written in a scenario.
+fn yaml(value: &Value) -> String {
+    match value {
+        Value::String(text) if !text.is_empty() => text.clone(),
+        Value::Object(fields) => {
+            let fields = fields
+                .iter()
+                .map(|(name, value)| format!("{name}: {}", yaml(value)));
+            format!("{{ {} }}", fields.collect::<Vec<_>>().join(", "))
+        }
+        other => other.to_string(),
+    }
+}
+
+fn quoted<'a>(names: impl IntoIterator<Item = &'a str>) -> String {
+    let names: Vec<String> = names.into_iter().map(|name| format!("`{name}`")).collect();
+    names.join(", ")
+}
+
+/// The names of the fields of an object, the required ones first.
+fn field_names(object: &Value) -> Vec<&str> {
+    let mut names: Vec<&str> = elements(&object["required"])
+        .iter()
+        .flat_map(Value::as_str)
+        .collect();
+    for name in object["properties"].as_object().unwrap().keys() {
+        if !names.contains(&name.as_str()) {
+            names.push(name);
+        }
+    }
+    names
+}
+
+struct Page<'a> {
+    schema: &'a Value,
+    text: String,
+}
+
+impl<'a> Page<'a> {
+    fn defined(&self, name: &str) -> &'a Value {
+        &self.schema["definitions"][name]
+    }
+
+    fn paragraph(&mut self, text: &str) {
+        write!(self.text, "\n{text}\n").unwrap();
+    }
+
+    fn fields(&mut self, object: &Value, names: &[&str]) {
+        if names.is_empty() {
+            return;
+        }
+        self.paragraph("| field | type | default | meaning |\n|---|---|---|---|");
+        for name in names {
+            let field = &object["properties"][name];
+            let is_required = elements(&object["required"])
+                .iter()
+                .any(|required| required == name);
+            // The defaults of a part are those in its own table.
+            let is_part = std::ptr::eq(object, self.schema) && field["default"].is_object();
+            let default = match &field["default"] {
+                _ if is_required => "required".to_owned(),
+                default if default.is_null() || is_part => String::new(),
+                default => format!("`{}`", yaml(default)),
+            };
+            let (kind, meaning) = (type_name(field), description(field));
+            writeln!(self.text, "| `{name}` | {kind} | {default} | {meaning} |").unwrap();
+        }
+    }
+
+    fn object(&mut self, title: &str, object: &Value) {
+        self.paragraph(&format!("## {title}"));
+        self.paragraph(&description(object));
+        self.fields(object, &field_names(object));
+    }
+
+    /// Returns the definitions that it has described.
+    fn faults(&mut self) -> Vec<&'a str> {
+        self.paragraph("## Faults");
+        self.paragraph(&description(self.defined("Faults")));
+        self.paragraph(
+            "That is `faults: [kill: { … }, …]`, `faults: random`, or `faults: { random: [KIND, …] }` with [these kinds](#random-kind).",
+        );
+        let timed = self.defined("Kill");
+        self.paragraph("### Timing");
+        self.fields(timed, &TIMING);
+        let mut described = vec!["Faults", "Fault"];
+        for choice in elements(&self.defined("Fault")["oneOf"]) {
+            let name = choice["required"][0].as_str().unwrap();
+            let definition = definition(&choice["properties"][name]).unwrap();
+            let fault = self.defined(definition);
+            let is_shared = |field: &&str| {
+                TIMING.contains(field) && fault["properties"][field] == timed["properties"][field]
+            };
+            self.paragraph(&format!("### `{name}`"));
+            self.paragraph(&description(choice));
+            let mut own = field_names(fault);
+            own.retain(|field| !is_shared(field));
+            self.fields(fault, &own);
+            let shared = quoted(TIMING.into_iter().filter(is_shared));
+            if !shared.is_empty() {
+                self.paragraph(&format!("[Timing](#timing): {shared}."));
+            }
+            described.push(definition);
+        }
+        described
+    }
+
+    fn value_type(&mut self, name: &str, schema: &Value) {
+        assert!(schema["properties"].is_null(), "add {name} to `PARTS`");
+        self.paragraph(&format!("### {}", heading(name)));
+        self.paragraph(&description(schema));
+        let values = quoted(elements(&schema["enum"]).iter().flat_map(Value::as_str));
+        if !values.is_empty() {
+            self.paragraph(&format!("One of {values}."));
+        }
+        let choices = elements(&schema["oneOf"]);
+        if !choices.is_empty() {
+            self.paragraph("| value | meaning |\n|---|---|");
+        }
+        for choice in choices {
+            let value = match (choice["const"].as_str(), choice["required"][0].as_str()) {
+                (Some(word), _) => format!("`{word}`"),
+                (None, Some(key)) => format!("`{{ {key}: … }}`, a {}", type_name(&choice["properties"][key])),
+                (None, None) => panic!("a value of {name} lacks a doc comment: {choice}"),
+            };
+            writeln!(self.text, "| {value} | {} |", description(choice)).unwrap();
+        }
+    }
+}
+
+fn reference(schema: &Value) -> String {
+    let mut page = Page {
+        schema,
+        text: HEAD.to_owned(),
+    };
+    page.object("Scenario", schema);
+    for part in PARTS {
+        page.object(part, page.defined(part));
+    }
+    let faults = page.faults();
+    page.paragraph("## Types");
+    let definitions = schema["definitions"].as_object().unwrap().iter();
+    let mut types: Vec<_> = definitions
+        .filter(|(name, _)| !PARTS.contains(&name.as_str()) && !faults.contains(&name.as_str()))
+        .collect();
+    types.sort_by_key(|(name, _)| heading(name));
+    for (name, definition) in types {
+        page.value_type(name, definition);
+    }
+    page.text
+}
+
+#[test]
+fn the_reference_describes_every_field() {
+    let path = concat!(env!("CARGO_MANIFEST_DIR"), "/docs/scenario-reference.md");
+    let page = reference(&chaos::scenario::Scenario::schema());
+    if std::env::var_os("UPDATE_GOLDEN").is_some() {
+        std::fs::write(path, &page).unwrap();
+    }
+    assert!(
+        std::fs::read_to_string(path).unwrap() == page,
+        "{path} differs from the schema; if that is meant, run with UPDATE_GOLDEN=1"
+    );
+}
+
+#[test]
+#[should_panic(expected = "no description")]
+fn a_field_without_a_description_is_refused() {
+    let mut schema = chaos::scenario::Scenario::schema();
+    schema["definitions"]["Latency"]["properties"]["delay"]["description"] = Value::Null;
+    reference(&schema);
+}
