@@ -297,27 +297,27 @@
 
 - id: M50
   class: safety
-  source: our first release; etcd and Kafka give each cluster an identity against it
+  source: our release 6301846; etcd and Kafka give each cluster an identity against it
   needs: a node with entries of its own that is started as a member of another cluster
   test: cluster/process_clusters
 - id: M51
   class: liveness
-  source: our first release
+  source: our release 6301846
   needs: two restarts while a link carries nothing, whose handshakes then arrive in the wrong order
   test: transport/members/tests
 - id: M52
   class: liveness
-  source: our first release
+  source: our release 6301846
   needs: a snapshot that is corrupted on the leader's disk, and a follower that needs it
   test: cluster/process_rotten_snapshot
 - id: M53
   class: durability
-  source: our first release
+  source: our release 6301846
   needs: a full disk, a frame that is larger than a segment, a snapshot and a crash, in this order
   test: wal_release
 - id: M54
   class: liveness
-  source: our first release
+  source: our release 6301846
   needs: a graceful stop while the disk hangs
   test: cluster/ops_stop
 
@@ -385,7 +385,7 @@
 
 - id: E1
   class: equivalent
-  source: no order is promised
+  source: Raft does not prescribe the order in which a leader sends its appends
 - id: E2
   class: equivalent
-  source: any interval well below the election timeout is right
+  source: any heartbeat interval well below the election timeout is correct

@@ -7,19 +7,19 @@ use reports::record::{Aim, MutantRuns, MutantScore, MutantTrials};
 use reports::statistics::{share_interval, told_share};
 use server::mutants::Mutant;
 
-use super::card::Card;
+use super::card::{Card, Class};
 
 const HEAD: &str = "# What the suite finds
 
 Bugs from real systems are planted in the store, one at a time. The suite has to find each of them twice: with the random mix, which is not
 designed for any bug, and with a scenario designed for this one. A run ends at the first failed check, mostly within a fraction of a second,
 because the simulator checks the internal state of all nodes after every step. This is impossible with real nodes, so the random mix also
-runs as a black box, with the external checks only. Each detection rate has its 95 % confidence interval (Wilson). If the first runs found
-nothing, more runs followed until one did, and the rate is only an order of magnitude.
+runs as a black box, with the external checks only. Each detection rate has its 95 % confidence interval (Wilson). A bug that the first runs
+missed gets more while the budget lasts, and its rate is then only an order of magnitude.
 
 To repeat a run, use its seed: `WHITEWATER_MUTANT=M01 cargo run --release -p chaos --features mutants -- run --engine sim
 chaos/scenarios/random-mix.yaml --seed 1`. After `chaos mutants`, the page that `reports index` writes shows which scenarios and which checks
-found each bug.
+found each bug. [Simulator](docs/simulator.md#planted-bugs) has the options of `chaos mutants`, and the rates of the rarest bugs.
 ";
 
 /// The complete page for a score and the cards of its bugs.
@@ -55,9 +55,16 @@ pub fn table(score: &MutantScore, cards: &[Card]) -> String {
             operations.map_or_else(|| "–".to_owned(), reports::grouped),
         );
     }
+    text + &unmeasured(cards)
+}
+
+/// The sections after the score, which depend only on the cards.
+fn unmeasured(cards: &[Card]) -> String {
+    let mut text = not_drawn(cards);
     text += &on_processes(cards);
     text += &in_tests(cards);
     text += &performance(cards);
+    text += &harmless(cards);
     text += "\n## Origins\n\n";
     for card in cards {
         let _ = write!(text, "* **{}**: {}.", card.id, card.source);
@@ -68,6 +75,28 @@ pub fn table(score: &MutantScore, cards: &[Card]) -> String {
             let _ = write!(text, " *Left out*: {why}.");
         }
         text.push('\n');
+    }
+    text
+}
+
+/// Bugs that the random mix cannot find.
+fn not_drawn(cards: &[Card]) -> String {
+    let rare = cards.iter().filter(|card| card.rare && card.is_simulated());
+    let rare: Vec<&str> = rare.map(|card| card.id.as_str()).collect();
+    format!(
+        "\n## Found only by a designed scenario\n\nThe random mix never draws the fault that these bugs need, so it does not try them: {}.\n",
+        rare.join(", ")
+    )
+}
+
+/// Changes that are no bugs.
+fn harmless(cards: &[Card]) -> String {
+    let mut text = "\n## Harmless changes\n\nThese changes are correct, so no check may report them. They are planted in control runs, where a failed check counts as \
+        a false alarm.\n\n| change | description |\n|---|---|\n"
+        .to_owned();
+    for card in cards.iter().filter(|card| card.class == Class::Equivalent) {
+        let change = card.mutant().map(Mutant::bug).unwrap_or_default();
+        let _ = writeln!(text, "| {} | {change} |", card.id);
     }
     text
 }
@@ -160,4 +189,32 @@ fn chance(trials: &MutantTrials) -> String {
         .seed
         .map_or_else(String::new, |seed| format!(", seed {seed}"));
     told_share(trials.caught, trials.runs) + &time + &seed
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// `chaos mutants --table` would overwrite it. `UPDATE_GOLDEN=1` rewrites all but the score.
+    #[test]
+    fn the_page_has_no_text_that_was_added_by_hand() {
+        let path = concat!(env!("CARGO_MANIFEST_DIR"), "/MUTANTS.md");
+        let page = std::fs::read_to_string(path).expect("the page exists");
+        let start = page.find("\nRecorded ").expect("a score");
+        let end = page.find("\n## ").expect("sections after the score");
+        let score = &page[start..end];
+        for line in score.lines().filter(|line| !line.is_empty()) {
+            let starts = ["Recorded ", "Found by ", "False alarms: ", "|"];
+            assert!(starts.iter().any(|start| line.starts_with(start)), "{line}");
+        }
+        let expected = format!("{HEAD}{score}{}", unmeasured(&super::super::card::cards()));
+        if std::env::var_os("UPDATE_GOLDEN").is_some() {
+            std::fs::write(path, &expected).expect("the page can be written");
+        } else {
+            assert!(
+                page == expected,
+                "{path} differs; if that is meant, run with UPDATE_GOLDEN=1"
+            );
+        }
+    }
 }
