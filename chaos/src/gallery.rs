@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use reports::record::{Anomaly, Check, CheckStatus, GalleryCell, Nanos, Outcome, Verdict};
-use reports::statistics::median;
+use record::statistics::median;
+use record::{Anomaly, Check, CheckName, CheckStatus, GalleryCell, Nanos, Outcome, Verdict};
 
 use crate::scenario::{Included, Scenario, ScenarioError};
 
@@ -13,7 +13,7 @@ pub(crate) struct Entry {
     /// The scenario as it is built in.
     pub(crate) included: Included,
     /// The checks of which one finds the problem.
-    checks: &'static [&'static str],
+    checks: &'static [CheckName],
     /// When the problem should show.
     expected: Expected,
 }
@@ -51,13 +51,13 @@ macro_rules! entries {
 }
 
 /// An acknowledged write is missing at the end.
-const LOST: &[&str] = &["lost_writes"];
+const LOST: &[CheckName] = &[CheckName::LostWrites];
 /// A read returns what was overwritten before it began.
-const OLD: &[&str] = &["linearizable", "index_order"];
+const OLD: &[CheckName] = &[CheckName::Linearizable, CheckName::IndexOrder];
 /// Two clients have replaced the same value. A store that may return old values has the first check besides the second.
-const LOST_UPDATE: &[&str] = &["linearizable_writes", "linearizable"];
+const LOST_UPDATE: &[CheckName] = &[CheckName::LinearizableWrites, CheckName::Linearizable];
 /// A replica stays behind the others.
-const BEHIND: &[&str] = &["converges"];
+const BEHIND: &[CheckName] = &[CheckName::Converges];
 
 /// What `chaos run --gallery` runs: each problem, and what prevents it.
 pub(crate) const ENTRIES: &[Entry] = entries! {
@@ -164,7 +164,7 @@ impl Entry {
             documented: (anomaly.filter(|anomaly| anomaly.allowed))
                 .and_then(|anomaly| anomaly.promise.as_ref())
                 .map(|manual| format!("{} ({})", manual.words, manual.source)),
-            check: self.checks[0].to_owned(),
+            check: self.checks[0].to_string(),
             expected,
             runs: checks.len() as u32,
             found: found.len() as u32,
@@ -182,7 +182,7 @@ impl Entry {
 
     /// The check that found the problem, or else the first one. Where no problem is expected, any broken promise counts as one.
     fn result<'a>(&self, verdict: &'a Verdict, expected: bool) -> Option<&'a Check> {
-        let named = |name: &&str| verdict.checks.iter().find(|check| check.name == *name);
+        let named = |name: &CheckName| verdict.checks.iter().find(|check| check.name == *name);
         let checks = || self.checks.iter().filter_map(named);
         let is_accusation = |check: &&Check| !expected && check.status == CheckStatus::Violation;
         checks()

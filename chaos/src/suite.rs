@@ -6,11 +6,11 @@
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use reports::record::{
+use record::statistics::{median, median_interval};
+use record::{
     CheckStatus, FaultRuns, FaultWindow, Finding, Median, Nanos, Outcome, RecordError, Recoveries, Recovery,
     SCHEMA_VERSION, ScenarioRuns, Suite, SuiteRun, Verdict,
 };
-use reports::statistics::{median, median_interval};
 
 /// The runs of a suite so far.
 pub struct Collection {
@@ -205,7 +205,7 @@ fn median_of_runs(values: impl Iterator<Item = f64>) -> Option<Median> {
 mod tests {
     #![allow(clippy::unwrap_used)]
 
-    use reports::record::Check;
+    use record::Check;
 
     use super::*;
 

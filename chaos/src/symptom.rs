@@ -6,12 +6,9 @@
 use std::fmt;
 use std::ops::AddAssign;
 
-use reports::record::{CheckStatus, Outcome, Verdict};
-use reports::statistics::{Interval, share_interval};
+use record::statistics::{Interval, share_interval};
+use record::{CheckName, CheckStatus, Outcome, Verdict};
 use serde::Serialize;
-
-/// This check only reports that another one has stopped the run.
-const ONLINE: &str = "online";
 
 /// The outcome of a run and the checks that caused it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
@@ -33,7 +30,8 @@ impl Symptom {
             }
         };
         if checks.len() > 1 {
-            checks.retain(|name| name != ONLINE);
+            // It only reports that another check has stopped the run.
+            checks.retain(|name| *name != CheckName::Online);
         }
         Symptom {
             outcome: verdict.outcome,
@@ -113,7 +111,7 @@ impl AddAssign for Rate {
 
 impl fmt::Display for Rate {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} of {}", self.shown, reports::count(self.runs, "run"))?;
+        write!(f, "{} of {}", self.shown, record::format::count(self.runs, "run"))?;
         match self.interval() {
             Some(Interval { low, high }) if self.runs > 1 => {
                 write!(
@@ -141,7 +139,7 @@ impl Serialize for Rate {
 
 #[cfg(test)]
 mod tests {
-    use reports::record::Check;
+    use record::Check;
 
     use super::*;
 

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use record::format::count_all;
-use record::{Check, CheckStatus, Nanos, NodeSample, Role};
+use record::{Check, CheckName, CheckStatus, Nanos, NodeSample, Role};
 
 use super::witness::seconds;
 
@@ -31,7 +31,7 @@ pub fn converges(samples: &[NodeSample], nodes: &[String], from: Nanos, within: 
         ),
         last => no_agreement(last.is_some_and(|last| last.time >= deadline), within),
     };
-    Check::new("converges", status, lead + &describe_all(&latest, nodes))
+    CheckName::Converges.check(status, lead + &describe_all(&latest, nodes))
 }
 
 /// The check `converges` for a cluster that others use as well. While they write, its nodes may never have the same applied index at one
@@ -82,7 +82,7 @@ pub fn converges_while_others_write(
         ),
         None => no_agreement(after.last().is_some_and(|last| last.time >= deadline), within),
     };
-    Check::new("converges", status, lead + &describe_all(&latest, nodes))
+    CheckName::Converges.check(status, lead + &describe_all(&latest, nodes))
 }
 
 /// The samples from the end of the load on, by time, and the highest index that was committed by then: nodes that agree on a lower one
@@ -101,7 +101,7 @@ fn agreement(nodes: &[String], index: u64, after: Nanos) -> Check {
         count_all(nodes.len(), "node"),
         seconds(after)
     );
-    Check::new("converges", CheckStatus::Pass, detail)
+    CheckName::Converges.check(CheckStatus::Pass, detail)
 }
 
 /// The result if nodes differ, and its reason. They are only to blame if they `had_time` until the deadline.

@@ -44,7 +44,7 @@ mod differential;
 #[doc = include_str!("../README.md")]
 struct Readme;
 
-use record::{Event, Nanos, Observation};
+use record::{CheckName, Event, Nanos, Observation};
 
 use crate::history::History;
 use linearizable::Parameters;
@@ -147,7 +147,7 @@ pub fn check_run(
         }
         Err(error) => {
             let detail = format!("invalid history: {error}");
-            vec![Check::new("history", CheckStatus::Inconclusive, detail)]
+            vec![CheckName::History.check(CheckStatus::Inconclusive, detail)]
         }
     }
 }
@@ -159,7 +159,7 @@ pub fn check(history: &History, options: &Options) -> Vec<Check> {
         Ok(data_type) => data_type,
         Err(mismatch) => {
             let detail = format!("unsupported history: {mismatch}");
-            return vec![Check::new("history", CheckStatus::Inconclusive, detail)];
+            return vec![CheckName::History.check(CheckStatus::Inconclusive, detail)];
         }
     };
     let initial = options

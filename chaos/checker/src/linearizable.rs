@@ -5,7 +5,7 @@
 use std::thread;
 
 use record::format::count;
-use record::{Check, CheckStatus, EventKind, Witness};
+use record::{Check, CheckName, CheckStatus, EventKind, Witness};
 
 use super::budget::Budget;
 use super::general::{self, SearchResult};
@@ -40,7 +40,7 @@ pub(super) fn check(history: &History, parameters: Parameters<'_>) -> Check {
     let results = check_keys(history, parameters);
     let (status, found, witness) = summary(history, &results, ended(EventKind::Ok) > 0);
     Check {
-        name: "linearizable".into(),
+        name: CheckName::Linearizable.to_string(),
         status,
         detail: format!("{checked}: {found}"),
         witness,

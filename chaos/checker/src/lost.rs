@@ -4,7 +4,7 @@
 //! that are linearizable because of many operations of unknown outcome.
 
 use record::format::count;
-use record::{Check, CheckStatus, Event, EventKind, Nanos, Value, Witness};
+use record::{Check, CheckName, CheckStatus, Event, EventKind, Nanos, Value, Witness};
 
 use super::register::{ABSENT, Action, Op, OperationsByKey, Register, ValueId, ValueNumbers};
 use super::witness::{display_value, seconds};
@@ -85,7 +85,7 @@ pub(super) fn check(history: &History, final_reads_from: Nanos, initial: Option<
         (CheckStatus::Pass, detail)
     };
     Check {
-        name: "lost_writes".into(),
+        name: CheckName::LostWrites.to_string(),
         status,
         detail,
         witness: found.lost.into_iter().next(),

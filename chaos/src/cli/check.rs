@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 
 use clap::Args;
 use indicatif::{ProgressBar, ProgressStyle};
+use record::CheckName;
 use reports::cli::run_path;
 use reports::record::{
     Anomaly, Check, CheckStatus, Event, Nanos, Observation, Outcome, RecordError, Run, RunFolder, RunKind,
@@ -128,7 +129,7 @@ pub(super) fn main(arguments: CheckArgs) -> ExitCode {
     }
     if is_truncated {
         let what = "the history is truncated in the middle of an event".to_owned();
-        checks.push(Check::new("complete", CheckStatus::Inconclusive, what));
+        checks.push(CheckName::Complete.check(CheckStatus::Inconclusive, what));
     }
     let recorded = match recorded_verdict(&arguments.history) {
         Ok(recorded) => recorded,

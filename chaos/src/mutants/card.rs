@@ -115,6 +115,9 @@ mod tests {
         for card in &cards {
             assert_eq!(card.mutant().is_none(), card.left_out.is_some(), "{}", card.id);
             assert!(!card.source.is_empty(), "{}", card.id);
+            for check in &card.checks {
+                assert!(record::CheckName::parse(check).is_some(), "{}: {check}", card.id);
+            }
             assert_eq!(card.load.is_empty(), card.is_for_checks(), "{}", card.id);
             assert_eq!(card.measured.is_empty(), card.is_for_checks(), "{}", card.id);
         }

@@ -1,6 +1,6 @@
 //! Runs on stores with planted bugs, and their results.
 
-use reports::record::{Aim, MutantRuns, MutantTrials, Nanos};
+use record::{Aim, CheckName, MutantRuns, MutantTrials, Nanos};
 use server::mutants::{Mutant, plant_here};
 
 use super::card::{Card, Class};
@@ -131,7 +131,7 @@ impl Bench {
         let is_caught = symptom.is_broken_promise();
         let mut checks = symptom.checks;
         if let Some(inside) = run.inside {
-            checks.retain(|check| check != "online" && *check != inside);
+            checks.retain(|check| *check != CheckName::Online && *check != inside);
             checks.push(inside);
         }
         Ended {

@@ -3,8 +3,8 @@
 use std::fmt::Write as _;
 use std::time::Duration;
 
-use reports::record::{Aim, MutantRuns, MutantScore, MutantTrials};
-use reports::statistics::{share_interval, told_share};
+use record::statistics::{share_interval, told_share};
+use record::{Aim, MutantRuns, MutantScore, MutantTrials};
 use server::mutants::Mutant;
 
 use super::card::{Card, Class};
@@ -52,7 +52,7 @@ pub fn table(score: &MutantScore, cards: &[Card]) -> String {
                 .next()
                 .map_or_else(|| "not tried".to_owned(), chance),
             aimed(runs),
-            operations.map_or_else(|| "–".to_owned(), reports::grouped),
+            operations.map_or_else(|| "–".to_owned(), record::format::grouped),
         );
     }
     text + &unmeasured(cards)
@@ -157,7 +157,7 @@ pub(crate) fn summary(score: &MutantScore) -> String {
         let (caught, all) = score.caught(aim);
         told_share(caught, all)
     };
-    let runs = reports::count(score.seeds, "run");
+    let runs = record::format::count(score.seeds, "run");
     let highest = share_interval(score.alarms as f64, score.controls as f64).map_or(1.0, |share| share.high);
     format!(
         "Found by the random mix: {}, {} of them in the first {runs}.\nFound by scenarios designed for them: {}, {} of them in the first \
@@ -168,7 +168,7 @@ pub(crate) fn summary(score: &MutantScore) -> String {
         score.caught_at_first(Aim::Aimed),
         part(Aim::Outside),
         score.alarms,
-        reports::count(reports::grouped(score.controls), "run"),
+        record::format::count(record::format::grouped(score.controls), "run"),
         highest * 100.0
     )
 }

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 
+use record::CheckName;
 use reports::record::{Manifest, RunFolder};
 use serde_json::json;
 
@@ -10,13 +11,11 @@ use super::parse::Written;
 use super::{LostWrites, Scenario};
 use crate::store::{Allows, Promise};
 
-pub(crate) const LINEARIZABLE: &str = "linearizable";
-pub(crate) const LOST_WRITES: &str = "lost_writes";
 /// The checks that a manual may excuse, each with its line in a scenario that demands it.
-pub(super) const CHECKS: [(&str, &str); 3] = [
-    (LINEARIZABLE, "linearizable: true"),
-    (LOST_WRITES, "lost_writes: none"),
-    ("one_leader_per_term", "one_leader_per_term: true"),
+pub(super) const CHECKS: [(CheckName, &str); 3] = [
+    (CheckName::Linearizable, "linearizable: true"),
+    (CheckName::LostWrites, "lost_writes: none"),
+    (CheckName::OneLeaderPerTerm, "one_leader_per_term: true"),
 ];
 /// Stands for `--strict` in a manifest.
 const ALL: &str = "all";
@@ -27,7 +26,7 @@ const ALL: &str = "all";
 /// passed beside it.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Demands {
-    checks: BTreeSet<&'static str>,
+    checks: BTreeSet<CheckName>,
     is_strict: bool,
 }
 
@@ -75,7 +74,7 @@ impl Demands {
             checks: CHECKS
                 .map(|(name, _)| name)
                 .into_iter()
-                .filter(|name| has(name))
+                .filter(|name| has(name.as_str()))
                 .collect(),
             is_strict: has(ALL),
         }
@@ -85,7 +84,7 @@ impl Demands {
         let names: Vec<&str> = self
             .checks
             .iter()
-            .copied()
+            .map(|name| name.as_str())
             .chain(self.is_strict.then_some(ALL))
             .collect();
         manifest.configuration["checks"]["demanded"] = json!(names);
@@ -101,21 +100,23 @@ impl Demands {
         scenario
     }
 
-    pub(super) fn names(&self, check: &str) -> bool {
-        self.checks.contains(check)
+    pub(super) fn names(&self, check: CheckName) -> bool {
+        self.checks.contains(&check)
     }
 
     /// What demands a check, as the user wrote it.
-    pub(crate) fn source(&self, check: &str) -> Option<String> {
-        let line = CHECKS.iter().find(|(name, _)| *name == check && self.names(name));
+    pub(crate) fn source(&self, check: CheckName) -> Option<String> {
+        let line = CHECKS
+            .iter()
+            .find(|(name, _)| *name == check && self.names(check));
         let line = line.map(|(_, line)| format!("`{line}` in the scenario"));
         line.or_else(|| self.is_strict.then(|| "`--strict`".to_owned()))
     }
 
     /// What forbids an anomaly. Every one contradicts linearizability.
     pub(crate) fn against(&self, allows: Allows) -> Option<String> {
-        let loss = self.source(LOST_WRITES).filter(|_| allows.is_loss());
-        loss.or_else(|| self.source(LINEARIZABLE))
+        let loss = self.source(CheckName::LostWrites).filter(|_| allows.is_loss());
+        loss.or_else(|| self.source(CheckName::Linearizable))
     }
 
     /// A promise without the allowances that are forbidden.
@@ -143,10 +144,10 @@ mod tests {
                 "checks: { converges: 5s, linearizable: false, lost_writes: allow }",
                 &[],
             ),
-            ("checks: { lost_writes: none }", &[LOST_WRITES]),
+            ("checks: { lost_writes: none }", &[CheckName::LostWrites]),
             (
                 "checks:\n  linearizable: yes\n  lost_writes: none",
-                &[LINEARIZABLE, LOST_WRITES],
+                &[CheckName::Linearizable, CheckName::LostWrites],
             ),
         ] {
             let text = format!("name: a\nduration: 5s\n{checks}\n");

@@ -75,7 +75,6 @@ pub use crate::syntax::{
     ScenarioError, Severity, Shape, Share, Span, Target, Within,
 };
 pub use demands::Demands;
-pub(crate) use demands::{LINEARIZABLE, LOST_WRITES};
 pub use faults::Faults;
 pub(crate) use included::{INCLUDED, Included};
 pub use loadgen::Reads;

@@ -110,7 +110,7 @@ impl Scenario {
         let is_default = |line: &str| {
             CHECKS
                 .iter()
-                .any(|(name, on)| line.trim() == *on && !demands.names(name))
+                .any(|(name, on)| line.trim() == *on && !demands.names(*name))
         };
         let checks = checks.split_inclusive('\n').filter(|line| !is_default(line));
         format!("{before}\nchecks:\n{}", checks.collect::<String>())

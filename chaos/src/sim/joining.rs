@@ -1,5 +1,6 @@
 //! A node that joins a running cluster as a learner, becomes a voter, and is removed again.
 
+use record::CheckName;
 use reports::record::{Evidence, Nanos};
 use server::raft::{Change, NodeId, RoleKind, Term};
 
@@ -128,7 +129,7 @@ impl JoiningNode {
             let again = Change::AddLearner { name, address };
             if world.with(leader, |node, actions| node.change(again, actions)) == Some(true) {
                 let sentence = format!("{} was removed, but may rejoin without its data", self.name);
-                world.report_violation(("membership", sentence));
+                world.report_violation((CheckName::Membership, sentence));
             }
         }
         let what = match was_removed {
@@ -185,7 +186,7 @@ fn request_change_at(world: &mut World, leader: usize, change: Change) {
     if begun == Some(true) && !may_change {
         let name = world.machines[leader].name.clone();
         let sentence = format!("{name} begins a membership change before the previous one is safe");
-        world.report_violation(("membership", sentence));
+        world.report_violation((CheckName::Membership, sentence));
     }
 }
 

@@ -128,13 +128,13 @@ pub fn simulate(scenario: &Scenario, seed: u64, keep_going: bool) -> Simulated {
         .world
         .violation
         .as_ref()
-        .map(|violation| violation.check.to_owned());
+        .and_then(|violation| violation.check);
     let mut record = run.into_record();
     let measured: Measured = measure(&names, &mut record);
     Simulated {
         // The reference store has no allowances that demands could take away.
         verdict: verdict((scenario, &Demands::default()), &names, &record, &measured).verdict,
-        inside: inside.filter(|check| !check.is_empty()),
+        inside: inside.map(|check| check.to_string()),
         coverage,
         trace: record.events.iter().fold(trace, with_event),
         length,
@@ -317,7 +317,7 @@ impl Run {
             seen: violation.at,
             frozen: violation.at,
             sentence: violation.sentence,
-            invariant: (!violation.check.is_empty()).then(|| violation.check.to_owned()),
+            invariant: violation.check.map(|check| check.to_string()),
         });
         let load = Load {
             counts: world.clients.counts,

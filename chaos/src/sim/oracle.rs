@@ -8,6 +8,7 @@
 
 use std::collections::BTreeMap;
 
+use record::CheckName;
 use reports::record::Nanos;
 use server::raft::{
     AppendResult, Configuration, Core, Entry, EntryKind, Index, Message, NodeId, Position, Term, VoteRequest,
@@ -18,14 +19,14 @@ use super::node::Node;
 use super::response_checker::ResponseChecker;
 
 /// The name of the failed check, and an explanation.
-pub(super) type CheckFailure = (&'static str, String);
+pub(super) type CheckFailure = (CheckName, String);
 
 /// The first failed check of a run.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Violation {
     pub(super) at: Nanos,
-    /// The name under which the report shows it.
-    pub(super) check: &'static str,
+    /// The invariant; `None` if a response has violated consistency.
+    pub(super) check: Option<CheckName>,
     pub(super) sentence: String,
 }
 
@@ -65,7 +66,7 @@ impl Oracle {
                 "n{} leads term {term} before its vote for itself is synced",
                 process.0 + 1
             );
-            return Err(("durable_promises", sentence));
+            return Err((CheckName::DurablePromises, sentence));
         }
         if let Some(own) = node.core().vote() {
             self.check_vote(process.0, term, own)?;
@@ -79,7 +80,7 @@ impl Oracle {
                 ),
                 false => format!("n{} and n{} both lead in term {term}", leader.0 + 1, number + 1),
             };
-            return Err(("one_leader_per_term", sentence));
+            return Err((CheckName::OneLeaderPerTerm, sentence));
         }
         // Only entries of earlier terms count: a node may learn late that it was elected, when a later term has a leader already.
         let earlier = self.committed.range(..term).map(|(_, last)| *last);
@@ -91,7 +92,7 @@ impl Oracle {
         match found == Some(needed.term) || is_compacted {
             true => Ok(()),
             false => Err((
-                "leader_completeness",
+                CheckName::LeaderCompleteness,
                 format!(
                     "n{} leads term {term} without the committed entry {} of term {}; its log ends at entry {}",
                     number + 1,
@@ -120,10 +121,10 @@ impl Oracle {
                     self.configurations.push((entry.index, configuration));
                 }
                 let checked = self.responses.applied(entry);
-                checked.map_err(|sentence| ("true_answers", sentence))
+                checked.map_err(|sentence| (CheckName::TrueAnswers, sentence))
             }
             Some((term, _)) if *term != entry.term => Err((
-                "log_matching",
+                CheckName::LogMatching,
                 format!(
                     "n{} applied entry {} of term {}, but another node applied that of term {term}",
                     number + 1,
@@ -132,7 +133,7 @@ impl Oracle {
                 ),
             )),
             Some((_, known)) if *known != digest => Err((
-                "state_digests",
+                CheckName::StateDigests,
                 format!(
                     "after entry {}, the state of n{} differs from that of another node",
                     entry.index,
@@ -164,7 +165,7 @@ impl Oracle {
         match *self.votes.entry((number, term)).or_insert(candidate) == candidate {
             true => Ok(()),
             false => Err((
-                "one_vote_per_term",
+                CheckName::OneVotePerTerm,
                 format!("n{} voted for two candidates in term {term}", number + 1),
             )),
         }
@@ -172,7 +173,7 @@ impl Oracle {
 
     /// Checks the configuration of a node at its commit index against the one that was committed there.
     pub(super) fn check_membership(&self, number: usize, core: &Core) -> Result<(), CheckFailure> {
-        let failure = |what: String| Err(("membership", format!("n{} {what}", number + 1)));
+        let failure = |what: String| Err((CheckName::Membership, format!("n{} {what}", number + 1)));
         let (commit, last) = (core.commit(), core.last().index);
         if let Some((index, _)) = core.configuration().filter(|(index, _)| *index > last) {
             return failure(format!(
@@ -216,7 +217,7 @@ pub(super) fn check_promise(
         _ => return Ok(()),
     };
     let sentence = format!("n{} acknowledged {what} before it was synced", number + 1);
-    Err(("durable_promises", sentence))
+    Err((CheckName::DurablePromises, sentence))
 }
 
 /// Checks that a candidate which got a vote has every entry that the voter may have acknowledged.
@@ -230,7 +231,7 @@ pub(super) fn check_vote_earned(
     match request.last >= needed {
         true => Ok(()),
         false => Err((
-            "leader_completeness",
+            CheckName::LeaderCompleteness,
             format!(
                 "n{} voted in term {} for a candidate whose log ends with entry {} of term {}, behind its own entry {} of term {}",
                 number + 1,
@@ -255,7 +256,7 @@ pub(super) fn check_commit(
     let failure = |what: &str| {
         let (index, term) = (commit.index, commit.term);
         let sentence = format!("n{} committed entry {index} of term {term} {what}", number + 1);
-        Err(("committed_by_majority", sentence))
+        Err((CheckName::CommittedByMajority, sentence))
     };
     if commit.term != core.term() {
         return failure(

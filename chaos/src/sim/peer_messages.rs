@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use rand::RngExt;
+use record::CheckName;
 use reports::record::Nanos;
 use server::raft::{AppendResult, Epoch, HardState, Index, Message, NodeId, Term, VoteRequest};
 use server::snapshot::Stored;
@@ -120,7 +121,7 @@ impl World {
                 to + 1,
                 from + 1
             );
-            self.report_violation(("log_matching", sentence));
+            self.report_violation((CheckName::LogMatching, sentence));
         }
     }
 
@@ -144,7 +145,7 @@ impl World {
                 "n{} refused a snapshot up to entry {last} from its leader, but has committed only up to entry {commit}",
                 number + 1
             );
-            self.report_violation(("snapshots_taken_in", sentence));
+            self.report_violation((CheckName::SnapshotsTakenIn, sentence));
         }
     }
 
@@ -240,7 +241,7 @@ impl World {
                     "n{} received a snapshot that violates the protocol: {violation:?}",
                     to + 1
                 );
-                self.report_violation(("log_matching", sentence));
+                self.report_violation((CheckName::LogMatching, sentence));
             }
             if let Some(Ok(installed)) = result {
                 self.coverage.snapshots_installed += u64::from(installed);

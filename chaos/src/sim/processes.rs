@@ -6,6 +6,7 @@ use std::sync::Once;
 use std::time::Duration;
 
 use rand::RngExt;
+use record::CheckName;
 use reports::record::Nanos;
 use server::clock::{TICK, next_tick};
 use server::faults::{DiskFaults, Loss};
@@ -112,7 +113,7 @@ impl World {
                 "stale read: n{} answered from a state before entry {committed}, which was committed before the request",
                 node + 1
             );
-            self.report_violation(("fresh_reads", sentence));
+            self.report_violation((CheckName::FreshReads, sentence));
         }
         if let Some(peer) = actions.starved.take() {
             let name = self.machine_of(peer).map(|peer| self.machines[peer].name.clone());
@@ -121,11 +122,11 @@ impl World {
                 node + 1,
                 name.unwrap_or_default()
             );
-            self.report_violation(("log_kept", sentence));
+            self.report_violation((CheckName::LogKept, sentence));
         }
         for reply in actions.replies.drain(..) {
             if let Err(sentence) = self.oracle.responses.answered(reply.0, &reply.2) {
-                self.report_violation(("true_answers", sentence));
+                self.report_violation((CheckName::TrueAnswers, sentence));
             }
             self.send_response(node, reply);
         }
@@ -174,7 +175,7 @@ impl World {
                 match earned || !vote.granted {
                     true => Ok(()),
                     false => Err((
-                        "leader_completeness",
+                        CheckName::LeaderCompleteness,
                         format!(
                             "n{} grants {to} a pre-vote in term {}, although the log of {to} is behind its own",
                             node + 1,
@@ -203,7 +204,7 @@ impl World {
         let changed_vote = now.term == before.term && before.vote.is_some() && now.vote != before.vote;
         if now.term < before.term || changed_vote {
             let sentence = format!("n{} revoked its vote in term {}", node + 1, before.term);
-            return Err(("monotonic", sentence));
+            return Err((CheckName::Monotonic, sentence));
         }
         let stands = matches!(core.role(), RoleKind::Candidate | RoleKind::Leader);
         if stands && now.vote != Some(machine.id) {
@@ -212,7 +213,7 @@ impl World {
                 node + 1,
                 now.term
             );
-            return Err(("one_vote_per_term", sentence));
+            return Err((CheckName::OneVotePerTerm, sentence));
         }
         let index = core.commit();
         let previous = std::mem::replace(&mut machine.commit, index);
@@ -241,12 +242,15 @@ impl World {
     /// Records the first violation, which ends the run.
     pub(super) fn report_violation(&mut self, (check, sentence): CheckFailure) {
         // A message storm always ends the run.
-        if self.keep_going && check != crate::verdict::MESSAGE_STORM {
+        if self.keep_going && check != CheckName::MessageStorm {
             return;
         }
         let at = self.load_time();
-        self.violation
-            .get_or_insert(super::oracle::Violation { at, check, sentence });
+        self.violation.get_or_insert(super::oracle::Violation {
+            at,
+            check: Some(check),
+            sentence,
+        });
     }
 
     fn track_leadership(&mut self, node: usize) {
@@ -466,7 +470,7 @@ impl World {
                 self.schedule_for(node, now, ProcessEvent::Tick);
                 if let Some(what) = missing {
                     let sentence = format!("{name} lost synced data in a restart: {what}");
-                    self.report_violation(("durable_promises", sentence));
+                    self.report_violation((CheckName::DurablePromises, sentence));
                 }
                 if is_unexpected {
                     self.crashes.push(format!(

@@ -1,6 +1,7 @@
 //! Requests and responses between clients and nodes.
 
 use loadgen::outcome::Disposition;
+use record::CheckName;
 use reports::record::{EventKind, Nanos, OutcomeKind};
 use server::raft::Term;
 
@@ -43,7 +44,7 @@ impl World {
                 };
                 let action = self.clients.answered(ticket, (node, term), reply, leader, time);
                 if let Some(expired) = self.clients.expired.take() {
-                    self.report_violation(("exactly_once", expired));
+                    self.report_violation((CheckName::ExactlyOnce, expired));
                 }
                 action
             }
@@ -101,7 +102,7 @@ impl World {
             if let Err(fault) = order.follow(event) {
                 self.violation.get_or_insert(Violation {
                     at: event.time,
-                    check: "",
+                    check: None,
                     sentence: format!("{} ({})", fault.sentence, event.key),
                 });
                 break;

@@ -7,6 +7,7 @@ use std::time::Duration;
 use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::SeedableRng;
+use record::CheckName;
 use reports::record::{Event, Nanos, NodeSample, Role};
 use server::faults::Loss;
 use server::raft::{Epoch, HardState, Message, NodeId, Term};
@@ -25,7 +26,6 @@ use super::node::{Actions, Node, NodeConfig, Reply, Ticket};
 use super::oracle::{Oracle, Violation};
 use crate::checker::IndexOrder;
 use crate::monitor::{Monitor, SAMPLE_INTERVAL};
-use crate::verdict::MESSAGE_STORM;
 
 /// No healthy cluster comes near this, even at thousands of operations per second.
 const EVENTS_PER_SECOND_MAX: u32 = 300_000;
@@ -297,7 +297,7 @@ impl World {
             let sentence = format!(
                 "{EVENTS_PER_SECOND_MAX} events in one second, nearly all of them messages between nodes"
             );
-            self.report_violation((MESSAGE_STORM, sentence));
+            self.report_violation((CheckName::MessageStorm, sentence));
         }
     }
 

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use reports::record::{FaultWindow, Nanos, NodeSample, Role};
+use record::{FaultWindow, Nanos, NodeSample, Role};
 
 use super::writes::Writes;
 use crate::fault::{Data, Impact, PlannedFault};

@@ -3,8 +3,8 @@
 
 use std::time::Duration;
 
-use reports::count;
-use reports::record::{Check, CheckStatus, FaultWindow, Nanos, Recovery};
+use record::format::count;
+use record::{Check, CheckName, CheckStatus, FaultWindow, Nanos, Recovery};
 
 use super::availability::Availability;
 use super::writes::Writes;
@@ -77,7 +77,7 @@ pub(super) fn check(
             ),
         },
     };
-    Check::new("recovers_within", status, detail)
+    CheckName::RecoversWithin.check(status, detail)
 }
 
 /// A liveness violation, or inconclusive if the test machine itself stalled during that time.

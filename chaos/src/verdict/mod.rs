@@ -15,9 +15,9 @@ mod tests;
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use reports::record::{
-    Check, CheckStatus, Event, FaultWindow, Halt, Load, Manifest, Nanos, NodeSample, Observation, Outcome,
-    RecordError, RunFolder, Timeline,
+use record::{
+    Check, CheckName, CheckStatus, Event, FaultWindow, Halt, Load, Manifest, Nanos, NodeSample, Observation,
+    Outcome, RecordError, RunFolder, Timeline,
 };
 
 use self::availability::Availability;
@@ -31,9 +31,6 @@ use crate::fault::{Data, PlannedFault, Process};
 use crate::scenario::{Demands, LostWrites, Scenario, Target};
 use crate::store::{Promise, Settings};
 use crate::testbed::{RunErrors, Stall, evidence_of, neutral_evidence, stalled};
-
-/// The check that fails if nodes do nothing but answer each other.
-pub(crate) const MESSAGE_STORM: &str = "message_storm";
 
 /// With fewer answered scans, the check is inconclusive.
 const SCANS_MIN: usize = 10;
@@ -145,7 +142,7 @@ pub(crate) fn measure(nodes: &[String], record: &mut RunRecord) -> Measured {
         end,
     );
     // Without terms, a leader that was killed may come back as the leader.
-    let has_terms = |(check, _): &(&str, &str)| *check != "one_leader_per_term";
+    let has_terms = |(check, _): &(&str, &str)| *check != CheckName::OneLeaderPerTerm.as_str();
     if record.unsupported_checks.iter().all(has_terms) {
         leaders_replaced(&mut record.windows, &record.plan, &record.samples);
     }
@@ -264,11 +261,9 @@ fn history_checks(scenario: &Scenario, record: &RunRecord, terms: Terms<'_>) -> 
             (judged, worth(&history, from))
         }
         Err(error) => {
-            let checks = vec![Check::new(
-                "history",
-                CheckStatus::Inconclusive,
-                format!("invalid history: {error}"),
-            )];
+            let checks = vec![
+                CheckName::History.check(CheckStatus::Inconclusive, format!("invalid history: {error}")),
+            ];
             (
                 Judged {
                     checks,
@@ -286,10 +281,10 @@ fn history_checks(scenario: &Scenario, record: &RunRecord, terms: Terms<'_>) -> 
         ),
         _ => (
             CheckStatus::Violation,
-            reports::count(damaged, "read") + " returned a value that was never written to that key",
+            record::format::count(damaged, "read") + " returned a value that was never written to that key",
         ),
     };
-    judged.checks.push(Check::new("integrity", status, detail));
+    judged.checks.push(CheckName::Integrity.check(status, detail));
     (judged, worth)
 }
 
@@ -314,14 +309,19 @@ fn unobserved(scenario: &Scenario, record: &RunRecord) -> Vec<Check> {
     };
     let expectations = [
         (
-            "watches",
+            CheckName::Watches,
             workload.watches.value as usize,
             watches.len(),
             "watches received events",
         ),
-        ("scans", scans_expected, scans, "required scans were answered"),
         (
-            "exactly_once",
+            CheckName::Scans,
+            scans_expected,
+            scans,
+            "required scans were answered",
+        ),
+        (
+            CheckName::ExactlyOnce,
             workload.sessions.value as usize,
             sessions.len(),
             "sessions had an acknowledged write",
@@ -332,8 +332,7 @@ fn unobserved(scenario: &Scenario, record: &RunRecord) -> Vec<Check> {
         .filter(|(_, expected, actual, _)| actual < expected);
     insufficient
         .map(|(name, expected, actual, what)| {
-            Check::new(
-                name,
+            name.check(
                 CheckStatus::Inconclusive,
                 format!("only {actual} of {expected} {what}"),
             )
@@ -352,12 +351,12 @@ fn online_check(halt: &Halt) -> Check {
         halt.sentence,
         Duration::from_nanos(halt.frozen.saturating_sub(halt.seen))
     );
-    let status = match halt.invariant.as_deref() {
+    let status = match halt.invariant.as_deref().and_then(CheckName::parse) {
         // It loses no data.
-        Some(MESSAGE_STORM) => CheckStatus::Liveness,
+        Some(CheckName::MessageStorm) => CheckStatus::Liveness,
         _ => CheckStatus::Violation,
     };
-    Check::new("online", status, detail)
+    CheckName::Online.check(status, detail)
 }
 
 /// The invariants of Raft. A node that may lose what it has not synced breaks them across that moment, but at no other.
@@ -377,9 +376,8 @@ fn invariant_checks(scenario: &Scenario, record: &RunRecord, terms: Terms<'_>) -
         .filter(is_violation)
         .collect();
     for check in checks.iter_mut().filter(|check| is_violation(check)) {
-        if terms.demands.source(&check.name).is_none()
-            && within.iter().all(|broken| broken.name != check.name)
-        {
+        let demand = CheckName::parse(&check.name).and_then(|name| terms.demands.source(name));
+        if demand.is_none() && within.iter().all(|broken| broken.name != check.name) {
             check.status = CheckStatus::NotPromised;
         }
     }
@@ -427,7 +425,7 @@ fn crash_check(errors: &RunErrors, stalls: &[Stall]) -> Check {
     } else {
         (CheckStatus::Liveness, what)
     };
-    Check::new("no_crashes", status, detail)
+    CheckName::NoCrashes.check(status, detail)
 }
 
 /// The check that all nodes reach the same state after the load. Others may go on writing to a cluster that ran before.
@@ -451,7 +449,7 @@ fn damage_noticed(record: &RunRecord) -> Option<Check> {
         ),
         overlooked => (CheckStatus::Violation, overlooked.join("; ")),
     };
-    (count > 0).then(|| Check::new("damage_noticed", status, detail))
+    (count > 0).then(|| CheckName::DamageNoticed.check(status, detail))
 }
 
 /// Adds evidence that a killed node was the leader: in that case, a later term has to begin.
@@ -487,7 +485,7 @@ fn final_write(record: &RunRecord) -> Option<Check> {
             "the write after the run was not acknowledged, although all faults were over",
         ),
     };
-    Some(Check::new("serves_again", status, detail.to_owned()))
+    Some(CheckName::ServesAgain.check(status, detail.to_owned()))
 }
 
 /// The Raft invariants to check, during the run and after it.

@@ -2,12 +2,14 @@
 
 use std::collections::{BTreeSet, HashSet};
 
-use reports::record::{Anomaly, AnomalyKind, Check, CheckStatus, EventKind, Nanos, Outcome, Value, Verdict};
-use reports::{count, grouped};
+use record::format::{count, grouped};
+use record::{
+    Anomaly, AnomalyKind, Check, CheckName, CheckStatus, EventKind, Nanos, Outcome, Value, Verdict,
+};
 
 use crate::checker;
 use crate::checker::history::{Function, History};
-use crate::scenario::{LOST_WRITES, Reads};
+use crate::scenario::Reads;
 
 /// A verdict, and the anomalies behind it.
 #[derive(Debug)]
@@ -20,7 +22,8 @@ impl Judgement {
     /// `worth` says what a pass is worth, if the history was checked for lost writes.
     pub(crate) fn new(checks: Vec<Check>, mut anomalies: Vec<Anomaly>, worth: Option<String>) -> Judgement {
         let mut verdict = checker::verdict(checks);
-        let is_checked = |check: &Check| check.name == LOST_WRITES && check.status == CheckStatus::Pass;
+        let is_checked =
+            |check: &Check| check.name == CheckName::LostWrites && check.status == CheckStatus::Pass;
         let worth = worth.filter(|_| verdict.checks.iter().any(is_checked));
         let excused = verdict
             .checks
@@ -51,7 +54,10 @@ impl Judgement {
         }
         // The check during the run has only seen the same a little earlier.
         if let Some(first) = anomalies.first_mut().filter(|first| !first.allowed) {
-            let online = verdict.checks.iter().find(|check| check.name == "online");
+            let online = verdict
+                .checks
+                .iter()
+                .find(|check| check.name == CheckName::Online);
             first.checks.extend(
                 online
                     .filter(|check| check.status == CheckStatus::Violation)
@@ -73,8 +79,8 @@ impl Judgement {
             .checks
             .iter()
             .filter(|check| check.status == CheckStatus::Violation);
-        let are_stale_reads =
-            violated.all(|check| ["linearizable", "index_order", "online"].contains(&check.name.as_str()));
+        let see_stale_reads = [CheckName::Linearizable, CheckName::IndexOrder, CheckName::Online];
+        let are_stale_reads = violated.all(|check| see_stale_reads.iter().any(|name| check.name == *name));
         let is_stale = |first: &&mut Anomaly| first.kind == AnomalyKind::StaleReads && !first.allowed;
         if let Some(first) = self.anomalies.first_mut().filter(is_stale)
             && first.demand.is_none()

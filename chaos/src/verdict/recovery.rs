@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use reports::record::{Event, FaultWindow, Nanos, NodeSample, Recovery, Role};
+use record::{Event, FaultWindow, Nanos, NodeSample, Recovery, Role};
 
 use super::availability::Availability;
 use super::throughput::Throughput;

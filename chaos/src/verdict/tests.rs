@@ -2,7 +2,7 @@
 
 #![allow(clippy::unwrap_used)]
 
-use reports::record::{CheckStatus, Load, Outcome, Recovery, Role, ScanAnswer};
+use record::{CheckStatus, Load, Outcome, Recovery, Role, ScanAnswer};
 
 use super::*;
 use crate::cluster::ClusterError;
@@ -261,7 +261,7 @@ fn a_run_in_which_most_operations_were_never_sent_is_inconclusive() {
 
 #[test]
 fn only_the_nodes_that_hold_data_have_to_converge() {
-    use reports::record::Role;
+    use record::Role;
     let nodes = ["n1", "n2", "n3", "n4", "n5"].map(str::to_owned);
     let holds = |node| NodeSample {
         digest: Some("d".to_owned()),

@@ -5,7 +5,7 @@
 //! faults follow each other too closely for a new baseline, the last one is used. With too few operations there is no
 //! result.
 
-use reports::record::{Event, EventKind, Nanos};
+use record::{Event, EventKind, Nanos};
 
 const SECOND: Nanos = 1_000_000_000;
 /// Maximum length of the baseline period.
@@ -98,7 +98,7 @@ impl Throughput {
         let counts: Vec<f64> = (0..BASELINE_PARTS)
             .map(|n| self.count(begin + n * part, begin + (n + 1) * part) as f64)
             .collect();
-        let median = reports::statistics::median(&counts)?;
+        let median = record::statistics::median(&counts)?;
         (median > 0.0).then_some(median * SECOND as f64 / part as f64)
     }
 

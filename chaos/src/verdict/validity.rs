@@ -1,7 +1,7 @@
 //! Whether a run is conclusive: its faults took effect, and clients sent enough traffic to notice.
 
-use reports::count_all;
-use reports::record::{Check, CheckStatus, FaultWindow, LoadVerdict, Nanos, Phase};
+use record::format::count_all;
+use record::{Check, CheckName, CheckStatus, FaultWindow, LoadVerdict, Nanos, Phase};
 
 use super::RunRecord;
 use super::writes::Writes;
@@ -45,25 +45,25 @@ pub(super) fn faults_effective(scenario: &Scenario, record: &RunRecord) -> Check
         }
         _ => (CheckStatus::Inconclusive, join_reasons(ineffective)),
     };
-    Check::new("faults_effective", status, detail)
+    CheckName::FaultsEffective.check(status, detail)
 }
 
 /// Whether there was enough traffic before, during and after the faults.
 pub(super) fn traffic(scenario: &Scenario, record: &RunRecord, phases: &[Phase], writes: &Writes) -> Check {
     let counts = record.load.load.counts;
     let required = scenario.checks.min_acknowledged.unwrap_or(ACKNOWLEDGED_MIN);
-    let inconclusive = |detail| Check::new("traffic", CheckStatus::Inconclusive, detail);
+    let inconclusive = |detail| CheckName::Traffic.check(CheckStatus::Inconclusive, detail);
     if counts.ok < required {
         return inconclusive(format!(
             "{} acknowledged, {required} required",
-            reports::count(counts.ok, "operation")
+            record::format::count(counts.ok, "operation")
         ));
     }
     if counts.unsent * 2 > counts.total() {
         return inconclusive(format!(
             "{} of {} operations were never sent; lower `workload.rate`, or raise `workload.clients`",
-            reports::grouped(counts.unsent),
-            reports::grouped(counts.total())
+            record::format::grouped(counts.unsent),
+            record::format::grouped(counts.total())
         ));
     }
     let silent = phases.iter().filter(|phase| {
@@ -94,12 +94,12 @@ pub(super) fn traffic(scenario: &Scenario, record: &RunRecord, phases: &[Phase],
     };
     let detail = format!(
         "{} acknowledged, {} failed, {} unknown, {} not sent{limit}",
-        reports::count(counts.ok, "operation"),
+        record::format::count(counts.ok, "operation"),
         counts.failed,
         counts.unknown,
         counts.unsent
     );
-    Check::new("traffic", CheckStatus::Pass, detail)
+    CheckName::Traffic.check(CheckStatus::Pass, detail)
 }
 
 /// The faults during which no client had a pending write, so that none could notice them.

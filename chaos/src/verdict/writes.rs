@@ -2,7 +2,7 @@
 
 use std::collections::HashMap;
 
-use reports::record::{Event, EventKind, Function, Nanos};
+use record::{Event, EventKind, Function, Nanos};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct AckedWrite {
@@ -79,7 +79,7 @@ impl Writes {
 
 #[cfg(test)]
 mod tests {
-    use reports::record::Value;
+    use record::Value;
 
     use super::*;
 

@@ -9,6 +9,7 @@
 //! This crate has no network access and no async code.
 
 mod causes;
+mod check_name;
 #[cfg(feature = "runs")]
 mod compat;
 pub mod format;
@@ -28,6 +29,7 @@ mod timeline;
 mod verdict;
 
 pub use causes::with_causes;
+pub use check_name::CheckName;
 pub use history::{Event, EventKind, Function, MISMATCH, Value};
 pub use observation::{Change, Observation, ScanAnswer, StampReply, StampedAnswer, WatchMessage};
 pub use output_file::OutputFile;

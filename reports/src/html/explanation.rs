@@ -4,7 +4,7 @@
 //! Every sentence is true for any record with this outcome. A record that contradicts itself gets none.
 
 use maud::{Markup, html};
-use record::{Check, CheckStatus, FaultWindow, LoopKind, Outcome, Run, Verdict, format};
+use record::{Check, CheckName, CheckStatus, FaultWindow, LoopKind, Outcome, Run, Verdict, format};
 
 use crate::view::{self, Traffic};
 
@@ -43,7 +43,7 @@ fn property(verdict: &Verdict) -> Option<&'static str> {
     };
     let mut checks: Vec<&Check> = verdict.checks.iter().filter(decided).collect();
     // Lost writes lead the verdict, although they fail other checks too.
-    checks.sort_by_key(|check| check.name != "lost_writes" || check.witness.is_none());
+    checks.sort_by_key(|check| check.name != CheckName::LostWrites || check.witness.is_none());
     checks.into_iter().find_map(property_of)
 }
 
@@ -53,37 +53,43 @@ fn has(verdict: &Verdict, status: CheckStatus) -> bool {
 
 /// What a check tests, in plain words; `None` if it is unknown, or not about the store.
 fn property_of(check: &Check) -> Option<&'static str> {
-    Some(match check.name.as_str() {
-        "linearizable" => {
+    Some(match CheckName::parse(&check.name)? {
+        CheckName::Linearizable => {
             "Clients see a single copy of the data: once a write is acknowledged, every later read returns its value \
              or a newer one."
         }
-        "linearizable_writes" => {
+        CheckName::LinearizableWrites => {
             "Writes take effect one after the other, and a conditional one only if its condition holds at that moment."
         }
-        "monotonic_reads" => "A node never returns an older value than it has returned before.",
-        "lost_writes" => {
+        CheckName::MonotonicReads => "A node never returns an older value than it has returned before.",
+        CheckName::LostWrites => {
             "An acknowledged write is never lost: in the end, its value is there, or that of a later write."
         }
-        "index_order" => "The order of changes that the store reports is the order that clients see.",
-        "watches" => "A client that watches keys is told of every change once and in order.",
-        "scans" => "A scan shows all keys as they were at one moment, which is not before the request.",
-        "exactly_once" => "A write takes effect only once, however often a client has to send it.",
-        "integrity" => "A read returns only what was written to its key.",
-        "damage_noticed" => "A node that reads damaged data from its disk reports it.",
-        "converges" => "After the load, all nodes reach the same state within a time limit.",
-        "recovers_within" => {
+        CheckName::IndexOrder => "The order of changes that the store reports is the order that clients see.",
+        CheckName::Watches => "A client that watches keys is told of every change once and in order.",
+        CheckName::Scans => {
+            "A scan shows all keys as they were at one moment, which is not before the request."
+        }
+        CheckName::ExactlyOnce => "A write takes effect only once, however often a client has to send it.",
+        CheckName::Integrity => "A read returns only what was written to its key.",
+        CheckName::DamageNoticed => "A node that reads damaged data from its disk reports it.",
+        CheckName::Converges => "After the load, all nodes reach the same state within a time limit.",
+        CheckName::RecoversWithin => {
             "While enough nodes are up and connected, the store never stops acknowledging writes for longer than a time \
              limit."
         }
-        "serves_again" => "Once all faults are over, the store acknowledges writes again.",
-        "no_crashes" => "No node exits by itself.",
-        "one_leader_per_term" => "An election has at most one winner.",
-        "leader_completeness" => "A new leader has every write that was committed before its election.",
-        "log_matching" => "Nodes that have the same entry in their logs agree on everything before it.",
-        "same_state" => "Nodes that have applied the same writes hold the same data.",
-        "monotonic" => "A node takes back neither its vote nor data that it has confirmed.",
-        "applied_within_commit" => "A node applies a write only after it is committed.",
+        CheckName::ServesAgain => "Once all faults are over, the store acknowledges writes again.",
+        CheckName::NoCrashes => "No node exits by itself.",
+        CheckName::OneLeaderPerTerm => "An election has at most one winner.",
+        CheckName::LeaderCompleteness => {
+            "A new leader has every write that was committed before its election."
+        }
+        CheckName::LogMatching => {
+            "Nodes that have the same entry in their logs agree on everything before it."
+        }
+        CheckName::SameState => "Nodes that have applied the same writes hold the same data.",
+        CheckName::Monotonic => "A node takes back neither its vote nor data that it has confirmed.",
+        CheckName::AppliedWithinCommit => "A node applies a write only after it is committed.",
         _ => return None,
     })
 }

@@ -2,8 +2,8 @@
 
 use record::format::grouped;
 use record::{
-    Anomaly, AnomalyKind, Check, CheckStatus, Citation, Event, EventKind, Function, Outcome, Run, RunFolder,
-    Value, Witness,
+    Anomaly, AnomalyKind, Check, CheckName, CheckStatus, Citation, Event, EventKind, Function, Outcome, Run,
+    RunFolder, Value, Witness,
 };
 
 use super::Tone;
@@ -68,7 +68,7 @@ impl<'a> JudgedRun<'a> {
             CheckStatus::Liveness => 1,
             CheckStatus::Inconclusive => 2,
             // Without anomalies, it is the check that has their number.
-            _ if finding.check == "lost_writes" => 3,
+            _ if finding.check == CheckName::LostWrites.as_str() => 3,
             _ => 4,
         });
         findings

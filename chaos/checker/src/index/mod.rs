@@ -33,7 +33,7 @@ mod key;
 use std::collections::HashMap;
 
 use foldhash::fast::FixedState;
-use record::{Check, CheckStatus, Event, EventKind, Function, Value, Witness};
+use record::{Check, CheckName, CheckStatus, Event, EventKind, Function, Value, Witness};
 
 use self::fingerprint::Fingerprint;
 use self::key::{Invocation, Key, Response};
@@ -282,7 +282,7 @@ pub(super) fn check(history: &History, initial: Option<&str>) -> Option<Check> {
         }
     };
     Some(Check {
-        name: "index_order".into(),
+        name: CheckName::IndexOrder.to_string(),
         status,
         detail,
         witness,

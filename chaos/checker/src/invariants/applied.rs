@@ -1,5 +1,7 @@
 //! Nodes only apply committed entries (§5.3 of the Raft paper).
 
+use record::CheckName;
+
 use super::{Coverage, Invariant, Sample};
 
 /// The check `applied_within_commit`: no applied index exceeds the commit index of its node.
@@ -9,7 +11,7 @@ pub(super) struct Applied {
 }
 
 impl Invariant for Applied {
-    const NAME: &'static str = "applied_within_commit";
+    const NAME: CheckName = CheckName::AppliedWithinCommit;
 
     fn follow(&mut self, sample: &Sample<'_>) -> Result<(), String> {
         let status = sample.status;

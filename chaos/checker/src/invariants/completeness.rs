@@ -11,7 +11,7 @@
 use std::collections::BTreeMap;
 use std::ops::Bound::{Excluded, Included, Unbounded};
 
-use record::{NodeLog, Role};
+use record::{CheckName, NodeLog, Role};
 
 use super::{Coverage, Invariant, Sample, Source, has_entry};
 
@@ -50,7 +50,7 @@ struct Leader {
 }
 
 impl Invariant for Completeness {
-    const NAME: &'static str = "leader_completeness";
+    const NAME: CheckName = CheckName::LeaderCompleteness;
     const NEEDS_LOG: bool = true;
 
     fn follow(&mut self, sample: &Sample<'_>) -> Result<(), String> {

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use record::Role;
+use record::{CheckName, Role};
 
 use super::{Coverage, Invariant, Sample, Source};
 
@@ -14,7 +14,7 @@ pub(super) struct Leaders {
 }
 
 impl Invariant for Leaders {
-    const NAME: &'static str = "one_leader_per_term";
+    const NAME: CheckName = CheckName::OneLeaderPerTerm;
 
     fn follow(&mut self, sample: &Sample<'_>) -> Result<(), String> {
         let status = sample.status;

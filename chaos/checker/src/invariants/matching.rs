@@ -9,6 +9,7 @@
 
 use std::collections::{BTreeMap, HashMap};
 
+use record::CheckName;
 use record::format::count;
 
 use super::{Coverage, Invariant, Sample, Source};
@@ -41,7 +42,7 @@ struct FirstEntry {
 }
 
 impl Invariant for Matching {
-    const NAME: &'static str = "log_matching";
+    const NAME: CheckName = CheckName::LogMatching;
     const NEEDS_LOG: bool = true;
 
     fn follow(&mut self, sample: &Sample<'_>) -> Result<(), String> {

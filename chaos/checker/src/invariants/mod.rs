@@ -34,7 +34,7 @@ mod tests;
 
 use std::fmt;
 
-use record::{Check, CheckStatus, Nanos, NodeLog, NodeSample};
+use record::{Check, CheckName, CheckStatus, Nanos, NodeLog, NodeSample};
 
 use self::applied::Applied;
 use self::completeness::Completeness;
@@ -132,7 +132,7 @@ impl Invariants {
 /// An invariant, with its state from the samples so far.
 trait Invariant: Default {
     /// The name of its check.
-    const NAME: &'static str;
+    const NAME: CheckName;
     /// Whether the invariant needs logs. If so, samples without a log do not count.
     const NEEDS_LOG: bool = false;
 
@@ -196,7 +196,7 @@ impl<I: Invariant> Monitor for Monitored<I> {
         self.samples += 1;
         self.invariant.follow(&Sample::of(sample)).map_err(|sentence| {
             self.violation = Some(sentence.clone());
-            let check = I::NAME;
+            let check = I::NAME.as_str();
             BrokenInvariant { check, sentence }
         })
     }
@@ -219,7 +219,7 @@ impl<I: Invariant> Monitor for Monitored<I> {
             }
             (None, Coverage::Enough(what)) => (CheckStatus::Pass, format!("{samples} samples, {what}")),
         };
-        Check::new(I::NAME, status, detail)
+        I::NAME.check(status, detail)
     }
 }
 

@@ -9,7 +9,7 @@
 use std::collections::HashMap;
 
 use record::format::count;
-use record::{Nanos, NodeSample, Role};
+use record::{CheckName, Nanos, NodeSample, Role};
 
 use super::{Coverage, Invariant, Sample, has_entry, seconds};
 
@@ -66,7 +66,7 @@ impl Status {
 }
 
 impl Invariant for Monotonic {
-    const NAME: &'static str = "monotonic";
+    const NAME: CheckName = CheckName::Monotonic;
 
     fn follow(&mut self, sample: &Sample<'_>) -> Result<(), String> {
         let (node, now) = (sample.status.node.as_str(), Status::of(sample));

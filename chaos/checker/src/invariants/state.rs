@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use record::CheckName;
 use record::format::count;
 
 use super::{Coverage, Invariant, Sample, Source};
@@ -19,7 +20,7 @@ pub(super) struct States {
 }
 
 impl Invariant for States {
-    const NAME: &'static str = "same_state";
+    const NAME: CheckName = CheckName::SameState;
 
     fn follow(&mut self, sample: &Sample<'_>) -> Result<(), String> {
         for (index, digest) in digests(sample) {

@@ -15,7 +15,7 @@ mod watches;
 #[cfg(test)]
 mod tests;
 
-use record::{Change, Check, CheckStatus, Nanos, Observation, Witness};
+use record::{Change, Check, CheckName, CheckStatus, Nanos, Observation, Witness};
 
 use self::known::KnownChanges;
 use self::scans::Scans;
@@ -45,11 +45,11 @@ pub fn check_observations(
 }
 
 /// Converts the result of a check: its detail, or a violation.
-fn to_check(name: &str, found: Result<String, Box<Witness>>) -> Check {
+fn to_check(name: CheckName, found: Result<String, Box<Witness>>) -> Check {
     match found {
-        Ok(detail) => Check::new(name, CheckStatus::Pass, detail),
+        Ok(detail) => name.check(CheckStatus::Pass, detail),
         Err(witness) => Check {
-            name: name.to_owned(),
+            name: name.to_string(),
             status: CheckStatus::Violation,
             detail: format!("{}: {}", witness.key, witness.sentence),
             witness: Some(*witness),

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, HashMap};
 use std::ops::Bound;
 
 use record::format::count;
-use record::{Change, Check, Nanos, Observation, ScanAnswer, Witness};
+use record::{Change, Check, CheckName, Nanos, Observation, ScanAnswer, Witness};
 
 use super::known::{KnownChange, KnownChanges};
 use super::{display_change, display_reported, node_at, to_check};
@@ -45,7 +45,7 @@ impl<'a> Scans<'a> {
     /// The check.
     pub(super) fn check(self, known: &KnownChanges<'_>) -> Check {
         if let Some(witness) = self.violation {
-            return to_check("scans", Err(witness));
+            return to_check(CheckName::Scans, Err(witness));
         }
         let by_key = by_key(known);
         let outdated = self
@@ -60,7 +60,7 @@ impl<'a> Scans<'a> {
                 count(keys, "key")
             )
         };
-        to_check("scans", outdated.map_or_else(|| Ok(fine()), Err))
+        to_check(CheckName::Scans, outdated.map_or_else(|| Ok(fine()), Err))
     }
 }
 

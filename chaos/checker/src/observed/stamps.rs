@@ -3,7 +3,7 @@
 use std::collections::HashMap;
 
 use record::format::count;
-use record::{Check, CheckStatus, Observation, StampReply, StampedAnswer, Witness};
+use record::{Check, CheckName, CheckStatus, Observation, StampReply, StampedAnswer, Witness};
 
 use super::known::KnownChanges;
 use super::{node_at, to_check};
@@ -19,20 +19,16 @@ pub(super) fn check(known: &KnownChanges<'_>, observations: &[Observation]) -> O
         })
         .collect();
     if let Some(witness) = duplicates(known) {
-        return Some(to_check("exactly_once", Err(witness)));
+        return Some(to_check(CheckName::ExactlyOnce, Err(witness)));
     }
     if answers.is_empty() {
         return None;
     }
     let retries = match agree(known, &answers) {
-        Err(witness) => return Some(to_check("exactly_once", Err(witness))),
+        Err(witness) => return Some(to_check(CheckName::ExactlyOnce, Err(witness))),
         Ok(0) => {
             let detail = "no write got more than one response";
-            return Some(Check::new(
-                "exactly_once",
-                CheckStatus::Inconclusive,
-                detail.to_owned(),
-            ));
+            return Some(CheckName::ExactlyOnce.check(CheckStatus::Inconclusive, detail.to_owned()));
         }
         Ok(retries) => retries,
     };
@@ -40,7 +36,7 @@ pub(super) fn check(known: &KnownChanges<'_>, observations: &[Observation]) -> O
         "{} to retried writes, all equal to the first one; no write took effect twice",
         count(retries, "response")
     );
-    Some(to_check("exactly_once", Ok(detail)))
+    Some(to_check(CheckName::ExactlyOnce, Ok(detail)))
 }
 
 /// A value that watches or scans show at two indexes, although only one operation wrote it.

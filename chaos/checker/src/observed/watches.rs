@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use record::format::count;
-use record::{Change, Check, CheckStatus, Nanos, Observation, WatchMessage, Witness};
+use record::{Change, Check, CheckName, CheckStatus, Nanos, Observation, WatchMessage, Witness};
 
 use super::known::{KnownChange, KnownChanges};
 use super::{display_change, display_reported, node_at, to_check};
@@ -40,14 +40,14 @@ impl<'a> Watches<'a> {
     pub(super) fn check(self, known: &KnownChanges<'_>, settled_at: Option<Nanos>) -> Check {
         let watches = match self.0 {
             Ok(watches) => watches,
-            Err(witness) => return to_check("watches", Err(witness)),
+            Err(witness) => return to_check(CheckName::Watches, Err(witness)),
         };
         if let Some(witness) = watches.iter().find_map(|watch| watch.missing(known)) {
-            return to_check("watches", Err(witness));
+            return to_check(CheckName::Watches, Err(witness));
         }
         match settled_at.and_then(|since| lagging_watch(&watches, known, since)) {
-            Some(detail) => Check::new("watches", CheckStatus::Liveness, detail),
-            None => to_check("watches", Ok(summary(&watches))),
+            Some(detail) => CheckName::Watches.check(CheckStatus::Liveness, detail),
+            None => to_check(CheckName::Watches, Ok(summary(&watches))),
         }
     }
 }

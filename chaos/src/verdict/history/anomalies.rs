@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, HashMap};
 
-use reports::record::{Anomaly, AnomalyKind, Function, Nanos};
+use record::{Anomaly, AnomalyKind, Function, Nanos};
 
 use super::excuses::seconds;
 use super::operation::{Content, Operation, witness};

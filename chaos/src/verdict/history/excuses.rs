@@ -4,7 +4,7 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use reports::record::{FaultWindow, Nanos, NodeSample, Role};
+use record::{FaultWindow, Nanos, NodeSample, Role};
 
 use super::operation::Operation;
 use crate::store::{Allowance, Allows, Crashed, POWER_LOSS, Promise};

@@ -13,7 +13,7 @@ mod tests;
 
 use std::cell::LazyCell;
 
-use reports::record::{Anomaly, AnomalyKind, Check, CheckStatus, Citation, FaultWindow, Nanos, Witness};
+use record::{Anomaly, AnomalyKind, Check, CheckName, CheckStatus, Citation, FaultWindow, Nanos, Witness};
 
 use self::anomalies::Search;
 pub(crate) use self::excuses::Events;
@@ -23,12 +23,8 @@ use self::operation::{Operation, history_of, witness};
 use self::weaken::weaken;
 use crate::checker::history::History;
 use crate::checker::{self, Options};
-use crate::scenario::{Demands, LINEARIZABLE, LOST_WRITES};
+use crate::scenario::Demands;
 use crate::store::{Allows, Promise, Statement};
-
-/// Linearizability of the writes alone, for stores whose reads or swaps are weaker.
-const LINEARIZABLE_WRITES: &str = "linearizable_writes";
-const MONOTONIC_READS: &str = "monotonic_reads";
 
 /// What a history is held to.
 #[derive(Clone, Copy)]
@@ -98,7 +94,7 @@ fn classify(case: &Case<'_>, checks: Vec<Check>) -> Judged {
     // The checks of the order all see the same anomalies, so a violation leaves none of them excused.
     for check in checks
         .iter_mut()
-        .filter(|check| violation.is_some() && check.name != LOST_WRITES)
+        .filter(|check| violation.is_some() && check.name != CheckName::LostWrites)
     {
         if check.status == CheckStatus::NotPromised {
             check.status = CheckStatus::Violation;
@@ -142,7 +138,7 @@ fn classify(case: &Case<'_>, checks: Vec<Check>) -> Judged {
 fn passed_lost_writes(checks: &mut [Check]) -> Option<&mut Check> {
     checks
         .iter_mut()
-        .find(|check| check.name == LOST_WRITES && check.status == CheckStatus::Pass)
+        .find(|check| check.name == CheckName::LostWrites && check.status == CheckStatus::Pass)
 }
 
 /// When the faults began, if a loss stays hidden once all keys are overwritten before anybody reads them. Indexes would show it even then.
@@ -208,13 +204,13 @@ impl Trial {
         match weakened.map(|weakened| (weakened.status, weakened)) {
             _ if !is_violation(&check) => check,
             // Its count includes the excused ones.
-            Some((CheckStatus::Violation, weakened)) if check.name == LOST_WRITES => Check {
+            Some((CheckStatus::Violation, weakened)) if check.name == CheckName::LostWrites => Check {
                 witness: weakened.witness.clone(),
                 ..check
             },
             Some((CheckStatus::Violation, weakened)) => weakened.clone(),
             // A search has given up. Of the lost writes, none may be left to look at.
-            Some((CheckStatus::Inconclusive, weakened)) if check.name != LOST_WRITES => Check {
+            Some((CheckStatus::Inconclusive, weakened)) if check.name != CheckName::LostWrites => Check {
                 detail: format!(
                     "without the anomalies that the manual allows: {}",
                     weakened.detail
@@ -259,7 +255,7 @@ impl Case<'_> {
         };
         let check = (!writes.is_empty()).then(|| self.check(&writes, &options).pop())??;
         Some(Check {
-            name: LINEARIZABLE_WRITES.to_owned(),
+            name: CheckName::LinearizableWrites.to_string(),
             ..check
         })
     }
@@ -301,12 +297,17 @@ impl Case<'_> {
             .then(|| outside().lost_updates(true));
         let impossible = || Search::new(self.recorded, self.recorded).impossible_reads();
         if let Some(anomaly) = between_nodes.flatten().or_else(impossible) {
-            let fails = |name: &str| {
-                name == LINEARIZABLE
-                    || (name == LINEARIZABLE_WRITES && anomaly.kind == AnomalyKind::LostUpdates)
-            };
-            for check in checks.iter_mut().filter(|check| fails(&check.name)) {
-                *check = violated(&check.name, &anomaly);
+            for check in &mut checks {
+                let name = match CheckName::parse(&check.name) {
+                    Some(name @ CheckName::Linearizable) => name,
+                    Some(name @ CheckName::LinearizableWrites)
+                        if anomaly.kind == AnomalyKind::LostUpdates =>
+                    {
+                        name
+                    }
+                    _ => continue,
+                };
+                *check = violated(name, &anomaly);
             }
             violation = violation
                 .filter(|other| other.kind == AnomalyKind::LostWrites)
@@ -319,10 +320,10 @@ impl Case<'_> {
                 .filter(|one| one.written().is_some() || !is_lost(one));
             let Some(mut anomaly) = Search::new(self.recorded, kept).non_monotonic_reads() else {
                 let detail = "no node returned an older value than it had returned before".to_owned();
-                return Check::new(MONOTONIC_READS, CheckStatus::Pass, detail);
+                return CheckName::MonotonicReads.check(CheckStatus::Pass, detail);
             };
             anomaly.promise = cited(statement);
-            let check = violated(MONOTONIC_READS, &anomaly);
+            let check = violated(CheckName::MonotonicReads, &anomaly);
             violation.get_or_insert(anomaly);
             check
         });
@@ -339,7 +340,7 @@ impl Case<'_> {
         let failed = checks.iter().find(|check| is_violation(check))?;
         let lost = checks
             .iter()
-            .find(|check| check.name == LOST_WRITES && is_violation(check));
+            .find(|check| check.name == CheckName::LostWrites && is_violation(check));
         if let Some((check, from)) = lost.zip(self.options.final_reads_from) {
             let lost = checker::lost_writes(&history_of(operations), from).lost.len();
             let writes = self
@@ -358,8 +359,8 @@ impl Case<'_> {
             .or_else(|| search.write_order())
             .or_else(|| search.lost_updates(false))
             .or_else(|| search.stale_reads());
-        let kind = match failed.name.as_str() {
-            "index_order" => AnomalyKind::IndexOrder,
+        let kind = match CheckName::parse(&failed.name) {
+            Some(CheckName::IndexOrder) => AnomalyKind::IndexOrder,
             _ => AnomalyKind::NotLinearizable,
         };
         let counts = (1, self.recorded.len() as u64);
@@ -441,9 +442,9 @@ impl Case<'_> {
     }
 }
 
-fn violated(name: &str, anomaly: &Anomaly) -> Check {
+fn violated(name: CheckName, anomaly: &Anomaly) -> Check {
     Check {
         witness: anomaly.witness.clone(),
-        ..Check::new(name, CheckStatus::Violation, anomaly.headline())
+        ..name.check(CheckStatus::Violation, anomaly.headline())
     }
 }

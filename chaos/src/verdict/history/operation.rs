@@ -1,6 +1,6 @@
 //! The operations of a history of registers, with what each one wrote and observed.
 
-use reports::record::{Event, EventKind, Function, Nanos, Value, Witness};
+use record::{Event, EventKind, Function, Nanos, Value, Witness};
 
 use crate::checker::history::History;
 

@@ -2,7 +2,7 @@
 
 #![allow(clippy::unwrap_used)]
 
-use reports::record::{Event, EventKind, FaultWindow, Function, Nanos, NodeSample, Role, Value};
+use record::{Event, EventKind, FaultWindow, Function, Nanos, NodeSample, Role, Value};
 
 use super::*;
 use crate::scenario::{Scenario, Store};
@@ -578,7 +578,7 @@ fn a_history_that_could_not_show_a_loss_does_not_pass() {
             .checks;
         checks
             .iter()
-            .find(|check| check.name == LOST_WRITES)
+            .find(|check| check.name == CheckName::LostWrites)
             .unwrap()
             .status
     };

@@ -8,7 +8,7 @@
 
 use std::collections::{HashMap, HashSet};
 
-use reports::record::{EventKind, Function, Nanos};
+use record::{EventKind, Function, Nanos};
 
 use super::excuses::Excuse;
 use super::operation::{Content, FIRST_STRONG_READER, Operation};

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::Outcome;
+use crate::{CheckName, Outcome};
 
 /// File name in the folder of a gallery.
 pub const GALLERY_FILE: &str = "gallery.json";
@@ -59,9 +59,9 @@ pub struct GalleryCell {
 impl GalleryCell {
     /// The verdict of what was found, in lower case; `None` if nothing was.
     pub fn verdict(&self) -> Option<&'static str> {
-        (self.found > 0).then_some(match (&self.documented, self.check.as_str()) {
+        (self.found > 0).then_some(match (&self.documented, CheckName::parse(&self.check)) {
             (Some(_), _) => "allowed anomaly",
-            (None, "converges" | "recovers_within") => Outcome::Liveness.name(),
+            (None, Some(CheckName::Converges | CheckName::RecoversWithin)) => Outcome::Liveness.name(),
             (None, _) => Outcome::Violation.name(),
         })
     }
