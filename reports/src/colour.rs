@@ -43,6 +43,9 @@ impl ColorMode {
     }
 }
 
+/// The mark of a fault without effect, which is coloured wherever it stands.
+pub(crate) const NO_EFFECT: &str = "NO EFFECT SHOWN";
+
 const GOOD: &str = "32";
 const BAD: &str = "31";
 const UNSURE: &str = "33";
@@ -82,7 +85,7 @@ fn coloured(summary: &str) -> String {
                 let bold = if prefix.starts_with(' ') { "" } else { "1;" };
                 text += &format!("\x1b[{bold}{colour}m{prefix}\x1b[0m{}", &line[prefix.len()..]);
             }
-            None => text += &line.replace("NO EFFECT SHOWN", "\x1b[33mNO EFFECT SHOWN\x1b[0m"),
+            None => text += &line.replace(NO_EFFECT, &format!("\x1b[{UNSURE}m{NO_EFFECT}\x1b[0m")),
         }
     }
     text

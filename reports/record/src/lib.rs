@@ -36,7 +36,7 @@ pub use output_file::OutputFile;
 #[cfg(feature = "runs")]
 pub use run_folder::*;
 pub use timeline::{Evidence, FaultWindow, Halt, NodeLog, NodeSample, Phase, Recovery, Role, Timeline};
-pub use verdict::{Check, CheckStatus, Outcome, Verdict, Witness};
+pub use verdict::{BEFORE_CIRCUMSTANCES, Check, CheckStatus, Outcome, Verdict, Witness};
 
 /// Nanoseconds since the start of the run.
 pub type Nanos = u64;

@@ -121,10 +121,10 @@ impl FinishedRun {
     /// Its load results, which an interrupted run may lack.
     pub fn load(&self) -> Result<&Load, FormatError> {
         self.run.load.as_ref().ok_or_else(|| {
-            let damage = self.run.notes.iter().find(|note| note.starts_with(LOAD_FILE));
-            let why = damage
-                .cloned()
-                .unwrap_or_else(|| format!("it has no {LOAD_FILE}: the run was interrupted"));
+            let why = match self.folder.read_load() {
+                Err(RecordError::Malformed { source, .. }) => format!("{LOAD_FILE} is damaged: {source}"),
+                _ => format!("it has no {LOAD_FILE}: the run was interrupted"),
+            };
             self.missing(&why)
         })
     }

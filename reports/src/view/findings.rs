@@ -2,8 +2,8 @@
 
 use record::format::grouped;
 use record::{
-    Anomaly, AnomalyKind, Check, CheckName, CheckStatus, Citation, Event, EventKind, Function, Outcome, Run,
-    RunFolder, Value, Witness,
+    Anomaly, AnomalyKind, BEFORE_CIRCUMSTANCES, Check, CheckName, CheckStatus, Citation, Event, EventKind,
+    Function, Outcome, Run, RunFolder, Value, Witness,
 };
 
 use super::Tone;
@@ -127,15 +127,13 @@ impl<'a> Finding<'a> {
     }
 
     fn of_check(check: &'a Check) -> Finding<'a> {
-        let whole = format!("{}: {}", check.name, check.detail);
-        let headline = shortened(&whole);
-        let is_cut = !headline.ends_with(&check.detail);
+        let Shortened { headline, rest, .. } = Shortened::new(Some(&check.name), &check.detail);
         Finding {
             status: check.status,
             check: &check.name,
             headline,
             // A witness says it better.
-            detail: (is_cut && check.witness.is_none()).then_some(&check.detail),
+            detail: (rest.is_some() && check.witness.is_none()).then_some(&check.detail),
             lost: None,
             witness: check.witness.as_ref(),
             cause: None,
@@ -163,33 +161,81 @@ impl<'a> Finding<'a> {
     }
 }
 
-/// A sentence within [`HEADLINE_MAX`]: without the name of its check, and if that is not enough, up to the end of a clause or a word.
-pub(crate) fn shortened(text: &str) -> String {
-    let fits = |text: &str| text.chars().count() <= HEADLINE_MAX;
-    let named = text.split_once(": ").filter(|(name, _)| !name.contains(' '));
-    match named {
-        _ if fits(text) => return text.to_owned(),
-        Some((_, rest)) if fits(rest) => return rest.to_owned(),
-        _ => {}
+/// A sentence within [`HEADLINE_MAX`].
+pub(crate) struct Shortened<'a> {
+    pub(crate) headline: String,
+    /// The check that the sentence is about, if the headline has no room for its name.
+    pub(crate) omitted_check: Option<&'a str>,
+    /// If the sentence was cut, what has to follow the headline: the part after a colon, or else all of it.
+    pub(crate) rest: Option<&'a str>,
+}
+
+impl<'a> Shortened<'a> {
+    /// Leaves out the name of the `check`, and if that is not enough, ends with a clause or a word.
+    fn new(check: Option<&'a str>, text: &'a str) -> Shortened<'a> {
+        let fits = |text: &str| text.chars().count() <= HEADLINE_MAX;
+        let whole = with_check(check, text);
+        let (headline, omitted_check, rest) = if fits(&whole) {
+            (whole, None, None)
+        } else if fits(text) {
+            (text.to_owned(), check, None)
+        } else {
+            let (beginning, rest) = cut(text);
+            (beginning, check, Some(rest))
+        };
+        Shortened {
+            headline,
+            omitted_check,
+            rest,
+        }
     }
-    let text = named.map_or(text, |(_, rest)| rest);
+
+    /// The first line of a stored reason, in the form that [`record::Verdict::reason`] describes.
+    pub(crate) fn of_reason(reason: &'a str) -> Shortened<'a> {
+        let line = reason.lines().next().unwrap_or_default();
+        match line.split_once(": ") {
+            Some((check, detail)) if CheckName::parse(check).is_some() => Shortened::new(Some(check), detail),
+            _ => Shortened::new(None, line),
+        }
+    }
+
+    /// What the headline leaves out, as a sentence.
+    pub(crate) fn omitted(&self) -> Option<String> {
+        let rest = self.rest.map(|rest| with_check(self.omitted_check, rest));
+        rest.or_else(|| Some(format!("the check is `{}`", self.omitted_check?)))
+    }
+}
+
+fn with_check(check: Option<&str>, text: &str) -> String {
+    check.map_or_else(|| text.to_owned(), |check| format!("{check}: {text}"))
+}
+
+/// The beginning of a long text, and its [`Shortened::rest`].
+fn cut(text: &str) -> (String, &str) {
     let end = text.char_indices().nth(HEADLINE_MAX - 2).map_or(0, |(at, _)| at);
     let ends = [
         text[..end].find("; "),
         text[..end].rfind(": "),
         text[..end].rfind(" ("),
     ];
-    let is_outside_code = |at: &usize| text[..*at].matches('`').count().is_multiple_of(2);
-    let clause = ends.into_iter().flatten().find(is_outside_code);
-    match clause {
-        Some(at) => text[..at].to_owned(),
-        None => format!("{} …", &text[..text[..end].rfind(' ').unwrap_or(end)]),
+    // One word, such as the name of a node, is no headline.
+    let ends_clause =
+        |at: &usize| text[..*at].contains(' ') && text[..*at].matches('`').count().is_multiple_of(2);
+    match ends.into_iter().flatten().find(ends_clause) {
+        Some(at) => (
+            text[..at].to_owned(),
+            text[at..].strip_prefix(": ").unwrap_or(text),
+        ),
+        None => (
+            format!("{} …", &text[..text[..end].rfind(' ').unwrap_or(end)]),
+            text,
+        ),
     }
 }
 
 /// The claim of a witness, without the circumstances that its operations show.
 pub(crate) fn claim(witness: &Witness) -> &str {
-    let parts = witness.sentence.split_once("; before that, ");
+    let parts = witness.sentence.split_once(BEFORE_CIRCUMSTANCES);
     parts.map_or(&witness.sentence, |(claim, _)| claim)
 }
 
@@ -291,7 +337,28 @@ mod tests {
             (format!("traffic: too few {long}"), "too few …".to_owned()),
             (long.repeat(2), format!("{} …", "ä".repeat(78))),
         ] {
-            assert_eq!(shortened(&text), expected);
+            assert_eq!(Shortened::of_reason(&text).headline, expected);
         }
+    }
+
+    #[test]
+    fn only_the_name_of_a_check_is_taken_for_one() {
+        let long = "ä".repeat(78);
+        let parts = |reason: String| {
+            let shortened = Shortened::of_reason(&reason);
+            (shortened.headline.clone(), shortened.omitted())
+        };
+        let (headline, omitted) = parts(format!("converges: {long}"));
+        assert_eq!(
+            (&headline, omitted.as_deref()),
+            (&long, Some("the check is `converges`"))
+        );
+        let (_, omitted) = parts(format!("lost_writes: 3 of 9 lost: {long}"));
+        assert_eq!(omitted, Some(format!("lost_writes: {long}")));
+        let of_node = format!("n1: no room {long}");
+        assert_eq!(
+            parts(of_node.clone()),
+            ("n1: no room …".to_owned(), Some(of_node))
+        );
     }
 }

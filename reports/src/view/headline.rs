@@ -4,7 +4,7 @@ use record::{
     CheckStatus, Counts, Load, LoadVerdict, LoopKind, Operation, OperationLoad, Outcome, Run, format,
 };
 
-use super::{Finding, JudgedRun, shortened};
+use super::{Finding, JudgedRun, Shortened};
 
 /// The word for a run that only passes because the manual of the store allows what was found.
 pub(crate) const ALLOWED_ANOMALY: &str = "Allowed anomaly";
@@ -92,8 +92,8 @@ impl JudgedRun<'_> {
             let reason = std::mem::take(&mut headline.reason);
             let mut lines = reason.lines();
             let first = lines.next().unwrap_or_default();
-            headline.reason = shortened(first);
-            let is_cut = !first.ends_with(&headline.reason);
+            let shortened = Shortened::of_reason(first);
+            headline.reason.clone_from(&shortened.headline);
             statements.extend(match &leading {
                 // Version 0.1.0 has all checks in one line, and after them the words of the manual.
                 Some(one) if one.status == CheckStatus::NotPromised && self.anomalies.is_empty() => {
@@ -105,9 +105,7 @@ impl JudgedRun<'_> {
                 }
                 // The proof has the whole sentence.
                 Some(one) if one.witness.is_some() => None,
-                _ if is_cut => Some(first.replacen(&format!("{}: ", headline.reason), "", 1)),
-                _ => (first.split_once(": ").filter(|_| headline.reason != first))
-                    .map(|(name, _)| format!("the check is `{name}`")),
+                _ => shortened.omitted(),
             });
             statements.extend(lines.map(str::to_owned));
         }

@@ -17,10 +17,10 @@ use record::{
 
 pub use findings::JudgedRun;
 pub(crate) use findings::{
-    Finding, PROOF_COLUMNS, claim, is_number_in_proof, operation_text, proof_rows, shortened,
+    Finding, PROOF_COLUMNS, Shortened, claim, is_number_in_proof, operation_text, proof_rows,
 };
 pub(crate) use headline::{ALLOWED_ANOMALY, Opening, Tone, doubt, headline, load_headline};
-pub(crate) use notes::{notes, notes_without_latencies};
+pub(crate) use notes::{missed_note, notes, notes_without_latencies};
 
 /// Totals of the load, from `load.json` or else from the history.
 pub(crate) struct Traffic<'a> {

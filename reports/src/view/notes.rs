@@ -1,6 +1,6 @@
 //! Notes for the reader of a run: gaps and contradictions in its record.
 
-use record::{CheckStatus, Load, LoadVerdict, LoopKind, Manifest, Outcome, Run, format};
+use record::{CheckStatus, LoadVerdict, LoopKind, Manifest, Outcome, Run, format};
 
 use super::{effective, missed_reads, missed_reads_text, rival_leaders};
 
@@ -101,7 +101,7 @@ fn load_notes(run: &Run) -> Vec<String> {
             LoadVerdict::TooThin(why) => notes.push(format!("Too little load to judge performance: {why}")),
         }
     }
-    notes.extend(missed_note(run, load));
+    notes.extend(missed_note(run));
     if load.kind == LoopKind::Closed {
         notes.push(
             "Closed loop: each client waits for a response before its next request, so a slow store gets fewer requests. \
@@ -126,7 +126,8 @@ fn unmeasured(run: &Run) -> Option<&'static str> {
 }
 
 /// Reads of missing keys say little about a store with data.
-fn missed_note(run: &Run, load: &Load) -> Option<String> {
+pub(crate) fn missed_note(run: &Run) -> Option<String> {
+    let load = run.load.as_ref()?;
     let (missed, all) = missed_reads(load)?;
     let configuration = &run.manifest.as_ref()?.configuration;
     let unloaded = configuration.pointer("/load/preload")?.as_bool() == Some(false);

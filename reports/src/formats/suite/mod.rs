@@ -13,7 +13,7 @@ pub use table::{COLUMNS_MAX, faults, table};
 
 use record::{Median, Outcome, Recoveries, ScenarioRuns, Suite, SuiteRun, format};
 
-use crate::view::{ALLOWED_ANOMALY, shortened};
+use crate::view::{ALLOWED_ANOMALY, Shortened};
 
 /// Titles of the recovery columns, in the order of [`cells`].
 const MEASURES: [&str; 4] = ["new leader", "first write", "90 % back", "lost"];
@@ -126,7 +126,7 @@ fn word(run: &SuiteRun) -> String {
 
 /// The reason of a run in one short line.
 fn reason(run: &SuiteRun) -> String {
-    shortened(run.reason.lines().next().unwrap_or_default())
+    Shortened::of_reason(&run.reason).headline
 }
 
 /// `1 violation`, `3 errors`, `2 inconclusive`.

@@ -65,7 +65,7 @@ fn load_lines(run: &Run) -> Vec<String> {
         lines.extend(worse_with_failures(&traffic));
         let missed = run.load.as_ref().and_then(view::missed_reads_text);
         // A note may say the same, with what it means.
-        let missed = missed.filter(|text| !notes.iter().any(|note| note.starts_with(text.as_str())));
+        let missed = missed.filter(|_| view::missed_note(run).is_none());
         lines.extend(missed.map(|text| format!("  {text}")));
         lines.push(String::new());
     }

@@ -19,6 +19,7 @@ use serde_json::{Value, json};
 
 use super::suite::{faults, table};
 use super::{FinishedRun, Format, FormatError};
+use crate::colour::NO_EFFECT;
 use crate::view::{self, JudgedRun, Opening, Traffic};
 
 pub use brief::brief_summary;
@@ -348,7 +349,7 @@ fn fault_line(number: usize, fault: &FaultWindow) -> String {
     parts.push(match fault.doubt() {
         None => "effective".to_owned(),
         Some(_) if fault.evidence.is_empty() => "effect not measured".to_owned(),
-        Some(why) => format!("NO EFFECT SHOWN ({why})"),
+        Some(why) => format!("{NO_EFFECT} ({why})"),
     });
     let r = &fault.recovery;
     for (name, time) in [
