@@ -74,12 +74,12 @@ pub(crate) fn judge(history: &History, options: &Options, terms: Terms<'_>) -> J
 /// Divides what fails the checks of the recorded history into a violation and an allowed anomaly.
 fn classify(case: &Case<'_>, checks: Vec<Check>) -> Judged {
     let Terms { promise, demands, .. } = case.terms;
-    let by_manual = case.trial(promise, &checks);
+    let found = case.anomaly(case.recorded, &checks);
+    let by_manual = case.trial(promise, &checks, found.as_ref());
     let tightened = demands.tighten(promise);
-    let by_demands = (tightened != *promise).then(|| case.trial(&tightened, &checks));
+    let by_demands = (tightened != *promise).then(|| case.trial(&tightened, &checks, found.as_ref()));
     let deciding = by_demands.as_ref().unwrap_or(&by_manual);
 
-    let found = case.anomaly(case.recorded, &checks);
     let violation = match (&by_manual.violation, &deciding.violation) {
         (Some(violation), _) => Some(case.broken_promise(violation, found.as_ref(), &by_manual.excuses)),
         (None, Some(violation)) => Some(case.excused(violation.clone(), &by_manual.excuses)),
@@ -260,11 +260,11 @@ impl Case<'_> {
         })
     }
 
-    /// `recorded_checks` are those of the recorded history.
-    fn trial(&self, promise: &Promise, recorded_checks: &[Check]) -> Trial {
+    /// `recorded_checks` are those of the recorded history, and `found` is its gravest anomaly.
+    fn trial(&self, promise: &Promise, recorded_checks: &[Check], found: Option<&Anomaly>) -> Trial {
         let excuses = excuses::find(promise, self.terms.events);
         if excuses.is_empty() {
-            let violation = self.anomaly(self.recorded, recorded_checks);
+            let violation = found.cloned();
             return Trial {
                 excuses,
                 checks: recorded_checks.to_vec(),
@@ -392,7 +392,8 @@ impl Case<'_> {
         without_losses
             .allowances
             .retain(|allowance| !allowance.allows.is_loss());
-        self.trial(&without_losses, recorded_checks).violation
+        self.trial(&without_losses, recorded_checks, Some(found))
+            .violation
     }
 
     /// An anomaly with the excuse that fits it best, and the demand that forbids it.
