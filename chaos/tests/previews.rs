@@ -105,7 +105,7 @@ fn validate_says_what_a_run_would_do_to_which_host_and_touches_none() {
         "`ssh -F 'my lab.conf' HOST`",
         "`systemctl start etcd`",
         "restart each member once before the load",
-        "about 1.0 MB in 1,000 writes",
+        "about 977 KiB in 1,000 writes",
         "90 % of its quota",
         "pause n2 at 2s for 1s: on db2\n",
         "kill leader at 5s for 1s, and restart: on 1 of db1, db2, db3\n",

@@ -3,6 +3,7 @@
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
+use record::format::count;
 use reports::record::DEFAULT_RUNS_ROOT;
 
 use super::{EXIT_FAILED, print_stdout, usage_error};
@@ -53,21 +54,21 @@ fn format_healed(healed: &Healed) -> String {
         let pids: Vec<String> = healed.processes.iter().map(i32::to_string).collect();
         parts.push(format!(
             "killed {} ({})",
-            format_count(pids.len(), "process", "processes"),
+            count(pids.len(), "process"),
             pids.join(", ")
         ));
     }
     if !healed.disks.is_empty() {
         parts.push(format!(
             "removed {} ({})",
-            format_count(healed.disks.len(), "disk", "disks"),
+            count(healed.disks.len(), "disk"),
             healed.disks.join(", ")
         ));
     }
     if !healed.proxies.is_empty() {
         parts.push(format!(
             "deleted {} ({})",
-            format_count(healed.proxies.len(), "proxy", "proxies"),
+            count(healed.proxies.len(), "proxy"),
             healed.proxies.join(", ")
         ));
     }
@@ -75,8 +76,4 @@ fn format_healed(healed: &Healed) -> String {
         [] => "nothing to remove".to_owned(),
         _ => parts.join(", "),
     }
-}
-
-fn format_count(number: usize, one: &str, many: &str) -> String {
-    format!("{number} {}", if number == 1 { one } else { many })
 }

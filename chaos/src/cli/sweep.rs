@@ -205,9 +205,9 @@ fn format_tally(
         "{}: {} from {first}: {}\n  {} acknowledged in {:.0} s of simulated time, in {:.1} s of real time: {:.0} times \
          as fast\n  reached: {}\n",
         selected.label,
-        reports::count(reports::grouped(tally.seeds), "seed"),
+        record::format::plural(tally.seeds, "seed"),
         counted.collect::<Vec<_>>().join(", "),
-        reports::count(reports::grouped(tally.acknowledged), "operation"),
+        record::format::plural(tally.acknowledged, "operation"),
         tally.simulated.as_secs_f64(),
         took.as_secs_f64(),
         tally.simulated.as_secs_f64() / took.as_secs_f64(),

@@ -168,7 +168,7 @@ pub(crate) fn summary(score: &MutantScore) -> String {
         score.caught_at_first(Aim::Aimed),
         part(Aim::Outside),
         score.alarms,
-        record::format::count(record::format::grouped(score.controls), "run"),
+        record::format::plural(score.controls, "run"),
         highest * 100.0
     )
 }

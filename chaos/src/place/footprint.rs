@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use reports::{count, grouped};
+use record::format::{self, plural};
 
 use crate::fault::{PlannedFault, Process};
 use crate::scenario::{Pace, Scenario};
@@ -46,27 +46,18 @@ impl WriteVolume {
 }
 
 impl fmt::Display for WriteVolume {
-    /// `about 1.3 MB in 8,160 writes`.
+    /// `about 1.28 MiB in 8,160 writes`.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self.bytes().zip(self.writes) {
             Some((bytes, writes)) => {
-                write!(f, "about {} in {}", size(bytes), count(grouped(writes), "write"))
+                write!(f, "about {} in {}", format::bytes(bytes), plural(writes, "write"))
             }
             None => write!(
                 f,
                 "about {} per write, as fast as the cluster responds",
-                size(self.bytes_each)
+                format::bytes(self.bytes_each)
             ),
         }
-    }
-}
-
-/// `164 B`, `8.0 MB`.
-pub(crate) fn size(bytes: u64) -> String {
-    let mut units = [(1e9, "GB"), (1e6, "MB"), (1e3, "kB")].into_iter();
-    match units.find(|(unit, _)| bytes as f64 >= *unit) {
-        Some((unit, name)) => format!("{:.1} {name}", bytes as f64 / unit),
-        None => format!("{bytes} B"),
     }
 }
 
@@ -105,7 +96,7 @@ mod tests {
         let volume =
             |workload: &str| WriteVolume::of(&scenario(&format!("workload: {workload}"))).to_string();
         let large = "{ mix: { put: 60, get: 30, cas: 10 }, rate: 60/s, value_size: 8000 }";
-        assert_eq!(volume(large), "about 10.2 MB in 1,260 writes");
+        assert_eq!(volume(large), "about 9.73 MiB in 1,260 writes");
         let closed = "{ mix: { put: 1, delete: 1 }, closed: true, value_size: 200 }";
         assert_eq!(
             volume(closed),

@@ -13,7 +13,7 @@ use loadgen::place::AgentProgram;
 
 use crate::scenario::Scenario;
 
-pub(crate) use footprint::{WriteVolume, needs_trial_restarts, size};
+pub(crate) use footprint::{WriteVolume, needs_trial_restarts};
 pub use loadgen::place::{Place, PlaceError};
 
 /// This program as the agent of a host.

@@ -8,12 +8,13 @@ use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use record::format;
 use reports::record::{Event, EventKind, Function};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
 
 use super::abort::Abort;
-use crate::place::{WriteVolume, size};
+use crate::place::WriteVolume;
 use crate::store::{QuotaGauge, QuotaUsage};
 
 /// The percentage of a quota up to which a run may fill a database. The rest is for the other users of the cluster.
@@ -79,7 +80,7 @@ impl QuotaGuard {
             return Err(format!(
                 "the load would write {volume}, but there is room for only {}: {}, a run may fill {QUOTA_PERCENT_MAX} % of that, \
                  and deleting its keys frees nothing; lower `duration`, `rate` or `value_size` in the scenario, or, {}",
-                size(room(usage)),
+                format::bytes(room(usage)),
                 describe(name, usage),
                 usage.remedy
             ));
@@ -121,7 +122,7 @@ impl QuotaGuard {
     /// What the run has left in the databases.
     pub(super) fn describe_end(&self) -> String {
         let state = self.meter.lock();
-        let (growth, remedy) = (size(state.growth), &state.remedy);
+        let (growth, remedy) = (format::bytes(state.growth), &state.remedy);
         format!("the database has grown by {growth}, and keeps the history of the deleted keys; {remedy}")
     }
 }
@@ -171,7 +172,7 @@ impl QuotaMeter {
         if !has_room {
             self.abort.request(format!(
                 "the database of {name} was about to fill {QUOTA_PERCENT_MAX} % of its quota of {}; {}",
-                size(usage.quota.unwrap_or_default()),
+                format::bytes(usage.quota.unwrap_or_default()),
                 state.remedy
             ));
         }
@@ -201,10 +202,10 @@ fn room(usage: &QuotaUsage) -> u64 {
 
 fn describe(name: &str, usage: &QuotaUsage) -> String {
     let quota = match usage.quota {
-        Some(quota) => format!("of a quota of {}", size(quota)),
+        Some(quota) => format!("of a quota of {}", format::bytes(quota)),
         None => "and no quota that it reports".to_owned(),
     };
-    format!("the database of {name} has {} {quota}", size(usage.size))
+    format!("the database of {name} has {} {quota}", format::bytes(usage.size))
 }
 
 fn describe_alarms(usage: &QuotaUsage) -> Option<String> {
@@ -274,7 +275,7 @@ mod tests {
         let refusal = async |writes| start(&members, writes, &Abort::default()).await.err();
         assert_eq!(refusal(Some(699)).await, None);
         let error = refusal(Some(701)).await.unwrap();
-        let expected = "room for only 7.0 MB: the database of n2 has 2.0 MB of a quota of 10.0 MB";
+        let expected = "room for only 6.68 MiB: the database of n2 has 1.91 MiB of a quota of 9.54 MiB";
         assert!(error.contains(expected) && error.ends_with("compact"), "{error}");
         assert_eq!(refusal(None).await, None);
 
@@ -300,7 +301,7 @@ mod tests {
         assert!((0..1000).all(|_| meter.count(&invocation(Function::Read))));
         let admitted = (0..1000).take_while(|_| meter.count(&invocation(Function::Cas)));
         assert_eq!(admitted.count(), 449);
-        assert!(abort.reason().unwrap().contains("90 % of its quota of 10.0 MB"));
+        assert!(abort.reason().unwrap().contains("90 % of its quota of 9.54 MiB"));
     }
 
     /// The member with the small quota is cut off, and will catch up.

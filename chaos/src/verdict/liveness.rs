@@ -7,6 +7,7 @@ use record::format::count;
 use record::{Check, CheckName, CheckStatus, FaultWindow, Nanos, Recovery};
 
 use super::availability::Availability;
+use super::seconds;
 use super::writes::Writes;
 use crate::testbed::{Stall, stalled};
 
@@ -193,10 +194,6 @@ fn fault_costs(windows: &[FaultWindow]) -> String {
     }
     let lost: u64 = measured().filter_map(|recovery| recovery.lost_operations).sum();
     text + &format!(", {} lost", count(lost, "operation"))
-}
-
-fn seconds(nanos: Nanos) -> String {
-    format!("{:.2} s", nanos as f64 / 1e9)
 }
 
 #[cfg(test)]

@@ -496,3 +496,8 @@ pub(crate) fn invariants(
     let nodes = scenario.cluster.nodes.value as usize;
     Invariants::of_cluster(nodes, scenario.checks.one_leader_per_term).without(unsupported_checks)
 }
+
+/// A time in a sentence.
+fn seconds(time: Nanos) -> String {
+    format!("{:.2} s", time as f64 / 1e9)
+}

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeSet, HashSet};
 
-use record::format::{count, grouped};
+use record::format::{grouped, plural};
 use record::{
     Anomaly, AnomalyKind, Check, CheckName, CheckStatus, EventKind, Nanos, Outcome, Value, Verdict,
 };
@@ -149,7 +149,7 @@ pub(crate) fn worth(history: &History, final_reads_from: Option<Nanos>) -> Optio
             found.insert(write.key);
         }
     }
-    let all = count(grouped(writes.len() as u64), "acknowledged write");
+    let all = plural(writes.len() as u64, "acknowledged write");
     let overwritten = grouped((writes.len() - found.len()) as u64);
     Some(format!(
         "none of {all} lost: {} read back, {overwritten} overwritten",

@@ -8,11 +8,11 @@
 
 use std::time::Duration;
 
+use reports::quantity;
 use reports::record::{ThresholdResult, ThresholdUnit, ThresholdVerdict};
 
 use super::evidence::{Evidence, Missing, Outages, Query, Sample, Tally, TimeWindow};
 use super::expression::{Aggregation, Metric, MetricKind, Percentile, Threshold};
-use super::quantity::quantity;
 use crate::clock::nanos;
 use crate::recorder::GAP_MIN;
 use reports::statistics::{BEYOND_MIN, Interval, mean_interval, percentile_interval_among, share_interval};

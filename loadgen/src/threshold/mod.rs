@@ -36,7 +36,6 @@ mod live;
 mod measurements;
 mod parse;
 mod plan_check;
-mod quantity;
 mod recorded;
 
 #[cfg(test)]
@@ -51,9 +50,9 @@ pub use expression::{
 pub(crate) use live::LiveEvidence;
 pub use measurements::{Measurements, Series, Slice, Tallies};
 pub use plan_check::PlanCheck;
-pub use quantity::quantity;
 pub use recorded::{evidence, evidence_for};
 pub(crate) use recorded::{evidence_with_windows, results};
+pub use reports::quantity;
 pub use reports::statistics::BEYOND_MIN;
 
 #[doc(hidden)]

@@ -59,14 +59,20 @@ pub fn rate(per_second: f64) -> String {
     }
 }
 
-/// The value of a statistic, with its unit.
+/// The value of a statistic or a limit, with its unit: `12.3 ms`, `0.0500 %`, `900/s`, or `never` for an infinite time.
 #[cfg(feature = "runs")]
 pub fn quantity(value: f64, unit: ThresholdUnit) -> String {
     match unit {
         ThresholdUnit::Nanoseconds if !value.is_finite() => "never".into(),
         ThresholdUnit::Nanoseconds => duration(value.round() as Nanos),
         ThresholdUnit::PerSecond => rate(value),
+        // A limit may be a tiny share, and has to differ from what was measured.
+        ThresholdUnit::Share if (1e-12..0.001).contains(&value) => {
+            let decimals = (-value.log10().floor()) as usize;
+            format!("{:.decimals$} %", value * 100.0)
+        }
         ThresholdUnit::Share => format!("{} %", three_digits(value * 100.0)),
+        ThresholdUnit::Count if value.is_infinite() => "∞".into(),
         ThresholdUnit::Count => grouped(value.round() as u64),
     }
 }
@@ -109,9 +115,11 @@ pub fn bytes(n: u64) -> String {
 /// A number with its noun: `1 fault`, `3 faults`, `0 retries`.
 pub fn count(number: impl Display, noun: &str) -> String {
     let number = number.to_string();
-    match noun.strip_suffix("ry") {
+    let stem = noun.strip_suffix('y');
+    match stem.filter(|stem| !stem.ends_with(['a', 'e', 'o', 'u'])) {
         _ if number == "1" => format!("1 {noun}"),
-        Some(stem) => format!("{number} {stem}ries"),
+        Some(stem) => format!("{number} {stem}ies"),
+        None if noun.ends_with("ss") => format!("{number} {noun}es"),
         None => format!("{number} {noun}s"),
     }
 }
@@ -290,6 +298,29 @@ mod tests {
     }
 
     #[test]
+    #[cfg(feature = "runs")]
+    fn quantities_have_three_digits_and_a_unit() {
+        use ThresholdUnit::*;
+        for (value, unit, text) in [
+            (0.0, Nanoseconds, "0 ns"),
+            (68_400.0, Nanoseconds, "68.4 µs"),
+            (12_345_678.0, Nanoseconds, "12.3 ms"),
+            (2e9, Nanoseconds, "2.00 s"),
+            (f64::INFINITY, Nanoseconds, "never"),
+            (0.0, Share, "0 %"),
+            (0.001, Share, "0.100 %"),
+            (0.000_5, Share, "0.0500 %"),
+            (0.000_001_23, Share, "0.000123 %"),
+            (900.0, PerSecond, "900/s"),
+            (20_000.0, PerSecond, "20,000/s"),
+            (12.0, Count, "12"),
+            (f64::INFINITY, Count, "∞"),
+        ] {
+            assert_eq!(quantity(value, unit), text);
+        }
+    }
+
+    #[test]
     fn counts_rates_and_sizes() {
         assert_eq!(grouped(1_234_567), "1,234,567");
         assert_eq!(grouped(123), "123");
@@ -301,6 +332,10 @@ mod tests {
         assert_eq!(plural(1200, "fault"), "1,200 faults");
         assert_eq!(count(1200, "fault"), "1200 faults");
         assert_eq!([0, 1].map(|n| count(n, "retry")), ["0 retries", "1 retry"]);
+        assert_eq!(
+            ["anomaly", "key", "process"].map(|noun| count(2, noun)),
+            ["2 anomalies", "2 keys", "2 processes"]
+        );
         assert_eq!([1, 3].map(|n| count_all(n, "node")), ["1 node", "all 3 nodes"]);
     }
 

@@ -5,8 +5,8 @@ use std::collections::{BTreeMap, HashMap};
 
 use record::{Anomaly, AnomalyKind, Function, Nanos};
 
-use super::excuses::seconds;
 use super::operation::{Content, Operation, witness};
+use crate::verdict::seconds;
 
 /// Some operations of a history, by key.
 pub(super) struct Search<'a> {

@@ -8,6 +8,7 @@ use record::{FaultWindow, Nanos, NodeSample, Role};
 
 use super::operation::Operation;
 use crate::store::{Allowance, Allows, Crashed, POWER_LOSS, Promise};
+use crate::verdict::seconds;
 
 const SECOND: Nanos = 1_000_000_000;
 /// How far a healthy replica, or the sync of a healthy node, may lag.
@@ -297,8 +298,4 @@ fn lag_begins<'a>(
             .into_iter()
             .max_by_key(|fault| (hits(fault, old.node), cuts_off(fault), fault.injecting)),
     )
-}
-
-pub(super) fn seconds(time: Nanos) -> String {
-    format!("{:.2} s", time as f64 / 1e9)
 }

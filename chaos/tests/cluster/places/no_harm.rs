@@ -117,7 +117,7 @@ fn no_run_fills_the_quota_of_etcd() {
         |pace: &str| format!("duration: 60s\nworkload: {{ mix: {{ put: 1 }}, value_size: 8000, {pace} }}\n");
     let before = lab.state_of_etcd();
     let refused = run_to_error(&lab, RUNNING, &Scratch::new(), &load("rate: 60/s"));
-    assert!(refused.contains("would write about 29.2 MB") && refused.contains("a quota of 8.0 MB"));
+    assert!(refused.contains("would write about 27.8 MiB") && refused.contains("a quota of 7.63 MiB"));
     assert_eq!(lab.state_of_etcd(), before);
 
     let aborted = run_to_error(&lab, RUNNING, &Scratch::new(), &load("closed: true"));

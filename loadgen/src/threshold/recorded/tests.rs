@@ -119,7 +119,7 @@ fn histograms_belong_to_their_interval_despite_rounding() {
                 ("response{phase=stage-2}:max<20ms", Pass, ""),
                 ("response{phase=stage-2}:count<=100", Pass, "100"),
                 ("response{phase=stage-3}:max<20ms", Pass, ""),
-                ("response:max<20ms over 1s", Fail, "90 ms"),
+                ("response:max<20ms over 1s", Fail, "90.0 ms"),
                 ("response:count>=100 over 1s", Pass, "the worst of 3"),
             ],
         );
@@ -197,8 +197,8 @@ fn a_burst_of_errors_is_less_certain_than_scattered_ones() {
         "errors{op=put}:rate<4%",
         "errors{endpoint=a:1}:rate<4%",
     ] {
-        check(begins, &scattered, &[(threshold, Fail, "10 %")]);
-        check(begins, &burst, &[(threshold, Inconclusive, "10 %")]);
+        check(begins, &scattered, &[(threshold, Fail, "10.0 %")]);
+        check(begins, &burst, &[(threshold, Inconclusive, "10.0 %")]);
     }
 }
 
@@ -242,11 +242,11 @@ fn rates_exclude_operations_after_the_measured_time() {
         begins,
         &recorded(begins, &late),
         &[
-            ("goodput:rate>=99/s", Fail, "was 60/s"),
-            ("throughput:mean>=99/s", Fail, "was 60/s"),
-            ("goodput{phase=stage-3}:rate>=70/s", Fail, "60/s"),
-            ("goodput{op=put}:rate>=70/s", Fail, "was 60/s"),
-            ("throughput{op=put}:rate>=70/s", Fail, "was 60/s"),
+            ("goodput:rate>=99/s", Fail, "was 60.0/s"),
+            ("throughput:mean>=99/s", Fail, "was 60.0/s"),
+            ("goodput{phase=stage-3}:rate>=70/s", Fail, "60.0/s"),
+            ("goodput{op=put}:rate>=70/s", Fail, "was 60.0/s"),
+            ("throughput{op=put}:rate>=70/s", Fail, "was 60.0/s"),
             ("goodput:count>=300", Pass, ""),
             ("errors:rate<=0%", Pass, ""),
         ],
@@ -341,7 +341,7 @@ fn absent_outcomes_are_zero_and_unknown_series_are_missing() {
             (
                 "errors{outcome=transport,phase=stage-2}:rate<=0%",
                 Fail,
-                "was 1 %",
+                "was 1.00 %",
             ),
             ("errors{outcome=transport,phase=stage-1}:rate<=0%", Pass, ""),
             ("errors{op=put,outcome=transport}:count<1 over 1s", Fail, ""),
@@ -378,8 +378,8 @@ fn short_gaps_are_no_outages_and_the_longest_is_always_listed() {
         &known,
         &[
             ("unavailable:count<1", Pass, "was 0"),
-            ("unavailable:longest<9ms", Fail, "10 ms"),
-            ("unavailable:longest<50ms", Pass, "10 ms"),
+            ("unavailable:longest<9ms", Fail, "10.0 ms"),
+            ("unavailable:longest<50ms", Pass, "10.0 ms"),
             ("unavailable{phase=stage-3}:count<1", Pass, ""),
             ("unavailable{phase=stage-3}:longest<50ms", Pass, ""),
             ("unavailable:longest>1s", Fail, ""),
@@ -396,7 +396,7 @@ fn short_gaps_are_no_outages_and_the_longest_is_always_listed() {
             (
                 "unavailable:longest>1s",
                 Fail,
-                "at most 100 ms, which is not > 1 s",
+                "at most 100 ms, which is not > 1.00 s",
             ),
             ("unavailable:longest<50ms", Fail, "only shows that it was between"),
         ],
@@ -414,8 +414,8 @@ fn short_gaps_are_no_outages_and_the_longest_is_always_listed() {
         begins,
         &(load, log),
         &[
-            ("unavailable:longest<900ms", Fail, "was 1 s"),
-            ("unavailable:longest<=1s", Pass, "was 1 s"),
+            ("unavailable:longest<900ms", Fail, "was 1.00 s"),
+            ("unavailable:longest<=1s", Pass, "was 1.00 s"),
             ("unavailable:count<5", Fail, "at least 10001"),
             ("unavailable:count<20k", Fail, "only shows that it was between"),
         ],

@@ -87,7 +87,7 @@ fn latencies_are_compared_with_their_limits() {
                 "p99 of response was 19.8 ms (95 % interval 19.8 ms to 19.9 ms)",
             ),
             ("response:p99<19.8ms", Inconclusive, "lies within the interval"),
-            ("response:p99<19ms", Fail, "not < 19 ms"),
+            ("response:p99<19ms", Fail, "not < 19.0 ms"),
             ("response:p99>19ms", Pass, ""),
             ("response:p50<10ms", Inconclusive, ""),
             ("response:max<=20.1ms", Pass, ""),
@@ -150,14 +150,14 @@ fn phases_and_windows_are_evaluated_separately() {
     check(
         &run,
         &[
-            ("response{phase=before}:p99<21ms", Pass, "between 0 ns and 4 s"),
+            ("response{phase=before}:p99<21ms", Pass, "between 0 ns and 4.00 s"),
             ("response{phase=after}:p99<21ms", Fail, ""),
             ("response:p99<21ms", Fail, ""),
             ("response:p50<21ms", Pass, ""),
             (
                 "response:p50<21ms over 1s",
                 Fail,
-                "between 5 s and 6 s was 100 ms",
+                "between 5.00 s and 6.00 s was 100 ms",
             ),
             (
                 "response{phase=after}:p50<21ms over 1s",
@@ -169,19 +169,19 @@ fn phases_and_windows_are_evaluated_separately() {
                 Pass,
                 "the worst of 4 windows",
             ),
-            ("goodput:mean>999/s over 2s", Pass, "1000/s; the worst of 5"),
+            ("goodput:mean>999/s over 2s", Pass, "1,000/s; the worst of 5"),
             ("goodput:mean>1001/s over 2s", Fail, ""),
             ("response:p50<21ms over 1m", Fail, "shorter than half of"),
             // The rest is a window of its own if it has at least half the length.
             (
                 "response{phase=after}:p90<21ms over 5s",
                 Fail,
-                "between 4 s and 9 s",
+                "between 4.00 s and 9.00 s",
             ),
             ("goodput:mean>999/s over 6s", Pass, "the worst of 2 windows"),
-            ("goodput:mean>999/s over 20s", Pass, "between 0 ns and 10 s"),
-            ("goodput:count<=3999 over 6s", Fail, "between 0 ns and 6 s"),
-            ("goodput:count>=6000 over 6s", Pass, "between 0 ns and 6 s"),
+            ("goodput:mean>999/s over 20s", Pass, "between 0 ns and 10.0 s"),
+            ("goodput:count<=3999 over 6s", Fail, "between 0 ns and 6.00 s"),
+            ("goodput:count>=6000 over 6s", Pass, "between 0 ns and 6.00 s"),
             ("response:p50<21ms over 1us", Fail, "more than 10000 windows"),
         ],
     );
@@ -190,8 +190,8 @@ fn phases_and_windows_are_evaluated_separately() {
     check(
         &run_with_bad_end,
         &[
-            ("response:p50<21ms over 6s", Fail, "between 6 s and 10 s"),
-            ("response:p50<21ms over 7s", Pass, "between 0 ns and 7 s"),
+            ("response:p50<21ms over 6s", Fail, "between 6.00 s and 10.0 s"),
+            ("response:p50<21ms over 7s", Pass, "between 0 ns and 7.00 s"),
         ],
     );
     let mut unsliced = run.clone();
@@ -277,7 +277,7 @@ fn counts_shares_and_outages_are_compared_with_their_limits() {
             (
                 "errors:rate<1%",
                 Pass,
-                "was 0.1 % (95 % interval 0.0543 % to 0.184 %)",
+                "was 0.100 % (95 % interval 0.0543 % to 0.184 %)",
             ),
             ("errors:rate<0.15%", Inconclusive, ""),
             ("errors:rate<0.05%", Fail, ""),
@@ -288,7 +288,7 @@ fn counts_shares_and_outages_are_compared_with_their_limits() {
             ("retries:rate<150%", Fail, "200 %"),
             ("retries:count<20001", Pass, ""),
             ("unavailable:longest<=2s", Pass, ""),
-            ("unavailable:longest<2s", Fail, "2 s"),
+            ("unavailable:longest<2s", Fail, "2.00 s"),
             ("unavailable{phase=before}:count<=1", Pass, ""),
             ("unavailable:count<2", Fail, ""),
         ],
@@ -345,7 +345,7 @@ fn a_gate_fails_every_value_beyond_the_limit() {
             "not statistically certain",
         ),
         ("response:p99<20ms", Pass, Pass, ""),
-        ("response:p99<19ms", Fail, Fail, "not < 19 ms"),
+        ("response:p99<19ms", Fail, Fail, "not < 19.0 ms"),
         (
             "response:p99<19.79ms over 10s",
             Inconclusive,

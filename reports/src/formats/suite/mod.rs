@@ -105,7 +105,7 @@ fn passed(suite: &Suite, scenario: &ScenarioRuns) -> String {
 }
 
 fn with_allowed_anomaly(count: u64) -> String {
-    format!("{count} allowed anomal{}", if count == 1 { "y" } else { "ies" })
+    format::count(count, "allowed anomaly")
 }
 
 /// The runs that did not pass, and after them those with an allowed anomaly.
