@@ -7,6 +7,7 @@ use server::faults::{Command, Loss};
 use crate::cluster::{Cluster, ClusterError, Exit, NodeProcess};
 use crate::fault::{Fault, Process};
 use crate::store::Feature;
+use crate::symptom::Symptom;
 
 pub(crate) mod root {
     #[deprecated(since = "0.2.0", note = "use `monitor`")]
@@ -261,6 +262,14 @@ impl Fault {
     #[deprecated(since = "0.2.0", note = "match on the `Fault`")]
     pub fn is_on_links(&self) -> bool {
         self.on_links().is_some()
+    }
+}
+
+#[doc(hidden)]
+impl Symptom {
+    #[deprecated(since = "0.2.0", note = "use `is_violation`")]
+    pub fn is_broken_promise(&self) -> bool {
+        self.is_violation()
     }
 }
 

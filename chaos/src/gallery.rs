@@ -106,7 +106,7 @@ pub(crate) struct GalleryRun<'a> {
     pub(crate) verdict: &'a Verdict,
     pub(crate) anomalies: Vec<Anomaly>,
     pub(crate) command: &'a [String],
-    /// Relative to the folder of the gallery.
+    /// Relative to the directory of the gallery.
     pub(crate) folder: String,
 }
 
@@ -162,7 +162,7 @@ impl Entry {
             store: store.to_string(),
             with: settings,
             documented: (anomaly.filter(|anomaly| anomaly.allowed))
-                .and_then(|anomaly| anomaly.promise.as_ref())
+                .and_then(|anomaly| anomaly.guarantee.as_ref())
                 .map(|manual| format!("{} ({})", manual.words, manual.source)),
             check: self.checks[0].to_string(),
             expected,
@@ -180,14 +180,14 @@ impl Entry {
         }
     }
 
-    /// The check that found the problem, or else the first one. Where no problem is expected, any broken promise counts as one.
+    /// The check that found the problem, or else the first one. Where no problem is expected, any violation counts as one.
     fn result<'a>(&self, verdict: &'a Verdict, expected: bool) -> Option<&'a Check> {
         let named = |name: &CheckName| verdict.checks.iter().find(|check| check.name == *name);
         let checks = || self.checks.iter().filter_map(named);
-        let is_accusation = |check: &&Check| !expected && check.status == CheckStatus::Violation;
+        let is_violation = |check: &&Check| !expected && check.status == CheckStatus::Violation;
         checks()
             .find(|check| is_found(check))
-            .or_else(|| verdict.checks.iter().find(is_accusation))
+            .or_else(|| verdict.checks.iter().find(is_violation))
             .or_else(|| checks().next())
     }
 }
@@ -324,7 +324,7 @@ mod tests {
     }
 
     #[test]
-    fn any_broken_promise_counts_where_no_problem_is_expected() {
+    fn any_violation_counts_where_no_problem_is_expected() {
         let verdict = Verdict {
             outcome: Outcome::Violation,
             reason: String::new(),

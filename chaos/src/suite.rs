@@ -31,7 +31,7 @@ struct Measured {
 pub struct Ended<'a> {
     /// Index of its scenario in the suite.
     pub scenario: usize,
-    /// Its folder, relative to that of the suite.
+    /// Its directory, relative to that of the suite.
     pub folder: PathBuf,
     /// Its random seed.
     pub seed: u64,
@@ -106,7 +106,7 @@ impl Collection {
         summary.faults = measured.faults();
     }
 
-    /// Writes the record to the folder of the suite.
+    /// Writes the record to the directory of the suite.
     pub fn write(&self, folder: &Path) -> Result<(), RecordError> {
         self.suite.write(folder)
     }

@@ -40,7 +40,7 @@ impl Symptom {
     }
 
     /// Whether the store violated safety or liveness.
-    pub fn is_broken_promise(&self) -> bool {
+    pub fn is_violation(&self) -> bool {
         matches!(self.outcome, Outcome::Violation | Outcome::Liveness)
     }
 
@@ -87,7 +87,7 @@ impl Rate {
     /// Counts a run, and returns whether it reproduced the failure. Runs that were interrupted or failed for other reasons do not
     /// count.
     pub fn add(&mut self, symptom: &Symptom, verdict: &Verdict) -> bool {
-        if symptom.is_broken_promise() && matches!(verdict.outcome, Outcome::Interrupted | Outcome::Error) {
+        if symptom.is_violation() && matches!(verdict.outcome, Outcome::Interrupted | Outcome::Error) {
             return false;
         }
         let shown = symptom.shows_in(verdict);

@@ -5,7 +5,7 @@
 //! comparison of two sets of runs ([`compare`]). [`text_file`] decodes what users write themselves.
 //!
 //! The rest renders records: the page of a run ([`render`], with [`detail`] computed from the large files), of a
-//! comparison ([`render_comparison`]) and of a folder of runs ([`index`]), summaries for the terminal ([`summary`],
+//! comparison ([`render_comparison`]) and of a directory of runs ([`index`]), summaries for the terminal ([`summary`],
 //! [`full_summary`], [`brief_summary`]) and for review comments ([`run_markdown`]), a [`trace`] for Perfetto, and the
 //! results of a [`suite`].
 //!

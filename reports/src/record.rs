@@ -14,7 +14,7 @@
 //! | `report.html` | | the page |
 //! | `nodes/<id>/` | | data and log of each node; after a [`Halt`] also `state.json`, the last [`NodeSample`] with a response |
 //!
-//! The runs of a suite share a folder with its index `suite.json` ([`Suite`]). `mutants.json` ([`MutantScore`]) lists
+//! The runs of a suite share a directory with its index `suite.json` ([`Suite`]). `mutants.json` ([`MutantScore`]) lists
 //! which planted bugs a suite caught.
 //!
 //! All times are nanoseconds since the start of the run, from one monotonic clock ([`Nanos`]). Readers ignore unknown

@@ -30,7 +30,7 @@ fn write_run(path: &Path) {
     );
     (anomaly.allowed, anomaly.checks) = (true, vec![verdict.checks[0].name.clone()]);
     anomaly.cause = Some("the failover from n1 to <n2>".to_owned());
-    anomaly.promise = Some(Citation::new("a failover may lose writes", SOURCE));
+    anomaly.guarantee = Some(Citation::new("a failover may lose writes", SOURCE));
     folder.write_verdict_with(&verdict, &[anomaly]).unwrap();
 }
 

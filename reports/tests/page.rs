@@ -120,7 +120,7 @@ fn only_nodes_that_the_run_has_started_are_reported_as_frozen() {
         invariant: None,
     });
     assert!(render(&run).contains("All nodes were frozen 1"));
-    run.manifest.as_mut().unwrap().set_nodes_ran_before();
+    run.manifest.as_mut().unwrap().set_external();
     let page = render(&run);
     assert!(page.contains("The nodes went on") && !page.contains("nodes were frozen"));
 }

@@ -9,7 +9,7 @@ use tempfile::TempDir;
 
 use crate::common::fixture;
 
-/// Runs `reports` in a folder, so that its output contains no absolute paths.
+/// Runs `reports` in a directory, so that its output contains no absolute paths.
 pub(crate) fn reports_in(folder: &Path, arguments: &[&str]) -> Output {
     let mut command = Command::new(env!("CARGO_BIN_EXE_reports"));
     command.current_dir(folder).args(arguments).output().unwrap()
@@ -111,7 +111,7 @@ pub(crate) fn comparison(folder: &Path) -> PathBuf {
     folder.join("page.html")
 }
 
-/// A folder of runs and its index, with trends, planted bugs and a benchmark.
+/// A directory of runs and its index, with trends, planted bugs and a benchmark.
 pub(crate) fn index() -> (TempDir, PathBuf) {
     let folder = tempfile::tempdir().unwrap();
     let runs = folder.path().join("runs");

@@ -1,4 +1,4 @@
-//! Pages of several runs: comparisons, and the index of a folder.
+//! Pages of several runs: comparisons, and the index of a directory.
 
 use std::ffi::OsStr;
 use std::fs;

@@ -13,7 +13,7 @@ const SITE: [&str; 3] = [".nojekyll", "index.html", "site.json"];
 const ONE: &str = "runs/one/index.html";
 const NESTED: &str = "runs/suite/kill it/1/index.html";
 
-/// Two runs, one of them in a suite, and a folder that cannot be read.
+/// Two runs, one of them in a suite, and a directory that cannot be read.
 fn recorded_runs() -> TempDir {
     let here = tempfile::tempdir().unwrap();
     copied(&here.path().join("recorded/one"), "load");

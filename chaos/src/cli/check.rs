@@ -21,7 +21,7 @@ use crate::history::{History, LoadError, export, is_same_file, load};
 use crate::runner::SCENARIO_FILE;
 use crate::scenario::{Demands, Scenario};
 use crate::verdict::history::{Events, Judged, Terms, is_violation, judge};
-use crate::verdict::{Judgement, history_options, recorded_settings, replicas, worth};
+use crate::verdict::{Judgement, coverage, history_options, recorded_settings, replicas};
 
 #[derive(Debug, Args)]
 pub(super) struct CheckArgs {
@@ -135,10 +135,10 @@ pub(super) fn main(arguments: CheckArgs) -> ExitCode {
         Ok(recorded) => recorded,
         Err(error) => return usage_error(format!("error: {error}")),
     };
-    let worth = scenario
+    let coverage = scenario
         .as_ref()
-        .and_then(|_| worth(&history, options.final_reads_from));
-    let mut judgement = with_recorded((checks, anomalies), worth, recorded);
+        .and_then(|_| coverage(&history, options.final_reads_from));
+    let mut judgement = with_recorded((checks, anomalies), coverage, recorded);
     if let Some(scenario) = &scenario {
         judgement.explain_reads(scenario.workload.reads);
     }
@@ -232,11 +232,11 @@ fn recorded_verdict(path: &Path) -> Result<Option<Verdict>, RecordError> {
 /// Adds the recorded checks of nodes, faults and recoveries, which a history cannot reproduce.
 fn with_recorded(
     (mut checks, anomalies): (Vec<Check>, Vec<Anomaly>),
-    worth: Option<String>,
+    coverage: Option<String>,
     recorded: Option<Verdict>,
 ) -> Judgement {
     let Some(recorded) = recorded else {
-        return Judgement::new(checks, anomalies, worth);
+        return Judgement::new(checks, anomalies, coverage);
     };
     let is_new = |check: &Check| checks.iter().all(|judged| judged.name != check.name);
     let others: Vec<Check> = recorded.checks.into_iter().filter(is_new).collect();
@@ -247,7 +247,7 @@ fn with_recorded(
         detail: format!("as recorded: {}", check.detail),
         ..check
     }));
-    let mut judgement = Judgement::new(checks, anomalies, worth);
+    let mut judgement = Judgement::new(checks, anomalies, coverage);
     let verdict = &mut judgement.verdict;
     // The errors of the run may explain why the store did not recover.
     let is_excused = (recorded.outcome, verdict.outcome) == (Outcome::Error, Outcome::Liveness);

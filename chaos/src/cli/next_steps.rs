@@ -22,9 +22,7 @@ pub(super) fn describe(folder: &RunFolder, verdict: &Verdict) -> String {
         reports::shell_command(&words.into_iter().map(str::to_owned).collect::<Vec<_>>())
     };
     let timeline = folder.read_timeline().ok().flatten();
-    let ran_before = manifest
-        .as_ref()
-        .is_some_and(|manifest| manifest.nodes_ran_before());
+    let ran_before = manifest.as_ref().is_some_and(|manifest| manifest.is_external());
     let is_paused = !ran_before && timeline.is_some_and(|timeline| timeline.halt.is_some());
     let nodes = match is_paused {
         true => "data and logs of the paused nodes:",

@@ -128,7 +128,7 @@ impl Bench {
         let run = simulate(scenario, task.seed, trials.result.aim == Aim::Outside);
         plant_here(&[]);
         let symptom = Symptom::of(&run.verdict);
-        let is_caught = symptom.is_broken_promise();
+        let is_caught = symptom.is_violation();
         let mut checks = symptom.checks;
         if let Some(inside) = run.inside {
             checks.retain(|check| *check != CheckName::Online && *check != inside);

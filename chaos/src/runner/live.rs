@@ -32,7 +32,7 @@ pub(super) async fn run<T: LiveTestbed>(
             let hosts = hosts::open(run, place).await?;
             manifest.machine.hosts = hosts::record(place, &hosts);
             if run.nodes_run_already() {
-                manifest.set_nodes_ran_before();
+                manifest.set_external();
             }
             Some(hosts)
         }

@@ -22,7 +22,7 @@ use record::{
 
 use self::availability::Availability;
 use self::history::{Events, Judged, Terms, is_violation};
-pub(crate) use self::reason::{Judgement, worth};
+pub(crate) use self::reason::{Judgement, coverage};
 use self::recovery::Leaders;
 use self::writes::Writes;
 use crate::checker::history::History;
@@ -75,8 +75,8 @@ pub(crate) struct Measured {
     pub(crate) timeline: Timeline,
     writes: Writes,
     availability: Availability,
-    /// Whether somebody else had started the nodes before the run.
-    nodes_ran_before: bool,
+    /// Whether the cluster is external.
+    is_external: bool,
 }
 
 /// Writes the record, checks it, and returns the verdict.
@@ -93,7 +93,7 @@ pub(crate) fn judge(
         manifest.configuration["cluster"]["in_force"] = serde_json::json!(record.settings_in_force);
     }
     let measured = Measured {
-        nodes_ran_before: manifest.nodes_ran_before(),
+        is_external: manifest.is_external(),
         ..measure(&nodes, &mut record)
     };
     manifest.partial = record.interrupted;
@@ -157,8 +157,8 @@ pub(crate) fn measure(nodes: &[String], record: &mut RunRecord) -> Measured {
         timeline,
         writes,
         availability,
-        // The manifest says so if they did.
-        nodes_ran_before: false,
+        // Only the manifest knows otherwise.
+        is_external: false,
     }
 }
 
@@ -184,11 +184,11 @@ pub(crate) fn verdict(
             mut checks,
             anomalies,
         },
-        worth,
+        coverage,
     ) = history_checks(scenario, record, terms);
     checks.extend(unobserved(scenario, record));
     checks.extend(invariant_checks(scenario, record, terms));
-    checks.extend(node_checks(scenario, terms, record, measured.nodes_ran_before));
+    checks.extend(node_checks(scenario, terms, record, measured.is_external));
     // Added last: the same violation found in the full history is the better reason, with a name and witnesses.
     checks.extend(record.halt.as_ref().map(online_check));
     // A load that was stopped early says nothing about the remaining faults and recoveries.
@@ -221,7 +221,7 @@ pub(crate) fn verdict(
         ));
     }
     checks.extend(final_write(record));
-    let mut judgement = Judgement::new(checks, anomalies, worth);
+    let mut judgement = Judgement::new(checks, anomalies, coverage);
     judgement.explain_reads(scenario.workload.reads);
     let errors = &record.errors;
     judgement.report_errors(&errors.infrastructure, errors.explain_outage());
@@ -249,16 +249,16 @@ pub(crate) fn history_options(scenario: &Scenario, final_reads_from: Option<Nano
     }
 }
 
-/// Checks of the history and the observations, and what a pass is [`worth`].
+/// Checks of the history and the observations, and the [`coverage`] of a pass.
 fn history_checks(scenario: &Scenario, record: &RunRecord, terms: Terms<'_>) -> (Judged, Option<String>) {
     let from = record.final_reads_from;
-    let (mut judged, worth) = match History::new(&record.events) {
+    let (mut judged, coverage) = match History::new(&record.events) {
         Ok(history) => {
             let mut judged = history::judge(&history, &history_options(scenario, from), terms);
             judged
                 .checks
                 .extend(checker::check_observations(&history, &record.observations, from));
-            (judged, worth(&history, from))
+            (judged, coverage(&history, from))
         }
         Err(error) => {
             let checks = vec![
@@ -285,7 +285,7 @@ fn history_checks(scenario: &Scenario, record: &RunRecord, terms: Terms<'_>) -> 
         ),
     };
     judged.checks.push(CheckName::Integrity.check(status, detail));
-    (judged, worth)
+    (judged, coverage)
 }
 
 /// Inconclusive checks for watches, scans and sessions that got no responses, or too few.
@@ -385,16 +385,11 @@ fn invariant_checks(scenario: &Scenario, record: &RunRecord, terms: Terms<'_>) -
 }
 
 /// Checks of convergence and of node crashes.
-fn node_checks(
-    scenario: &Scenario,
-    terms: Terms<'_>,
-    record: &RunRecord,
-    nodes_ran_before: bool,
-) -> Vec<Check> {
+fn node_checks(scenario: &Scenario, terms: Terms<'_>, record: &RunRecord, is_external: bool) -> Vec<Check> {
     let mut checks = Vec::new();
     let settled = record.final_reads_from.filter(|_| record.halt.is_none());
     if let (Some(within), Some(from)) = (scenario.checks.converges.deadline(), settled) {
-        let converges = convergence_check(nodes_ran_before);
+        let converges = convergence_check(is_external);
         // The nodes need not get back to an index that they were allowed to lose.
         let last_loss = history::unsynced_losses(terms).into_iter().max().unwrap_or(0);
         let since = record.samples.partition_point(|sample| sample.time < last_loss);
@@ -428,11 +423,9 @@ fn crash_check(errors: &RunErrors, stalls: &[Stall]) -> Check {
     CheckName::NoCrashes.check(status, detail)
 }
 
-/// The check that all nodes reach the same state after the load. Others may go on writing to a cluster that ran before.
-pub(crate) fn convergence_check(
-    nodes_ran_before: bool,
-) -> fn(&[NodeSample], &[String], Nanos, Nanos) -> Check {
-    match nodes_ran_before {
+/// The check that all nodes reach the same state after the load. Others may go on writing to an external cluster.
+pub(crate) fn convergence_check(is_external: bool) -> fn(&[NodeSample], &[String], Nanos, Nanos) -> Check {
+    match is_external {
         true => checker::converges_while_others_write,
         false => checker::converges,
     }

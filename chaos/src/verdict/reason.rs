@@ -19,12 +19,16 @@ pub(crate) struct Judgement {
 }
 
 impl Judgement {
-    /// `worth` says what a pass is worth, if the history was checked for lost writes.
-    pub(crate) fn new(checks: Vec<Check>, mut anomalies: Vec<Anomaly>, worth: Option<String>) -> Judgement {
+    /// `coverage` says which writes a pass covers, if the history was checked for lost writes.
+    pub(crate) fn new(
+        checks: Vec<Check>,
+        mut anomalies: Vec<Anomaly>,
+        coverage: Option<String>,
+    ) -> Judgement {
         let mut verdict = checker::verdict(checks);
         let is_checked =
             |check: &Check| check.name == CheckName::LostWrites && check.status == CheckStatus::Pass;
-        let worth = worth.filter(|_| verdict.checks.iter().any(is_checked));
+        let coverage = coverage.filter(|_| verdict.checks.iter().any(is_checked));
         let excused = verdict
             .checks
             .iter()
@@ -38,15 +42,15 @@ impl Judgement {
                 let headline =
                     first.map_or_else(|| format!("{}: {}", check.name, check.detail), Anomaly::headline);
                 // After a failover or a crash, writes may have been lost that were overwritten later.
-                let worth = worth.filter(|_| first.is_some_and(|first| first.cause.is_none()));
+                let coverage = coverage.filter(|_| first.is_some_and(|first| first.cause.is_none()));
                 Some(
                     [headline]
                         .into_iter()
-                        .chain(worth.map(|worth| format!("final reads: {worth}")))
+                        .chain(coverage.map(|coverage| format!("final reads: {coverage}")))
                         .collect(),
                 )
             }
-            (Outcome::Pass, None) => worth.map(|worth| vec![worth, verdict.reason.clone()]),
+            (Outcome::Pass, None) => coverage.map(|coverage| vec![coverage, verdict.reason.clone()]),
             _ => None,
         };
         if let Some(lines) = lines {
@@ -87,7 +91,7 @@ impl Judgement {
             && reads == Reads::Serializable
             && are_stale_reads
         {
-            first.promise = None;
+            first.guarantee = None;
             self.state("`reads: serializable` allows stale reads, so this is no fault of the store");
         }
     }
@@ -122,7 +126,7 @@ pub(super) fn distinct(errors: &[String]) -> Vec<&str> {
 }
 
 /// How many acknowledged writes were looked for, and how many of them the final reads returned, if none was lost.
-pub(crate) fn worth(history: &History, final_reads_from: Option<Nanos>) -> Option<String> {
+pub(crate) fn coverage(history: &History, final_reads_from: Option<Nanos>) -> Option<String> {
     let from = final_reads_from?;
     let acknowledged = || {
         (0..)

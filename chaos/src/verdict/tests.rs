@@ -178,9 +178,9 @@ fn checks_without_observations_are_inconclusive() {
     assert_eq!(unobserved_names(&record), [""; 0]);
 }
 
-/// Others may go on writing to a cluster that ran before. Its nodes are compared at an earlier index then.
+/// Others may go on writing to an external cluster. Its nodes are compared at an earlier index then.
 #[test]
-fn only_nodes_that_ran_before_converge_without_having_applied_the_same() {
+fn only_external_nodes_converge_without_having_applied_the_same() {
     let scenario = scenario("- kill: { target: leader, at: 3s, for: 1s }");
     let mut record = empty_record(&scenario);
     record.final_reads_from = Some(0);
@@ -191,7 +191,7 @@ fn only_nodes_that_ran_before_converge_without_having_applied_the_same() {
     };
     record.samples = vec![sample("n1", 7), sample("n2", 8)];
     let nodes = ["n1", "n2"].map(str::to_owned);
-    let converge = |nodes_ran_before| {
+    let converge = |is_external| {
         let terms = Terms {
             promise: &Promise::linearizable(),
             demands: &Demands::default(),
@@ -201,7 +201,7 @@ fn only_nodes_that_ran_before_converge_without_having_applied_the_same() {
                 replicas: &nodes,
             },
         };
-        let checks = node_checks(&scenario, terms, &record, nodes_ran_before);
+        let checks = node_checks(&scenario, terms, &record, is_external);
         let check = checks.iter().find(|check| check.name == "converges");
         check.unwrap().status == CheckStatus::Pass
     };

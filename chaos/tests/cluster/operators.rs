@@ -178,7 +178,7 @@ fn expect_bug_found(id: &str) {
     let output = scratch.run(&card.scenario.unwrap(), &["--seed", "7", &bug]);
     let symptom = Symptom::of(&scratch.verdict());
     assert!(
-        symptom.is_broken_promise() && symptom.checks.iter().any(|check| card.checks.contains(check)),
+        symptom.is_violation() && symptom.checks.iter().any(|check| card.checks.contains(check)),
         "{symptom:#?}: {}",
         text(&output.stderr)
     );

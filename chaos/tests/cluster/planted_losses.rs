@@ -35,7 +35,7 @@ fn is_caught(cluster: &str, duration: &str, programs: &[(&str, &str)]) {
     println!("{said}");
     let anomalies = RunFolder::open(scratch.out()).unwrap().read_anomalies().unwrap();
     assert!(
-        !anomalies[0].allowed && anomalies[0].promise.is_some(),
+        !anomalies[0].allowed && anomalies[0].guarantee.is_some(),
         "{anomalies:#?}"
     );
     scratch.wait_until_gone();

@@ -2,7 +2,7 @@
 
 use crate::percentiles::Latencies;
 use crate::statistics::EssRatio;
-use crate::{Confidence, Percentiles};
+use crate::{Confidence, Manifest, Percentiles};
 
 #[doc(hidden)]
 impl Latencies {
@@ -17,5 +17,18 @@ impl Confidence {
     #[deprecated(since = "0.2.0", note = "use `ess_ratio`")]
     pub fn worth(&self, count: u64) -> EssRatio {
         self.ess_ratio(count)
+    }
+}
+
+#[doc(hidden)]
+impl Manifest {
+    #[deprecated(since = "0.2.0", note = "use `is_external`")]
+    pub fn nodes_ran_before(&self) -> bool {
+        self.is_external()
+    }
+
+    #[deprecated(since = "0.2.0", note = "use `set_external`")]
+    pub fn set_nodes_ran_before(&mut self) {
+        self.set_external();
     }
 }

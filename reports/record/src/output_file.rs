@@ -81,7 +81,7 @@ impl OutputFile {
             self.file.set_permissions(permissions.clone())?;
         }
         fs::rename(unfinished, path)?;
-        // The new name is part of the folder, which needs its own sync.
+        // The new name is part of the directory, which needs its own sync.
         let synced = path.parent().map_or(Ok(()), sync_folder);
         self.replaces = None;
         synced
@@ -106,7 +106,7 @@ impl Drop for OutputFile {
     }
 }
 
-/// Syncs a folder. Some file systems (folders shared with a virtual machine) do not support this and return
+/// Syncs a directory. Some file systems (directories shared with a virtual machine) do not support this and return
 /// `InvalidInput`.
 fn sync_folder(folder: &Path) -> io::Result<()> {
     let folder = if folder.as_os_str().is_empty() {
@@ -151,7 +151,7 @@ mod tests {
 
     #[test]
     fn a_folder_that_cannot_be_synced_is_no_error() {
-        // Nothing in `/proc` can be synced, as in folders shared with a virtual machine.
+        // Nothing in `/proc` can be synced, as in directories shared with a virtual machine.
         sync_folder(Path::new("/proc")).unwrap();
         assert!(sync_folder(Path::new("/proc/absent")).is_err());
     }

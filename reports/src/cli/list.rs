@@ -1,4 +1,4 @@
-//! `list`: the recorded runs in a folder, newest first.
+//! `list`: the recorded runs in a directory, newest first.
 //!
 //! Interrupted runs are listed too; unreadable ones are reported on standard error. Missing values are `-` in the table
 //! and null in the JSON.
@@ -17,7 +17,7 @@ use serde::Serialize;
 use super::{CommandError, note, print};
 use crate::{printable, view, with_causes};
 
-/// Maximum number of folders; further ones are reported on standard error.
+/// Maximum number of directories; further ones are reported on standard error.
 const FOLDERS_MAX: usize = 10_000;
 /// Maximum width of a text column, in characters.
 const CELL_CHARS_MAX: usize = 40;
@@ -64,10 +64,10 @@ impl ListArgs {
     }
 }
 
-/// The runs in a folder as a table or as JSON.
+/// The runs in a directory as a table or as JSON.
 pub(crate) fn list(root: &Path, json: bool) -> Result<String, CommandError> {
     let (mut rows, notes) = rows(root)?;
-    // RFC 3339 times in UTC sort as text. The folder name breaks ties.
+    // RFC 3339 times in UTC sort as text. The directory name breaks ties.
     rows.sort_by(|a, b| (&b.started_at, &b.folder).cmp(&(&a.started_at, &a.folder)));
     notes.iter().for_each(|text| note(text));
     Ok(if json {

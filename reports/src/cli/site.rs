@@ -1,7 +1,7 @@
-//! `index --site`: the index and the report of every run, in a folder for any static host.
+//! `index --site`: the index and the report of every run, in a directory for any static host.
 //!
 //! The reports are rendered from the records, so that all pages are of one version, and nothing else of a run gets into
-//! the site. `site.json` lists its files. A folder with any other file is refused, so an update only replaces and removes
+//! the site. `site.json` lists its files. A directory with any other file is refused, so an update only replaces and removes
 //! what an earlier one wrote. What belongs to a checkout for GitHub Pages may be there, and is left alone.
 
 use std::collections::BTreeSet;
@@ -18,11 +18,11 @@ use crate::html::render_in_site;
 use crate::index::{Index, IndexedRun};
 use crate::render_index;
 
-/// Name of every page, because hosts show it for the URL of its folder.
+/// Name of every page, because hosts show it for the URL of its directory.
 const PAGE_FILE: &str = "index.html";
 /// The list of the files, as relative URLs.
 const SITE_FILE: &str = "site.json";
-/// Without this file, GitHub Pages leaves out folders whose names begin with an underscore.
+/// Without this file, GitHub Pages leaves out directories whose names begin with an underscore.
 const NO_JEKYLL_FILE: &str = ".nojekyll";
 /// The repository and the domain of a site on GitHub Pages, at its top level.
 const LEFT_ALONE: [&str; 2] = [".git", "CNAME"];
@@ -55,7 +55,7 @@ pub(super) fn write(site: &Path, runs: &Path, mut index: Index) -> Result<PathBu
     Ok(path)
 }
 
-/// Where the report of a run is in the site. This only depends on the folder of the run, so that links stay valid.
+/// Where the report of a run is in the site. This only depends on the run folder, so that links stay valid.
 fn page_of(run: &IndexedRun) -> PathBuf {
     Path::new("runs").join(&run.folder).join(PAGE_FILE)
 }
@@ -72,7 +72,7 @@ fn report(runs: &Path, run: &IndexedRun) -> Result<String, CommandError> {
     ))
 }
 
-/// Prints the notes, which name folders of this machine, and leaves their number to the page.
+/// Prints the notes, which name directories of this machine, and leaves their number to the page.
 fn hide_paths(notes: &mut Vec<String>) {
     notes.iter().for_each(|text| note(text));
     if !notes.is_empty() {
@@ -93,7 +93,7 @@ fn listed(site: &Path) -> Result<BTreeSet<String>, CommandError> {
     serde_json::from_slice(&text).map_err(|source| RecordError::Malformed { path, source }.into())
 }
 
-/// The files that are in the folder, except for [`LEFT_ALONE`]. One that is not listed is an error.
+/// The files that are in the directory, except for [`LEFT_ALONE`]. One that is not listed is an error.
 fn present(site: &Path, listed: &BTreeSet<String>) -> Result<Vec<PathBuf>, CommandError> {
     let is_listed = |file: &Path| listed.contains(&format::relative_url(file));
     let (mut files, mut folders) = (Vec::new(), vec![PathBuf::new()]);
@@ -143,7 +143,7 @@ fn write_file(path: &Path, content: &[u8]) -> Result<(), CommandError> {
     written.map_err(|source| io_error("write", path)(source).into())
 }
 
-/// Removes a file, and the folders that are empty then.
+/// Removes a file, and the directories that are empty then.
 fn remove(site: &Path, file: &Path) -> Result<(), CommandError> {
     let path = site.join(file);
     fs::remove_file(&path).map_err(io_error("remove", &path))?;

@@ -1,7 +1,7 @@
 //! Differences in the conditions of two runs.
 //!
 //! Everything in the manifests is compared: known fields by name, the configuration leaf by leaf, so that options unknown
-//! to this module count too. Harmless differences (seed, names, addresses) are listed as well.
+//! to this module count too. Irrelevant differences (seed, names, addresses) are listed as well.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -17,7 +17,7 @@ const FSYNC_FACTOR: f64 = 2.0;
 
 /// Last parts of configuration paths that may differ: derived from seed and time, locations, and the length of the
 /// measurement, which changes the precision of a number but not its value.
-const HARMLESS: [&str; 11] = [
+const IRRELEVANT: [&str; 11] = [
     "seed",
     "key_prefix",
     "tag",
@@ -252,7 +252,7 @@ fn configurations(differences: &mut Differences, base: &Value, new: &Value) {
             continue;
         }
         let of = |value: Option<&&Value>| value.map_or_else(|| "not given".into(), |value| shown(value));
-        differences.compare(!HARMLESS.contains(&last), name(path), of(old), of(now));
+        differences.compare(!IRRELEVANT.contains(&last), name(path), of(old), of(now));
     }
 }
 
@@ -264,7 +264,7 @@ fn shown(value: &Value) -> String {
     }
 }
 
-/// The options that affect a measurement, by name: without harmless ones, the target, and the agents' machines. Usual
+/// The options that affect a measurement, by name: without irrelevant ones, the target, and the agents' machines. Usual
 /// values that older records lack are left out, so that these remain comparable. Compare them with [`differing_options`].
 pub fn options(configuration: &Value) -> BTreeMap<String, Value> {
     let matters = |path: &str| {
@@ -272,7 +272,7 @@ pub fn options(configuration: &Value) -> BTreeMap<String, Value> {
         let is_location = path == "target" || path == "agents" || path.starts_with("agents.");
         // They follow from the options, or only change the verdict.
         let is_derived = path.starts_with("cluster.in_force") || path.starts_with("checks.demanded");
-        !is_location && !is_derived && !HARMLESS.contains(&last) && !NOT_OPTIONS.contains(&last)
+        !is_location && !is_derived && !IRRELEVANT.contains(&last) && !NOT_OPTIONS.contains(&last)
     };
     let settings = settings(configuration);
     let allowed = settings.get(ALLOW_UNREACHABLE).and_then(|value| value.as_bool());

@@ -132,7 +132,7 @@ impl From<Metric> for String {
 /// The data of one run that a comparison uses.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct Trial {
-    /// Name of the run in messages, for example its folder.
+    /// Name of the run in messages, for example its directory.
     pub label: String,
     /// Values of the metrics that the run supports.
     pub metrics: BTreeMap<Metric, f64>,

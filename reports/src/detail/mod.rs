@@ -3,7 +3,7 @@
 //! `latency.hlog` becomes histograms per time slice ([`Slices`]), from which the page computes percentiles of any part of
 //! the run; `history.jsonl` becomes single operations ([`Operations`]), a sample if there are too many.
 //!
-//! Both can be built in memory ([`Detail::of`], [`OperationCollector`]) or read from a folder.
+//! Both can be built in memory ([`Detail::of`], [`OperationCollector`]) or read from a directory.
 //!
 //! Omitted operations are counted, and successful ones are omitted first. A damaged or missing file leaves out its part
 //! of the page, with a note. The packed data depends only on the record.

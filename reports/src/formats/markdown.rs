@@ -68,7 +68,7 @@ fn document(judged: &JudgedRun<'_>) -> String {
     text + &others(&opening.others) + &faults(run) + &command.unwrap_or_default()
 }
 
-/// Its proof, its cause, and what the store promises.
+/// Its proof, its cause, and what the store guarantees.
 fn finding(finding: &Finding<'_>) -> String {
     let mut text = String::new();
     if let Some(witness) = finding.witness {
@@ -94,12 +94,12 @@ fn finding(finding: &Finding<'_>) -> String {
     for (label, fact) in finding.facts() {
         text += &format!("- **{label}:** {}\n", escaped(fact));
     }
-    if let Some((label, promise)) = finding.promise {
-        let source = match format::is_link(&promise.source) {
-            true => format!("<{}>", promise.source),
-            false => escaped(&promise.source),
+    if let Some((label, guarantee)) = finding.guarantee {
+        let source = match format::is_link(&guarantee.source) {
+            true => format!("<{}>", guarantee.source),
+            false => escaped(&guarantee.source),
         };
-        text += &format!("- **{label}:** {} ({source})\n", escaped(&promise.words));
+        text += &format!("- **{label}:** {} ({source})\n", escaped(&guarantee.words));
     }
     text
 }

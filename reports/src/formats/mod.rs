@@ -84,7 +84,7 @@ pub trait Format: Send + Sync {
 /// The data of a finished run for export.
 #[derive(Debug)]
 pub struct FinishedRun {
-    /// Its folder. Formats read only the history from it, which may not fit in memory.
+    /// Its run folder. Formats read only the history from it, which may not fit in memory.
     pub folder: RunFolder,
     /// Its documents.
     pub run: Run,

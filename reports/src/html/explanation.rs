@@ -130,10 +130,10 @@ fn meaning(verdict: &Verdict) -> Option<&'static str> {
         _ if has(verdict, CheckStatus::Violation) => return None,
         Outcome::Liveness => {
             "The store, or a part of it, did not work when it should have; the verdict above says how. No broken \
-             promise about the data itself was found."
+             guarantee about the data itself was found."
         }
         Outcome::Error => {
-            "The run could not be completed; the verdict above says why. It shows neither that the store keeps its promises \
+            "The run could not be completed; the verdict above says why. It shows neither that the store keeps its guarantees \
              nor that it breaks them."
         }
         Outcome::Interrupted => "The run was stopped early, so it counts neither for nor against the store.",
@@ -272,7 +272,7 @@ mod tests {
     }
 
     #[test]
-    fn without_a_result_nothing_is_shown_that_the_store_does_not_promise() {
+    fn without_a_result_nothing_is_shown_that_the_store_does_not_guarantee() {
         for outcome in [Outcome::Inconclusive, Outcome::Error, Outcome::Interrupted] {
             let text = explained(outcome, &[("linearizable", NotPromised), ("lost_writes", Pass)]).unwrap();
             assert!(

@@ -30,7 +30,7 @@ pub fn render_index(index: &Index, name: &str) -> String {
                 (format::plural(index.runs.len() as u64, "run"))
                 @if !index.runs.is_empty() { " (" (result_counts(&index.runs)) ")" }
                 ". Most runs put a replicated key-value store under load. Chaos \
-                 runs can also inject faults, such as dead nodes and broken links, and check whether the store keeps its promises. The \
+                 runs can also inject faults, such as dead nodes and broken links, and check whether the store keeps its guarantees. The \
                  report of a run explains its result."
             }
         }

@@ -277,7 +277,7 @@ fn percentiles() -> String {
     shown.collect::<Vec<_>>().join("|")
 }
 
-/// Messages are only interesting if the run did not pass; they are in its folder anyway.
+/// Messages are only interesting if the run did not pass; they are in the run folder anyway.
 fn last_messages(run: &Run) -> Option<Markup> {
     let passed = run
         .verdict

@@ -1,4 +1,4 @@
-//! Mentions of the files in the folder of a run. They only help readers who have that folder.
+//! Mentions of the files in the run folder. They only help readers who have it.
 
 use maud::{Markup, html};
 use record::format;
@@ -6,7 +6,7 @@ use record::format;
 /// Whether the readers of a page have the files of its run.
 #[derive(Debug, Clone, Copy)]
 pub(super) enum RecordFiles {
-    /// The page is in the folder of the run.
+    /// The page is in the run folder.
     Beside,
     /// The page is on a site, which has no other files of the run.
     Unpublished,

@@ -1,4 +1,4 @@
-//! The top of a page: the headline, one proof, its cause and what the store promises. Further findings are folded.
+//! The top of a page: the headline, one proof, its cause and what the store guarantees. Further findings are folded.
 
 use maud::{Markup, html};
 use record::{Witness, format};
@@ -14,7 +14,7 @@ const OTHERS_MAX: usize = 20;
 pub(super) fn section(opening: &Opening<'_>) -> Markup {
     let headline = &opening.headline;
     let leading = opening.leading.as_ref();
-    let leading = leading.filter(|one| one.witness.is_some() || one.promise.is_some());
+    let leading = leading.filter(|one| one.witness.is_some() || one.guarantee.is_some());
     html! {
         (banner_of(tone_class(headline.tone), icon(headline.tone), headline.word, &headline.reason))
         @if leading.is_some() || !opening.statements.is_empty() || !opening.others.is_empty() {
@@ -53,12 +53,12 @@ fn finding(finding: &Finding<'_>) -> Markup {
             @if let Some(lost) = finding.lost { dt { "writes" } dd { (lost_writes(lost)) } }
             @if let Some(witness) = finding.witness { dt { "proof" } dd { (proof(witness)) } }
             @for (label, text) in finding.facts() { dt { (label) } dd { (with_code(text)) } }
-            @if let Some((label, promise)) = finding.promise {
+            @if let Some((label, guarantee)) = finding.guarantee {
                 dt { (label) }
                 dd {
-                    (with_code(&promise.words)) br;
-                    @if format::is_link(&promise.source) { a href=(promise.source) rel="noreferrer" { (promise.source) } }
-                    @else { code { (promise.source) } }
+                    (with_code(&guarantee.words)) br;
+                    @if format::is_link(&guarantee.source) { a href=(guarantee.source) rel="noreferrer" { (guarantee.source) } }
+                    @else { code { (guarantee.source) } }
                 }
             }
         }

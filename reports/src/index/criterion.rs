@@ -5,7 +5,7 @@ use std::path::Path;
 
 use serde::Deserialize;
 
-/// Maximum depth of benchmark folders below criterion's output folder.
+/// Maximum depth of benchmark directories below criterion's output directory.
 const DEPTH_MAX: usize = 4;
 
 /// The latest result of one benchmark, in nanoseconds.
@@ -36,7 +36,7 @@ struct Interval {
     upper_bound: f64,
 }
 
-/// All benchmarks in criterion's output folder (default `target/criterion`), by name.
+/// All benchmarks in criterion's output directory (default `target/criterion`), by name.
 pub fn benchmarks(folder: &Path) -> Vec<Benchmark> {
     let mut found = Vec::new();
     collect(folder, &mut Vec::new(), &mut found);

@@ -1,6 +1,6 @@
-//! The data of an index page: all runs in a folder, and benchmark results.
+//! The data of an index page: all runs in a directory, and benchmark results.
 //!
-//! Unreadable folders are skipped with a note. Symbolic links are not followed, so `latest` counts once.
+//! Unreadable directories are skipped with a note. Symbolic links are not followed, so `latest` counts once.
 
 mod criterion;
 
@@ -33,9 +33,9 @@ pub struct Index {
 /// Key numbers of one run.
 #[derive(Debug, Clone)]
 pub struct IndexedRun {
-    /// Its folder, relative to the index.
+    /// Its directory, relative to the index.
     pub folder: PathBuf,
-    /// Whether its folder has a report.
+    /// Whether its directory has a report.
     pub has_page: bool,
     /// Its report, relative to the index; absent if it has none.
     pub page: Option<PathBuf>,
@@ -53,7 +53,7 @@ pub struct IndexedRun {
 }
 
 impl Index {
-    /// Reads all runs in a folder.
+    /// Reads all runs in a directory.
     pub fn of(folder: &Path) -> Index {
         let mut index = Index::default();
         index.collect(folder, folder, DEPTH_MAX);

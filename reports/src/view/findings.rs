@@ -31,7 +31,7 @@ pub(crate) struct Finding<'a> {
     pub(crate) witness: Option<&'a Witness>,
     pub(crate) cause: Option<String>,
     /// With a label that says whether it allows the finding.
-    pub(crate) promise: Option<(&'static str, &'a Citation)>,
+    pub(crate) guarantee: Option<(&'static str, &'a Citation)>,
     pub(crate) demand: Option<String>,
 }
 
@@ -41,7 +41,7 @@ impl<'a> JudgedRun<'a> {
         JudgedRun { run, anomalies }
     }
 
-    /// A run with the anomalies in its folder. If they cannot be read, the checks of the verdict stand for them.
+    /// A run with the anomalies in its directory. If they cannot be read, the checks of the verdict stand for them.
     pub fn read(folder: &RunFolder, run: &'a Run) -> JudgedRun<'a> {
         JudgedRun::new(run, folder.read_anomalies().unwrap_or_default())
     }
@@ -119,8 +119,8 @@ impl<'a> Finding<'a> {
                     grouped(anomaly.excused)
                 ),
             }),
-            promise: (anomaly.promise.as_ref())
-                .map(|promise| (if is_excused { "manual" } else { "promise" }, promise)),
+            guarantee: (anomaly.guarantee.as_ref())
+                .map(|guarantee| (if is_excused { "manual" } else { "guarantee" }, guarantee)),
             demand: (anomaly.demand.as_ref())
                 .map(|demand| format!("{demand} forbids what the manual allows")),
         }
@@ -137,7 +137,7 @@ impl<'a> Finding<'a> {
             lost: None,
             witness: check.witness.as_ref(),
             cause: None,
-            promise: None,
+            guarantee: None,
             demand: None,
         }
     }

@@ -15,8 +15,8 @@ pub(crate) fn notes(run: &Run) -> Vec<String> {
             None => "a response violated consistency".to_owned(),
             Some(check) => format!("the state of the nodes violated an invariant ({check})"),
         };
-        let nodes = match run.manifest.as_ref().is_some_and(Manifest::nodes_ran_before) {
-            true => "The nodes went on, because the run had not started them".to_owned(),
+        let nodes = match run.manifest.as_ref().is_some_and(Manifest::is_external) {
+            true => "The nodes went on, because the cluster is external".to_owned(),
             false => format!(
                 "All nodes were frozen {} later, with their data and logs",
                 format::duration(halt.frozen.saturating_sub(halt.seen))

@@ -27,7 +27,7 @@ fn write_page(page: &str) -> (TempDir, PathBuf) {
     (folder, path)
 }
 
-/// The page of a run with 100,000 operations in ten minutes, rendered from its folder.
+/// The page of a run with 100,000 operations in ten minutes, rendered from its directory.
 fn ten_minute_page() -> (TempDir, PathBuf) {
     let folder = recorded_ten_minutes();
     let record = RunFolder::open(folder.path()).unwrap();

@@ -215,7 +215,7 @@ pub(crate) fn ten_minutes() -> Run {
     }
 }
 
-/// The folder of a run like [`ten_minutes`]: 100,000 operations of 32 clients on 16 keys, some of them failed.
+/// The run folder like [`ten_minutes`]: 100,000 operations of 32 clients on 16 keys, some of them failed.
 pub(crate) fn recorded_ten_minutes() -> tempfile::TempDir {
     let folder = tempfile::tempdir().unwrap();
     let record = RunFolder::create(folder.path()).unwrap();

@@ -78,7 +78,7 @@ pub(super) fn main(arguments: ShrinkArgs) -> ExitCode {
 fn require_violation(recorded: RecordedRun) -> Result<(RecordedRun, Symptom), String> {
     let run = recorded.folder.path().display();
     match recorded.symptom.clone() {
-        Some(symptom) if symptom.is_broken_promise() => Ok((recorded, symptom)),
+        Some(symptom) if symptom.is_violation() => Ok((recorded, symptom)),
         Some(symptom) => Err(format!(
             "error: {run} ended as {symptom}, so there is no violation to reproduce"
         )),

@@ -81,7 +81,7 @@ fn classify(case: &Case<'_>, checks: Vec<Check>) -> Judged {
     let deciding = by_demands.as_ref().unwrap_or(&by_manual);
 
     let violation = match (&by_manual.violation, &deciding.violation) {
-        (Some(violation), _) => Some(case.broken_promise(violation, found.as_ref(), &by_manual.excuses)),
+        (Some(violation), _) => Some(case.broken_guarantee(violation, found.as_ref(), &by_manual.excuses)),
         (None, Some(violation)) => Some(case.excused(violation.clone(), &by_manual.excuses)),
         (None, None) => None,
     };
@@ -322,7 +322,7 @@ impl Case<'_> {
                 let detail = "no node returned an older value than it had returned before".to_owned();
                 return CheckName::MonotonicReads.check(CheckStatus::Pass, detail);
             };
-            anomaly.promise = cited(statement);
+            anomaly.guarantee = cited(statement);
             let check = violated(CheckName::MonotonicReads, &anomaly);
             violation.get_or_insert(anomaly);
             check
@@ -368,9 +368,9 @@ impl Case<'_> {
     }
 
     /// A `violation` with the promise that it breaks. If more writes were `found` lost, the others are excused.
-    fn broken_promise(&self, violation: &Anomaly, found: Option<&Anomaly>, excuses: &[Excuse]) -> Anomaly {
+    fn broken_guarantee(&self, violation: &Anomaly, found: Option<&Anomaly>, excuses: &[Excuse]) -> Anomaly {
         let mut broken = violation.clone();
-        broken.promise = broken.promise.or(cited(self.terms.promise.guarantee));
+        broken.guarantee = broken.guarantee.or(cited(self.terms.promise.guarantee));
         let is_more = |found: &&Anomaly| found.kind == violation.kind && found.count > violation.count;
         if let Some(found) = found
             .filter(is_more)
@@ -435,7 +435,7 @@ impl Case<'_> {
                 anomaly.kind = AnomalyKind::ReadsOfLostWrites;
             }
             anomaly.cause.clone_from(&excuse.cause);
-            anomaly.promise = cited(excuse.allowance.manual);
+            anomaly.guarantee = cited(excuse.allowance.manual);
             anomaly.demand = self.terms.demands.against(excuse.allowance.allows);
         }
         anomaly.excused = anomaly.count;

@@ -173,7 +173,7 @@ fn no_store_may_lose_a_write_without_a_cause() {
             .remove(0);
         assert_eq!(anomaly.headline(), "1 of 2 acknowledged writes lost");
         assert!(
-            anomaly.promise.is_some() && anomaly.cause.is_none(),
+            anomaly.guarantee.is_some() && anomaly.cause.is_none(),
             "{anomaly:?}"
         );
     }
@@ -441,7 +441,7 @@ fn galera_may_only_lose_updates_of_concurrent_transactions_at_one_node() {
         .judge(&cluster("OFF, wsrep_sync_wait: 0"), &Demands::default())
         .anomalies
         .remove(0);
-    assert!(allowed.allowed && allowed.promise.unwrap().source.ends_with("wsrep_sync_wait"));
+    assert!(allowed.allowed && allowed.guarantee.unwrap().source.ends_with("wsrep_sync_wait"));
 }
 
 #[test]

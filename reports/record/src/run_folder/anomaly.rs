@@ -27,8 +27,9 @@ pub struct Anomaly {
     pub witness: Option<Witness>,
     /// The event of the run that explains the excused ones, if they need one.
     pub cause: Option<String>,
-    /// What the store promises, or what its manual allows.
-    pub promise: Option<Citation>,
+    /// What the store guarantees, or what its manual allows.
+    #[serde(rename = "promise")]
+    pub guarantee: Option<Citation>,
     /// The check of the scenario, or the flag, that forbids what the manual allows.
     pub demand: Option<String>,
 }
@@ -91,7 +92,7 @@ impl Anomaly {
             checks: Vec::new(),
             witness,
             cause: None,
-            promise: None,
+            guarantee: None,
             demand: None,
         }
     }

@@ -9,13 +9,13 @@ use super::SCHEMA_VERSION;
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum RecordError {
-    /// The folder is not empty; runs never overwrite each other.
+    /// The directory is not empty; runs never overwrite each other.
     #[error("{} is not empty; choose another folder, or move the old run", path.display())]
     NotEmpty {
-        /// The folder.
+        /// The directory.
         path: PathBuf,
     },
-    /// The folder contains none of the files of a run.
+    /// The directory contains none of the files of a run.
     #[error(
         "{} is not a run: it has no manifest.json, history.jsonl, load.json, timeline.json or verdict.json; use the \
          folder that `loadgen run` or `chaos run` printed",
@@ -66,7 +66,7 @@ pub enum RecordError {
     Io {
         /// The failed action, as a verb.
         what: &'static str,
-        /// The file or folder.
+        /// The file or directory.
         path: PathBuf,
         /// The cause.
         #[source]

@@ -1,8 +1,8 @@
 //! The run folder on disk.
 //!
-//! Documents are written atomically (temporary file in the same folder, synced, renamed). A run never overwrites another.
+//! Documents are written atomically (temporary file in the same directory, synced, renamed). A run never overwrites another.
 //! A document with a newer schema is refused before it is parsed; unknown fields are ignored. This module reads no clock:
-//! the time in a folder's name is an argument.
+//! the time in a run folder's name is an argument.
 
 use std::fs;
 use std::io;
@@ -20,7 +20,7 @@ use super::{
 use crate::output_file::OutputFile;
 use crate::{Observation, Timeline, Verdict};
 
-/// Default folder for runs, relative to the working directory.
+/// Default directory for runs, relative to the working directory.
 pub const DEFAULT_RUNS_ROOT: &str = "target/runs";
 
 /// Name of the manifest in a run folder.
@@ -40,7 +40,7 @@ pub const VERDICT_FILE: &str = "verdict.json";
 /// Name of the page in a run folder.
 pub const REPORT_FILE: &str = "report.html";
 
-/// A folder with any of these files is a run.
+/// A directory with any of these files is a run.
 pub(super) const RUN_FILES: [&str; 5] = [
     MANIFEST_FILE,
     HISTORY_FILE,
@@ -52,14 +52,14 @@ pub(super) const RUN_FILES: [&str; 5] = [
 /// Maximum number of runs with the same name within one second.
 const SAME_SECOND_MAX: u32 = 1000;
 
-/// The folder of one run.
+/// A run folder: the directory with the files of one run.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct RunFolder {
     path: PathBuf,
 }
 
 impl RunFolder {
-    /// Creates the folder (and its parents) for a new run. An existing folder must be empty.
+    /// Creates the directory (and its parents) for a new run. An existing directory must be empty.
     pub fn create(path: impl Into<PathBuf>) -> Result<RunFolder, RecordError> {
         let path = path.into();
         fs::create_dir_all(&path).map_err(io_error("create the folder", &path))?;
@@ -70,7 +70,7 @@ impl RunFolder {
         Ok(RunFolder { path })
     }
 
-    /// Opens the folder of an existing run, which may be incomplete.
+    /// Opens the directory of an existing run, which may be incomplete.
     pub fn open(path: impl Into<PathBuf>) -> Result<RunFolder, RecordError> {
         let path = path.into();
         match fs::metadata(&path) {
@@ -88,12 +88,12 @@ impl RunFolder {
         Ok(folder)
     }
 
-    /// Path of the folder.
+    /// Path of the directory.
     pub fn path(&self) -> &Path {
         &self.path
     }
 
-    /// Name of the folder.
+    /// Name of the directory.
     pub fn name(&self) -> String {
         // `.` has no file name until it is resolved.
         let path = self.path.canonicalize().unwrap_or_else(|_| self.path.clone());
@@ -101,12 +101,12 @@ impl RunFolder {
             .map_or_else(|| "run".into(), |name| name.to_string_lossy().into_owned())
     }
 
-    /// Path of a file in the folder.
+    /// Path of a file in the directory.
     pub fn file(&self, name: &str) -> PathBuf {
         self.path.join(name)
     }
 
-    /// Folder for a node's data and log; not created here.
+    /// Directory for a node's data and log; not created here.
     pub fn node_dir(&self, id: &str) -> PathBuf {
         self.path.join("nodes").join(file_name(id))
     }
@@ -251,7 +251,7 @@ fn read_optional(path: &Path) -> Result<Option<Vec<u8>>, RecordError> {
     }
 }
 
-/// Creates a new folder `<root>/<name>-<YYYYMMDDTHHMMSS>` (UTC) for [`RunFolder::create`]. Further ones within the same
+/// Creates a new directory `<root>/<name>-<YYYYMMDDTHHMMSS>` (UTC) for [`RunFolder::create`]. Further ones within the same
 /// second get `-2` and so on, which is safe with concurrent processes.
 pub fn default_run_path(root: &Path, name: &str, unix_time_ms: u64) -> Result<PathBuf, RecordError> {
     fs::create_dir_all(root).map_err(io_error("create the folder", root))?;

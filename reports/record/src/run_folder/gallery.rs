@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{CheckName, Outcome};
 
-/// File name in the folder of a gallery.
+/// File name in the directory of a gallery.
 pub const GALLERY_FILE: &str = "gallery.json";
 /// File name of its page.
 pub const GALLERY_PAGE: &str = "gallery.html";

@@ -18,14 +18,14 @@ use super::{DEFAULT_RUNS_ROOT, MANIFEST_FILE, RecordError, RunFolder, SUITE_FILE
 /// Name of the link.
 pub const LATEST: &str = "latest";
 
-/// The new name of a folder or file that was in the place of the link.
+/// The new name of a directory or file that was in the place of the link.
 const MOVED: &str = "latest-moved";
 
-/// A suite has its runs in folders by scenario and by number.
+/// A suite has its runs in directories by scenario and by number.
 const SUITE_DEPTH: usize = 2;
 
 impl RunFolder {
-    /// Points the symbolic link `latest`, next to this folder, to it.
+    /// Points the symbolic link `latest`, next to this directory, to it.
     pub fn mark_latest(&self) -> Result<(), RecordError> {
         match self.path().parent() {
             Some(root) => self.mark_latest_in(root),
@@ -33,10 +33,10 @@ impl RunFolder {
         }
     }
 
-    /// Points the symbolic link `latest` in `root`, a parent of this folder, to it.
+    /// Points the symbolic link `latest` in `root`, a parent of this directory, to it.
     ///
-    /// A folder or file of that name is never deleted. In the default folder for runs, or if it is the copy of a run, it is renamed to
-    /// `latest-moved`; otherwise it is an error.
+    /// A directory or file of that name is never deleted. In the default directory for runs, or if it is the copy of a run, it is
+    /// renamed to `latest-moved`; otherwise it is an error.
     #[cfg(unix)]
     pub fn mark_latest_in(&self, root: &Path) -> Result<(), RecordError> {
         mark(self.path(), root, |_| {})
@@ -99,7 +99,7 @@ pub fn is_copy(root: &Path) -> bool {
         && runs(root).iter().any(|run| run.is_marked && run.is_original)
 }
 
-/// The run that started last in any of these folders, finished or not.
+/// The run that started last in any of these directories, finished or not.
 pub fn newest(roots: &[&Path]) -> Option<PathBuf> {
     let all = roots.iter().flat_map(|root| runs(root));
     all.max().map(|run| run.path)
@@ -127,7 +127,7 @@ fn runs(root: &Path) -> Vec<Candidate> {
         now: SystemTime::now(),
         found: Vec::new(),
     };
-    // Outside of the default folder, a link that works may be the user's own choice.
+    // Outside of the default directory, a link that works may be the user's own choice.
     let is_searched = is_default_root(root) || !(link.is_symlink() && link.exists());
     if is_searched {
         folders(root).for_each(|folder| search.add_run_or_suite(&folder));
@@ -188,7 +188,7 @@ impl Search {
         self.found.append(&mut inside);
     }
 
-    /// Adds a run, or the runs up to `depth` folders below.
+    /// Adds a run, or the runs up to `depth` directories below.
     fn add(&mut self, folder: &Path, depth: usize, named_at: Option<SystemTime>) {
         #[derive(Deserialize)]
         struct Start {
@@ -255,7 +255,7 @@ impl DatedName<'_> {
     }
 }
 
-/// The folders in a folder, without links.
+/// The directories in a directory, without links.
 fn folders(folder: &Path) -> impl Iterator<Item = PathBuf> {
     // An empty path is the working directory.
     let entries = fs::read_dir(Path::new(".").join(folder))

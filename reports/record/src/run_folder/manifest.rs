@@ -41,13 +41,13 @@ pub struct Manifest {
 }
 
 impl Manifest {
-    /// Whether somebody else had started the nodes before the run. They go on after it.
-    pub fn nodes_ran_before(&self) -> bool {
+    /// Whether the run was against an external cluster, whose nodes it neither starts nor stops.
+    pub fn is_external(&self) -> bool {
         self.configuration["cluster"]["runs_already"] == true
     }
 
-    /// Records that somebody else had started the nodes before the run, as one of the settings of their cluster.
-    pub fn set_nodes_ran_before(&mut self) {
+    /// Records that the cluster is external, as one of its settings.
+    pub fn set_external(&mut self) {
         self.configuration["cluster"]["runs_already"] = true.into();
     }
 }

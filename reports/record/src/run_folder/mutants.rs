@@ -9,7 +9,7 @@ use super::RecordError;
 use super::folder::{read_document, write_document};
 use crate::Nanos;
 
-/// File name in a suite's folder.
+/// File name in a suite's directory.
 pub const MUTANTS_FILE: &str = "mutants.json";
 
 /// The mutation score of a suite: every planted bug, with the runs that could have caught it.
@@ -85,12 +85,12 @@ pub struct MutantTrials {
 }
 
 impl MutantScore {
-    /// Writes `mutants.json` into a folder.
+    /// Writes `mutants.json` into a directory.
     pub fn write(&self, folder: &Path) -> Result<(), RecordError> {
         write_document(&folder.join(MUTANTS_FILE), self)
     }
 
-    /// Reads `mutants.json` from a folder, if it exists.
+    /// Reads `mutants.json` from a directory, if it exists.
     pub fn read(folder: &Path) -> Result<Option<MutantScore>, RecordError> {
         read_document(&folder.join(MUTANTS_FILE))
     }

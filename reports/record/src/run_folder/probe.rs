@@ -197,7 +197,7 @@ mod tests {
 
     #[test]
     fn outside_a_checkout_there_is_no_commit() {
-        // The temporary folder might be inside a checkout; a folder that does not exist cannot be.
+        // The temporary directory might be inside a checkout; a directory that does not exist cannot be.
         assert_eq!(git_commit(Path::new("/nonexistent-folder-for-this-test")), None);
     }
 }

@@ -1,4 +1,4 @@
-//! A run in memory, as far as its folder is complete.
+//! A run in memory, as far as its directory is complete.
 //!
 //! Unreadable files become [`Run::notes`], so that an interrupted run still shows what it has. Only a newer schema and
 //! I/O errors are fatal.
@@ -9,7 +9,7 @@ use crate::{Timeline, Verdict};
 /// The input of pages and summaries.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct Run {
-    /// Name of the folder, used if there is no manifest.
+    /// Name of the directory, used if there is no manifest.
     pub folder: String,
     /// `manifest.json`
     pub manifest: Option<Manifest>,
@@ -25,7 +25,7 @@ pub struct Run {
     pub messages: Option<Messages>,
     /// Load statistics from `history.jsonl`; only computed without `load.json`.
     pub history: Option<HistoryDigest>,
-    /// Problems with the folder, one sentence each.
+    /// Problems with the directory, one sentence each.
     pub notes: Vec<String>,
 }
 
@@ -50,7 +50,7 @@ impl Run {
         Ok(run)
     }
 
-    /// Name of the run, or of its folder if it has none.
+    /// Name of the run, or of its directory if it has none.
     pub fn name(&self) -> &str {
         self.manifest.as_ref().map_or(&self.folder, |m| &m.name)
     }

@@ -9,16 +9,16 @@ use super::RecordError;
 use super::folder::{read_document, write_document};
 use crate::{Nanos, Outcome};
 
-/// Name of the index in a suite's folder.
+/// Name of the index in a suite's directory.
 pub const SUITE_FILE: &str = "suite.json";
 
-/// A set of runs in a common folder.
+/// A set of runs in a common directory.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[serde(tag = "kind", rename = "suite")]
 pub struct Suite {
     /// [`super::SCHEMA_VERSION`] of the writer.
     pub schema: u32,
-    /// Name of the scenario, if there is only one, or of the folder with the scenarios.
+    /// Name of the scenario, if there is only one, or of the directory with the scenarios.
     pub name: String,
     /// Wall-clock start, RFC 3339 in UTC.
     pub started_at: String,
@@ -36,7 +36,7 @@ pub struct Suite {
 /// One run of a suite.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct SuiteRun {
-    /// Its folder, relative to the suite's.
+    /// Its directory, relative to the suite's.
     #[serde(serialize_with = "super::folder::as_text")]
     pub folder: PathBuf,
     /// Name of its scenario in [`Suite::scenarios`].
@@ -146,12 +146,12 @@ pub struct Median {
 }
 
 impl Suite {
-    /// Writes `suite.json` into the suite's folder.
+    /// Writes `suite.json` into the suite's directory.
     pub fn write(&self, folder: &Path) -> Result<(), RecordError> {
         write_document(&folder.join(SUITE_FILE), self)
     }
 
-    /// Reads `suite.json` from the suite's folder, if there is one.
+    /// Reads `suite.json` from the suite's directory, if there is one.
     pub fn read(folder: &Path) -> Result<Option<Suite>, RecordError> {
         read_document(&folder.join(SUITE_FILE))
     }

@@ -1,6 +1,7 @@
 //! Finds recorded runs for commands.
 //!
-//! An argument is a folder, or else a name in the default folder for runs. `latest` is the newest run, whatever has become of the link.
+//! An argument is a directory, or else a name in the default directory for runs. `latest` is the newest run, whatever has become of
+//! the link.
 
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
@@ -18,14 +19,14 @@ pub(super) fn open(given: &Path) -> Result<RunFolder, RecordError> {
     RunFolder::open(run_path(given))
 }
 
-/// Path of the run or suite that an argument names: a path, or else a name in the default folder for runs.
+/// Path of the run or suite that an argument names: a path, or else a name in the default directory for runs.
 ///
 /// `latest` and `target/runs/latest` stand for the run that started last, also at the start of a longer path.
 pub fn run_path(given: &Path) -> PathBuf {
     run_path_in(given, Path::new(""), Path::new(DEFAULT_RUNS_ROOT))
 }
 
-/// Points the link `latest` to a run that begins, and says on standard error if that fails. `top` is the folder of the run, or of its
+/// Points the link `latest` to a run that begins, and says on standard error if that fails. `top` is the directory of the run, or of its
 /// suite; the link is beside it.
 pub fn mark_latest(run: &Path, top: &Path) {
     for line in mark_and_describe(run, top) {
@@ -34,7 +35,7 @@ pub fn mark_latest(run: &Path, top: &Path) {
     }
 }
 
-/// Like [`mark_latest`], but only for a run in the default folder for runs.
+/// Like [`mark_latest`], but only for a run in the default directory for runs.
 pub fn mark_latest_in_default_root(run: &Path) {
     if run.parent().is_some_and(latest::is_default_root) {
         mark_latest(run, run);
@@ -90,8 +91,8 @@ fn run_path_in(given: &Path, here: &Path, root: &Path) -> PathBuf {
     }
 }
 
-/// A path with the newest run in the place of its `latest`. Outside of the default folder for runs, that name may be the user's own, so it
-/// is replaced only if it leads nowhere or is the copy of a run.
+/// A path with the newest run in the place of its `latest`. Outside of the default directory for runs, that name may be the user's own,
+/// so it is replaced only if it leads nowhere or is the copy of a run.
 fn through_latest(path: &Path) -> Option<PathBuf> {
     let link = path.ancestors().find(|part| part.ends_with(LATEST))?;
     let root = link.parent()?;

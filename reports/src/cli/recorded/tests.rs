@@ -27,7 +27,7 @@ impl Here {
         self.path(DEFAULT_RUNS_ROOT).join(name)
     }
 
-    /// A run in the default folder that started in this second.
+    /// A run in the default directory that started in this second.
     fn run(&self, name: &str, second: u32) -> PathBuf {
         write_run(self.in_root(name), &format!("2020-01-02T03:04:{second:02}Z"))
     }

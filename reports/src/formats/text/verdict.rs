@@ -1,11 +1,11 @@
-//! The verdict on a terminal: its headline, one proof, its cause, and what the store promises.
+//! The verdict on a terminal: its headline, one proof, its cause, and what the store guarantees.
 
 use record::format;
 
 use crate::view::{Finding, Opening, PROOF_COLUMNS, claim, is_number_in_proof, proof_rows};
 
-/// Below the text after a label.
-const INDENT: &str = "           ";
+/// Minimum width of a label with its colon.
+const LABEL_WIDTH: usize = 8;
 /// Maximum number of listed findings besides the leading one.
 const OTHERS_MAX: usize = 5;
 
@@ -39,8 +39,12 @@ pub(super) fn lines(opening: &Opening<'_>) -> Vec<String> {
     lines
 }
 
-fn labelled(label: &str, text: &str) -> String {
-    format!("  {:<8} {text}", format!("{label}:"))
+/// A line of a finding, after its label, or below the previous line without one. The texts of a finding begin in one column.
+fn labelled(finding: &Finding<'_>, label: &str, text: &str) -> String {
+    let longest = finding.guarantee.map_or(0, |(label, _)| label.len());
+    let width = (longest + 1).max(LABEL_WIDTH);
+    let colon = if label.is_empty() { "" } else { ":" };
+    format!("  {:<width$} {text}", format!("{label}{colon}"))
 }
 
 fn proof(finding: &Finding<'_>) -> Vec<String> {
@@ -48,6 +52,7 @@ fn proof(finding: &Finding<'_>) -> Vec<String> {
         return Vec::new();
     };
     let mut lines = vec![labelled(
+        finding,
         "proof",
         &format!("key {}: {}", witness.key, claim(witness)),
     )];
@@ -58,18 +63,20 @@ fn proof(finding: &Finding<'_>) -> Vec<String> {
             PROOF_COLUMNS[..columns].iter().map(ToString::to_string).collect(),
         );
         let table = format::aligned(&rows, is_number_in_proof);
-        lines.extend(table.into_iter().map(|row| format!("{INDENT}{row}")));
+        lines.extend(table.into_iter().map(|row| labelled(finding, "", &row)));
     }
     lines
 }
 
-/// Cause, demand and promise.
+/// Cause, demand and guarantee.
 pub(super) fn facts(finding: &Finding<'_>) -> Vec<String> {
     let facts = finding.facts().into_iter();
-    let mut lines: Vec<String> = facts.map(|(label, text)| labelled(label, text)).collect();
-    if let Some((label, promise)) = finding.promise {
-        lines.push(labelled(label, &promise.words));
-        lines.push(format!("{INDENT}{}", promise.source));
+    let mut lines: Vec<String> = facts
+        .map(|(label, text)| labelled(finding, label, text))
+        .collect();
+    if let Some((label, guarantee)) = finding.guarantee {
+        lines.push(labelled(finding, label, &guarantee.words));
+        lines.push(labelled(finding, "", &guarantee.source));
     }
     lines
 }
