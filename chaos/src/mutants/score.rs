@@ -148,6 +148,11 @@ impl Bench {
         let is_bug = subject.is_bug();
         let trials = &mut subject.trials[ended.task.trials];
         trials.result.runs += 1;
+        debug_assert_eq!(
+            trials.result.caught,
+            trials.times.len() as u64,
+            "each run that caught the bug has its time"
+        );
         let checks = ended.found?;
         trials.result.caught += 1;
         let seed = ended.task.seed;

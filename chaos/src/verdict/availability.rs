@@ -71,6 +71,10 @@ impl Availability {
                 spans.push((edge, is_available));
             }
         }
+        debug_assert!(
+            spans.is_sorted_by(|one, next| one.0 <= next.0 && one.1 != next.1),
+            "periods with and without a quorum alternate in order of time: {spans:?}"
+        );
         Availability { spans }
     }
 

@@ -86,6 +86,11 @@ pub(crate) fn judge(
     manifest: &mut Manifest,
     mut record: RunRecord,
 ) -> Result<Judgement, RecordError> {
+    assert_eq!(
+        record.windows.len(),
+        record.plan.len(),
+        "each window has its planned fault"
+    );
     let nodes: Vec<String> = manifest.nodes.iter().map(|node| node.id.clone()).collect();
     let promise = scenario.promise(&record.settings_in_force);
     let nodes = replicas(&nodes, &promise, &record.samples);

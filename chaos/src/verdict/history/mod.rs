@@ -120,6 +120,10 @@ fn classify(case: &Case<'_>, checks: Vec<Check>) -> Judged {
         (allowed.allowed, allowed.demand, allowed.checks) = (true, None, excused);
         allowed
     });
+    assert!(
+        violation.as_ref().is_none_or(|violation| !violation.allowed),
+        "an anomaly that no excuse covers is not allowed: {violation:?}"
+    );
     let mut anomalies: Vec<Anomaly> = violation.into_iter().chain(allowed).collect();
     let hidden = anomalies
         .iter_mut()

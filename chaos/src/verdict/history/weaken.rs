@@ -20,6 +20,10 @@ pub(super) fn weaken(
     excuses: &[Excuse],
     final_reads_from: Option<Nanos>,
 ) -> Vec<Operation> {
+    debug_assert!(
+        recorded.iter().enumerate().all(|(at, one)| one.number == at),
+        "proofs look operations up by their number, so only the whole history may be weakened"
+    );
     let has = |allows| excuses.iter().any(|excuse| excuse.allowance.allows == allows);
     let loss = |operation: &Operation| {
         let reaching = excuses
