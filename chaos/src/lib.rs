@@ -52,7 +52,6 @@ pub mod scenario;
 pub mod screen;
 pub mod shrink;
 pub mod sim;
-mod sockets;
 pub mod store;
 pub mod suite;
 pub mod symptom;

@@ -12,6 +12,7 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use hosts::sockets::Callers;
 use nix::ifaddrs::getifaddrs;
 use tokio::net::{TcpListener, TcpSocket, TcpStream};
 use tokio::sync::Semaphore;
@@ -19,7 +20,6 @@ use tokio::task::JoinSet;
 
 use super::greeting::{self, connect_through, round_trip_to};
 use crate::remote::{Destination, Forward, Gateway, accept_connections, join_connections, own_network};
-use crate::sockets::Callers;
 
 /// Callers that may be in their greeting at the same time, so that strangers cannot use up the file descriptors.
 const GREETINGS_MAX: usize = 256;

@@ -3,11 +3,11 @@
 use std::sync::atomic::{AtomicBool, AtomicI32, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard};
 
+use hosts::process::process_tree;
 use loadgen::sampling::ProcessStat;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 
-use super::process_tree::process_tree;
 use crate::remote::{Agent, Order};
 
 /// The process id of a node, while it has a process. Clones share it.

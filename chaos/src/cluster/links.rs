@@ -4,13 +4,13 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
+use hosts::sockets;
 use loadgen::target::{NodeSpec, node_name};
 
 use super::peer_router::PeerRoute;
 use super::{Cluster, ClusterError};
 use crate::proxy::Stream;
 use crate::proxy::{FaultProxy, ProxyError};
-use crate::sockets;
 use crate::store::Store;
 
 /// A link with its proxy.

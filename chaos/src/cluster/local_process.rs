@@ -10,6 +10,8 @@ use std::process::{ExitStatus, Stdio};
 use std::sync::Arc;
 use std::time::Duration;
 
+use hosts::process::{NODES_VARIABLE, ProcessGroups};
+use hosts::sockets;
 use loadgen::sampling::ProcessStat;
 use loadgen::target::{NodeSpec, Plan};
 use nix::sys::signal::Signal;
@@ -22,14 +24,10 @@ use tokio::time::{Instant, sleep, timeout};
 use super::control::Control;
 use super::data_copy::FolderCopy;
 use super::freezer::SharedPid;
-use super::groups::ProcessGroups;
 use super::{ClusterError, Exit};
 use crate::remote::TimedAnswer;
-use crate::sockets;
 use crate::store::{ProbeConnection, Protocol, SAMPLE_TIMEOUT, StoreKind};
 
-/// Environment variable of every node and its child processes: the absolute path of the cluster's folder.
-pub(crate) const NODES_VARIABLE: &str = "WHITEWATER_NODES";
 /// For a node of the reference store to stop, and for any node to exit after SIGKILL.
 const STOP_TIMEOUT: Duration = Duration::from_secs(5);
 /// For any other node to stop. A leader of etcd tries for seven seconds to transfer its leadership, and then waits as long for its

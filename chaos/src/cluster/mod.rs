@@ -19,7 +19,6 @@ mod error;
 #[cfg(test)]
 pub(crate) mod fake_host;
 mod freezer;
-mod groups;
 mod hosts;
 mod joining_nodes;
 mod links;
@@ -30,7 +29,6 @@ mod node_names;
 mod order_queue;
 mod peer_router;
 mod process;
-mod process_tree;
 mod relocation;
 mod remote_process;
 mod running_cluster;
@@ -53,19 +51,19 @@ use encryption::Encryption;
 use peer_router::PeerRouter;
 use relocation::VacatedAddress;
 
+pub(crate) use ::hosts::process::ProcessGroups;
 pub use data_copy::DataCopy;
 pub(crate) use data_copy::{FolderCopy, remove};
 pub use disks::DiskError;
 pub use error::ClusterError;
 pub use freezer::Freezer;
 pub(crate) use freezer::SharedPid;
-pub(crate) use groups::ProcessGroups;
 pub(crate) use hosts::Distance;
 pub use hosts::{HostTiming, Hosts};
 pub use links::{Link, link_names, still_open};
 pub use loadgen::target::Exit;
 pub(crate) use local_files::{free_bytes, read_byte};
-pub(crate) use local_process::{LocalProcess, NODES_VARIABLE};
+pub(crate) use local_process::LocalProcess;
 pub(crate) use node_names::NodeNames;
 pub use process::NodeProcess;
 

@@ -18,13 +18,13 @@ use std::io;
 use std::net::SocketAddr;
 use std::sync::{Arc, Mutex, PoisonError};
 
+use hosts::sockets;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::task::{JoinSet, spawn_blocking};
 
 use super::ClusterError;
 use super::freezer::SharedPid;
 use crate::remote::{accept_connections, join_connections};
-use crate::sockets;
 
 /// Where to forward the connections of one node.
 #[derive(Clone)]

@@ -11,6 +11,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 use std::task::Poll;
 
+use hosts::sockets::Callers;
 use tokio::io::{AsyncReadExt as _, AsyncWrite as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 use tokio::net::tcp::{ReadHalf, WriteHalf};
@@ -22,7 +23,6 @@ use super::chain::{Chain, Ready};
 use super::counters::AtomicCounters;
 use super::seed::ConnectionSeed;
 use super::stage::{InstalledToxic, Payload, StreamEnd};
-use crate::sockets::Callers;
 
 /// The largest chunk passed to toxics; Toxiproxy's value.
 const CHUNK_BYTES_MAX: usize = 32 * 1024;

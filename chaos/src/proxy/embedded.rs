@@ -19,6 +19,7 @@ use std::convert::Infallible;
 use std::net::SocketAddr;
 use std::sync::{Arc, PoisonError};
 
+use hosts::sockets::Callers;
 use tokio::net::TcpListener;
 use tokio::sync::{Mutex, MutexGuard, mpsc, watch};
 
@@ -30,7 +31,6 @@ use super::seed::fnv1a;
 use super::stage::InstalledToxic;
 use super::toxic::check_name;
 use super::{Counters, ProxyError, ProxyInfo, Toxic, ToxicKind};
-use crate::sockets::Callers;
 
 /// A fault proxy server in this process. Connections run on the tokio runtime on which their proxy was created.
 #[derive(Debug)]

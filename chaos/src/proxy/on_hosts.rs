@@ -3,6 +3,7 @@
 //! Each proxy runs where its connections begin, which the name of its link says: `n2-n1` is beside node n2,
 //! `client-n2` on this machine. So the way to a proxy never crosses the network.
 
+use hosts::sockets::Callers;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 use tokio::task::JoinSet;
@@ -10,7 +11,6 @@ use tokio::task::JoinSet;
 use super::request::{ProxyRequest, handle};
 use super::{Embedded, ProxyError};
 use crate::remote::{Agent, AgentError, Order};
-use crate::sockets::Callers;
 
 /// The proxies on this machine, and those on the hosts of the nodes.
 ///

@@ -9,6 +9,7 @@ use std::sync::Arc;
 use std::task::{Context, Waker};
 use std::time::Duration;
 
+use hosts::sockets::Callers;
 use loadgen::place::connection::{HostProcess, NoAgent, START_TIMEOUT, connect};
 use proto::chaos::host_service_client::HostServiceClient;
 use proto::chaos::{FetchRequest, FilePart, Segment};
@@ -27,7 +28,6 @@ use tonic::{Code, Status};
 use super::relay::accept_connections;
 use super::tunnel::{SEGMENTS_QUEUED_MAX, carry};
 use super::{Order, version};
-use crate::sockets::Callers;
 
 /// Time for an agent to end its nodes and remove their files.
 const CLEANUP_TIMEOUT: Duration = Duration::from_secs(30);

@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use hosts::place::HostPipe;
+use hosts::place::connection::{HostProcess, NoAgent, START_TIMEOUT, connect};
 use proto::agent::ClockRequest;
 use proto::agent::agent_service_client::AgentServiceClient;
 use tokio::task::JoinSet;
@@ -10,8 +12,6 @@ use tonic::transport::Channel;
 
 use super::coordinator::{CoordinateError, Coordinated, LostAgent, SharedPlan, coordinate_over};
 use crate::clock::RunClock;
-use crate::place::HostPipe;
-use crate::place::connection::{HostProcess, NoAgent, START_TIMEOUT, connect};
 
 /// Time for all agents to exit after their connections have ended.
 const EXIT_TIMEOUT: Duration = Duration::from_secs(5);

@@ -5,6 +5,8 @@ use std::pin::Pin;
 use std::sync::{Arc, PoisonError};
 use std::time::Duration;
 
+use hosts::place::connection::{KEEP_ALIVE_INTERVAL, KEEP_ALIVE_TIMEOUT};
+use hosts::place::stdio::Connection;
 use proto::agent::agent_service_server::{AgentService, AgentServiceServer};
 use proto::agent::{ClockRequest, ClockResponse, Order, Report};
 use tokio::io::{AsyncRead, AsyncWrite};
@@ -19,8 +21,6 @@ use tonic::{Request, Response, Status, Streaming};
 
 use super::session::Session;
 use crate::clock::RunClock;
-use crate::place::connection::{KEEP_ALIVE_INTERVAL, KEEP_ALIVE_TIMEOUT};
-use crate::place::stdio::Connection;
 
 /// Capacity of the report queue.
 const REPORTS_QUEUED_MAX: usize = 16;

@@ -8,6 +8,8 @@ use std::net::{IpAddr, SocketAddr};
 
 use clap::parser::ValueSource;
 use clap::{Args, FromArgMatches};
+use hosts::place::connection::AGENT_LINE;
+use hosts::place::stdio;
 use tokio::io::AsyncWriteExt;
 use tokio::net::TcpListener;
 
@@ -18,8 +20,6 @@ use super::probing::block_on;
 use super::run_command::load_config;
 use crate::agents::{self, SharedRun};
 use crate::clock::RunClock;
-use crate::place::connection::AGENT_LINE;
-use crate::place::stdio;
 use crate::run::stop_signal;
 
 /// Generate load for `loadgen coordinate`.

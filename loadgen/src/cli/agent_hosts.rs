@@ -4,11 +4,11 @@ use std::io::{self, Write};
 use std::net::IpAddr;
 use std::path::Path;
 
+use hosts::place::{AgentProgram, HostPipe, Place, PlaceError};
 use reports::count;
 
 use super::CommandError;
 use crate::agents::{AGENTS_MAX, SharedRun};
-use crate::place::{AgentProgram, HostPipe, Place, PlaceError};
 
 /// How a copy of this program is started on a host.
 const PROGRAM: AgentProgram = AgentProgram {

@@ -15,7 +15,6 @@ mod live_compare;
 mod load_command;
 mod monitor;
 mod node_command;
-mod node_group;
 mod probe_records;
 mod probing;
 mod ratio_file;
@@ -39,8 +38,8 @@ use clap::{CommandFactory, Parser};
 use reports::with_causes;
 
 use args::{Cli, Command};
-pub use node_command::{EchoArgs, ExecArgs, echo as node_echo, exec as node_exec};
-pub use node_group::{GroupArgs, group as node_group};
+pub use hosts::process::{ExecArgs, GroupArgs, exec as node_exec, group as node_group};
+pub use node_command::{EchoArgs, echo as node_echo};
 
 /// The store returned values that were never written.
 const CORRUPTION: u8 = 1;
@@ -76,8 +75,8 @@ pub fn main() -> ExitCode {
             .map_err(CommandError::environment),
         Command::Node(args) => return server::cli::node(*args),
         Command::NodeEcho(args) => return node_command::echo(&args),
-        Command::NodeExec(args) => return node_command::exec(&args),
-        Command::NodeGroup(args) => return node_group::group(&args),
+        Command::NodeExec(args) => return node_exec(&args),
+        Command::NodeGroup(args) => return node_group(&args),
     };
     match result {
         Ok(code) => ExitCode::from(code),

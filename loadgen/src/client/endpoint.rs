@@ -83,7 +83,8 @@ impl Endpoint {
         let count = options
             .connections
             .max(if is_ordered { ORDERED_CONNECTIONS } else { 1 });
-        let security = options.security.for_target(&**target);
+        let security =
+            hosts::security::client::with_token(&options.security, &|token| target.credential(token));
         let connections =
             (0..count).map(|_| NodeConnection::new(target, address, wire.clone(), security.clone()));
         Ok(Endpoint {

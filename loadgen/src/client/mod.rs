@@ -13,7 +13,6 @@ mod direct;
 mod endpoint;
 mod idle;
 mod retry_loop;
-mod security;
 
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, PoisonError, RwLock};
@@ -36,7 +35,7 @@ use retry_loop::RetryLoop;
 
 pub use crate::call::Call;
 pub(crate) use direct::{AttemptOutcome, FailedAttempt, FirstAttempt};
-pub use security::{Security, SecurityFiles};
+pub use hosts::security::client::{Security, SecurityFiles};
 
 /// Default backoff range of the first retry.
 const PAUSE_FIRST: Duration = Duration::from_millis(10);

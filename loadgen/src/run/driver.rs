@@ -9,6 +9,7 @@ use std::future::Future;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use hosts::proc::{MachineStat, machine_time, process_cpu};
 use reports::record::{Counts, EndpointLoad, Measure, Nanos};
 use tokio::task::JoinSet;
 use tokio::time::{MissedTickBehavior, interval, sleep_until};
@@ -24,7 +25,6 @@ use crate::pacer::Pacer;
 use crate::preload::preload;
 use crate::recorder::{IntervalHistograms, Recorder};
 use crate::run_data::RunData;
-use crate::sampling::{MachineStat, machine_time, process_cpu};
 use crate::wire::{Completion, Completions};
 use crate::workload::Workload;
 use crate::writer::{HistoryTarget, Outputs, Writer, WriterError};

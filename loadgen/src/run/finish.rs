@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use hosts::proc::{machine_time, process_cpu, steal_share};
 use reports::hlog::IntervalLog;
 use reports::record::{EndpointLoad, Load, LoadPhase, Nanos};
 
@@ -11,7 +12,6 @@ use super::{LoadError, Progress};
 use crate::clock::nanos;
 use crate::recorder::{LatencyTotals, Totals};
 use crate::run_data::{ArrivalPace, Diagnostics, RunData, Stall};
-use crate::sampling::{machine_time, process_cpu, steal_share};
 use crate::schedule::Arrivals;
 use crate::writer::{Writer, WriterError};
 

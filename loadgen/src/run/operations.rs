@@ -2,6 +2,7 @@
 
 use std::time::{Duration, Instant};
 
+use hosts::proc::process_cpu;
 use reports::record::{Nanos, Operation, OutcomeKind};
 use tokio::task::JoinError;
 
@@ -13,7 +14,6 @@ use crate::clock::nanos;
 use crate::history::EventTemplate;
 use crate::outcome::{Answer, Failure, OperationResult, Outcome};
 use crate::recorder::{Class, Ended};
-use crate::sampling::process_cpu;
 use crate::wire::Completion;
 use crate::workload::Workload;
 

@@ -4,6 +4,8 @@ use std::collections::{BTreeSet, HashMap};
 use std::net::SocketAddr;
 use std::sync::Arc;
 
+use hosts::proc::{MachineStat, Reader, TICK_NS, line_number, thread_cpu};
+use hosts::sockets::{is_proxy, listening_process};
 use reports::record::{
     MachineSample, MachineUse, Nanos, ProcessSample, ProcessUse, ResourceSample, Resources, SAMPLES_MAX,
     THREADS_LISTED_MAX, ThreadUse,
@@ -11,8 +13,6 @@ use reports::record::{
 
 use super::bounded_series::BoundedSeries;
 use super::fsync::FsyncTotals;
-use super::ports::{is_proxy, listening_process};
-use super::proc::{MachineStat, Reader, TICK_NS, line_number, thread_cpu};
 use super::process::{Missing, ProcessTotals, ThreadTotal};
 use super::sampler::Pages;
 use super::watched::{Watched, metrics_address};

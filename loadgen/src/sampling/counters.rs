@@ -1,7 +1,8 @@
 //! The counters of a process in the kernel.
 
+use hosts::proc::{ProcessStat, Reader, line_number};
+
 use super::cgroup::ThrottlingStats;
-use super::proc::{ProcessStat, Reader, line_number};
 
 /// Monotonic counters.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]

@@ -12,25 +12,17 @@ pub mod bottleneck;
 mod bounded_series;
 mod cgroup;
 mod counters;
-mod cpu;
 mod fsync;
-mod ports;
-mod proc;
 mod process;
-mod process_tree;
 mod sampler;
 mod scrape;
-mod sockets;
 mod watched;
-
-pub(crate) use cpu::{machine_time, process_cpu, steal_share};
-pub(crate) use proc::MachineStat;
 
 pub(crate) use bottleneck::bottleneck_of;
 pub use bottleneck::{Evidence, Waited, bottleneck};
-pub use proc::{ProcessStat, all_processes};
+pub use hosts::proc::{ProcessStat, all_processes};
+pub use hosts::sockets::{Socket, open_sockets};
 pub use sampler::{PERIOD_MAX, PERIOD_MIN, Sampler, WATCHED_MAX};
-pub use sockets::{Socket, open_sockets};
 pub use watched::Watched;
 
 #[cfg(all(test, target_os = "linux"))]

@@ -8,12 +8,11 @@ use std::collections::HashMap;
 use std::fs;
 use std::io;
 
+use hosts::proc::{ProcessStat, Reader, line_number, process_tree, schedstat, thread_name};
 use reports::record::{ProcessRole, ProcessSample};
 
 use super::cgroup::LimitedGroup;
 use super::counters::Counters;
-use super::proc::{ProcessStat, Reader, line_number, schedstat, thread_name};
-use super::process_tree::process_tree;
 
 /// Maximum number of sampled threads per process. Further threads only count in the CPU time of the process.
 pub(super) const THREADS_MAX: usize = 128;

@@ -10,11 +10,11 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
+use hosts::proc::{Reader, thread_cpu};
 use reports::record::Resources;
 use tokio::task::spawn_blocking;
 
 use super::accumulators::Accumulators;
-use super::proc::{Reader, thread_cpu};
 use super::scrape::{Fsyncs, scrape};
 use super::watched::Watched;
 use crate::clock::{LENGTH_MAX, RunClock, nanos};
@@ -332,8 +332,8 @@ mod tests {
     #[test]
     fn totals_need_no_samples_in_between() {
         let sampler = Sampler::of_totals(vec![Watched::this_process()], RunClock::start()).unwrap();
-        let until = crate::sampling::process_cpu().unwrap() + 50_000_000;
-        while crate::sampling::process_cpu().unwrap() < until {
+        let until = hosts::proc::process_cpu().unwrap() + 50_000_000;
+        while hosts::proc::process_cpu().unwrap() < until {
             std::hint::black_box((0..1_000_000_u64).sum::<u64>());
         }
         let resources = sampler.finish(0);
@@ -346,8 +346,8 @@ mod tests {
     #[test]
     fn cpu_time_is_divided_by_operations() {
         let sampler = start(vec![Watched::this_process()]);
-        let until = crate::sampling::process_cpu().unwrap() + 50_000_000;
-        while crate::sampling::process_cpu().unwrap() < until {
+        let until = hosts::proc::process_cpu().unwrap() + 50_000_000;
+        while hosts::proc::process_cpu().unwrap() < until {
             std::hint::black_box((0..1_000_000_u64).sum::<u64>());
         }
         let resources = sampler.finish(1000);
@@ -361,14 +361,14 @@ mod tests {
     #[test]
     fn usage_before_the_restart_is_excluded() {
         let sampler = start(vec![Watched::this_process()]);
-        let before = crate::sampling::process_cpu().unwrap();
+        let before = hosts::proc::process_cpu().unwrap();
         let until = before + 100_000_000;
-        while crate::sampling::process_cpu().unwrap() < until {
+        while hosts::proc::process_cpu().unwrap() < until {
             std::hint::black_box((0..1_000_000_u64).sum::<u64>());
         }
         sampler.restart();
         let resources = sampler.finish(1);
-        let used = crate::sampling::process_cpu().unwrap() - before;
+        let used = hosts::proc::process_cpu().unwrap() - before;
         let counted = resources.processes[0].cpu.unwrap();
         assert!(counted + 90_000_000 <= used, "{counted} of {used}");
         assert_eq!(resources.processes[0].pids, [std::process::id()]);

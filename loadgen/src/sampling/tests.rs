@@ -27,7 +27,7 @@ fn listen(arguments: &[&str]) {
 
 /// Uses at least 30 ms. The kernel counts CPU time in ticks of 10 ms.
 fn use_cpu_time() {
-    while crate::sampling::process_cpu().unwrap() < 30_000_000 {
+    while hosts::proc::process_cpu().unwrap() < 30_000_000 {
         std::hint::black_box((0..1_000_000_u64).sum::<u64>());
     }
 }

@@ -2,9 +2,8 @@
 
 use std::net::{SocketAddr, ToSocketAddrs};
 
+use hosts::sockets::is_local;
 use reports::record::ProcessRole;
-
-use super::ports::is_local;
 
 /// A process to sample. It is identified by `pid` or `listens`.
 #[derive(Debug, Clone, PartialEq, Eq)]

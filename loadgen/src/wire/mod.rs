@@ -20,7 +20,6 @@ mod keep_alive;
 mod machine;
 mod pipeline;
 mod response;
-mod security;
 mod socket;
 mod tls_check;
 
@@ -31,7 +30,7 @@ pub use self::core::{Cancelled, Core, Sink, StreamId};
 pub use codec::{Codec, NewCodec, Received, Request};
 pub use completions::{Completion, Completions};
 pub use connection::{CallId, Connection};
-pub use security::{Security, WireSecurityError};
+pub use hosts::security::wire::{Security, WireSecurityError};
 pub(crate) use socket::TLS_FAILED;
 pub(crate) use tls_check::speaks_tls;
 

@@ -6,14 +6,12 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll};
 
+use hosts::security::wire::ALPN_HTTP2;
 use rustls::ClientConnection;
 use tokio::io::{AsyncRead, ReadBuf};
 use tokio::net::TcpStream;
 
 use super::Security;
-
-/// ALPN identifier of HTTP/2 over TLS (RFC 9113, section 3.2).
-pub(super) const ALPN_HTTP2: &[u8] = b"h2";
 
 /// How the reason begins if the server speaks TLS, but the connection failed because of it.
 pub(crate) const TLS_FAILED: &str = "TLS: ";

@@ -13,11 +13,10 @@ use super::agent_command::AgentArgs;
 use super::compare_command::CompareArgs;
 use super::coordinate_command::CoordinateArgs;
 use super::load_command::RecordsArgs;
-use super::node_command::{EchoArgs, ExecArgs};
-use super::node_group::GroupArgs;
 use super::schema_command::SchemaArgs;
 use super::search_command::SearchArgs;
 use super::sweep_command::SweepArgs;
+use super::{EchoArgs, ExecArgs, GroupArgs};
 
 pub(super) use load::LoadArgs;
 pub(super) use output::OutputArgs;

@@ -4,10 +4,10 @@
 //! (`PR_SET_PDEATHSIG`). So start it on a thread that lives as long as the node should.
 
 use std::ffi::{OsStr, OsString};
-use std::fs;
-use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::process::Command;
+
+use hosts::process::{exec_command, find_program, group_command};
 
 use super::{LocalError, NodeCommand, Package, Program};
 
@@ -54,20 +54,12 @@ impl Installed {
 
     /// The command that starts a program, without arguments.
     pub fn run(&self, program: &Path) -> Command {
-        let mut command = Command::new(&self.executable);
-        command
-            .args(["node-exec", "--parent", &std::process::id().to_string(), "--"])
-            .arg(program);
-        command
+        exec_command(&self.executable, program)
     }
 
     /// The command that starts several programs as one node, each given with its arguments. It ends with the first of them.
     pub fn run_group(&self, programs: &[Vec<String>]) -> Command {
-        let mut command = Command::new(&self.executable);
-        command.args(["node-group", "--parent", &std::process::id().to_string(), "--"]);
-        let written = programs.iter().map(serde_json::to_string);
-        command.args(written.map(|text| text.expect("texts can be written as JSON")));
-        command
+        group_command(&self.executable, programs)
     }
 
     /// Finds a program that belongs to this package.
@@ -81,14 +73,6 @@ impl Installed {
 
     /// Finds an executable file: at `name` if it is a path, otherwise by searching the path.
     pub fn find(&self, name: &OsStr) -> Option<PathBuf> {
-        let is_program = |file: &PathBuf| {
-            fs::metadata(file).is_ok_and(|about| about.is_file() && about.permissions().mode() & 0o111 != 0)
-        };
-        let given = Path::new(name);
-        if given.components().count() > 1 {
-            return Some(given.to_owned()).filter(is_program);
-        }
-        let folders = std::env::split_paths(self.search_path.as_ref()?);
-        folders.map(|folder| folder.join(name)).find(is_program)
+        find_program(name, self.search_path.as_deref())
     }
 }

@@ -11,7 +11,6 @@
 
 mod echo_server;
 mod error;
-mod exit;
 mod folder;
 mod installed;
 mod launch;
@@ -38,11 +37,12 @@ use supervisor::{Start, Supervisor};
 pub(super) use echo_server::EchoMessage;
 pub(crate) use echo_server::serve_echo;
 pub use error::LocalError;
-pub use exit::Exit;
 pub use folder::TemporaryFolder;
+pub use hosts::place::node_name;
+pub use hosts::process::Exit;
 pub use installed::Installed;
 pub use launch::{Launch, NodeCommand, Package, Program};
-pub use plan::{NodeSpec, Plan, node_name};
+pub use plan::{NodeSpec, Plan};
 pub use ports::Ports;
 
 /// How often a cluster is started if its ports are taken.

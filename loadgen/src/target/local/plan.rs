@@ -5,6 +5,8 @@ use std::fs;
 use std::hash::{BuildHasher, RandomState};
 use std::path::{Path, PathBuf};
 
+use hosts::place::node_name;
+
 use super::LocalError;
 use super::folder::create_folder;
 
@@ -130,11 +132,6 @@ impl NodeSpec {
             false => tail.join(" | "),
         }
     }
-}
-
-/// Name of a node, counted from zero.
-pub fn node_name(node: usize) -> String {
-    format!("n{}", node + 1)
 }
 
 #[cfg(test)]

@@ -7,8 +7,7 @@ use reports::text_file;
 use rustls::pki_types::ServerName;
 use serde::{Deserialize, Serialize};
 
-use crate::target::Target;
-use crate::wire::{self, WireSecurityError};
+use super::wire::{self, WireSecurityError};
 
 /// Paths of certificates and tokens; none by default.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -70,7 +69,7 @@ impl Security {
         self
     }
 
-    /// For connections that are not made by a [`Client`](super::Client). The token is missing, because its form depends on
+    /// For connections that are not made by a `Client`. The token is missing, because its form depends on
     /// the store.
     pub fn without_token(&self) -> &wire::Security {
         &self.wire
@@ -80,17 +79,20 @@ impl Security {
     pub fn uses_tls(&self) -> bool {
         self.files.ca.is_some()
     }
+}
 
-    /// The settings for connections to `target`.
-    pub(super) fn for_target(&self, target: &dyn Target) -> wire::Security {
-        let wire = self.wire.clone();
-        match &self.token {
-            Some(token) => {
-                let (name, value) = target.credential(token);
-                wire.with_credential(name, value)
-            }
-            None => wire,
+/// The settings for connections to a store. `credential` makes the name and value of its metadata field from a token.
+pub fn with_token(
+    security: &Security,
+    credential: &dyn Fn(&str) -> (&'static str, String),
+) -> wire::Security {
+    let wire = security.wire.clone();
+    match &security.token {
+        Some(token) => {
+            let (name, value) = credential(token);
+            wire.with_credential(name, value)
         }
+        None => wire,
     }
 }
 

@@ -6,7 +6,7 @@
 mod running;
 
 use std::ffi::OsStr;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::process::Stdio;
 use std::sync::OnceLock;
 
@@ -17,8 +17,9 @@ use super::command::{failed, run};
 use super::running::{needless, port_problems};
 use super::{
     AgentProgram, HostPipe, PlaceError, PlaceKind, Preview, Restart, RunningNodes, Tell, Tls, new_group_name,
+    node_name,
 };
-use crate::target::{Installed, node_name};
+use crate::process::find_program;
 use crate::yaml::{Placed, Problem};
 
 /// See [`PlaceFile::Containers`](super::PlaceFile::Containers).
@@ -211,9 +212,10 @@ impl ContainerEngine {
 
     /// The first that is installed. Without any, the start of the first one says so.
     fn installed() -> ContainerEngine {
-        let installed = Installed::new(PathBuf::new(), None);
+        let path = std::env::var_os("PATH");
         let mut engines = [ContainerEngine::Podman, ContainerEngine::Docker].into_iter();
-        let found = engines.find(|engine| installed.find(OsStr::new(engine.program())).is_some());
+        let found =
+            engines.find(|engine| find_program(OsStr::new(engine.program()), path.as_deref()).is_some());
         found.unwrap_or(ContainerEngine::Podman)
     }
 }

@@ -2,21 +2,21 @@
 
 use reports::record::Nanos;
 
-use super::proc::{MachineStat, ProcessStat};
+use super::{MachineStat, ProcessStat};
 
 /// CPU time of all threads of this process, with a resolution of 10 ms.
-pub(crate) fn process_cpu() -> Option<Nanos> {
+pub fn process_cpu() -> Option<Nanos> {
     let stat = ProcessStat::parse(&std::fs::read_to_string("/proc/self/stat").ok()?)?;
     Some(stat.cpu_user + stat.cpu_system)
 }
 
 /// CPU times of this machine.
-pub(crate) fn machine_time() -> Option<MachineStat> {
+pub fn machine_time() -> Option<MachineStat> {
     MachineStat::parse(&std::fs::read_to_string("/proc/stat").ok()?)
 }
 
 /// Steal time between two readings, as a share of the machine's time.
-pub(crate) fn steal_share(before: MachineStat, after: MachineStat) -> Option<f64> {
+pub fn steal_share(before: MachineStat, after: MachineStat) -> Option<f64> {
     let total = after.total.checked_sub(before.total).filter(|total| *total > 0)?;
     Some(after.steal.saturating_sub(before.steal) as f64 / total as f64)
 }

@@ -5,7 +5,7 @@ use std::process::Output;
 use tokio::process::Command;
 
 use super::PlaceError;
-use crate::target::Exit;
+use crate::process::Exit;
 
 /// The number of lines to quote from a program that has failed.
 const LINES_QUOTED: usize = 3;

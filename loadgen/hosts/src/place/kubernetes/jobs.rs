@@ -7,8 +7,7 @@ use tokio::time::{Instant, sleep};
 use super::pod::{self, items, text};
 use super::pods::Pods;
 use super::{Kubernetes, POLL_INTERVAL, REQUEST_TIMEOUT, START_TIMEOUT, input, not_started};
-use crate::place::{PlaceError, Tell, new_group_name};
-use crate::target::node_name;
+use crate::place::{PlaceError, Tell, new_group_name, node_name};
 
 /// The cluster ends a Job after a day, whatever runs in it, and also if its pod has never started.
 const SECONDS_MAX: u32 = 24 * 60 * 60;

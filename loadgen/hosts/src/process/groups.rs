@@ -8,13 +8,14 @@ use std::io::{self, Write as _};
 use std::path::Path;
 use std::time::Duration;
 
-use loadgen::sampling::{ProcessStat, all_processes};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use tokio::time::{Instant, sleep};
 
-use super::NODES_VARIABLE;
+use crate::proc::{ProcessStat, all_processes};
 
+/// Environment variable of every node and its child processes: the absolute path of the cluster's folder.
+pub const NODES_VARIABLE: &str = "WHITEWATER_NODES";
 /// In the folder of all nodes, as long as they may have left something.
 const FILE: &str = "groups";
 /// Time for killed processes to disappear.
@@ -23,7 +24,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(5);
 
 /// The groups that nodes of one run have had.
 #[derive(Debug, Default)]
-pub(crate) struct ProcessGroups(Vec<Group>);
+pub struct ProcessGroups(Vec<Group>);
 
 #[derive(Debug)]
 struct Group {
@@ -36,7 +37,7 @@ struct Group {
 
 impl ProcessGroups {
     /// Adds the group of a process that was just started as the first of one.
-    pub(super) fn add(nodes: &Path, pid: i32) -> io::Result<()> {
+    pub fn add(nodes: &Path, pid: i32) -> io::Result<()> {
         let Some(stat) = ProcessStat::of(pid) else {
             return Ok(());
         };
@@ -50,7 +51,7 @@ impl ProcessGroups {
     /// Kills the nodes below this folder and everything that they have started, and waits until it is gone. Returns
     /// the ids of all processes that were killed, or that of one that is still there. The path must be absolute and
     /// without symbolic links.
-    pub(crate) async fn kill_all(nodes: &Path) -> Result<Vec<i32>, i32> {
+    pub async fn kill_all(nodes: &Path) -> Result<Vec<i32>, i32> {
         let deadline = Instant::now() + KILL_TIMEOUT;
         let mut killed = Vec::new();
         loop {

@@ -14,13 +14,13 @@ use super::find;
 
 /// The callers that a listener admits: by default, all. Clones share this.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct Callers {
+pub struct Callers {
     is_restricted: Arc<AtomicBool>,
 }
 
 impl Callers {
     /// Those of [`Callers::restrict`].
-    pub(crate) fn restricted() -> Callers {
+    pub fn restricted() -> Callers {
         let callers = Callers::default();
         callers.restrict();
         callers
@@ -28,12 +28,12 @@ impl Callers {
 
     /// From now on, admits only processes of the same user, and connections that the packet filter has redirected: whoever has opened
     /// those gets no further than the address that they have asked for.
-    pub(crate) fn restrict(&self) {
+    pub fn restrict(&self) {
         self.is_restricted.store(true, Ordering::Relaxed);
     }
 
     /// Whether a connection that was just accepted may go on. If not, closing it resets it.
-    pub(crate) fn admit(&self, caller: &TcpStream) -> bool {
+    pub fn admit(&self, caller: &TcpStream) -> bool {
         let is_admitted = !self.is_restricted.load(Ordering::Relaxed)
             || is_redirected(caller)
             || own_user().is_none_or(|own| user_of(caller) == Some(own));

@@ -6,15 +6,18 @@
 //! Only finds processes of the same user, and IPv4 connections within this machine.
 
 mod callers;
+mod ports;
+mod table;
 
 use std::fs::{self, File};
 use std::io::{self, Read, Write};
 use std::net::{Ipv4Addr, SocketAddr, SocketAddrV4};
 
-use loadgen::sampling::{Socket, open_sockets};
 use nix::sys::socket::{AddressFamily, SockFlag, SockProtocol, SockType, socket};
 
-pub(crate) use callers::Callers;
+pub use callers::Callers;
+pub use ports::{is_local, is_proxy, listening_process};
+pub use table::{Socket, open_sockets};
 
 /// The other end of a socket that listens.
 const ANY_REMOTE: SocketAddrV4 = SocketAddrV4::new(Ipv4Addr::UNSPECIFIED, 0);
@@ -27,13 +30,14 @@ struct FoundSocket {
     user: u32,
 }
 
-pub(crate) fn listens(process: i32, port: u16) -> bool {
+/// Whether this process listens on a port of 127.0.0.1.
+pub fn listens(process: i32, port: u16) -> bool {
     let here = SocketAddrV4::new(Ipv4Addr::LOCALHOST, port);
     find(here, ANY_REMOTE).is_some_and(|socket| has_socket(process, socket.inode))
 }
 
 /// The index of the node, given by its processes, that owns the end `from` of the connection to `to`.
-pub(crate) fn connection_owner(from: SocketAddr, to: SocketAddr, nodes: &[Vec<i32>]) -> Option<usize> {
+pub fn connection_owner(from: SocketAddr, to: SocketAddr, nodes: &[Vec<i32>]) -> Option<usize> {
     let (SocketAddr::V4(from), SocketAddr::V4(to)) = (from, to) else {
         return None;
     };

@@ -2,10 +2,10 @@
 
 use std::collections::HashMap;
 
-use loadgen::sampling::{ProcessStat, all_processes};
+use crate::proc::{ProcessStat, all_processes};
 
 /// A process and its descendants, itself first. Those that have ended and were not waited for are left out.
-pub(super) fn process_tree(root: i32) -> Vec<i32> {
+pub fn process_tree(root: i32) -> Vec<i32> {
     let mut children: HashMap<i32, Vec<i32>> = HashMap::new();
     for pid in all_processes() {
         if let Some(stat) = ProcessStat::of(pid) {

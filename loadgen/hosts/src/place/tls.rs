@@ -5,8 +5,8 @@ use std::path::Path;
 use rustls::pki_types::ServerName;
 use serde::Deserialize;
 
-use crate::client::{Security, SecurityFiles};
-use crate::wire::WireSecurityError;
+use crate::security::client::{Security, SecurityFiles};
+use crate::security::wire::WireSecurityError;
 use crate::yaml::{Place, Placed, Problem};
 
 /// What the file says about it: `tls`. Relative paths start at the folder of the file.

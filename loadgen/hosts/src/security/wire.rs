@@ -12,14 +12,17 @@ use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName};
 use rustls::{ClientConfig, RootCertStore};
 use thiserror::Error;
 
-use super::socket::ALPN_HTTP2;
+/// ALPN identifier of HTTP/2 over TLS (RFC 9113, section 3.2).
+pub const ALPN_HTTP2: &[u8] = b"h2";
 
 /// TLS and an authentication token; by default neither.
 #[derive(Clone, Default)]
 pub struct Security {
-    pub(super) tls: Option<Arc<ClientConfig>>,
+    #[doc(hidden)]
+    pub tls: Option<Arc<ClientConfig>>,
     /// A metadata field sent with every call.
-    pub(super) credential: Option<(&'static str, String)>,
+    #[doc(hidden)]
+    pub credential: Option<(&'static str, String)>,
     /// By address, the names of servers that are reached at other addresses than their own.
     server_names: BTreeMap<String, ServerName<'static>>,
 }
@@ -89,7 +92,8 @@ impl Security {
     }
 
     /// The same for another protocol than gRPC. Some servers refuse clients that announce HTTP/2.
-    pub(super) fn without_http2(mut self) -> Security {
+    #[doc(hidden)]
+    pub fn without_http2(mut self) -> Security {
         if let Some(tls) = &mut self.tls {
             Arc::make_mut(tls).alpn_protocols.clear();
         }
@@ -113,7 +117,8 @@ impl Security {
     }
 
     /// The name for which the certificate of the server at `address` has to be valid.
-    pub(super) fn server_name(&self, address: &str) -> io::Result<ServerName<'static>> {
+    #[doc(hidden)]
+    pub fn server_name(&self, address: &str) -> io::Result<ServerName<'static>> {
         if let Some(name) = self.server_names.get(address) {
             return Ok(name.clone());
         }
@@ -129,7 +134,8 @@ impl Security {
     }
 
     /// The value of the credential, if there is one.
-    pub(crate) fn credential(&self) -> Option<&str> {
+    #[doc(hidden)]
+    pub fn credential(&self) -> Option<&str> {
         self.credential.as_ref().map(|(_, value)| value.as_str())
     }
 }

@@ -3,7 +3,7 @@
 
 use std::fs;
 
-use super::proc::{ProcessStat, Reader};
+use super::{ProcessStat, Reader};
 
 /// Maximum number of processes in a tree. Further ones are left out until they end.
 const PROCESSES_MAX: usize = 256;
@@ -12,7 +12,7 @@ const PROCESSES_MAX: usize = 256;
 /// for them. This process is left out, with its own descendants: a program that contains a server may have started it.
 ///
 /// There are no descendants if the kernel does not list them (`CONFIG_PROC_CHILDREN`).
-pub(super) fn process_tree(reader: &mut Reader, root: u32, stat: ProcessStat) -> Vec<(u32, ProcessStat)> {
+pub fn process_tree(reader: &mut Reader, root: u32, stat: ProcessStat) -> Vec<(u32, ProcessStat)> {
     let mut tree = vec![(root, stat.with_ended_children())];
     let mut next = 0;
     while let Some((parent, _)) = tree.get(next) {

@@ -1,25 +1,31 @@
 //! Parsers for `/proc`, whose formats are described in proc(5). A missing field is `None`.
 
+mod cpu;
+mod sampled_tree;
+
 use std::fmt::{Arguments, Write as _};
 use std::fs::{self, File};
 use std::io::{self, Read};
 
+pub use cpu::{machine_time, process_cpu, steal_share};
+pub use sampled_tree::process_tree;
+
 /// Length of a clock tick in user space (`USER_HZ`, 100 on every Linux that Rust supports).
-pub(super) const TICK_NS: u64 = 10_000_000;
+pub const TICK_NS: u64 = 10_000_000;
 
 /// Maximum number of bytes to read from a file. `/proc/stat` has a number for each interrupt.
 const FILE_BYTES_MAX: u64 = 1 << 20;
 
 /// Reads small files into a reused buffer.
 #[derive(Debug, Default)]
-pub(super) struct Reader {
+pub struct Reader {
     path: String,
     bytes: Vec<u8>,
 }
 
 impl Reader {
     /// The text of a file. Bytes that are not ASCII, which occur only in program names, become question marks.
-    pub(super) fn read(&mut self, path: Arguments<'_>) -> io::Result<&str> {
+    pub fn read(&mut self, path: Arguments<'_>) -> io::Result<&str> {
         self.path.clear();
         self.path
             .write_fmt(path)
@@ -48,14 +54,18 @@ pub struct ProcessStat {
     pub group: i32,
     /// Its session.
     pub session: i32,
-    pub(super) major_faults: u64,
+    #[doc(hidden)]
+    pub major_faults: u64,
     /// In nanoseconds, with a resolution of 10 ms.
-    pub(crate) cpu_user: u64,
+    #[doc(hidden)]
+    pub cpu_user: u64,
     /// In nanoseconds, with a resolution of 10 ms.
-    pub(crate) cpu_system: u64,
+    #[doc(hidden)]
+    pub cpu_system: u64,
     /// Major faults, user time and system time of the children that have ended and were waited for.
     ended_children: [u64; 3],
-    pub(super) threads: u32,
+    #[doc(hidden)]
+    pub threads: u32,
     /// In clock ticks since boot: process ids are used again.
     pub started: u64,
 }
@@ -73,11 +83,13 @@ impl ProcessStat {
     }
 
     /// Whether only its exit status is left, for which its parent has not asked.
-    pub(super) fn has_ended(&self) -> bool {
+    #[doc(hidden)]
+    pub fn has_ended(&self) -> bool {
         matches!(self.state, 'Z' | 'X' | 'x')
     }
 
-    pub(crate) fn parse(stat: &str) -> Option<ProcessStat> {
+    #[doc(hidden)]
+    pub fn parse(stat: &str) -> Option<ProcessStat> {
         // The name in field 2 may contain parentheses, so continue after the last one, with field 3.
         let (_, after_name) = stat.rsplit_once(')')?;
         let mut fields = after_name.split_ascii_whitespace();
@@ -107,7 +119,7 @@ impl ProcessStat {
     }
 
     /// Adds the usage of the children that have ended and were waited for.
-    pub(super) fn with_ended_children(self) -> ProcessStat {
+    fn with_ended_children(self) -> ProcessStat {
         let [major_faults, cpu_user, cpu_system] = self.ended_children;
         ProcessStat {
             major_faults: self.major_faults + major_faults,
@@ -129,7 +141,7 @@ pub fn all_processes() -> Vec<i32> {
 }
 
 /// The number after `name` in a file with lines such as `VmRSS:   1760 kB`.
-pub(super) fn line_number(text: &str, name: &str) -> Option<u64> {
+pub fn line_number(text: &str, name: &str) -> Option<u64> {
     text.lines().find_map(|line| {
         let value = line.strip_prefix(name)?.strip_prefix(':')?;
         value.split_ascii_whitespace().next()?.parse().ok()
@@ -137,36 +149,42 @@ pub(super) fn line_number(text: &str, name: &str) -> Option<u64> {
 }
 
 /// The value of `Name:` in `/proc/PID/status`.
-pub(super) fn thread_name(status: &str) -> Option<&str> {
+pub fn thread_name(status: &str) -> Option<&str> {
     status.lines().next()?.strip_prefix("Name:").map(str::trim)
 }
 
 /// Parses `schedstat` of a thread: nanoseconds on a core and in the run queue.
-pub(super) fn schedstat(text: &str) -> Option<(u64, u64)> {
+pub fn schedstat(text: &str) -> Option<(u64, u64)> {
     let mut fields = text.split_ascii_whitespace();
     Some((fields.next()?.parse().ok()?, fields.next()?.parse().ok()?))
 }
 
 /// CPU time of the current thread in nanoseconds.
-pub(super) fn thread_cpu(reader: &mut Reader) -> Option<u64> {
+pub fn thread_cpu(reader: &mut Reader) -> Option<u64> {
     let text = reader.read(format_args!("/proc/thread-self/schedstat")).ok()?;
     schedstat(text).map(|(cpu, _)| cpu)
 }
 
 /// CPU times from `/proc/stat`, in nanoseconds over all cores.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub(crate) struct MachineStat {
-    pub(crate) total: u64,
+pub struct MachineStat {
+    /// All of it.
+    pub total: u64,
     /// Includes `iowait`.
-    pub(super) idle: u64,
-    pub(super) iowait: u64,
-    pub(crate) steal: u64,
-    pub(super) cores: u32,
-    pub(super) context_switches: Option<u64>,
+    pub idle: u64,
+    /// Idle, while a disk was awaited.
+    pub iowait: u64,
+    /// Taken by the hypervisor.
+    pub steal: u64,
+    /// Logical processors.
+    pub cores: u32,
+    /// Since boot.
+    pub context_switches: Option<u64>,
 }
 
 impl MachineStat {
-    pub(crate) fn parse(stat: &str) -> Option<MachineStat> {
+    /// Parses the text of `/proc/stat`.
+    pub fn parse(stat: &str) -> Option<MachineStat> {
         let mut lines = stat.lines();
         let all = lines.next()?.strip_prefix("cpu ")?;
         // The fields are user, nice, system, idle, iowait, irq, softirq and steal. Guest time is already part of user

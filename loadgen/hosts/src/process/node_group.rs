@@ -1,8 +1,9 @@
 //! A node that consists of several programs, such as a server and the process that watches over it.
 
 use std::fs;
+use std::io;
 use std::path::Path;
-use std::process::{Child, ExitCode};
+use std::process::{Child, Command, ExitCode};
 
 use clap::Args;
 use nix::errno::Errno;
@@ -13,9 +14,7 @@ use nix::unistd::Pid;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
 
-use super::node_command::{end_with, fail};
-use super::{CommandError, ENVIRONMENT};
-use crate::target::Installed;
+use super::node_exec::{ENVIRONMENT, end_with, exec_command, fail};
 
 /// Exit code of a program that was ended by a signal, plus the signal's number, as in a shell.
 const ENDED_BY_SIGNAL: u8 = 128;
@@ -31,20 +30,27 @@ pub struct GroupArgs {
     programs: Vec<String>,
 }
 
+/// The command that starts several programs, each given with its arguments, through `node-group` of `executable`.
+pub fn group_command(executable: &Path, programs: &[Vec<String>]) -> Command {
+    let mut command = Command::new(executable);
+    command.args(["node-group", "--parent", &std::process::id().to_string(), "--"]);
+    let written = programs.iter().map(serde_json::to_string);
+    command.args(written.map(|text| text.expect("texts can be written as JSON")));
+    command
+}
+
 /// Runs the programs until one of them ends, or until SIGTERM.
 pub fn group(args: &GroupArgs) -> ExitCode {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
-    let ended = runtime
-        .map_err(CommandError::environment)
-        .and_then(|runtime| runtime.block_on(run(args)));
+    let ended = runtime.and_then(|runtime| runtime.block_on(run(args)));
     ended.unwrap_or_else(|failure| fail(&failure))
 }
 
-async fn run(args: &GroupArgs) -> Result<ExitCode, CommandError> {
+async fn run(args: &GroupArgs) -> io::Result<ExitCode> {
     end_with(args.parent)?;
     // Processes that a program leaves behind stay below this one, so that they can be found.
-    set_child_subreaper(true).map_err(CommandError::environment)?;
-    let mut terminate = signal(SignalKind::terminate()).map_err(CommandError::environment)?;
+    set_child_subreaper(true)?;
+    let mut terminate = signal(SignalKind::terminate())?;
     let mut programs = Vec::new();
     for program in &args.programs {
         programs.push(Pid::from_raw(start(program)?.id() as i32));
@@ -70,16 +76,15 @@ async fn run(args: &GroupArgs) -> Result<ExitCode, CommandError> {
 }
 
 /// Starts a program that ends with this process.
-fn start(program: &str) -> Result<Child, CommandError> {
-    let words: Vec<String> = serde_json::from_str(program).map_err(|error| {
-        CommandError::environment(format!("{program} is not a JSON list of texts: {error}"))
-    })?;
-    let executable = std::env::current_exe().map_err(CommandError::environment)?;
+fn start(program: &str) -> io::Result<Child> {
+    let words: Vec<String> = serde_json::from_str(program)
+        .map_err(|error| io::Error::other(format!("{program} is not a JSON list of texts: {error}")))?;
+    let executable = std::env::current_exe()?;
     let (program, arguments) = words
         .split_first()
-        .ok_or_else(|| CommandError::environment("a program without a name"))?;
-    let mut command = Installed::new(executable, None).run(Path::new(program));
-    command.args(arguments).spawn().map_err(CommandError::environment)
+        .ok_or_else(|| io::Error::other("a program without a name"))?;
+    let mut command = exec_command(&executable, Path::new(program));
+    command.args(arguments).spawn()
 }
 
 /// Waits for all processes below this one, and returns how the `programs` end. Also processes that a program has left behind must be

@@ -5,8 +5,8 @@
 
 use std::net::{IpAddr, SocketAddr, UdpSocket};
 
-use super::proc::{Reader, all_processes};
-use super::sockets::{Socket, open_sockets};
+use super::{Socket, open_sockets};
+use crate::proc::{Reader, all_processes};
 
 /// Proxies that listen in place of a store. Their CPU usage is not that of the store.
 const PROXIES: [&str; 6] = [
@@ -20,16 +20,17 @@ const PROXIES: [&str; 6] = [
 ];
 
 /// Whether `address` belongs to this machine, which is a condition for binding a socket to it.
-pub(super) fn is_local(address: IpAddr) -> bool {
+pub fn is_local(address: IpAddr) -> bool {
     address.is_loopback() || address.is_unspecified() || UdpSocket::bind((address, 0)).is_ok()
 }
 
-pub(super) fn is_proxy(name: &str) -> bool {
+/// Whether a process with this name is a known proxy.
+pub fn is_proxy(name: &str) -> bool {
     PROXIES.contains(&name)
 }
 
 /// The process that listens at `address`; `None` if there is none, or if its user's processes are not visible.
-pub(super) fn listening_process(reader: &mut Reader, address: SocketAddr) -> Option<u32> {
+pub fn listening_process(reader: &mut Reader, address: SocketAddr) -> Option<u32> {
     let mut best = None;
     for table in ["/proc/net/tcp", "/proc/net/tcp6"] {
         if let Ok(text) = reader.read(format_args!("{table}")) {

@@ -354,6 +354,11 @@ fn rendered(file: &str, text: &str, problems: &[Problem]) -> String {
     problems.collect::<Vec<_>>().join("\n").trim_end().to_owned()
 }
 
+/// Name of a node, counted from zero.
+pub fn node_name(node: usize) -> String {
+    format!("n{}", node + 1)
+}
+
 /// The common name of the containers or pods of a run, which no others have.
 fn new_group_name() -> String {
     format!("whitewater-{:08x}", RandomState::new().hash_one(()) as u32)

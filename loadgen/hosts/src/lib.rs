@@ -1,0 +1,17 @@
+//! Internal: the processes, sockets and machines that `loadgen` and `chaos` run nodes and agents on. Other programs use the
+//! paths that `loadgen` re-exports; everything else here may change with any release.
+//!
+//! * [`process`]: starts, signals and reaps the processes of nodes on this machine; none outlives its parent.
+//! * [`proc`] reads `/proc`, and [`sockets`] finds the process and the user that own a socket.
+//! * [`place`]: SSH hosts, containers and pods, and the pipe to an agent there.
+//! * [`security`]: TLS certificates and tokens for connections to nodes.
+//! * [`yaml`]: YAML files that people write, with the location of each error.
+//!
+//! This crate knows no store, no load and no fault.
+
+pub mod place;
+pub mod proc;
+pub mod process;
+pub mod security;
+pub mod sockets;
+pub mod yaml;

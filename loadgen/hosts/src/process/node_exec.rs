@@ -1,0 +1,72 @@
+//! The hidden command `node-exec`, which starts a program that does not outlive its parent.
+
+use std::convert::Infallible;
+use std::ffi::OsString;
+use std::io::{self, Write};
+use std::os::unix::process::CommandExt;
+use std::path::Path;
+use std::process::{Command, ExitCode};
+
+use clap::Args;
+use nix::sys::prctl::set_pdeathsig;
+use nix::sys::signal::Signal;
+use nix::unistd::{Pid, getppid};
+
+/// The exit code for errors of the environment.
+pub(super) const ENVIRONMENT: u8 = 5;
+
+/// Replace this process with another program that is killed when the parent ends.
+#[derive(Debug, Args)]
+pub struct ExecArgs {
+    /// Process ID of the parent.
+    #[arg(long, value_name = "PID")]
+    parent: i32,
+    /// Program and its arguments.
+    #[arg(required = true, last = true, value_name = "PROGRAM")]
+    program: Vec<OsString>,
+}
+
+/// The command that starts `program` through `node-exec` of `executable`. The kernel kills it when the *thread* that has spawned it
+/// ends, even if it is suspended (`PR_SET_PDEATHSIG`).
+pub fn exec_command(executable: &Path, program: &Path) -> Command {
+    let mut command = Command::new(executable);
+    command
+        .args(["node-exec", "--parent", &std::process::id().to_string(), "--"])
+        .arg(program);
+    command
+}
+
+/// Replaces this process with the program. Returns only on failure.
+pub fn exec(args: &ExecArgs) -> ExitCode {
+    match replace_process(args) {
+        Ok(never) => match never {},
+        Err(failure) => fail(&failure),
+    }
+}
+
+pub(super) fn fail(failure: &io::Error) -> ExitCode {
+    let _ = writeln!(io::stderr(), "error: {failure}");
+    ExitCode::from(ENVIRONMENT)
+}
+
+/// Lets the system kill this process when its parent ends.
+pub(super) fn end_with(parent: i32) -> io::Result<()> {
+    set_pdeathsig(Signal::SIGKILL)?;
+    // If the parent ended before `set_pdeathsig`, the signal will never arrive.
+    if getppid() != Pid::from_raw(parent) {
+        return Err(io::Error::other(format!(
+            "process {parent} is not the parent of this one, or has ended"
+        )));
+    }
+    Ok(())
+}
+
+fn replace_process(args: &ExecArgs) -> io::Result<Infallible> {
+    end_with(args.parent)?;
+    let (program, arguments) = args.program.split_first().expect("clap requires a program");
+    let error = Command::new(program).args(arguments).exec();
+    Err(io::Error::other(format!(
+        "cannot run {}: {error}",
+        program.display()
+    )))
+}

@@ -1,0 +1,3 @@
+//! YAML files that people write: values that know their location, and errors shown with their line and what is allowed.
+
+pub use hosts::yaml::{Place, Placed, Problem, Severity, nearest, parse_yaml, read_yaml};
