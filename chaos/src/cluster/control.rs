@@ -2,9 +2,10 @@
 //!
 //! Closing standard input ends the node (`--exit-with-stdin`), so the pipes stay open as long as the node should run.
 
+use hosts::process::Child;
 use server::faults::{Answer, Command};
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader, Lines};
-use tokio::process::{Child, ChildStdin, ChildStdout};
+use tokio::process::{ChildStdin, ChildStdout};
 
 pub(super) struct Control {
     commands: ChildStdin,
@@ -17,9 +18,10 @@ pub(super) struct Control {
 impl Control {
     /// Takes the pipes of a process that was just started.
     pub(super) fn of(child: &mut Child) -> Option<Control> {
+        let (commands, replies) = child.take_pipes()?;
         Some(Control {
-            commands: child.stdin.take()?,
-            lines: BufReader::new(child.stdout.take()?).lines(),
+            commands,
+            lines: BufReader::new(replies).lines(),
             pending: 0,
             latest: None,
         })

@@ -3,9 +3,9 @@
 use std::sync::atomic::{AtomicBool, AtomicI32, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard};
 
-use hosts::process::process_tree;
+use hosts::process::Processes;
 use loadgen::sampling::ProcessStat;
-use nix::sys::signal::{Signal, kill};
+use nix::sys::signal::Signal;
 use nix::unistd::Pid;
 
 use crate::remote::{Agent, Order};
@@ -78,9 +78,11 @@ impl SharedPid {
         self.is_held.load(Ordering::SeqCst)
     }
 
-    /// Its id, if the process is on this machine.
-    fn local(&self) -> Option<Pid> {
-        self.get().filter(|_| self.elsewhere.is_none())
+    /// Its processes, if they are on this machine.
+    fn local(&self) -> Option<Processes> {
+        let root = self.get().filter(|_| self.elsewhere.is_none())?;
+        let is_tree = self.has_children;
+        Some(Processes { root, is_tree })
     }
 
     /// Whether the process is suspended.
@@ -100,51 +102,14 @@ impl SharedPid {
             Some(elsewhere) => elsewhere.agent.send(Order::Freeze),
             None => {
                 // An error means that the process has already ended.
-                let _ = self.signal_all(Signal::SIGSTOP);
+                let _ = self.local().map(|processes| processes.signal(Signal::SIGSTOP));
             }
         }
     }
 
     /// All its processes on this machine; empty if the node is down.
     pub(super) fn processes(&self) -> Vec<i32> {
-        match self.local().map(Pid::as_raw) {
-            None => Vec::new(),
-            Some(pid) if self.has_children => process_tree(pid),
-            Some(pid) => vec![pid],
-        }
-    }
-
-    /// Sends a signal to all processes of a node on this machine. Before a signal that ends or suspends them,
-    /// they are suspended, so that none of them starts another one meanwhile.
-    pub(super) fn signal_all(&self, signal: Signal) -> nix::Result<()> {
-        if !self.has_children {
-            return self.local().map_or(Ok(()), |pid| kill(pid, signal));
-        }
-        let processes = match signal {
-            Signal::SIGCONT => self.processes(),
-            _ => self.suspend_all(),
-        };
-        for process in processes.iter().filter(|_| signal != Signal::SIGSTOP) {
-            let _ = kill(Pid::from_raw(*process), signal);
-        }
-        Ok(())
-    }
-
-    /// Suspends all processes of the node, until there are no new ones, and returns them.
-    fn suspend_all(&self) -> Vec<i32> {
-        let mut suspended = Vec::new();
-        loop {
-            let mut processes = self.processes();
-            processes.retain(|process| !suspended.contains(process));
-            if processes.is_empty() {
-                return suspended;
-            }
-            for process in processes {
-                // It may have exited unexpectedly.
-                let _ = kill(Pid::from_raw(process), Signal::SIGSTOP);
-                suspended.push(process);
-            }
-        }
+        self.local().map(Processes::pids).unwrap_or_default()
     }
 }
 
@@ -198,7 +163,7 @@ mod tests {
         testkit::eventually("the process to be suspended", || {
             pid.is_stopped().then_some(()).ok_or("it runs")
         });
-        pid.signal_all(Signal::SIGKILL).unwrap();
+        child.kill().unwrap();
         child.wait().unwrap();
     }
 }

@@ -6,19 +6,18 @@
 use std::fs::{self, File, OpenOptions};
 use std::io;
 use std::path::PathBuf;
-use std::process::{ExitStatus, Stdio};
+use std::process::Stdio;
 use std::sync::Arc;
 use std::time::Duration;
 
-use hosts::process::{NODES_VARIABLE, ProcessGroups};
+use hosts::process::{Child, ChildError, NODES_VARIABLE, ProcessGroups};
 use hosts::sockets;
-use loadgen::sampling::ProcessStat;
 use loadgen::target::{NodeSpec, Plan};
 use nix::sys::signal::Signal;
 use nix::unistd::Pid;
 use server::clock::{Clock as _, OsClock};
 use server::faults::{self, Answer, Loss};
-use tokio::process::{Child, Command};
+use tokio::process::Command;
 use tokio::time::{Instant, sleep, timeout};
 
 use super::control::Control;
@@ -151,17 +150,16 @@ impl LocalProcess {
             false => self.command.stdin(Stdio::null()).stdout(copy),
         };
         self.oom_kills_at_start = oom_kills();
-        let mut child = self.command.spawn().map_err(|source| ClusterError::Spawn {
+        let spawned = Child::spawn(&mut self.command, self.kind.has_several_processes());
+        let mut child = spawned.map_err(|source| ClusterError::Spawn {
             node: self.name().to_owned(),
             program: self.command.as_std().get_program().display().to_string(),
             source,
         })?;
-        self.pid.set(child.id().map(|pid| Pid::from_raw(pid as i32)));
-        if let Some(pid) = child.id() {
-            // Needed only by `chaos heal`, after this process was killed.
-            if let Err(error) = ProcessGroups::add(&self.nodes, pid as i32) {
-                tracing::warn!("cannot record the process group of {}: {error}", self.name());
-            }
+        self.pid.set(Some(child.pid()));
+        // Needed only by `chaos heal`, after this process was killed.
+        if let Err(error) = ProcessGroups::add(&self.nodes, child.pid().as_raw()) {
+            tracing::warn!("cannot record the process group of {}: {error}", self.name());
         }
         self.control = Control::of(&mut child);
         (self.exit, self.allowed_exit_code, self.expected_exit) = (None, None, None);
@@ -235,10 +233,9 @@ impl LocalProcess {
 
     /// Kills the process (SIGKILL) and waits until it is gone. Returns its process id.
     pub(crate) async fn kill(&mut self) -> Result<i32, ClusterError> {
-        let processes = self.pid.processes();
-        let pid = self.signal(Signal::SIGKILL)?;
-        let exit = self.wait_for_exit(STOP_TIMEOUT).await?;
-        self.wait_until_gone(&processes).await?;
+        let child = self.child_for(Signal::SIGKILL)?;
+        let (pid, killed) = (child.pid().as_raw(), child.kill().await);
+        let exit = self.reaped(killed)?;
         match exit.signal() {
             Some(signal) if signal == Signal::SIGKILL as i32 => Ok(pid),
             _ => Err(self.crashed(
@@ -301,13 +298,14 @@ impl LocalProcess {
 
     /// Stops the process (SIGTERM) and waits until it has exited. Returns its process id.
     pub(crate) async fn stop(&mut self) -> Result<i32, ClusterError> {
-        let pid = self.signal(Signal::SIGTERM)?;
         let is_foreign = !self.kind.is_reference_store();
         let limit = match is_foreign {
             true => FOREIGN_STOP_TIMEOUT,
             false => STOP_TIMEOUT,
         };
-        let exit = self.wait_for_exit(limit).await?;
+        let child = self.child_for(Signal::SIGTERM)?;
+        let (pid, stopped) = (child.pid().as_raw(), child.terminate(limit).await);
+        let exit = self.reaped(stopped)?;
         let is_expected = exit.is_success() || exit.code() == Some(self.kind.stop_code());
         match is_expected || (is_foreign && exit.is_due_to(Signal::SIGTERM)) {
             true => Ok(pid),
@@ -317,51 +315,27 @@ impl LocalProcess {
 
     /// Suspends the process (SIGSTOP), and waits until the system reports it as stopped. Returns its process id.
     pub(crate) async fn pause(&mut self) -> Result<i32, ClusterError> {
-        let pid = self.signal(Signal::SIGSTOP)?;
-        self.wait_for_state(&['T']).await?;
+        let child = self.child_for(Signal::SIGSTOP)?;
+        let (pid, paused) = (child.pid().as_raw(), child.pause().await);
+        paused.map_err(|error| self.child_error(&error))?;
         self.paused = true;
         Ok(pid)
     }
 
     /// Suspends the process, but accepts that it may be exiting.
     pub(crate) async fn pause_unless_exiting(&mut self) -> Result<(), ClusterError> {
-        self.signal(Signal::SIGSTOP)?;
-        self.wait_for_state(&['T', 'Z', 'X']).await?;
+        let paused = self.child_for(Signal::SIGSTOP)?.pause_unless_exiting().await;
+        paused.map_err(|error| self.child_error(&error))?;
         self.paused = true;
-        Ok(())
-    }
-
-    /// Waits until the system reports one of these states for all its processes.
-    async fn wait_for_state(&self, states: &[char]) -> Result<(), ClusterError> {
-        let deadline = Instant::now() + STOP_TIMEOUT;
-        let is_there = |pid: &i32| ProcessStat::read(*pid).is_some_and(|stat| states.contains(&stat.state));
-        while let Some(pid) = self.pid.processes().iter().find(|pid| !is_there(pid)) {
-            if Instant::now() > deadline {
-                return Err(self.process_error(format!("process {pid} did not react to SIGSTOP or SIGCONT")));
-            }
-            sleep(POLL_INTERVAL).await;
-        }
-        Ok(())
-    }
-
-    /// Waits until killed processes have released their files and ports.
-    async fn wait_until_gone(&self, processes: &[i32]) -> Result<(), ClusterError> {
-        let deadline = Instant::now() + STOP_TIMEOUT;
-        while let Some(pid) = processes.iter().find(|pid| ProcessStat::of(**pid).is_some()) {
-            if Instant::now() > deadline {
-                return Err(self.process_error(format!("process {pid} is still there after SIGKILL")));
-            }
-            sleep(POLL_INTERVAL).await;
-        }
         Ok(())
     }
 
     /// Resumes a suspended process (SIGCONT). Returns its process id.
     pub(crate) async fn resume(&mut self) -> Result<i32, ClusterError> {
         self.check_not_held()?;
-        let pid = self.signal(Signal::SIGCONT)?;
-        // Accepts that the process has exited: crashes are detected elsewhere.
-        self.wait_for_state(&['R', 'S', 'D', 'I', 'Z', 'X']).await?;
+        let child = self.child_for(Signal::SIGCONT)?;
+        let (pid, resumed) = (child.pid().as_raw(), child.resume().await);
+        resumed.map_err(|error| self.child_error(&error))?;
         self.paused = false;
         Ok(pid)
     }
@@ -386,8 +360,11 @@ impl LocalProcess {
 
     /// Its exit, if the process has just ended. Returned once.
     fn notice_exit(&mut self) -> Option<Exit> {
-        let status = self.child.as_mut()?.try_wait().ok().flatten()?;
-        Some(self.clear_process(status))
+        let exit = self.child.as_mut()?.try_wait()?;
+        // `control` stays, because replies can still be read.
+        (self.child, self.paused, self.exit) = (None, false, Some(exit));
+        self.pid.set(None);
+        Some(exit)
     }
 
     /// The expected exit of the last process, if there was one. With `wait`, the process gets time to exit.
@@ -461,38 +438,30 @@ impl LocalProcess {
         result.map(drop)
     }
 
-    fn signal(&self, signal: Signal) -> Result<i32, ClusterError> {
-        let pid = self
-            .pid
-            .get()
-            .ok_or_else(|| self.process_error(format!("cannot send {signal}: it is not running")))?;
-        let sent = match signal {
-            // The first process tells the others.
-            Signal::SIGTERM => nix::sys::signal::kill(pid, signal),
-            _ => self.pid.signal_all(signal),
-        };
-        sent.map_err(|error| self.process_error(format!("cannot send {signal}: {error}")))?;
-        Ok(pid.as_raw())
+    /// Its process, which is about to get this signal.
+    fn child_for(&mut self, signal: Signal) -> Result<&mut Child, ClusterError> {
+        let not_running = self.child_error(&ChildError::NotRunning(signal));
+        self.child.as_mut().ok_or(not_running)
     }
 
     async fn wait_for_exit(&mut self, limit: Duration) -> Result<Exit, ClusterError> {
         let Some(child) = self.child.as_mut() else {
             return Err(self.process_error("is not running".to_owned()));
         };
-        match timeout(limit, child.wait()).await {
-            Ok(Ok(status)) => Ok(self.clear_process(status)),
-            Ok(Err(error)) => Err(self.process_error(format!("cannot wait for its exit: {error}"))),
-            Err(_) => Err(self.process_error(format!("is still running after {limit:?}"))),
-        }
+        let waited = child.wait(limit).await;
+        self.reaped(waited)
     }
 
-    /// Records that the process has ended like this.
-    fn clear_process(&mut self, status: ExitStatus) -> Exit {
-        let exit = Exit::from(status);
-        // `control` stays, because replies can still be read.
-        (self.child, self.paused, self.exit) = (None, false, Some(exit));
-        self.pid.set(None);
-        exit
+    /// Records an exit that was awaited, so that it is not taken for a crash.
+    fn reaped(&mut self, waited: Result<Exit, ChildError>) -> Result<Exit, ClusterError> {
+        if matches!(waited, Ok(_) | Err(ChildError::Survivor(_))) {
+            self.notice_exit();
+        }
+        waited.map_err(|error| self.child_error(&error))
+    }
+
+    fn child_error(&self, error: &ChildError) -> ClusterError {
+        self.process_error(error.to_string())
     }
 
     fn open_log(&self) -> Result<File, ClusterError> {
@@ -534,13 +503,6 @@ impl LocalProcess {
     }
 }
 
-impl Drop for LocalProcess {
-    /// Kills also what its programs have left behind.
-    fn drop(&mut self) {
-        let _ = self.pid.signal_all(Signal::SIGKILL);
-    }
-}
-
 /// The command that starts node number `node` of `plan`.
 fn command(kind: &Arc<dyn StoreKind>, plan: &Plan, node: usize) -> Result<Command, ClusterError> {
     let nodes = fs::canonicalize(&plan.folder).map_err(|source| ClusterError::Folder {
@@ -548,11 +510,7 @@ fn command(kind: &Arc<dyn StoreKind>, plan: &Plan, node: usize) -> Result<Comman
         source,
     })?;
     let mut command = Command::from(kind.command(plan, node)?);
-    command
-        .env(NODES_VARIABLE, nodes)
-        // Ctrl-C in the terminal must reach only this process, not the nodes.
-        .process_group(0)
-        .kill_on_drop(true);
+    command.env(NODES_VARIABLE, nodes);
     Ok(command)
 }
 

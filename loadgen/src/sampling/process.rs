@@ -8,7 +8,7 @@ use std::collections::HashMap;
 use std::fs;
 use std::io;
 
-use hosts::proc::{ProcessStat, Reader, line_number, process_tree, schedstat, thread_name};
+use hosts::proc::{ProcessStat, Reader, line_number, sampled_tree, schedstat, thread_name};
 use reports::record::{ProcessRole, ProcessSample};
 
 use super::cgroup::LimitedGroup;
@@ -161,7 +161,7 @@ impl ProcessTotals {
             return Err(Missing::Ended);
         }
         let processes = match self.is_tree {
-            true => process_tree(reader, pid, stat),
+            true => sampled_tree(reader, pid, stat),
             false => vec![(pid, stat)],
         };
         let each = processes

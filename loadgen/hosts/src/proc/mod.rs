@@ -1,14 +1,14 @@
 //! Parsers for `/proc`, whose formats are described in proc(5). A missing field is `None`.
 
 mod cpu;
-mod sampled_tree;
+mod tree;
 
 use std::fmt::{Arguments, Write as _};
 use std::fs::{self, File};
 use std::io::{self, Read};
 
 pub use cpu::{machine_time, process_cpu, steal_share};
-pub use sampled_tree::process_tree;
+pub use tree::{process_tree, sampled_tree};
 
 /// Length of a clock tick in user space (`USER_HZ`, 100 on every Linux that Rust supports).
 pub const TICK_NS: u64 = 10_000_000;

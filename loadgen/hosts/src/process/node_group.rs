@@ -1,6 +1,5 @@
 //! A node that consists of several programs, such as a server and the process that watches over it.
 
-use std::fs;
 use std::io;
 use std::path::Path;
 use std::process::{Child, Command, ExitCode};
@@ -15,6 +14,7 @@ use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
 
 use super::node_exec::{ENVIRONMENT, end_with, exec_command, fail};
+use crate::proc::process_tree;
 
 /// Exit code of a program that was ended by a signal, plus the signal's number, as in a shell.
 const ENDED_BY_SIGNAL: u8 = 128;
@@ -109,8 +109,7 @@ fn reap(programs: Vec<Pid>) -> UnboundedReceiver<WaitStatus> {
 
 /// Ends also what a program has left behind, such as the PostgreSQL of a Patroni that has crashed, or was stopped during its start.
 fn kill_children() {
-    let children = fs::read_to_string("/proc/thread-self/children").unwrap_or_default();
-    for child in children.split_whitespace().filter_map(|pid| pid.parse().ok()) {
+    for child in process_tree(std::process::id().cast_signed()).into_iter().skip(1) {
         // An error means that it has just ended.
         let _ = kill(Pid::from_raw(child), Signal::SIGKILL);
     }

@@ -22,7 +22,6 @@ mod supervisor;
 use std::ffi::OsString;
 use std::fmt;
 use std::fs::File;
-use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::sync::Arc;
@@ -277,9 +276,7 @@ fn redirect_output(mut command: Command, node_spec: &NodeSpec) -> Result<Command
         // The node sees end-of-file when this process exits.
         .stdin(Stdio::piped())
         .stdout(Stdio::null())
-        .stderr(log)
-        // Ctrl-C in the terminal must reach only this process, not the nodes.
-        .process_group(0);
+        .stderr(log);
     Ok(command)
 }
 

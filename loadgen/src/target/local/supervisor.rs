@@ -8,16 +8,18 @@
 //! restarts a process.
 
 use std::fmt;
-use std::process::{Child, Command};
+use std::process::Command;
 use std::sync::{Mutex, PoisonError, mpsc};
 use std::thread::JoinHandle;
 use std::time::Duration;
 
+use hosts::process::Child;
+use tokio::runtime::{Builder, Runtime};
 use tokio::sync::oneshot;
 use tokio::sync::oneshot::error::TryRecvError;
 
 use super::folder::TemporaryFolder;
-use super::{Exit, LocalError, NodeSpec};
+use super::{LocalError, NodeSpec};
 
 /// Interval for polling whether a cluster has stopped.
 const STOP_POLL_INTERVAL: Duration = Duration::from_millis(1);
@@ -136,22 +138,18 @@ fn supervise(
 ) {
     // Declared before the children, so that it is dropped after them.
     let mut temporary = temporary;
-    let mut children = Children(Vec::with_capacity(starts.len()));
-    for Start {
-        node_spec,
-        mut command,
-    } in starts
-    {
-        match command.spawn() {
-            Ok(child) => children.0.push((node_spec, child)),
-            Err(source) => {
-                let node = node_spec.name;
-                let _ = started.send(Err(LocalError::Spawn { node, source }));
-                return;
-            }
+    let mut children = match Children::spawn(starts) {
+        Ok(children) => children,
+        Err(error) => {
+            let _ = started.send(Err(error));
+            return;
         }
-    }
-    let pids = children.0.iter().map(|(_, child)| child.id()).collect();
+    };
+    let pids = children
+        .nodes
+        .iter()
+        .map(|(_, child)| child.pid().as_raw().cast_unsigned());
+    let pids = pids.collect();
     if started.send(Ok(pids)).is_err() {
         return;
     }
@@ -173,16 +171,39 @@ fn supervise(
 }
 
 /// Child processes, killed and reaped on drop.
-struct Children(Vec<(NodeSpec, Child)>);
+struct Children {
+    nodes: Vec<(NodeSpec, Child)>,
+    /// Only this thread uses it, to wait for them.
+    runtime: Runtime,
+}
 
 impl Children {
+    fn spawn(starts: Vec<Start>) -> Result<Children, LocalError> {
+        let runtime = Builder::new_current_thread().enable_all().build();
+        let runtime = runtime.map_err(|source| LocalError::Spawn {
+            node: "all".into(),
+            source,
+        })?;
+        let nodes = Vec::with_capacity(starts.len());
+        let mut children = Children { nodes, runtime };
+        for Start { node_spec, command } in starts {
+            let _context = children.runtime.enter();
+            let child = Child::spawn(&mut command.into(), true).map_err(|source| LocalError::Spawn {
+                node: node_spec.name.clone(),
+                source,
+            })?;
+            children.nodes.push((node_spec, child));
+        }
+        Ok(children)
+    }
+
     /// Fails if one of them has exited.
     fn check(&mut self) -> Result<(), LocalError> {
-        for (node_spec, child) in &mut self.0 {
-            if let Ok(Some(status)) = child.try_wait() {
+        for (node_spec, child) in &mut self.nodes {
+            if let Some(exit) = child.try_wait() {
                 return Err(LocalError::Ended {
                     node: node_spec.name.clone(),
-                    how: Exit::from(status).to_string(),
+                    how: exit.to_string(),
                     tail: node_spec.log_tail(),
                 });
             }
@@ -190,14 +211,16 @@ impl Children {
         Ok(())
     }
 
-    /// Kills and reaps all children. A graceful stop is slow: etcd waits seconds for its clients to disconnect.
+    /// Kills all children with their descendants, and reaps them. A graceful stop is slow: etcd waits seconds for its clients to disconnect.
     fn end(&mut self) {
-        for (_, child) in &mut self.0 {
-            let _ = child.kill();
-        }
-        for (_, child) in &mut self.0 {
-            let _ = child.wait();
-        }
+        self.runtime.block_on(async {
+            for (_, mut child) in self.nodes.drain(..) {
+                if child.kill().await.is_err() {
+                    // It was reaped before, or takes longer than usual to exit.
+                    let _ = child.wait(Duration::MAX).await;
+                }
+            }
+        });
     }
 }
 
