@@ -2,11 +2,11 @@
 //! them open.
 
 use std::collections::BTreeSet;
-use std::fs::{self, File};
-use std::io::{BufRead, BufReader};
+use std::fs;
 use std::net::{IpAddr, Ipv4Addr, SocketAddrV4};
 
-use loadgen::sampling::{Socket, all_processes, open_sockets};
+use hosts::proc::all_processes;
+use hosts::sockets::{Socket, open_sockets, tcp_sockets};
 
 /// A process that listens on one or more ports.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -46,7 +46,7 @@ pub(super) fn listening_socket(port: u16) -> Option<u64> {
 
 /// The other hosts to which the process that listens on this port has connections at the same port.
 pub(super) fn hosts_connected_at(port: u16) -> BTreeSet<IpAddr> {
-    let mut connections = sockets(Socket::ESTABLISHED);
+    let mut connections = tcp_sockets(Socket::ESTABLISHED);
     if let Ok(store) = Listener::find(&[port]) {
         // Clients here may use another store at this port.
         let own: BTreeSet<u64> = open_sockets(store.pid).collect();
@@ -67,29 +67,13 @@ fn other_hosts(connections: &[Socket], port: u16) -> BTreeSet<IpAddr> {
 
 /// The sockets that listen on these ports. An error if there is none for one of them.
 fn listening_sockets(ports: &[u16]) -> Result<Vec<Socket>, ListenerError> {
-    let mut sockets = sockets(Socket::LISTENING);
+    let mut sockets = tcp_sockets(Socket::LISTENING);
     sockets.retain(|socket| ports.contains(&socket.local.port()));
     let is_closed = |port: &&u16| !sockets.iter().any(|socket| socket.local.port() == **port);
     match ports.iter().find(is_closed) {
         Some(&port) => Err(ListenerError::Closed { port }),
         None => Ok(sockets),
     }
-}
-
-/// All TCP sockets of this network in one state.
-fn sockets(state: u8) -> Vec<Socket> {
-    let mut sockets = Vec::new();
-    for table in ["/proc/net/tcp", "/proc/net/tcp6"] {
-        let Ok(table) = File::open(table) else { continue };
-        let lines = BufReader::new(table).lines().skip(1).map_while(Result::ok);
-        let parse = |line: String| Socket::parse(&line).filter(|socket| socket.state == state);
-        match state {
-            // They come first. The rest is long beside a busy store, which is looked for twenty times a second.
-            Socket::LISTENING => sockets.extend(lines.map_while(parse)),
-            _ => sockets.extend(lines.filter_map(parse)),
-        }
-    }
-    sockets
 }
 
 /// A process with those of the wanted sockets that it has open.

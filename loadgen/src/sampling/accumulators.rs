@@ -311,7 +311,7 @@ impl Accumulators {
 
 /// The server process that listens at `address`, or the topic and text of a note.
 fn find_server(reader: &mut Reader, address: SocketAddr) -> Result<u32, (&'static str, String)> {
-    let Some(pid) = listening_process(reader, address) else {
+    let Some(pid) = listening_process(address) else {
         let why = format!("no process visible to this user listens at {address}");
         return Err(("nobody", why));
     };

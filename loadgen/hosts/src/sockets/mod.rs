@@ -9,7 +9,7 @@ mod callers;
 mod ports;
 mod table;
 
-use std::fs::{self, File};
+use std::fs::File;
 use std::io::{self, Read, Write};
 use std::net::{Ipv4Addr, SocketAddr, SocketAddrV4};
 
@@ -17,7 +17,7 @@ use nix::sys::socket::{AddressFamily, SockFlag, SockProtocol, SockType, socket};
 
 pub use callers::Callers;
 pub use ports::{is_local, is_proxy, listening_process};
-pub use table::{Socket, open_sockets};
+pub use table::{Socket, open_sockets, tcp_sockets};
 
 /// The other end of a socket that listens.
 const ANY_REMOTE: SocketAddrV4 = SocketAddrV4::new(Ipv4Addr::UNSPECIFIED, 0);
@@ -120,15 +120,12 @@ fn request(local: SocketAddrV4, remote: SocketAddrV4) -> Vec<u8> {
 }
 
 fn find_in_proc(local: SocketAddrV4, remote: SocketAddrV4) -> Option<FoundSocket> {
-    const USER_COLUMN: usize = 7;
-    let table = fs::read_to_string("/proc/net/tcp").ok()?;
     let ends = (SocketAddr::from(local), SocketAddr::from(remote));
-    table.lines().find_map(|line| {
-        let socket = Socket::parse(line).filter(|socket| (socket.local, socket.remote) == ends)?;
-        Some(FoundSocket {
-            inode: socket.inode,
-            user: line.split_ascii_whitespace().nth(USER_COLUMN)?.parse().ok()?,
-        })
+    let entry =
+        table::entries("/proc/net/tcp").find(|entry| (entry.local_address, entry.remote_address) == ends)?;
+    Some(FoundSocket {
+        inode: entry.inode,
+        user: entry.uid,
     })
 }
 

@@ -5,8 +5,8 @@
 
 use std::net::{IpAddr, SocketAddr, UdpSocket};
 
-use super::{Socket, open_sockets};
-use crate::proc::{Reader, all_processes};
+use super::{Socket, open_sockets, tcp_sockets};
+use crate::proc::all_processes;
 
 /// Proxies that listen in place of a store. Their CPU usage is not that of the store.
 const PROXIES: [&str; 6] = [
@@ -30,27 +30,20 @@ pub fn is_proxy(name: &str) -> bool {
 }
 
 /// The process that listens at `address`; `None` if there is none, or if its user's processes are not visible.
-pub fn listening_process(reader: &mut Reader, address: SocketAddr) -> Option<u32> {
-    let mut best = None;
-    for table in ["/proc/net/tcp", "/proc/net/tcp6"] {
-        if let Ok(text) = reader.read(format_args!("{table}")) {
-            best = best.max(listening_socket(text, address));
-        }
-    }
-    let (_, inode) = best?;
+pub fn listening_process(address: SocketAddr) -> Option<u32> {
+    let (_, inode) = listening_socket(&tcp_sockets(Socket::LISTENING), address)?;
     owner(inode)
 }
 
 /// Whether a listener matches the exact address, which is better than a wildcard, and the inode of its socket.
-fn listening_socket(table: &str, wanted: SocketAddr) -> Option<(bool, u64)> {
-    let fits = |line: &str| {
-        let socket = Socket::parse(line)?;
+fn listening_socket(sockets: &[Socket], wanted: SocketAddr) -> Option<(bool, u64)> {
+    let fits = |socket: &Socket| {
         let ip = socket.local.ip();
         let exact = ip.to_canonical() == wanted.ip().to_canonical();
         let listens = socket.state == Socket::LISTENING && socket.local.port() == wanted.port();
         (listens && (exact || ip.is_unspecified())).then_some((exact, socket.inode))
     };
-    table.lines().skip(1).filter_map(fits).max()
+    sockets.iter().filter_map(fits).max()
 }
 
 /// The process that has the socket open, rather than an init process that has opened it for a server.
@@ -76,7 +69,8 @@ mod tests {
              1: 0100007F:0050 00000000:0000 0A 00000000:00000000 00:00000000 00000000     0        0 100 1\n\
              2: 0100007F:0051 0100007F:0050 01 00000000:00000000 00:00000000 00000000     0        0 300 1\n\
              3: torn\n";
-        let at = |text: &str| listening_socket(table, text.parse().unwrap());
+        let sockets: Vec<Socket> = table.lines().filter_map(Socket::parse).collect();
+        let at = |text: &str| listening_socket(&sockets, text.parse().unwrap());
         assert_eq!(at("127.0.0.1:80"), Some((true, 100)));
         assert_eq!(at("127.0.0.2:80"), Some((false, 900)));
         assert_eq!(at("127.0.0.1:81"), None, "a connection, not a listener");
@@ -86,11 +80,10 @@ mod tests {
     #[cfg(target_os = "linux")]
     #[test]
     fn a_listener_of_this_process_is_found() {
-        let mut reader = Reader::default();
         for bind in ["127.0.0.1:0", "0.0.0.0:0"] {
             let listener = TcpListener::bind(bind).unwrap();
             let address = SocketAddr::from(([127, 0, 0, 1], listener.local_addr().unwrap().port()));
-            assert_eq!(listening_process(&mut reader, address), Some(std::process::id()));
+            assert_eq!(listening_process(address), Some(std::process::id()));
             drop(listener);
         }
     }

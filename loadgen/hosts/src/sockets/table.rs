@@ -1,7 +1,19 @@
 //! The TCP sockets of this machine, as `/proc` shows them, and the processes that have them open.
 
-use std::fs;
-use std::net::{IpAddr, SocketAddr};
+use std::fs::{self, File};
+use std::io::{BufRead, BufReader, Read};
+use std::net::SocketAddr;
+
+use procfs_core::net::{TcpNetEntries, TcpNetEntry};
+use procfs_core::{ExplicitSystemInfo, FromBufReadSI};
+
+/// Addresses are written in native byte order. Nothing else here matters for sockets.
+const SYSTEM: ExplicitSystemInfo = ExplicitSystemInfo {
+    boot_time_secs: 0,
+    ticks_per_second: 0,
+    page_size: 0,
+    is_little_endian: cfg!(target_endian = "little"),
+};
 
 /// A line of `/proc/net/tcp` or `/proc/net/tcp6`.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -24,30 +36,50 @@ impl Socket {
 
     /// `None` for the head of the table.
     pub fn parse(line: &str) -> Option<Socket> {
-        let mut fields = line.split_ascii_whitespace().skip(1);
-        Some(Socket {
-            local: parse_address(fields.next()?)?,
-            remote: parse_address(fields.next()?)?,
-            state: u8::from_str_radix(fields.next()?, 16).ok()?,
-            // Behind queues, timer, retransmissions, user and timeout.
-            inode: fields.nth(5)?.parse().ok()?,
-        })
+        parse_entry(line).as_ref().map(Socket::of)
+    }
+
+    fn of(entry: &TcpNetEntry) -> Socket {
+        Socket {
+            local: entry.local_address,
+            remote: entry.remote_address,
+            state: entry.state.to_u8(),
+            inode: entry.inode,
+        }
     }
 }
 
-/// Parses `0100007F:C383`: the address as 32-bit words in native byte order, and the port.
-fn parse_address(text: &str) -> Option<SocketAddr> {
-    let (ip, port) = text.split_once(':')?;
-    let mut octets = Vec::new();
-    for start in (0..ip.len()).step_by(8) {
-        let word = u32::from_str_radix(ip.get(start..start + 8)?, 16).ok()?;
-        octets.extend(word.to_ne_bytes());
+/// All TCP sockets of this network namespace in one state.
+pub fn tcp_sockets(state: u8) -> Vec<Socket> {
+    let mut sockets = Vec::new();
+    for table in ["/proc/net/tcp", "/proc/net/tcp6"] {
+        for socket in entries(table).map(|entry| Socket::of(&entry)) {
+            if socket.state == state {
+                sockets.push(socket);
+            } else if state == Socket::LISTENING {
+                // Listeners come first. The rest is long beside a busy store, which is looked for twenty times a second.
+                break;
+            }
+        }
     }
-    let ip = match <[u8; 4]>::try_from(octets.as_slice()) {
-        Ok(octets) => IpAddr::from(octets),
-        Err(_) => IpAddr::from(<[u8; 16]>::try_from(octets.as_slice()).ok()?),
-    };
-    Some(SocketAddr::new(ip, u16::from_str_radix(port, 16).ok()?))
+    sockets
+}
+
+/// The sockets in a table, read only as far as they are used; none if it cannot be read.
+pub(super) fn entries(table: &'static str) -> impl Iterator<Item = TcpNetEntry> {
+    let lines = File::open(table)
+        .into_iter()
+        .flat_map(|file| BufReader::new(file).lines());
+    lines
+        .map_while(Result::ok)
+        .skip(1)
+        .filter_map(|line| parse_entry(&line))
+}
+
+fn parse_entry(line: &str) -> Option<TcpNetEntry> {
+    // The parser skips the head of a table.
+    let table = Read::chain(&b"\n"[..], line.as_bytes());
+    TcpNetEntries::from_buf_read(table, &SYSTEM).ok()?.0.pop()
 }
 
 /// The inodes of all sockets that a process has open; none if this user may not see them.
@@ -68,7 +100,10 @@ mod tests {
 
     #[test]
     fn addresses_are_parsed_in_native_byte_order() {
-        let parsed = |text| parse_address(text).map(|address| address.to_string());
+        let parsed = |text: &str| {
+            let line = format!("0: {text} 00000000:0000 0A 00000000:00000000 00:00000000 00000000 0 0 900 1");
+            Socket::parse(&line).map(|socket| socket.local.to_string())
+        };
         assert_eq!(parsed("0100007F:C383").as_deref(), Some("127.0.0.1:50051"));
         let loopback = parsed("00000000000000000000000001000000:0050");
         assert_eq!(loopback.as_deref(), Some("[::1]:80"));
