@@ -20,8 +20,6 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::time::{Instant, timeout};
 
-use crate::remote::random_bytes;
-
 /// Time for everything until a caller is admitted.
 const GREETING_TIMEOUT: Duration = Duration::from_secs(5);
 /// Where no node listens.
@@ -63,7 +61,7 @@ async fn try_gateway(gateway: SocketAddr, token: &str) -> io::Result<Duration> {
 /// one. An error says why the caller is not admitted.
 pub(super) async fn admit(caller: &mut TcpStream, token: &str) -> io::Result<Option<u16>> {
     within_limit(async {
-        let challenge = random_bytes()?;
+        let challenge = hosts::random().to_ne_bytes();
         caller.write_all(&challenge).await?;
         let mut proof = Proof::default();
         caller.read_exact(&mut proof).await?;
@@ -157,7 +155,7 @@ mod tests {
     /// Otherwise, somebody could repeat what another caller has sent.
     #[test]
     fn each_connection_needs_another_proof() {
-        assert_ne!(random_bytes().unwrap(), random_bytes().unwrap());
+        assert_ne!(hosts::random(), hosts::random());
         assert_ne!(prove(TOKEN, &[1]), prove(TOKEN, &[2]));
     }
 

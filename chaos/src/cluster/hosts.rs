@@ -14,9 +14,7 @@ use tokio::task::JoinSet;
 
 use super::ClusterError;
 use super::running_cluster::RunningCluster;
-use crate::remote::{
-    Agent, AgentError, Destination, Forward, ForwardedPort, Gateway, Order, own_network, random_bytes,
-};
+use crate::remote::{Agent, AgentError, Destination, Forward, ForwardedPort, Gateway, Order, own_network};
 
 /// The fastest of so many readings counts: it leaves the least doubt about when the clock was read.
 const CLOCK_READINGS: usize = 9;
@@ -313,8 +311,7 @@ fn milliseconds_ahead(shown_ns: u64, now: SystemTime) -> i64 {
 
 /// A secret of 32 hexadecimal characters: the gateways are open to their network.
 fn random_token() -> String {
-    let bytes = random_bytes().expect("every Linux has random numbers");
-    format!("{:032x}", u128::from_ne_bytes(bytes))
+    format!("{:032x}", hosts::random())
 }
 
 #[cfg(test)]

@@ -22,7 +22,6 @@
 mod client;
 mod network;
 mod order;
-mod random;
 mod relay;
 mod tunnel;
 mod version;
@@ -31,7 +30,6 @@ pub use client::AgentError;
 pub(crate) use client::{Agent, ForwardedPort};
 pub(crate) use network::own_network;
 pub(crate) use order::*;
-pub(crate) use random::random_bytes;
 pub(crate) use relay::{accept_connections, join_connections};
 pub(crate) use tunnel::{SEGMENTS_QUEUED_MAX, carry};
 pub(crate) use version::with_version;

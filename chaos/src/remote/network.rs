@@ -1,7 +1,6 @@
 //! Tells whether two hosts are the same machine, or the same container.
 
 use std::fs;
-use std::hash::{BuildHasher, RandomState};
 
 /// The network in which this process runs: the same text for all processes that share a loopback interface, and for
 /// no others.
@@ -12,7 +11,7 @@ pub(crate) fn own_network() -> String {
         // The numbers of namespaces begin anew on each machine.
         (Ok(boot), Ok(namespace)) => format!("{} {}", boot.trim(), namespace.display()),
         // What is not known must not look the same.
-        _ => format!("unknown {:016x}", RandomState::new().hash_one(std::process::id())),
+        _ => format!("unknown {:032x}", hosts::random()),
     }
 }
 

@@ -3,7 +3,6 @@
 //! In a cluster that somebody else has started, others may have data. So the keys of a run begin with something there that no other key
 //! begins with, and the run deletes them at its end.
 
-use std::hash::{BuildHasher, RandomState};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -39,7 +38,7 @@ pub(super) struct Keys {
 impl Keys {
     pub(super) fn of(run: &Run<'_>) -> Keys {
         let new_prefix = || {
-            let random = RandomState::new().hash_one(&run.options.folder) as u32;
+            let random = hosts::random() as u32;
             format!("whitewater-{random:08x}-")
         };
         let own_prefix = run.nodes_run_already().then(new_prefix);

@@ -1,6 +1,5 @@
 //! A run on real nodes: prepares it, starts the nodes, drives the scenario, and cleans up.
 
-use std::hash::{BuildHasher, RandomState};
 use std::net::SocketAddr;
 use std::sync::Arc;
 
@@ -190,7 +189,7 @@ fn cluster_spec(run: &Run<'_>, hosts: Option<Arc<Hosts>>) -> ClusterSpec {
         own_disks: scenario.needs_disks(),
         link_prefix: match options.toxiproxy {
             // Keeps the proxies of different runs on one server apart.
-            Some(_) => format!("{:08x}-", RandomState::new().hash_one(&options.folder) as u32),
+            Some(_) => format!("{:08x}-", ::hosts::random() as u32),
             None => String::new(),
         },
         settings: scenario.cluster.settings(),

@@ -70,10 +70,7 @@ pub(super) fn seal(folder: &RunFolder, hazards: &[String]) -> Result<(), RecordE
 pub(crate) fn is_sealed(folder: &RunFolder, hazards: &[String]) -> bool {
     let path = folder.file(SEAL_FILE);
     // Other users of this machine can compute a seal, but not write a file of this one.
-    let is_own = |own: fs::Metadata| {
-        fs::symlink_metadata(&path).is_ok_and(|seal| seal.is_file() && seal.uid() == own.uid())
-    };
-    fs::metadata("/proc/self").is_ok_and(is_own)
+    fs::symlink_metadata(&path).is_ok_and(|seal| seal.is_file() && seal.uid() == hosts::process::own_uid())
         && hash(folder, hazards).is_some_and(|hash| fs::read_to_string(&path).is_ok_and(|seal| seal == hash))
 }
 

@@ -15,3 +15,13 @@ pub mod process;
 pub mod security;
 pub mod sockets;
 pub mod yaml;
+
+/// A random number from the kernel, for ids and secrets. No seed reproduces it.
+///
+/// # Panics
+/// If the kernel provides none, as the standard library does for its first hash table.
+pub fn random() -> u128 {
+    let mut bytes = [0; 16];
+    getrandom::fill(&mut bytes).expect("the kernel provides random numbers");
+    u128::from_ne_bytes(bytes)
+}

@@ -1,7 +1,6 @@
 //! The environment variables that steer random tests.
 
 use std::env::{self, VarError};
-use std::hash::{BuildHasher, RandomState};
 
 use proptest::test_runner::{Config, RngSeed};
 
@@ -11,7 +10,11 @@ const ROUNDS: &str = "WHITEWATER_ROUNDS";
 /// The seed of a test that must pass with every seed: `WHITEWATER_SEED`, or a new one in each run. It is printed.
 pub fn seed() -> u64 {
     // 32 bits, so that a test can count on from it.
-    seed_or(RandomState::new().hash_one(SEED) >> 32)
+    seed_or(
+        getrandom::u32()
+            .expect("the kernel provides random numbers")
+            .into(),
+    )
 }
 
 /// The seed of a statistical test, which fails with a few seeds by design: `WHITEWATER_SEED`, or `usual`. It is printed.

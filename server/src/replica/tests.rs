@@ -420,6 +420,7 @@ fn the_replica_has_no_forbidden_dependencies() {
         "HashMap",
         "HashSet",
         "RandomState",
+        "getrandom",
         "std::fs",
         "std::io",
         "std::net",

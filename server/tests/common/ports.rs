@@ -1,7 +1,6 @@
 //! Ports for processes that must know each other's addresses before any of them runs.
 
 use std::collections::BTreeSet;
-use std::hash::{BuildHasher, RandomState};
 use std::net::TcpListener;
 use std::sync::Mutex;
 
@@ -19,7 +18,7 @@ pub(crate) fn take(count: usize) -> Vec<u16> {
     let width = u64::from(RANGE.end - RANGE.start);
     let mut found = Vec::new();
     // Each process begins somewhere else.
-    let start = RandomState::new().hash_one(std::process::id()) % width;
+    let start = getrandom::u64().expect("the kernel provides random numbers") % width;
     for step in 0..width {
         let port = RANGE.start + ((start + step) % width) as u16;
         if !taken.contains(&port) && TcpListener::bind(("127.0.0.1", port)).is_ok() {

@@ -13,8 +13,6 @@ mod connection;
 mod data;
 mod promise;
 
-use std::fs;
-use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::sync::Arc;
@@ -302,7 +300,7 @@ fn configuration_file(node_spec: &NodeSpec) -> PathBuf {
 }
 
 fn is_root() -> bool {
-    fs::metadata("/proc/self").is_ok_and(|own| own.uid() == 0)
+    hosts::process::own_uid() == 0
 }
 
 /// Samples the position and the data of one node.

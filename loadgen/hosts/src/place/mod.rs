@@ -39,7 +39,6 @@ mod ssh;
 pub mod stdio;
 mod tls;
 
-use std::hash::{BuildHasher, RandomState};
 use std::io;
 use std::net::IpAddr;
 use std::path::Path;
@@ -361,7 +360,7 @@ pub fn node_name(node: usize) -> String {
 
 /// The common name of the containers or pods of a run, which no others have.
 fn new_group_name() -> String {
-    format!("whitewater-{:08x}", RandomState::new().hash_one(()) as u32)
+    format!("whitewater-{:08x}", crate::random() as u32)
 }
 
 #[cfg(test)]

@@ -17,3 +17,8 @@ pub use groups::{NODES_VARIABLE, ProcessGroups};
 pub use node_exec::{ExecArgs, exec, exec_command};
 pub use node_group::{GroupArgs, group, group_command};
 pub use program::find_program;
+
+/// The effective user of this process; 0 is root.
+pub fn own_uid() -> u32 {
+    nix::unistd::geteuid().as_raw()
+}

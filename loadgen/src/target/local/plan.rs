@@ -2,7 +2,6 @@
 
 use std::collections::BTreeMap;
 use std::fs;
-use std::hash::{BuildHasher, RandomState};
 use std::path::{Path, PathBuf};
 
 use hosts::place::node_name;
@@ -31,7 +30,7 @@ impl Plan {
     pub fn new(folder: &Path, nodes: usize, ports: &[u16]) -> Plan {
         let seats = ports.chunks(ports.len() / nodes).enumerate();
         Plan {
-            token: format!("whitewater-{:016x}", RandomState::new().hash_one(folder)),
+            token: format!("whitewater-{:016x}", hosts::random() as u64),
             folder: folder.to_owned(),
             seats: seats
                 .map(|(node, ports)| NodeSpec::new(folder, node_name(node), ports))

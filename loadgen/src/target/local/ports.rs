@@ -1,7 +1,5 @@
 //! Chooses ports that stay free while a node is down, so that it can restart on them.
 
-use std::collections::hash_map::RandomState;
-use std::hash::{BuildHasher, Hasher};
 use std::io;
 use std::net::TcpListener;
 use std::ops::Range;
@@ -28,7 +26,7 @@ impl Ports {
     /// # Errors
     /// If there are not enough of them.
     pub fn take(&mut self, count: usize) -> Result<Vec<u16>, LocalError> {
-        let start = (RandomState::new().build_hasher().finish() % Self::RANGE.len() as u64) as u16;
+        let start = (hosts::random() % Self::RANGE.len() as u128) as u16;
         let candidates =
             (Self::RANGE.start + start..Self::RANGE.end).chain(Self::RANGE.start..Self::RANGE.start + start);
         // The error if the range itself is too small.

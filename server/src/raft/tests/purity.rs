@@ -4,7 +4,7 @@
 use std::fs;
 use std::path::Path;
 
-const FORBIDDEN: [&str; 14] = [
+const FORBIDDEN: [&str; 15] = [
     "tokio",
     "async",
     "std::time",
@@ -13,6 +13,7 @@ const FORBIDDEN: [&str; 14] = [
     "HashMap",
     "HashSet",
     "RandomState",
+    "getrandom",
     "std::fs",
     "std::io",
     "std::net",

@@ -4,8 +4,6 @@
 //! store, and everything else is that of this machine: the process of the store, `nft`, and a shell.
 
 use std::collections::BTreeSet;
-use std::fs;
-use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 use std::process::Stdio;
 
@@ -13,6 +11,7 @@ use tokio::process::Command;
 
 use crate::place::command::{last_lines, run};
 use crate::place::{AgentProgram, HostPipe, PlaceError};
+use crate::process::own_uid;
 use crate::yaml::{Placed, Problem};
 
 /// What the container engine prints about a container: its state, the id of its first process, and the label with which its
@@ -62,7 +61,7 @@ pub(super) async fn join(
             address: None,
         });
     }
-    let is_root = fs::metadata("/proc/self").is_ok_and(|own| own.uid() == 0);
+    let is_root = own_uid() == 0;
     match is_root {
         true => Ok(pipes),
         false => Err(PlaceError::Refused(format!(
