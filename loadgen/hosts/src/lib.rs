@@ -4,11 +4,13 @@
 //! * [`process`]: starts, signals and reaps the processes of nodes on this machine; none outlives its parent.
 //! * [`proc`] reads `/proc`, and [`sockets`] finds the process and the user that own a socket.
 //! * [`place`]: SSH hosts, containers and pods, and the pipe to an agent there.
+//! * [`http`]: serves and fetches the metrics page of a process.
 //! * [`security`]: TLS certificates and tokens for connections to nodes.
 //! * [`yaml`]: YAML files that people write, with the location of each error.
 //!
 //! This crate knows no store, no load and no fault.
 
+pub mod http;
 pub mod place;
 pub mod proc;
 pub mod process;

@@ -129,8 +129,11 @@ impl Sampler {
     pub(crate) fn finish_with_local(mut self, ok_operations: u64) -> (Resources, Resources) {
         if let Some(scraper) = self.scraper.take() {
             scraper.stop();
-            // Include the server's work since its last page.
-            self.pages.refresh();
+            // Include the server's work since its last page. The caller's thread may drive a runtime, and cannot start another.
+            std::thread::scope(|scope| {
+                // If no thread can be started, the last page stays the one before.
+                let _ = std::thread::Builder::new().spawn_scoped(scope, || self.pages.refresh());
+            });
         }
         let mut accumulators = self.proc.stop();
         accumulators.sample(self.clock.now());

@@ -3,15 +3,14 @@
 //! Knows the metric names of Whitewater and of etcd. A request takes little more than [`SCRAPE_TIMEOUT`], whatever the
 //! server does. Supports neither TLS nor redirects.
 
-use std::io::{self, Read, Write};
-use std::net::{SocketAddr, TcpStream};
-use std::time::{Duration, Instant};
+use std::io;
+use std::net::SocketAddr;
+use std::time::Duration;
+
+use hosts::http::fetch;
 
 /// Timeout of a request, from connecting to the last byte.
 pub(super) const SCRAPE_TIMEOUT: Duration = Duration::from_millis(500);
-
-/// Maximum size of a page. etcd's has about 100 kB.
-const PAGE_BYTES_MAX: usize = 4 << 20;
 
 /// Maximum number of histogram buckets; a histogram with more is ignored.
 const BUCKETS_MAX: usize = 256;
@@ -35,53 +34,14 @@ pub(super) struct Fsyncs {
     pub(super) buckets: Vec<(u64, u64)>,
 }
 
-/// Fetches the fsync counters from the page at `address`.
+/// Fetches the fsync counters from the page at `address`. Must not be called on a thread that drives a runtime.
 pub(super) fn scrape(address: SocketAddr) -> io::Result<Fsyncs> {
-    let page = fetch(address, Instant::now() + SCRAPE_TIMEOUT)?;
+    let page = fetch(address, SCRAPE_TIMEOUT)?;
     fsyncs(&page).ok_or_else(|| {
         io::Error::other(
             "the page has neither wal_fsync_duration_seconds nor etcd_disk_wal_fsync_duration_seconds",
         )
     })
-}
-
-fn fetch(address: SocketAddr, deadline: Instant) -> io::Result<String> {
-    let time_left = || {
-        let time_left = deadline.saturating_duration_since(Instant::now());
-        // A timeout of zero would mean no timeout.
-        (!time_left.is_zero()).then_some(time_left).ok_or_else(|| {
-            io::Error::new(
-                io::ErrorKind::TimedOut,
-                "the page did not arrive within the timeout",
-            )
-        })
-    };
-    let mut stream = TcpStream::connect_timeout(&address, time_left()?)?;
-    stream.set_write_timeout(Some(time_left()?))?;
-    // With HTTP/1.0, the response is not chunked and ends with the connection.
-    stream.write_all(format!("GET /metrics HTTP/1.0\r\nHost: {address}\r\n\r\n").as_bytes())?;
-    let mut bytes = Vec::new();
-    let mut chunk = [0; 16 * 1024];
-    loop {
-        stream.set_read_timeout(Some(time_left()?))?;
-        match stream.read(&mut chunk)? {
-            0 => break,
-            read => bytes.extend_from_slice(&chunk[..read]),
-        }
-        if bytes.len() > PAGE_BYTES_MAX {
-            return Err(io::Error::other("the page is longer than 4 MiB"));
-        }
-    }
-    let text = String::from_utf8_lossy(&bytes);
-    let (head, body) = text
-        .split_once("\r\n\r\n")
-        .ok_or_else(|| io::Error::other("the response is not HTTP"))?;
-    let status = head.split_ascii_whitespace().nth(1).unwrap_or_default();
-    if !head.starts_with("HTTP/1.") || status != "200" {
-        let first_line = head.lines().next().unwrap_or_default();
-        return Err(io::Error::other(format!("unexpected response {first_line:?}")));
-    }
-    Ok(body.to_owned())
 }
 
 /// Parses the fsync counters from the Prometheus text format; `None` if there are none.
@@ -148,8 +108,11 @@ fn nanoseconds(seconds: f64) -> Option<u64> {
 mod tests {
     #![allow(clippy::unwrap_used)]
 
+    use std::io::{Read, Write};
     use std::net::TcpListener;
     use std::thread;
+
+    use hosts::http::PAGE_BYTES_MAX;
 
     use super::*;
 
@@ -211,7 +174,16 @@ mod tests {
     fn a_page_is_fetched() {
         let (address, server) = answering(format!("HTTP/1.0 200 OK\r\nX: y\r\n\r\n{OURS}").into_bytes());
         assert_eq!(scrape(address).unwrap().count, 40);
-        assert!(server.join().unwrap().starts_with("GET /metrics HTTP/1.0\r\n"));
+        assert!(server.join().unwrap().starts_with("GET /metrics HTTP/1.1\r\n"));
+    }
+
+    #[test]
+    fn a_page_may_come_in_chunks() {
+        let head = "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n";
+        let (address, server) =
+            answering(format!("{head}{:x}\r\n{ETCD}\r\n0\r\n\r\n", ETCD.len()).into_bytes());
+        assert_eq!(scrape(address).unwrap().count, 20);
+        server.join().unwrap();
     }
 
     #[test]
@@ -224,7 +196,7 @@ mod tests {
         for (answer, words) in [
             (b"HTTP/1.1 404 Not Found\r\n\r\n".to_vec(), "404"),
             (b"\x00\x00\x12\x04\x00".to_vec(), "not HTTP"),
-            (b"SSH-2.0-x\r\n\r\n".to_vec(), "SSH-2.0-x"),
+            (b"SSH-2.0-x\r\n\r\n".to_vec(), "not HTTP"),
             (b"HTTP/1.0 200 OK\r\n\r\nup 1\n".to_vec(), "neither"),
             (long, "longer than"),
         ] {
@@ -238,7 +210,7 @@ mod tests {
     #[test]
     fn a_silent_server_times_out() {
         let silent = TcpListener::bind("127.0.0.1:0").unwrap();
-        let soon = Instant::now() + Duration::from_millis(20);
+        let soon = Duration::from_millis(20);
         let error = fetch(silent.local_addr().unwrap(), soon).unwrap_err();
         assert!(
             matches!(error.kind(), io::ErrorKind::WouldBlock | io::ErrorKind::TimedOut),

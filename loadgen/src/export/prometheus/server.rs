@@ -9,15 +9,14 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::sync::Arc;
 use std::time::Duration;
 
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use tokio::net::{TcpListener, TcpStream};
+pub use hosts::http::HEAD_BYTES_MAX;
+use hosts::http::{Page, respond};
+use tokio::net::TcpListener;
 use tokio::task::JoinSet;
 use tokio::time::timeout;
 
 /// Most concurrent connections; further ones wait in the system's backlog.
 pub const CONNECTIONS_MAX: usize = 16;
-/// Longest request in bytes; a longer one gets status 431.
-pub const HEAD_BYTES_MAX: usize = 8192;
 /// Time limit for one request and its response.
 pub const REQUEST_TIME_MAX: Duration = Duration::from_secs(5);
 
@@ -41,7 +40,7 @@ pub async fn serve(
     listener: TcpListener,
     page: impl Fn() -> String + Send + Sync + 'static,
 ) -> io::Result<()> {
-    let page = Arc::new(page);
+    let page: Page = Arc::new(page);
     let mut connections = JoinSet::new();
     loop {
         while connections.len() >= CONNECTIONS_MAX {
@@ -57,7 +56,7 @@ pub async fn serve(
                 let page = Arc::clone(&page);
                 connections.spawn(async move {
                     // The client has gone or was too slow, so there is no one to report to.
-                    let _ = timeout(REQUEST_TIME_MAX, handle_connection(stream, &*page)).await;
+                    let _ = timeout(REQUEST_TIME_MAX, respond(stream, page)).await;
                 });
             }
             Err(error) if is_client_error(&error) => {}
@@ -73,78 +72,12 @@ fn is_client_error(error: &io::Error) -> bool {
     )
 }
 
-async fn handle_connection(mut stream: TcpStream, page: &(impl Fn() -> String + Sync)) -> io::Result<()> {
-    let head = read_head(&mut stream).await?;
-    let answer = answer(head.as_deref(), page);
-    stream.write_all(answer.as_bytes()).await?;
-    stream.shutdown().await
-}
-
-/// Reads the request up to its empty line; `None` if it is too long.
-async fn read_head(stream: &mut TcpStream) -> io::Result<Option<Vec<u8>>> {
-    let mut head = Vec::new();
-    let mut buffer = [0; 1024];
-    loop {
-        let bytes = stream.read(&mut buffer).await?;
-        if bytes == 0 {
-            return Err(io::ErrorKind::UnexpectedEof.into());
-        }
-        head.extend_from_slice(&buffer[..bytes]);
-        if head.windows(4).any(|end| end == b"\r\n\r\n") || head.windows(2).any(|end| end == b"\n\n") {
-            return Ok(Some(head));
-        }
-        if head.len() >= HEAD_BYTES_MAX {
-            return Ok(None);
-        }
-    }
-}
-
-fn answer(head: Option<&[u8]>, page: &impl Fn() -> String) -> String {
-    let Some(head) = head else {
-        return response(
-            "431 Request Header Fields Too Large",
-            "",
-            "the request is too long\n",
-            true,
-        );
-    };
-    let line =
-        String::from_utf8_lossy(head.split(|byte| *byte == b'\n').next().unwrap_or_default()).into_owned();
-    let mut words = line.split_whitespace();
-    let (Some(method), Some(target), Some(version), None) =
-        (words.next(), words.next(), words.next(), words.next())
-    else {
-        return response("400 Bad Request", "", "this is not HTTP\n", true);
-    };
-    if !version.starts_with("HTTP/1.") {
-        return response("505 HTTP Version Not Supported", "", "use HTTP/1.1\n", true);
-    }
-    let with_body = method != "HEAD";
-    let path = target.split('?').next().unwrap_or_default();
-    match (method, path) {
-        ("GET" | "HEAD", "/metrics") => response("200 OK", "", &page(), with_body),
-        ("GET" | "HEAD", _) => response("404 Not Found", "", "the page is /metrics\n", with_body),
-        _ => response(
-            "405 Method Not Allowed",
-            "Allow: GET, HEAD\r\n",
-            "only GET and HEAD\n",
-            true,
-        ),
-    }
-}
-
-fn response(status: &str, more: &str, body: &str, with_body: bool) -> String {
-    format!(
-        "HTTP/1.1 {status}\r\nContent-Type: text/plain; version=0.0.4; charset=utf-8\r\nContent-Length: {}\r\n\
-         Connection: close\r\n{more}\r\n{}",
-        body.len(),
-        if with_body { body } else { "" }
-    )
-}
-
 #[cfg(test)]
 mod tests {
     #![allow(clippy::unwrap_used)]
+
+    use tokio::io::{AsyncReadExt, AsyncWriteExt};
+    use tokio::net::TcpStream;
 
     use super::*;
 
@@ -176,7 +109,7 @@ mod tests {
             for (request, status) in [
                 (&b"GET / HTTP/1.1\r\n\r\n"[..], "404"),
                 (b"POST /metrics HTTP/1.1\r\n\r\n", "405"),
-                (b"GET /metrics HTTP/2\r\n\r\n", "505"),
+                (b"GET /metrics HTTP/2\r\n\r\n", "400"),
                 (b"hello\r\n\r\n", "400"),
                 (b"\xff\xfe\r\n\r\n", "400"),
                 (&[b'x'; HEAD_BYTES_MAX], "431"),
