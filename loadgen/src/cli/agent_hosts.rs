@@ -4,7 +4,7 @@ use std::io::{self, Write};
 use std::net::IpAddr;
 use std::path::Path;
 
-use hosts::place::{AgentProgram, HostPipe, Place, PlaceError};
+use hosts::place::{AgentProgram, HostPipe, Place, without_severity};
 use reports::count;
 
 use super::CommandError;
@@ -30,7 +30,7 @@ pub(super) struct AgentHosts {
 impl AgentHosts {
     /// Reads the file. `wanted` is the number given with `--hosts`.
     pub(super) fn load(file: &Path, wanted: Option<usize>) -> Result<AgentHosts, CommandError> {
-        let place = Place::load(file).map_err(|error| file_error(&error))?;
+        let place = Place::load(file).map_err(|error| CommandError::usage(without_severity(&error)))?;
         if place.running().is_some() {
             return Err(CommandError::usage(format!(
                 "{} has `running`, so it names the machines of a store, for `chaos run --on`: give --on a file without \
@@ -108,12 +108,6 @@ fn is_own_address(address: &str) -> bool {
             name == "localhost" || name.ends_with(".localhost")
         }
     }
-}
-
-fn file_error(error: &PlaceError) -> CommandError {
-    let text = error.to_string();
-    // This word is also printed before all errors of this program.
-    CommandError::usage(text.strip_prefix("error: ").unwrap_or(&text))
 }
 
 #[cfg(test)]

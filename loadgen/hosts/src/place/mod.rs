@@ -42,6 +42,7 @@ mod tls;
 use std::io;
 use std::net::IpAddr;
 use std::path::Path;
+use std::pin::Pin;
 
 use serde::Deserialize;
 use tokio::process::Command;
@@ -289,7 +290,17 @@ impl Place {
         hosts: usize,
         tell: Tell<'_>,
     ) -> Result<Vec<HostPipe>, PlaceError> {
-        self.file.prepare(program, hosts, tell).await
+        self.preparation(program, hosts, tell).await
+    }
+
+    /// Boxed, so that the futures of all places are compiled here and not in the crate of each caller.
+    fn preparation<'a>(
+        &'a self,
+        program: AgentProgram,
+        hosts: usize,
+        tell: Tell<'a>,
+    ) -> Pin<Box<dyn Future<Output = Result<Vec<HostPipe>, PlaceError>> + Send + 'a>> {
+        Box::pin(self.file.prepare(program, hosts, tell))
     }
 
     /// What is known about the system of a host that was prepared.
@@ -302,7 +313,7 @@ impl Place {
 #[derive(Debug, thiserror::Error)]
 pub enum PlaceError {
     /// The file cannot be read.
-    #[error("error: cannot read {file}: {source}")]
+    #[error("error: {}", unreadable(file, source))]
     Unreadable {
         /// The path as given.
         file: String,
@@ -310,7 +321,7 @@ pub enum PlaceError {
         source: io::Error,
     },
     /// The file has errors.
-    #[error("{}", rendered(file, text, problems))]
+    #[error("error: {}", rendered(file, text, problems))]
     Wrong {
         /// The path as given.
         file: String,
@@ -345,12 +356,26 @@ pub enum PlaceError {
     },
 }
 
-/// Shows the problems with their lines.
+/// The text of an error, for a caller that writes `error: ` in front by itself.
+pub fn without_severity(error: &PlaceError) -> String {
+    match error {
+        PlaceError::Unreadable { file, source } => unreadable(file, source),
+        PlaceError::Wrong { file, text, problems } => rendered(file, text, problems),
+        other => other.to_string(),
+    }
+}
+
+fn unreadable(file: &str, source: &io::Error) -> String {
+    format!("cannot read {file}: {source}")
+}
+
+/// Shows the problems with their lines. All but the first begin with `error: `.
 fn rendered(file: &str, text: &str, problems: &[Problem]) -> String {
-    let problems = problems.iter().map(|problem| problem.render(file, text));
-    // The file is no scenario.
-    let problems = problems.map(|problem| problem.replacen("error[scenario]", "error", 1));
-    problems.collect::<Vec<_>>().join("\n").trim_end().to_owned()
+    let problems: Vec<String> = problems
+        .iter()
+        .map(|problem| problem.describe(file, text))
+        .collect();
+    problems.join("\nerror: ").trim_end().to_owned()
 }
 
 /// Name of a node, counted from zero.
@@ -406,6 +431,19 @@ mod tests {
                 "{error}"
             );
         }
+    }
+
+    #[test]
+    fn each_error_is_labelled_once() {
+        let text = "ssh: { hosts: [db1], running: { ports: [0, 1, 1] } }";
+        let error = Place::parse("lab.yaml", text).unwrap_err();
+        let shown = error.to_string();
+        assert_eq!(shown, format!("error: {}", without_severity(&error)));
+        assert!(
+            shown.starts_with("error: 0 is not a port\n")
+                && shown.contains("\n\nerror: port 1 is given twice\n"),
+            "{shown}"
+        );
     }
 
     #[test]

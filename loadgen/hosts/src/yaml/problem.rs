@@ -68,7 +68,12 @@ impl Problem {
             Severity::Error => "error",
             Severity::Warning => "warning",
         };
-        let mut text = format!("{severity}[scenario]: {}\n", self.message);
+        format!("{severity}[scenario]: {}", self.describe(file, source))
+    }
+
+    /// The same without the severity in front.
+    pub(crate) fn describe(&self, file: &str, source: &str) -> String {
+        let mut text = format!("{}\n", self.message);
         let mut margin = 0;
         if let Some(place) = self.place {
             let number = place.line.to_string();

@@ -22,7 +22,7 @@ use tokio::sync::Mutex;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
 
-use self::pod::NotRunning;
+use self::pod::{NotRunning, Outlook};
 use self::pods::Pods;
 use super::command::{failed, last_lines, run};
 use super::running::{needless, port_problems};
@@ -41,8 +41,6 @@ const REQUEST_TIMEOUT: &str = "--request-timeout=20s";
 /// Time for the pods to start, which includes that for fetching the image.
 const START_TIMEOUT: Duration = Duration::from_secs(5 * 60);
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
-/// The reason of a pod for which no machine has room. The cluster may add one, or other pods may end.
-const UNSCHEDULABLE: &str = "Unschedulable";
 /// What an image has to contain.
 const TOOLS: &str = "`sh`, `cat`, `chmod`, `sleep` and `wc`";
 
@@ -238,14 +236,20 @@ impl Kubernetes {
         loop {
             match self.machines(pods).await? {
                 Ok(machines) => return Ok(machines),
-                Err(NotRunning { why, is_final: true }) => {
+                Err(NotRunning {
+                    why,
+                    outlook: Outlook::Final,
+                }) => {
                     return Err(self.error(why, &format!("check `image`, which has to contain {TOOLS}")));
                 }
                 Err(NotRunning { why, .. }) if Instant::now() > deadline => {
                     let why = format!("a pod has not started within {START_TIMEOUT:?}: {why}");
                     return Err(self.error(why, "check that the cluster has room for it"));
                 }
-                Err(NotRunning { why, .. }) if !is_told && why.contains(UNSCHEDULABLE) => {
+                Err(NotRunning {
+                    why,
+                    outlook: Outlook::Unschedulable,
+                }) if !is_told => {
                     tell(format!(
                         "waiting up to {START_TIMEOUT:?} for room in the cluster: {why}"
                     ));

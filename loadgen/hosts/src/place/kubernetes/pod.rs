@@ -107,8 +107,17 @@ pub(super) fn name(pod: &Value) -> &str {
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct NotRunning {
     pub(super) why: String,
+    pub(super) outlook: Outlook,
+}
+
+/// Whether a container may still run.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Outlook {
+    Starting,
+    /// No machine has the resources. The cluster may add one, or other pods may end.
+    Unschedulable,
     /// It will not run by itself.
-    pub(super) is_final: bool,
+    Final,
 }
 
 /// The names of the machines on which these pods run, if this container runs in each. `json` is what `kubectl get` says of them.
@@ -123,7 +132,7 @@ pub(super) fn machines(
         let pod = listed.iter().find(|pod| name(pod) == wanted);
         let pod = pod.ok_or_else(|| NotRunning {
             why: format!("somebody has deleted {wanted}"),
-            is_final: true,
+            outlook: Outlook::Final,
         });
         machine(pod?, container)
     });
@@ -158,7 +167,13 @@ fn machine(pod: &Value, container: &str) -> Result<String, NotRunning> {
     let parts: Vec<&str> = parts.into_iter().filter(|part| !part.is_empty()).collect();
     Err(NotRunning {
         why: parts.join(": "),
-        is_final,
+        outlook: if is_final {
+            Outlook::Final
+        } else if details["reason"] == "Unschedulable" {
+            Outlook::Unschedulable
+        } else {
+            Outlook::Starting
+        },
     })
 }
 
@@ -238,7 +253,10 @@ mod tests {
         let running = listed(with_container(json!({ "running": {} })));
         assert_eq!(machine(&running).as_deref(), Ok("worker-1"));
         let missing = machines(&running, &["n1", "n2"].map(str::to_owned), CONTAINER).unwrap_err();
-        assert!(missing.is_final && missing.why.ends_with("n2"), "{missing:?}");
+        assert!(
+            missing.outlook == Outlook::Final && missing.why.ends_with("n2"),
+            "{missing:?}"
+        );
     }
 
     #[test]
@@ -251,7 +269,7 @@ mod tests {
                 "ephemeralContainerStatuses": statuses,
             })))
         };
-        assert!(!added(Value::Null).unwrap_err().is_final);
+        assert_eq!(added(Value::Null).unwrap_err().outlook, Outlook::Starting);
         let state = json!({ "running": {} });
         assert_eq!(
             added(json!([{ "name": CONTAINER, "state": state }])).as_deref(),
@@ -260,28 +278,40 @@ mod tests {
     }
 
     #[test]
-    fn what_does_not_change_by_itself_is_final() {
+    fn what_does_not_change_by_itself_outlook() {
         let unscheduled = json!({
             "phase": "Pending",
             "conditions": [{ "type": "PodScheduled", "reason": "Unschedulable", "message": "Insufficient cpu" }],
         });
         let waiting = |reason: &str| with_container(json!({ "waiting": { "reason": reason } }));
         let ended = json!({ "terminated": { "reason": "StartError", "message": "no \"sh\" in $PATH" } });
-        for (status, why, is_final) in [
-            (unscheduled, "n1: Unschedulable: Insufficient cpu", false),
-            (json!({ "phase": "Pending" }), "n1", false),
-            (waiting("ContainerCreating"), "n1: ContainerCreating", false),
-            (waiting("ErrImagePull"), "n1: ErrImagePull", true),
-            (with_container(ended), "n1: StartError: no \"sh\" in $PATH", true),
+        for (status, why, outlook) in [
+            (
+                unscheduled,
+                "n1: Unschedulable: Insufficient cpu",
+                Outlook::Unschedulable,
+            ),
+            (json!({ "phase": "Pending" }), "n1", Outlook::Starting),
+            (
+                waiting("ContainerCreating"),
+                "n1: ContainerCreating",
+                Outlook::Starting,
+            ),
+            (waiting("ErrImagePull"), "n1: ErrImagePull", Outlook::Final),
+            (
+                with_container(ended),
+                "n1: StartError: no \"sh\" in $PATH",
+                Outlook::Final,
+            ),
             (
                 json!({ "phase": "Failed", "reason": "Evicted" }),
                 "n1: Evicted",
-                true,
+                Outlook::Final,
             ),
         ] {
             let expected = NotRunning {
                 why: why.to_owned(),
-                is_final,
+                outlook,
             };
             assert_eq!(machine(&listed(status)), Err(expected));
         }

@@ -12,10 +12,8 @@ const REFUSED: [&str; 3] = [
     "too many authentication failures",
     "no more authentication methods",
 ];
-/// What is said about a host that hangs.
-const NO_ANSWER: &str = "no answer within";
 /// What it says if there is no connection.
-const UNREACHABLE: [&str; 8] = [
+const UNREACHABLE: [&str; 7] = [
     "could not resolve",
     "connection refused",
     "timed out",
@@ -23,7 +21,6 @@ const UNREACHABLE: [&str; 8] = [
     "network is unreachable",
     "connection closed",
     "connection reset",
-    NO_ANSWER,
 ];
 
 /// A host, and how its user logs in to it by hand.
@@ -55,7 +52,18 @@ impl Login {
 
     /// The error for a host that hangs.
     pub(super) fn unanswered(&self, waited: Duration) -> PlaceError {
-        self.failed(format!("{NO_ANSWER} {waited:?}"))
+        PlaceError::Host {
+            host: self.host.clone(),
+            said: format!("no answer within {waited:?}"),
+            advice: self.advice_if_unreachable(),
+        }
+    }
+
+    fn advice_if_unreachable(&self) -> String {
+        let arguments = &self.arguments;
+        format!(
+            "check the name of the host, that it is up, and that it accepts logins: `ssh {arguments}` has to work"
+        )
     }
 
     /// `said` is in lower case.
@@ -73,9 +81,7 @@ impl Login {
                  there, and `ssh-add` unlocks a key with a passphrase"
             )
         } else if is_said(&UNREACHABLE) {
-            format!(
-                "check the name of the host, that it is up, and that it accepts logins: `ssh {arguments}` has to work"
-            )
+            self.advice_if_unreachable()
         } else {
             format!("`ssh {arguments}` has to work without a question")
         }
