@@ -3,6 +3,7 @@
 //! [`connection`] is the way to an agent there, and [`stdio`] its other end.
 
 pub use hosts::place::{
-    AgentProgram, HostPipe, HostSystem, NodeTls, Place, PlaceError, Preview, Restart, RunningNodes, Tell,
-    connection, parse_image, parse_label, stdio,
+    AgentProgram, ExternalNodes, ExternalNodes as RunningNodes, HostPipe, HostSystem, Inventory,
+    Inventory as Place, NodeTls, PlaceError, Preview, Restart, Tell, connection, parse_image, parse_label,
+    stdio,
 };

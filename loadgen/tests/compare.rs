@@ -584,7 +584,7 @@ fn live_trials_are_rejected_early_if_their_ratios_are_unusable() {
     let manifest = scratch.path().join("Cargo.toml");
     std::fs::write(&manifest, "[package]\n").unwrap();
     let inside = manifest.join("puts.json").display().to_string();
-    live(&["--record", "."], &["is not overwritten: it is a folder"]);
+    live(&["--record", "."], &["is not overwritten: it is a directory"]);
     live(&["--record", "Cargo.toml"], &["Cargo.toml is not overwritten"]);
     live(&["--record", &inside], &["cannot write", "puts.json"]);
     assert_eq!(std::fs::read_to_string(&manifest).unwrap(), "[package]\n");

@@ -57,7 +57,7 @@ impl HostAgents {
     }
 
     /// Runs a plan for these agents like [`coordinate`](super::coordinate), and then ends them. If one was lost, the
-    /// reason includes what its process has said.
+    /// reason includes the standard error of its process.
     pub async fn coordinate(
         self,
         plan: &SharedPlan,
@@ -140,7 +140,7 @@ impl Host {
         not_started(&self.name, reason)
     }
 
-    /// Adds to a problem with the connection what the process that leads to the agent has said.
+    /// Adds to a problem with the connection the standard error of the process that leads to the agent.
     async fn explain(&self, problem: &str) -> String {
         match self.process.last_lines().await {
             said if said.is_empty() => format!("{problem}; check that the host is up"),

@@ -1,7 +1,7 @@
 //! Distributed load generation: one plan for several machines, with an agent on each and a coordinator that merges
 //! their results.
 //!
-//! Promises: the operations of all agents together are exactly those of the plan ([`crate::Share`]). They start at a
+//! Guarantees: the operations of all agents together are exactly those of the plan ([`crate::Share`]). They start at a
 //! common time, within the error of each agent's clock ([`ClockOffset`]). Latencies are merged as histograms, never as
 //! percentiles. If an agent is lost, the others are stopped and the record is marked as partial. An agent ends its run
 //! when it loses its coordinator.

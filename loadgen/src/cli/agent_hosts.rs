@@ -4,7 +4,7 @@ use std::io::{self, Write};
 use std::net::IpAddr;
 use std::path::Path;
 
-use hosts::place::{AgentProgram, HostPipe, Place, without_severity};
+use hosts::place::{AgentProgram, HostPipe, Inventory, without_severity};
 use reports::count;
 
 use super::CommandError;
@@ -23,23 +23,24 @@ const PROGRAM: AgentProgram = AgentProgram {
 /// The file given with `--on`, and how many of its hosts are used.
 #[derive(Debug)]
 pub(super) struct AgentHosts {
-    place: Place,
+    inventory: Inventory,
     count: usize,
 }
 
 impl AgentHosts {
     /// Reads the file. `wanted` is the number given with `--hosts`.
     pub(super) fn load(file: &Path, wanted: Option<usize>) -> Result<AgentHosts, CommandError> {
-        let place = Place::load(file).map_err(|error| CommandError::usage(without_severity(&error)))?;
-        if place.running().is_some() {
+        let inventory =
+            Inventory::load(file).map_err(|error| CommandError::usage(without_severity(&error)))?;
+        if inventory.running().is_some() {
             return Err(CommandError::usage(format!(
                 "{} has `running`, so it names the machines of a store, for `chaos run --on`: give --on a file without \
                  `running` that says where the load comes from, and name the store with --endpoints",
                 file.display()
             )));
         }
-        let count = agent_count(wanted, place.hosts()).map_err(CommandError::usage)?;
-        Ok(AgentHosts { place, count })
+        let count = agent_count(wanted, inventory.hosts()).map_err(CommandError::usage)?;
+        Ok(AgentHosts { inventory, count })
     }
 
     pub(super) fn count(&self) -> usize {
@@ -54,7 +55,7 @@ impl AgentHosts {
                 let _ = writeln!(io::stderr(), "{what}");
             }
         };
-        let prepared = self.place.prepare(PROGRAM, self.count, &tell).await;
+        let prepared = self.inventory.prepare(PROGRAM, self.count, &tell).await;
         prepared.map_err(CommandError::environment)
     }
 }

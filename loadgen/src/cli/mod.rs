@@ -1,6 +1,6 @@
 //! The command line of `loadgen`.
 //!
-//! Promises: results go to standard output, everything else to standard error; the exit code tells how the command
+//! Guarantees: results go to standard output, everything else to standard error; the exit code tells how the command
 //! ended (see `--help`); an interrupted run keeps a partial record.
 
 mod agent_command;

@@ -1,6 +1,6 @@
 //! `loadgen compare --record` and `--recorded`: ratios of two targets, kept in a file.
 //!
-//! Promises: an unusable file is rejected before anything is measured; invalid trials are never recorded; the exit code
+//! Guarantees: an unusable file is rejected before anything is measured; invalid trials are never recorded; the exit code
 //! is never 0 without a conclusion.
 
 use std::io::ErrorKind;

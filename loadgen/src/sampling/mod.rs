@@ -3,7 +3,7 @@
 //! [`Sampler`] uses its own threads, not the load's runtime. It finds local servers by their listening ports.
 //! [`bottleneck()`] turns the samples into one sentence.
 //!
-//! Promises: a run never fails because of sampling; missing data is absent, and explained once in the notes of the
+//! Guarantees: a run never fails because of sampling; missing data is absent, and explained once in the notes of the
 //! record. The sentence claims no more than the samples show. Sampled processes are not touched, and servers receive no
 //! requests except for their Prometheus page.
 

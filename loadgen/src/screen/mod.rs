@@ -1,6 +1,6 @@
 //! The live screen of a run, with a progress bar or plain lines where it is not available.
 //!
-//! Promises: a report costs the caller one small copy and one message, which is dropped if the drawing thread is
+//! Guarantees: a report costs the caller one small copy and one message, which is dropped if the drawing thread is
 //! behind. The thread draws at most four frames a second. The terminal is restored however the run ends, even by a
 //! panic or a signal. The screen is off where it would not be seen ([`DisplayMode::choose`]). All output goes to
 //! standard error, so results can be piped. The screen does not control the run: its stop key sends this process the

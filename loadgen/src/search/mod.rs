@@ -14,7 +14,7 @@
 //! Prior art: mutilate's `--search`, CockroachDB's `kvbench`, OpenSearch's `--redline-test`, the crate `cliff`; the
 //! shuffled order of a sweep is rpc-perf's.
 //!
-//! Promises: the result contains every probe. The number of probes is bounded ([`SearchConfig::probes_max`], and
+//! Guarantees: the result contains every probe. The number of probes is bounded ([`SearchConfig::probes_max`], and
 //! [`RECOVERY_TRIES_MAX`] after each failed probe), whatever the store does. The search is deterministic for the same
 //! probe results. Probes are run by a [`Prober`]; [`LoadProber`] is the one for real stores.
 

@@ -45,7 +45,7 @@ const LAST_LINES_TIMEOUT: Duration = Duration::from_secs(1);
 pub struct HostProcess {
     child: tokio::sync::Mutex<Child>,
     last_lines: Arc<Mutex<VecDeque<String>>>,
-    /// Reads standard error, until somebody has waited for its end.
+    /// Reads standard error, until its end was awaited.
     reader: tokio::sync::Mutex<Option<JoinHandle<()>>>,
 }
 

@@ -4,7 +4,7 @@
 //! ssh: { hosts: [db1, db2, db3] }            # named as in ~/.ssh/config
 //! ```
 //! ```yaml
-//! ssh:                                       # where etcd runs already
+//! ssh:                                       # an external cluster
 //!   hosts: [db1, db2, db3]
 //!   running: { restart: systemctl start etcd }
 //! ```
@@ -12,13 +12,13 @@
 //! containers: { image: debian:12 }           # Podman or Docker, whichever is installed
 //! ```
 //! ```yaml
-//! containers: { running: [db1, db2, db3] }   # where etcd runs already
+//! containers: { running: [db1, db2, db3] }   # an external cluster
 //! ```
 //! ```yaml
 //! kubernetes: { context: staging, namespace: chaos-test, image: debian:12 }
 //! ```
 //! ```yaml
-//! kubernetes:                                # where etcd runs already, in pods with this label
+//! kubernetes:                                # an external cluster, in pods with this label
 //!   { context: staging, namespace: shop, image: nicolaka/netshoot, running: app=etcd }
 //! ```
 //!
@@ -27,14 +27,14 @@
 //!
 //! [`connection`] is the way to an agent, and [`stdio`] its other end.
 //!
-//! To add a place, write a file like `containers.rs` with the fields in the file and a `PlaceKind`, declare it below,
+//! To add a place, write a file like `containers/mod.rs` with the fields in the file and a `PlaceKind`, declare it below,
 //! and add a line to `places!`.
 
 mod command;
 pub mod connection;
 mod containers;
+mod external;
 mod kubernetes;
-mod running;
 mod ssh;
 pub mod stdio;
 mod tls;
@@ -49,8 +49,8 @@ use tokio::process::Command;
 
 use crate::yaml::{Problem, parse_yaml, read_yaml};
 
+pub use self::external::{ExternalNodes, Restart};
 pub use self::kubernetes::{parse_image, parse_label};
-pub use self::running::{Restart, RunningNodes};
 pub use self::tls::NodeTls;
 use self::tls::Tls;
 
@@ -64,7 +64,7 @@ pub struct AgentProgram {
     pub name: &'static str,
     /// The arguments of an agent: plain words, which mean the same to every shell.
     pub arguments: &'static [&'static str],
-    /// Whether `--folder PATH` may follow, with the folder for its temporary files that the user has named.
+    /// Whether `--folder PATH` may follow, with the directory for its temporary files that the user has named.
     pub takes_folder: bool,
     /// Follows if the place knows that the owner of what runs there allows tests of it.
     pub consent: Option<&'static str>,
@@ -91,12 +91,12 @@ trait PlaceKind {
         None
     }
 
-    /// Set if the nodes run there already, because somebody else has started them.
-    fn running(&self) -> Option<RunningNodes> {
+    /// Set for an external cluster: what the key `running` says about its nodes.
+    fn running(&self) -> Option<ExternalNodes> {
         None
     }
 
-    /// What the file says about TLS between clients and those nodes.
+    /// What the file says about TLS between clients and external nodes.
     fn tls(&self) -> Option<&Tls> {
         None
     }
@@ -119,7 +119,7 @@ trait PlaceKind {
     }
 }
 
-/// Defines [`PlaceFile`] and everything else that depends on the list of places.
+/// Defines [`InventoryFile`] and everything else that depends on the list of places.
 macro_rules! places {
     ($($(#[$about:meta])* $name:ident in $module:ident,)*) => {
         $(use $module::$name;)*
@@ -127,38 +127,38 @@ macro_rules! places {
         /// The contents of the file.
         #[derive(Debug, Deserialize)]
         #[serde(rename_all = "kebab-case")]
-        enum PlaceFile {
+        enum InventoryFile {
             $($(#[$about])* $name($name),)*
         }
 
-        impl PlaceKind for PlaceFile {
+        impl PlaceKind for InventoryFile {
             fn problems(&self) -> Vec<Problem> {
                 match self {
-                    $(PlaceFile::$name(place) => place.problems(),)*
+                    $(InventoryFile::$name(place) => place.problems(),)*
                 }
             }
 
             fn hosts(&self) -> Option<usize> {
                 match self {
-                    $(PlaceFile::$name(place) => place.hosts(),)*
+                    $(InventoryFile::$name(place) => place.hosts(),)*
                 }
             }
 
-            fn running(&self) -> Option<RunningNodes> {
+            fn running(&self) -> Option<ExternalNodes> {
                 match self {
-                    $(PlaceFile::$name(place) => place.running(),)*
+                    $(InventoryFile::$name(place) => place.running(),)*
                 }
             }
 
             fn tls(&self) -> Option<&Tls> {
                 match self {
-                    $(PlaceFile::$name(place) => place.tls(),)*
+                    $(InventoryFile::$name(place) => place.tls(),)*
                 }
             }
 
             fn preview(&self, hosts: usize) -> Preview {
                 match self {
-                    $(PlaceFile::$name(place) => place.preview(hosts),)*
+                    $(InventoryFile::$name(place) => place.preview(hosts),)*
                 }
             }
 
@@ -169,13 +169,13 @@ macro_rules! places {
                 tell: Tell<'_>,
             ) -> Result<Vec<HostPipe>, PlaceError> {
                 match self {
-                    $(PlaceFile::$name(place) => place.prepare(program, hosts, tell).await,)*
+                    $(InventoryFile::$name(place) => place.prepare(program, hosts, tell).await,)*
                 }
             }
 
             fn system(&self, host: &str) -> HostSystem {
                 match self {
-                    $(PlaceFile::$name(place) => place.system(host),)*
+                    $(InventoryFile::$name(place) => place.system(host),)*
                 }
             }
         }
@@ -191,10 +191,10 @@ places! {
     Kubernetes in kubernetes,
 }
 
-/// Where agents run, each on a host of its own.
+/// The contents of the file given with `--on`: the hosts on which agents run, one on each.
 #[derive(Debug)]
-pub struct Place {
-    file: PlaceFile,
+pub struct Inventory {
+    file: InventoryFile,
     text: String,
     tls: Option<NodeTls>,
 }
@@ -218,20 +218,20 @@ pub struct Preview {
     pub steps: Vec<String>,
 }
 
-impl Place {
+impl Inventory {
     /// Reads and checks a file.
-    pub fn load(path: &Path) -> Result<Place, PlaceError> {
+    pub fn load(path: &Path) -> Result<Inventory, PlaceError> {
         let file = path.display().to_string();
-        match read_yaml(path, |text| Place::parse(&file, text)) {
+        match read_yaml(path, |text| Inventory::parse(&file, text)) {
             Ok(parsed) => parsed,
             Err(source) => Err(PlaceError::Unreadable { file, source }),
         }
     }
 
     /// Parses and checks the text of a file, and reads the certificates that it names; `file` is its path.
-    pub fn parse(file: &str, text: &str) -> Result<Place, PlaceError> {
+    pub fn parse(file: &str, text: &str) -> Result<Inventory, PlaceError> {
         let text = text.to_owned();
-        let problems = match parse_yaml::<PlaceFile>(&text) {
+        let problems = match parse_yaml::<InventoryFile>(&text) {
             Ok(parsed) => {
                 let mut problems = parsed.problems();
                 let folder = Path::new(file).parent().unwrap_or(Path::new(""));
@@ -241,7 +241,7 @@ impl Place {
                     None
                 });
                 if problems.is_empty() {
-                    return Ok(Place {
+                    return Ok(Inventory {
                         file: parsed,
                         text,
                         tls,
@@ -260,12 +260,12 @@ impl Place {
         &self.text
     }
 
-    /// Set if the nodes run there already, because somebody else has started them.
-    pub fn running(&self) -> Option<RunningNodes> {
+    /// Set for an external cluster: what the key `running` says about its nodes.
+    pub fn running(&self) -> Option<ExternalNodes> {
         self.file.running()
     }
 
-    /// How clients connect to those nodes, if they accept only TLS.
+    /// How clients connect to external nodes, if they accept only TLS.
     pub fn tls(&self) -> Option<&NodeTls> {
         self.tls.as_ref()
     }
@@ -424,7 +424,7 @@ mod tests {
                 "allowed: podman, docker",
             ),
         ] {
-            let error = Place::parse("lab.yaml", text).unwrap_err().to_string();
+            let error = Inventory::parse("lab.yaml", text).unwrap_err().to_string();
             assert!(error.contains(expected), "{text}{error}");
             assert!(
                 error.starts_with("error: ") && error.contains("┌ lab.yaml"),
@@ -436,7 +436,7 @@ mod tests {
     #[test]
     fn each_error_is_labelled_once() {
         let text = "ssh: { hosts: [db1], running: { ports: [0, 1, 1] } }";
-        let error = Place::parse("lab.yaml", text).unwrap_err();
+        let error = Inventory::parse("lab.yaml", text).unwrap_err();
         let shown = error.to_string();
         assert_eq!(shown, format!("error: {}", without_severity(&error)));
         assert!(
@@ -450,17 +450,17 @@ mod tests {
     fn a_file_may_come_from_any_editor() {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("lab.yaml");
-        let error = Place::load(&path).unwrap_err().to_string();
+        let error = Inventory::load(&path).unwrap_err().to_string();
         assert!(
             error.starts_with("error: cannot read ") && error.contains("lab.yaml"),
             "{error}"
         );
         // As saved by an editor on Windows, and copied from a web page.
         std::fs::write(&path, "\u{feff}ssh:\r\n\u{a0}\u{a0}hosts: [db1]\r\n").unwrap();
-        let place = Place::load(&path).unwrap();
+        let place = Inventory::load(&path).unwrap();
         assert_eq!(place.hosts(), Some(1));
         // The copy in the record.
         std::fs::write(&path, place.text()).unwrap();
-        assert_eq!(Place::load(&path).unwrap().text(), place.text());
+        assert_eq!(Inventory::load(&path).unwrap().text(), place.text());
     }
 }

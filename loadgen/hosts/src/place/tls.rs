@@ -1,4 +1,4 @@
-//! TLS between clients and nodes that run already, because somebody else has started them.
+//! TLS between clients and the nodes of an external cluster.
 
 use std::path::Path;
 
@@ -7,16 +7,16 @@ use serde::Deserialize;
 
 use crate::security::client::{Security, SecurityFiles};
 use crate::security::wire::WireSecurityError;
-use crate::yaml::{Place, Placed, Problem};
+use crate::yaml::{Location, Problem, Spanned};
 
-/// What the file says about it: `tls`. Relative paths start at the folder of the file.
+/// What the file says about it: `tls`. Relative paths start at the directory of the file.
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct Tls {
-    ca: Placed<String>,
-    cert: Option<Placed<String>>,
-    key: Option<Placed<String>>,
-    server_name: Option<Placed<String>>,
+    ca: Spanned<String>,
+    cert: Option<Spanned<String>>,
+    key: Option<Spanned<String>>,
+    server_name: Option<Spanned<String>>,
 }
 
 /// How clients connect to nodes that accept only TLS.
@@ -30,7 +30,7 @@ pub struct NodeTls {
 
 impl Tls {
     /// Where the file mentions it.
-    pub(super) fn place(&self) -> Option<Place> {
+    pub(super) fn place(&self) -> Option<Location> {
         self.ca.place()
     }
 
@@ -51,7 +51,7 @@ impl Tls {
             let problem = Problem::error(alone.place(), "`cert` and `key` need each other");
             return Err(problem.note("name both files of the client certificate, or none"));
         }
-        let path = |file: &Placed<String>| folder.join(&file.value);
+        let path = |file: &Spanned<String>| folder.join(&file.value);
         let files = SecurityFiles {
             ca: Some(path(&self.ca)),
             certificate: self.cert.as_ref().map(path),
@@ -76,13 +76,13 @@ impl Tls {
         };
         let problem = Problem::error(wrong.unwrap_or(&self.ca).place(), error.to_string());
         problem.note(
-            "relative paths start at the folder of this file; `chaos replay` uses a copy of it elsewhere, unless --on \
+            "relative paths start at the directory of this file; `chaos replay` uses a copy of it elsewhere, unless --on \
              names this one",
         )
     }
 }
 
-fn parse_name(name: &Placed<String>) -> Result<ServerName<'static>, Problem> {
+fn parse_name(name: &Spanned<String>) -> Result<ServerName<'static>, Problem> {
     ServerName::try_from(name.value.clone()).map_err(|_| {
         let message = format!("`{}` is neither the name of a host nor an address", name.value);
         Problem::error(name.place(), message).note("name one that is in the certificates of all nodes")
@@ -97,8 +97,8 @@ mod tests {
 
     use crate::place;
 
-    /// Parses a file in a folder with a certificate, `node.pem`, its key, and the key of another one.
-    fn parse(text: &str) -> Result<place::Place, String> {
+    /// Parses a file in a directory with a certificate, `node.pem`, its key, and the key of another one.
+    fn parse(text: &str) -> Result<place::Inventory, String> {
         let folder = tempfile::tempdir().unwrap();
         let issue = || rcgen::generate_simple_self_signed(["db1".to_owned()]).unwrap();
         let (node, other) = (issue(), issue());
@@ -107,7 +107,7 @@ mod tests {
         fs::write(folder.path().join("other.key"), other.signing_key.serialize_pem()).unwrap();
         let file = folder.path().join("lab.yaml");
         fs::write(&file, text).unwrap();
-        place::Place::load(&file).map_err(|error| error.to_string())
+        place::Inventory::load(&file).map_err(|error| error.to_string())
     }
 
     #[test]

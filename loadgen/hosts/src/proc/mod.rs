@@ -48,7 +48,7 @@ impl Reader {
 pub struct ProcessStat {
     /// `T` for a process that was stopped by a signal.
     pub state: char,
-    /// The id of the process that has started it.
+    /// The PID of its parent.
     pub parent: i32,
     /// Its process group.
     pub group: i32,
@@ -62,7 +62,7 @@ pub struct ProcessStat {
     /// In nanoseconds, with a resolution of 10 ms.
     #[doc(hidden)]
     pub cpu_system: u64,
-    /// Major faults, user time and system time of the children that have ended and were waited for.
+    /// Major faults, user time and system time of the children that it has reaped.
     ended_children: [u64; 3],
     #[doc(hidden)]
     pub threads: u32,
@@ -71,18 +71,18 @@ pub struct ProcessStat {
 }
 
 impl ProcessStat {
-    /// Nothing if there is no such process, or only its exit status is left.
+    /// `None` if there is no such process, or it is a zombie.
     pub fn of(pid: i32) -> Option<ProcessStat> {
         ProcessStat::read(pid).filter(|stat| !stat.has_ended())
     }
 
-    /// Also of a process that has ended and was not waited for.
+    /// Also of a zombie.
     pub fn read(pid: i32) -> Option<ProcessStat> {
         let mut reader = Reader::default();
         ProcessStat::parse(reader.read(format_args!("/proc/{pid}/stat")).ok()?)
     }
 
-    /// Whether only its exit status is left, for which its parent has not asked.
+    /// Whether it is a zombie.
     #[doc(hidden)]
     pub fn has_ended(&self) -> bool {
         matches!(self.state, 'Z' | 'X' | 'x')
@@ -118,7 +118,7 @@ impl ProcessStat {
         })
     }
 
-    /// Adds the usage of the children that have ended and were waited for.
+    /// Adds the usage of the children that it has reaped.
     fn with_ended_children(self) -> ProcessStat {
         let [major_faults, cpu_user, cpu_system] = self.ended_children;
         ProcessStat {
@@ -131,7 +131,7 @@ impl ProcessStat {
     }
 }
 
-/// The ids of all processes. The first one of the machine comes last, because everything descends from it.
+/// The PIDs of all processes. PID 1 comes last, because everything descends from it.
 pub fn all_processes() -> Vec<i32> {
     let entries = fs::read_dir("/proc").into_iter().flatten().flatten();
     let pids = entries.filter_map(|entry| entry.file_name().to_str()?.parse().ok());

@@ -1,7 +1,7 @@
-//! Finds and kills what nodes have started and left behind.
+//! Finds and kills the orphans of nodes.
 //!
 //! A process inherits the environment and the group of the one that started it. Programs may change either of them, but
-//! hardly both. The groups are written down, because their first processes may be gone.
+//! hardly both. The groups are recorded in a file, because their leaders may be gone.
 
 use std::fs::{self, OpenOptions};
 use std::io::{self, Write as _};
@@ -14,9 +14,9 @@ use tokio::time::{Instant, sleep};
 
 use crate::proc::{ProcessStat, all_processes};
 
-/// Environment variable of every node and its child processes: the absolute path of the cluster's folder.
+/// Environment variable of every node and its child processes: the absolute path of the cluster's directory.
 pub const NODES_VARIABLE: &str = "WHITEWATER_NODES";
-/// In the folder of all nodes, as long as they may have left something.
+/// In the directory of all nodes, as long as they may have left something.
 const FILE: &str = "groups";
 /// Time for killed processes to disappear.
 const KILL_TIMEOUT: Duration = Duration::from_secs(5);
@@ -28,15 +28,15 @@ pub struct ProcessGroups(Vec<Group>);
 
 #[derive(Debug)]
 struct Group {
-    /// That of its first process.
+    /// The PID of its leader.
     id: i32,
     session: i32,
-    /// When its first process was started.
+    /// When its leader was started.
     started: u64,
 }
 
 impl ProcessGroups {
-    /// Adds the group of a process that was just started as the first of one.
+    /// Adds the group of a process that was just started as its leader.
     pub fn add(nodes: &Path, pid: i32) -> io::Result<()> {
         let Some(stat) = ProcessStat::of(pid) else {
             return Ok(());
@@ -48,8 +48,8 @@ impl ProcessGroups {
         file.write_all(format!("{pid} {} {}\n", stat.session, stat.started).as_bytes())
     }
 
-    /// Kills the nodes below this folder and everything that they have started, and waits until it is gone. Returns
-    /// the ids of all processes that were killed, or that of one that is still there. The path must be absolute and
+    /// Kills the nodes below this directory and everything that they have started, and waits until it is gone. Returns
+    /// the PIDs that it killed. Fails with the PID of a survivor. The path must be absolute and
     /// without symbolic links.
     pub async fn kill_all(nodes: &Path) -> Result<Vec<i32>, i32> {
         let deadline = Instant::now() + KILL_TIMEOUT;
@@ -78,7 +78,7 @@ impl ProcessGroups {
         }
     }
 
-    /// Those that were written down in this folder.
+    /// Those that were recorded in this directory.
     fn of(nodes: &Path) -> ProcessGroups {
         let text = fs::read_to_string(nodes.join(FILE)).unwrap_or_default();
         let groups = text.lines().filter_map(|line| {
@@ -105,7 +105,7 @@ impl ProcessGroups {
     }
 }
 
-/// The nodes below this folder, and what they have started.
+/// The nodes below this directory, and what they have started.
 fn processes_of(nodes: &Path) -> Vec<i32> {
     let variable = format!("{NODES_VARIABLE}={}", nodes.display());
     let groups = ProcessGroups::of(nodes);

@@ -2,7 +2,7 @@
 //!
 //! [`Child`] starts, signals and reaps them, for `loadgen` and `chaos` alike. A node is started through the hidden commands `node-exec`
 //! or `node-group` of the running executable, so that the kernel kills it when its parent ends.
-//! [`ProcessGroups`] finds what it has left behind.
+//! [`ProcessGroups`] finds its orphans.
 
 mod child;
 mod exit;

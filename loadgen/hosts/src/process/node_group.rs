@@ -48,7 +48,7 @@ pub fn group(args: &GroupArgs) -> ExitCode {
 
 async fn run(args: &GroupArgs) -> io::Result<ExitCode> {
     end_with(args.parent)?;
-    // Processes that a program leaves behind stay below this one, so that they can be found.
+    // Orphans become children of this process, so that they can be found.
     set_child_subreaper(true)?;
     let mut terminate = signal(SignalKind::terminate())?;
     let mut programs = Vec::new();
@@ -87,8 +87,8 @@ fn start(program: &str) -> io::Result<Child> {
     command.args(arguments).spawn()
 }
 
-/// Waits for all processes below this one, and returns how the `programs` end. Also processes that a program has left behind must be
-/// waited for: as long as they are not, they seem to exist, and Patroni waits in vain for the end of its PostgreSQL.
+/// Reaps all children, and returns how the `programs` end. Orphans must be reaped too:
+/// a zombie seems to exist, and Patroni waits in vain for the end of its PostgreSQL.
 fn reap(programs: Vec<Pid>) -> UnboundedReceiver<WaitStatus> {
     let (sender, ends) = unbounded_channel();
     std::thread::spawn(move || {
@@ -107,7 +107,7 @@ fn reap(programs: Vec<Pid>) -> UnboundedReceiver<WaitStatus> {
     ends
 }
 
-/// Ends also what a program has left behind, such as the PostgreSQL of a Patroni that has crashed, or was stopped during its start.
+/// Also kills orphans, such as the PostgreSQL of a Patroni that has crashed, or was stopped during its start.
 fn kill_children() {
     for child in process_tree(std::process::id().cast_signed()).into_iter().skip(1) {
         // An error means that it has just ended.

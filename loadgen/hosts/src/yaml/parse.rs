@@ -7,7 +7,7 @@ use reports::text_file;
 use serde::de::DeserializeOwned;
 use serde_saphyr::Error as YamlError;
 
-use super::{Place, Problem, nearest};
+use super::{Location, Problem, nearest};
 
 const NO_BREAK_SPACE: char = '\u{a0}';
 
@@ -29,31 +29,34 @@ pub fn parse_yaml<T: DeserializeOwned>(text: &str) -> Result<T, Problem> {
 
 /// Converts an error of the YAML library.
 fn problem(error: &YamlError, text: &str) -> Problem {
-    let place = error.location().and_then(Place::of);
+    let location = error.location().and_then(Location::of);
     match error.without_snippet() {
         YamlError::SerdeUnknownField { field, expected, .. } => {
-            unknown_word(place, format!("unknown field `{field}`"), field, expected)
+            unknown_word(location, format!("unknown field `{field}`"), field, expected)
         }
         YamlError::SerdeUnknownVariant {
             variant, expected, ..
         } => {
             let message = format!("`{variant}` is unknown");
-            unknown_word(locate_value(place, variant, text), message, variant, expected)
+            unknown_word(locate_value(location, variant, text), message, variant, expected)
         }
         YamlError::SerdeMissingField { field, .. } => {
-            let place = place.map(|place| Place { length: 0, ..place });
-            Problem::error(place, format!("missing field `{field}`"))
+            let location = location.map(|location| Location {
+                length: 0,
+                ..location
+            });
+            Problem::error(location, format!("missing field `{field}`"))
         }
         YamlError::DuplicateMappingKey { key, .. } => {
-            let key = key.clone().unwrap_or_else(|| text_at(place, text));
-            Problem::error(place, format!("`{key}` is given twice"))
+            let key = key.clone().unwrap_or_else(|| text_at(location, text));
+            Problem::error(location, format!("`{key}` is given twice"))
         }
         YamlError::SerdeInvalidType {
             unexpected, expected, ..
         }
         | YamlError::SerdeInvalidValue {
             unexpected, expected, ..
-        } => Problem::error(place, format!("found {unexpected}, expected {expected}")),
+        } => Problem::error(location, format!("found {unexpected}, expected {expected}")),
         YamlError::InvalidScalar { ty, .. } => {
             let expected = match *ty {
                 "bool" => "true or false",
@@ -61,17 +64,17 @@ fn problem(error: &YamlError, text: &str) -> Problem {
                 ty => ty,
             };
             Problem::error(
-                place,
-                format!("found `{}`, expected {expected}", text_at(place, text)),
+                location,
+                format!("found `{}`, expected {expected}", text_at(location, text)),
             )
         }
         YamlError::Unexpected {
             expected: "mapping start",
             ..
-        } => Problem::error(place, "expected `field: value` pairs here")
+        } => Problem::error(location, "expected `field: value` pairs here")
             .note("indent them further than the line they belong to, or write { field: value, … }"),
         YamlError::ExpectedMappingEndAfterEnumVariantValue { .. } => {
-            Problem::error(place, "only one entry is possible here")
+            Problem::error(location, "only one entry is possible here")
         }
         other => {
             let message = other.render_with_formatter(&serde_saphyr::UserMessageFormatter);
@@ -80,30 +83,39 @@ fn problem(error: &YamlError, text: &str) -> Problem {
                 Some(end) => message[..end].trim_end_matches([' ', ':', ',']).to_owned(),
                 None => message,
             };
-            Problem::error(place, message)
+            Problem::error(location, message)
         }
     }
 }
 
-fn unknown_word(place: Option<Place>, message: String, found: &str, allowed: &[&'static str]) -> Problem {
-    let problem = Problem::error(place, message).note(format!("allowed: {}", allowed.join(", ")));
+fn unknown_word(
+    location: Option<Location>,
+    message: String,
+    found: &str,
+    allowed: &[&'static str],
+) -> Problem {
+    let problem = Problem::error(location, message).note(format!("allowed: {}", allowed.join(", ")));
     match nearest(found, allowed.iter().copied()) {
         Some(meant) => problem.hint(format!("did you mean `{meant}`?")),
         None => problem,
     }
 }
 
-fn line_of(place: Place, text: &str) -> &str {
-    text.lines().nth(place.line.saturating_sub(1)).unwrap_or_default()
+fn line_of(location: Location, text: &str) -> &str {
+    text.lines()
+        .nth(location.line.saturating_sub(1))
+        .unwrap_or_default()
 }
 
 /// The text at a location.
-fn text_at(place: Option<Place>, text: &str) -> String {
-    let Some(place) = place else {
+fn text_at(location: Option<Location>, text: &str) -> String {
+    let Some(location) = location else {
         return String::from("a value");
     };
-    let rest = line_of(place, text).chars().skip(place.column.saturating_sub(1));
-    match place.length {
+    let rest = line_of(location, text)
+        .chars()
+        .skip(location.column.saturating_sub(1));
+    match location.length {
         0 => rest.take_while(|c| c.is_alphanumeric() || *c == '_').collect(),
         length => rest.take(length).collect(),
     }
@@ -111,19 +123,19 @@ fn text_at(place: Option<Place>, text: &str) -> String {
 
 /// Moves from a key to its value, if that is on the same line: for some values the YAML library reports the location of
 /// the key.
-fn locate_value(place: Option<Place>, value: &str, text: &str) -> Option<Place> {
-    let place = place?;
-    let rest: String = line_of(place, text)
+fn locate_value(location: Option<Location>, value: &str, text: &str) -> Option<Location> {
+    let location = location?;
+    let rest: String = line_of(location, text)
         .chars()
-        .skip(place.column.saturating_sub(1))
+        .skip(location.column.saturating_sub(1))
         .collect();
     let Some(bytes) = rest.find(value) else {
-        return Some(place);
+        return Some(location);
     };
-    let column = place.column + rest[..bytes].chars().count();
-    Some(Place {
+    let column = location.column + rest[..bytes].chars().count();
+    Some(Location {
         column,
         length: value.chars().count(),
-        ..place
+        ..location
     })
 }

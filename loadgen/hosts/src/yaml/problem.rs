@@ -1,6 +1,6 @@
 //! Problems in YAML files, rendered with the offending line.
 
-use super::Place;
+use super::Location;
 
 /// An error or a warning about a file.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -8,14 +8,14 @@ pub struct Problem {
     /// Whether it is an error or a warning.
     pub severity: Severity,
     /// Its location; `None` if it concerns something missing from the file.
-    pub place: Option<Place>,
+    pub place: Option<Location>,
     /// What is wrong, as a lower-case fragment.
     pub message: String,
     /// A suggestion, shown after the carets.
     pub hint: Option<String>,
     /// Further lines: allowed values, or what to do.
     pub notes: Vec<String>,
-    /// Whether the only cause is that the store lacks a feature.
+    /// Whether the only cause is that the store does not support a feature.
     pub is_lack: bool,
 }
 
@@ -30,7 +30,7 @@ pub enum Severity {
 
 impl Problem {
     /// An error at this location.
-    pub fn error(place: Option<Place>, message: impl Into<String>) -> Self {
+    pub fn error(place: Option<Location>, message: impl Into<String>) -> Self {
         Self {
             severity: Severity::Error,
             place,
@@ -42,7 +42,7 @@ impl Problem {
     }
 
     /// A warning at this location.
-    pub fn warning(place: Option<Place>, message: impl Into<String>) -> Self {
+    pub fn warning(place: Option<Location>, message: impl Into<String>) -> Self {
         Self {
             severity: Severity::Warning,
             ..Self::error(place, message)

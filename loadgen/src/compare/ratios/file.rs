@@ -81,11 +81,11 @@ impl Ratios {
     }
 
     /// Checks that [`Ratios::write`] could write to `path`, without leaving anything behind. Fails if another kind of
-    /// file is there, or if the folder is not writable.
+    /// file is there, or if the directory is not writable.
     pub fn check_writable(path: &Path) -> Result<(), RatiosError> {
         check_replaceable(path)?;
         let folder = folder(path);
-        // Missing folders are created when there is something to write.
+        // Missing directories are created when there is something to write.
         let existing = folder
             .ancestors()
             .map(or_current_dir)
@@ -96,7 +96,7 @@ impl Ratios {
         made.map(drop).map_err(write_error(path))
     }
 
-    /// Writes the ratios atomically, replacing older ones. Creates the folder if it is missing.
+    /// Writes the ratios atomically, replacing older ones. Creates the directory if it is missing.
     pub fn write(&self, path: &Path) -> Result<(), RatiosError> {
         check_replaceable(path)?;
         // Write through a symbolic link instead of replacing it.
@@ -129,7 +129,7 @@ fn write_error(path: &Path) -> impl FnOnce(io::Error) -> RatiosError {
     |source| RatiosError::Write { path, source }
 }
 
-/// The folder of the file, which may not exist yet.
+/// The directory of the file, which may not exist yet.
 fn folder(path: &Path) -> PathBuf {
     let path = path.canonicalize().unwrap_or_else(|_| path.to_owned());
     or_current_dir(path.parent().unwrap_or(&path)).to_owned()
@@ -151,12 +151,12 @@ fn check_replaceable(path: &Path) -> Result<(), RatiosError> {
         })
     };
     match fs::metadata(path) {
-        Ok(found) if found.is_dir() => return occupied("it is a folder"),
+        Ok(found) if found.is_dir() => return occupied("it is a directory"),
         Ok(found) if !found.is_file() => return occupied("it is not a regular file"),
         Ok(_) => {}
         Err(error) if error.kind() == ErrorKind::NotFound => {
             return match path.as_os_str().as_encoded_bytes().ends_with(b"/") {
-                true => occupied("a path that ends with / is a folder"),
+                true => occupied("a path that ends with / is a directory"),
                 false => Ok(()),
             };
         }

@@ -343,8 +343,8 @@ fn only_recorded_ratios_are_overwritten_and_atomically() {
             assert!(message.contains(reason), "{reason}: {message}");
         }
     };
-    refused(root, "it is a folder");
-    refused(&root.join("new/"), "is a folder");
+    refused(root, "it is a directory");
+    refused(&root.join("new/"), "is a directory");
     refused(Path::new("/dev/null"), "not a regular file");
     let other = root.join("Cargo.toml");
     for text in ["[package]\n", "", "{\"schema\": \"other\"}"] {
@@ -352,11 +352,11 @@ fn only_recorded_ratios_are_overwritten_and_atomically() {
         refused(&other, "does not contain recorded ratios");
         assert_eq!(std::fs::read_to_string(&other).unwrap(), text);
     }
-    // A file in the place of a folder.
+    // A file in the place of a directory.
     refused(&other.join("puts.json"), "cannot write");
     refused(&other.join("deeper/puts.json"), "cannot write");
 
-    // Checking creates nothing, not even the folder.
+    // Checking creates nothing, not even the directory.
     let path = root.join("kept/here/puts.json");
     Ratios::check_writable(&path).unwrap();
     assert!(!root.join("kept").exists());

@@ -1,4 +1,4 @@
-//! Containers on this machine, one for each agent: new ones, or those in which nodes run already (`running`).
+//! Containers on this machine, one for each agent: new ones, or those of an external cluster (`running`).
 //!
 //! New ones need a network on which they reach each other. Podman has one by default only for root; others create
 //! one with `podman network create lab`, and add `options: [--network, lab]`.
@@ -14,32 +14,32 @@ use serde::Deserialize;
 use tokio::process::Command;
 
 use super::command::{failed, run};
-use super::running::{needless, port_problems};
+use super::external::{needless, port_problems};
 use super::{
-    AgentProgram, HostPipe, PlaceError, PlaceKind, Preview, Restart, RunningNodes, Tell, Tls, new_group_name,
-    node_name,
+    AgentProgram, ExternalNodes, HostPipe, PlaceError, PlaceKind, Preview, Restart, Tell, Tls,
+    new_group_name, node_name,
 };
 use crate::process::find_program;
-use crate::yaml::{Placed, Problem};
+use crate::yaml::{Problem, Spanned};
 
-/// See [`PlaceFile::Containers`](super::PlaceFile::Containers).
+/// See [`InventoryFile::Containers`](super::InventoryFile::Containers).
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct Containers {
-    /// For new containers; empty if others run already. For nodes, it has to contain the store, unless that is `raft`.
+    /// For new containers; empty for an external cluster. For nodes, it has to contain the store, unless that is `raft`.
     #[serde(default)]
-    image: Placed<String>,
-    /// Containers in which nodes run already, because somebody else has started them.
-    running: Option<Placed<Vec<Placed<String>>>>,
+    image: Spanned<String>,
+    /// The containers of an external cluster.
+    running: Option<Spanned<Vec<Spanned<String>>>>,
     /// The ports of each of these nodes, if they are not the usual ones of the store.
-    ports: Option<Placed<Vec<Placed<u16>>>>,
+    ports: Option<Spanned<Vec<Spanned<u16>>>>,
     /// Given if their clients need TLS.
     tls: Option<Tls>,
     /// By default, the first that is installed.
     engine: Option<ContainerEngine>,
     /// Arguments for `podman run` or `docker run`.
     #[serde(default)]
-    options: Placed<Vec<String>>,
+    options: Spanned<Vec<String>>,
     /// Set once this program has run in a container.
     #[serde(skip)]
     has_run: OnceLock<()>,
@@ -56,13 +56,13 @@ impl PlaceKind for Containers {
     fn problems(&self) -> Vec<Problem> {
         let ports = self.ports.as_ref();
         let Some(running) = &self.running else {
-            let ports = needless("ports", ports.and_then(Placed::place), "new containers");
+            let ports = needless("ports", ports.and_then(Spanned::place), "new containers");
             let tls = needless("tls", self.tls.as_ref().and_then(Tls::place), "new containers");
             return self.image_problem().into_iter().chain(ports).chain(tls).collect();
         };
         let mut problems = running::problems(running);
         problems.extend(port_problems(ports.map(|ports| ports.as_slice())));
-        let others = "containers that run already";
+        let others = "the containers of an external cluster";
         problems.extend(needless("image", self.image.place(), others));
         problems.extend(needless("options", self.options.place(), others));
         problems
@@ -72,9 +72,9 @@ impl PlaceKind for Containers {
         self.running.as_ref().map(|containers| containers.len())
     }
 
-    fn running(&self) -> Option<RunningNodes> {
+    fn running(&self) -> Option<ExternalNodes> {
         let ports = self.ports.as_ref().map(|ports| ports.as_slice());
-        let nodes = |_| RunningNodes::new(Restart::InNewNetwork, ports);
+        let nodes = |_| ExternalNodes::new(Restart::InNewNetwork, ports);
         self.running.as_ref().map(nodes)
     }
 
@@ -146,7 +146,7 @@ impl Containers {
     fn image_problem(&self) -> Option<Problem> {
         let (image, place) = (&self.image.value, self.image.place());
         if place.is_none() {
-            let note = "name the image of new containers, or those in which the nodes run already";
+            let note = "name the image of new containers, or the containers of an external cluster";
             return Some(Problem::error(None, "neither `image` nor `running` is given").note(note));
         }
         let is_name = !image.is_empty() && !image.starts_with('-');
@@ -224,13 +224,13 @@ impl ContainerEngine {
 mod tests {
     #![allow(clippy::unwrap_used)]
 
-    use super::super::{Place, PlaceFile};
+    use super::super::{Inventory, InventoryFile};
     use super::*;
 
     #[test]
     fn a_container_runs_this_program() {
         let text = "containers: { image: debian:12, engine: docker, options: [--network, lab] }";
-        let PlaceFile::Containers(containers) = Place::parse("lab.yaml", text).unwrap().file else {
+        let InventoryFile::Containers(containers) = Inventory::parse("lab.yaml", text).unwrap().file else {
             panic!("another place")
         };
         let file = Path::new("/target/release/chaos");
@@ -247,7 +247,7 @@ mod tests {
 
     #[test]
     fn an_argument_is_no_image() {
-        let error = Place::parse("lab.yaml", "containers: { image: --privileged }").unwrap_err();
+        let error = Inventory::parse("lab.yaml", "containers: { image: --privileged }").unwrap_err();
         let expected = "`--privileged` is not the name of an image";
         assert!(error.to_string().contains(expected), "{error}");
     }

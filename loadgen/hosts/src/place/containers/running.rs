@@ -1,4 +1,4 @@
-//! Containers that run already, because somebody else has started them.
+//! The containers of an external cluster.
 //!
 //! The agent of such a container runs on this machine, but in the network of the container. There it finds the ports of the
 //! store, and everything else is that of this machine: the process of the store, `nft`, and a shell.
@@ -12,7 +12,7 @@ use tokio::process::Command;
 use crate::place::command::{last_lines, run};
 use crate::place::{AgentProgram, HostPipe, PlaceError};
 use crate::process::own_uid;
-use crate::yaml::{Placed, Problem};
+use crate::yaml::{Problem, Spanned};
 
 /// What the container engine prints about a container: its state, the id of its first process, and the label with which its
 /// owner allows tests.
@@ -23,7 +23,7 @@ const CONSENT: &str = "allowed";
 const RUNNING: &str = "running";
 
 /// Mistakes in the names.
-pub(super) fn problems(containers: &Placed<Vec<Placed<String>>>) -> Vec<Problem> {
+pub(super) fn problems(containers: &Spanned<Vec<Spanned<String>>>) -> Vec<Problem> {
     let mut problems = Vec::new();
     if containers.is_empty() {
         let problem = Problem::error(containers.place(), "no containers");
@@ -48,7 +48,7 @@ pub(super) fn problems(containers: &Placed<Vec<Placed<String>>>) -> Vec<Problem>
 /// tests.
 pub(super) async fn join(
     engine: &str,
-    containers: &[Placed<String>],
+    containers: &[Spanned<String>],
     program: AgentProgram,
 ) -> Result<Vec<HostPipe>, PlaceError> {
     let file = std::env::current_exe().map_err(PlaceError::OwnProgram)?;
@@ -65,7 +65,7 @@ pub(super) async fn join(
     match is_root {
         true => Ok(pipes),
         false => Err(PlaceError::Refused(format!(
-            "only root can enter the networks of containers that run already; run `{}` as root",
+            "only root can enter the networks of the containers of an external cluster; run `{}` as root",
             program.name
         ))),
     }
@@ -125,11 +125,11 @@ mod tests {
     #![allow(clippy::unwrap_used)]
 
     use super::*;
-    use crate::place::{Place, Restart};
+    use crate::place::{Inventory, Restart};
 
-    fn parse(fields: &str) -> Result<Place, String> {
+    fn parse(fields: &str) -> Result<Inventory, String> {
         let text = format!("containers:\n  {fields}\n");
-        Place::parse("box.yaml", &text).map_err(|error| error.to_string())
+        Inventory::parse("box.yaml", &text).map_err(|error| error.to_string())
     }
 
     #[test]

@@ -1,4 +1,4 @@
-//! Pods of a Kubernetes cluster, one for each agent: new ones, which Jobs start, or those in which nodes run already (`running`).
+//! Pods of a Kubernetes cluster, one for each agent: new ones, which Jobs start, or those of an external cluster (`running`).
 //!
 //! Everything goes through `kubectl`, with the login of the user. Each agent has a container of its own, which is created first, and gets a
 //! copy of this program. `kubectl exec` then starts the agent: unlike the output of the first program of a container, what it carries is not
@@ -25,9 +25,9 @@ use tokio::time::{Instant, sleep};
 use self::pod::{NotRunning, Outlook};
 use self::pods::Pods;
 use super::command::{failed, last_lines, run};
-use super::running::{needless, port_problems};
-use super::{AgentProgram, HostPipe, PlaceError, PlaceKind, Preview, Restart, RunningNodes, Tell, Tls};
-use crate::yaml::{Placed, Problem};
+use super::external::{needless, port_problems};
+use super::{AgentProgram, ExternalNodes, HostPipe, PlaceError, PlaceKind, Preview, Restart, Tell, Tls};
+use crate::yaml::{Problem, Spanned};
 
 pub use self::names::{parse_image, parse_label};
 
@@ -44,25 +44,25 @@ const POLL_INTERVAL: Duration = Duration::from_millis(500);
 /// What an image has to contain.
 const TOOLS: &str = "`sh`, `cat`, `chmod`, `sleep` and `wc`";
 
-/// See [`PlaceFile::Kubernetes`](super::PlaceFile::Kubernetes).
+/// See [`InventoryFile::Kubernetes`](super::InventoryFile::Kubernetes).
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct Kubernetes {
     /// The cluster and the login, by their name in the configuration of `kubectl`.
-    context: Placed<String>,
+    context: Spanned<String>,
     /// For new pods, its owner has to allow tests in it.
-    namespace: Placed<String>,
+    namespace: Spanned<String>,
     /// For the containers of the agents. It has to contain a shell. For new nodes, also the store, unless that is `raft`, and beside nodes
-    /// that run already, `nft`.
-    image: Placed<String>,
+    /// of an external cluster, `nft`.
+    image: Spanned<String>,
     /// The number of the user as whom the agents run in new pods.
     #[serde(default = "usual_user")]
-    user: Placed<u32>,
-    /// Selects pods by their labels, in which nodes run already, because somebody else has started them.
-    #[serde(default, deserialize_with = "crate::place::running::given")]
-    running: Option<Placed<String>>,
+    user: Spanned<u32>,
+    /// Selects the pods of an external cluster by their labels.
+    #[serde(default, deserialize_with = "crate::place::external::given")]
+    running: Option<Spanned<String>>,
     /// The ports of each of these nodes, if they are not the usual ones of the store.
-    ports: Option<Placed<Vec<Placed<u16>>>>,
+    ports: Option<Spanned<Vec<Spanned<u16>>>>,
     /// Given if their clients need TLS.
     tls: Option<Tls>,
     /// Those of the last run. The next one uses them again. In a box, because the other places are small.
@@ -70,13 +70,13 @@ pub(super) struct Kubernetes {
     pods: Mutex<Option<Box<Pods>>>,
 }
 
-fn usual_user() -> Placed<u32> {
+fn usual_user() -> Spanned<u32> {
     USUAL_USER.into()
 }
 
 impl PlaceKind for Kubernetes {
     fn problems(&self) -> Vec<Problem> {
-        let wrong = |field: &Placed<String>, what: &str, allowed: String| {
+        let wrong = |field: &Spanned<String>, what: &str, allowed: String| {
             Problem::error(
                 field.place(),
                 format!("`{}` is not the name of {what}", field.value),
@@ -96,11 +96,15 @@ impl PlaceKind for Kubernetes {
             Some(labels) => {
                 problems.extend(running::problem(labels));
                 problems.extend(port_problems(ports.map(|ports| ports.as_slice())));
-                problems.extend(needless("user", self.user.place(), "pods that run already"));
+                problems.extend(needless(
+                    "user",
+                    self.user.place(),
+                    "the pods of an external cluster",
+                ));
             }
             None => {
                 problems.extend(self.user_problem());
-                problems.extend(needless("ports", ports.and_then(Placed::place), "new pods"));
+                problems.extend(needless("ports", ports.and_then(Spanned::place), "new pods"));
                 let tls = self.tls.as_ref().and_then(Tls::place);
                 problems.extend(needless("tls", tls, "new pods"));
             }
@@ -108,9 +112,9 @@ impl PlaceKind for Kubernetes {
         problems
     }
 
-    fn running(&self) -> Option<RunningNodes> {
+    fn running(&self) -> Option<ExternalNodes> {
         let ports = self.ports.as_ref().map(|ports| ports.as_slice());
-        let nodes = |_| RunningNodes::new(Restart::OutOfReach, ports);
+        let nodes = |_| ExternalNodes::new(Restart::OutOfReach, ports);
         self.running.as_ref().map(nodes)
     }
 
@@ -211,7 +215,7 @@ impl Kubernetes {
         Err(self.error(said, &format!("if tests may run in it, add that: `{command}`")))
     }
 
-    /// A command that somebody has to run by hand.
+    /// A command for the owner of the cluster to run by hand.
     fn command_for_owner(&self, words: &[&str]) -> String {
         let words = [&["kubectl", "--context", self.context.as_str()][..], words].concat();
         let words: Vec<String> = words.into_iter().map(str::to_owned).collect();
@@ -244,7 +248,7 @@ impl Kubernetes {
                 }
                 Err(NotRunning { why, .. }) if Instant::now() > deadline => {
                     let why = format!("a pod has not started within {START_TIMEOUT:?}: {why}");
-                    return Err(self.error(why, "check that the cluster has room for it"));
+                    return Err(self.error(why, "check that the cluster has the resources for it"));
                 }
                 Err(NotRunning {
                     why,
@@ -353,14 +357,14 @@ fn input(text: &str) -> io::Result<File> {
 mod tests {
     #![allow(clippy::unwrap_used)]
 
-    use super::super::{Place, PlaceFile};
+    use super::super::{Inventory, InventoryFile};
     use super::*;
 
     const FILE: &str = "kubernetes: { context: staging, namespace: chaos-test, image: debian:12 }";
 
     fn kubernetes(text: &str) -> Kubernetes {
-        match Place::parse("staging.yaml", text).map(|place| place.file) {
-            Ok(PlaceFile::Kubernetes(kubernetes)) => kubernetes,
+        match Inventory::parse("staging.yaml", text).map(|place| place.file) {
+            Ok(InventoryFile::Kubernetes(kubernetes)) => kubernetes,
             other => panic!("{other:?}"),
         }
     }
@@ -416,7 +420,7 @@ mod tests {
                 "allowed: context, namespace, image, user",
             ),
         ] {
-            let error = Place::parse("staging.yaml", &wrong).unwrap_err().to_string();
+            let error = Inventory::parse("staging.yaml", &wrong).unwrap_err().to_string();
             assert!(
                 error.contains(expected) && error.contains("┌ staging.yaml"),
                 "{error}"

@@ -1,4 +1,4 @@
-//! Pods in which nodes run already, because somebody else has started them.
+//! The pods of an external cluster.
 //!
 //! Each agent gets a container of its own in such a pod, an ephemeral one. It shares the network of the pod, so the agent finds the ports of
 //! the store there, but not its process. Signals would not help: a store is usually the first process of its container, and that one ignores
@@ -11,7 +11,7 @@ use super::pod;
 use super::pods::Pods;
 use super::{CONSENT, Kubernetes, REQUEST_TIMEOUT, input, not_started};
 use crate::place::{PlaceError, Tell, new_group_name};
-use crate::yaml::{Placed, Problem};
+use crate::yaml::{Problem, Spanned};
 
 /// Added to the profile `netadmin` of `kubectl debug`: only root can change the packet filter, even if the pod has another user.
 const AS_ROOT: &str = r#"{ "securityContext": { "runAsUser": 0, "runAsNonRoot": false } }"#;
@@ -29,7 +29,7 @@ pub(super) struct RunningPods {
 }
 
 /// What is wrong with labels that are to select pods. Without any, they would select all.
-pub(super) fn problem(labels: &Placed<String>) -> Option<Problem> {
+pub(super) fn problem(labels: &Spanned<String>) -> Option<Problem> {
     let is_empty = labels.trim().is_empty();
     is_empty.then(|| {
         Problem::error(labels.place(), "no labels")
@@ -141,28 +141,28 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::place::{Place, PlaceFile, Restart};
+    use crate::place::{Inventory, InventoryFile, Restart};
 
     const FILE: &str =
         "kubernetes:\n  { context: staging, namespace: shop, image: nft, running: app=etcd }\n";
 
     fn kubernetes() -> Kubernetes {
-        match Place::parse("staging.yaml", FILE).map(|place| place.file) {
-            Ok(PlaceFile::Kubernetes(kubernetes)) => kubernetes,
+        match Inventory::parse("staging.yaml", FILE).map(|place| place.file) {
+            Ok(InventoryFile::Kubernetes(kubernetes)) => kubernetes,
             other => panic!("{other:?}"),
         }
     }
 
     #[test]
     fn pods_are_selected_by_their_labels_and_their_processes_are_out_of_reach() {
-        let place = Place::parse("staging.yaml", FILE).unwrap();
+        let place = Inventory::parse("staging.yaml", FILE).unwrap();
         let running = place.running().unwrap();
         assert_eq!(running.restart, Restart::OutOfReach);
         assert_eq!(running.ports(&[2379, 2380]), [2379, 2380]);
         // Only the cluster knows.
         assert_eq!(place.hosts(), None);
         let with_ports = FILE.replace(" }", ", ports: [12379, 12380] }");
-        let running = Place::parse("staging.yaml", &with_ports).unwrap().running();
+        let running = Inventory::parse("staging.yaml", &with_ports).unwrap().running();
         assert_eq!(running.unwrap().ports(&[2379, 2380]), [12379, 12380]);
     }
 
@@ -175,12 +175,12 @@ mod tests {
             ("running: null", "null is not allowed here"),
             (
                 "running: app=etcd, user: 101",
-                "`user` has no effect on pods that run already",
+                "`user` has no effect on the pods of an external cluster",
             ),
             ("running: app=etcd, ports: [0, 2380]", "0 is not a port"),
         ] {
             let file = FILE.replace("running: app=etcd", fields);
-            let error = Place::parse("staging.yaml", &file).unwrap_err().to_string();
+            let error = Inventory::parse("staging.yaml", &file).unwrap_err().to_string();
             assert!(
                 error.contains(expected) && error.contains("┌ staging.yaml:2:"),
                 "{error}"

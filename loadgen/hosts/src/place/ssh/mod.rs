@@ -19,8 +19,8 @@ use tokio::task::JoinSet;
 
 use self::login::Login;
 use self::running::Running;
-use super::{AgentProgram, HostPipe, HostSystem, PlaceError, PlaceKind, Preview, RunningNodes, Tell, Tls};
-use crate::yaml::{Placed, Problem};
+use super::{AgentProgram, ExternalNodes, HostPipe, HostSystem, PlaceError, PlaceKind, Preview, Tell, Tls};
+use crate::yaml::{Problem, Spanned};
 
 /// `ssh` never asks anything.
 const OPTIONS: [&str; 2] = ["-T", "-oBatchMode=yes"];
@@ -36,18 +36,18 @@ const COMPRESSED: &str = "-oCompression=yes";
 /// What a quoted path cannot contain in every login shell.
 const NOT_QUOTABLE: [char; 2] = ['\'', '\\'];
 
-/// See [`PlaceFile::Ssh`](super::PlaceFile::Ssh).
+/// See [`InventoryFile::Ssh`](super::InventoryFile::Ssh).
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct Ssh {
-    hosts: Placed<Vec<Placed<Host>>>,
+    hosts: Spanned<Vec<Spanned<Host>>>,
     /// Arguments for `ssh`.
     #[serde(default)]
     options: Vec<String>,
-    /// Where agents have their files on the hosts, in temporary folders; by default, in that of the system.
-    folder: Option<Placed<String>>,
-    /// Set if the nodes run there already, because somebody else has started them.
-    #[serde(default, deserialize_with = "crate::place::running::given")]
+    /// Where agents have their files on the hosts, in temporary directories; by default, in that of the system.
+    folder: Option<Spanned<String>>,
+    /// Set for an external cluster.
+    #[serde(default, deserialize_with = "crate::place::external::given")]
     running: Option<Running>,
 }
 
@@ -90,7 +90,7 @@ impl PlaceKind for Ssh {
         Some(self.hosts.len())
     }
 
-    fn running(&self) -> Option<RunningNodes> {
+    fn running(&self) -> Option<ExternalNodes> {
         self.running.as_ref().map(Running::nodes)
     }
 
@@ -153,7 +153,12 @@ impl PlaceKind for Ssh {
 
 impl Ssh {
     /// Copies this program to the hosts that lack it. Those on which an earlier run has found it are not asked.
-    async fn install(&self, program: &str, hosts: &[Placed<Host>], tell: Tell<'_>) -> Result<(), PlaceError> {
+    async fn install(
+        &self,
+        program: &str,
+        hosts: &[Spanned<Host>],
+        tell: Tell<'_>,
+    ) -> Result<(), PlaceError> {
         let mut searches = JoinSet::new();
         for (number, host) in hosts.iter().enumerate() {
             if host.system.get().is_none() {
@@ -213,17 +218,17 @@ async fn all<T: 'static>(mut tasks: JoinSet<Result<T, PlaceError>>) -> Result<Ve
     Ok(results)
 }
 
-fn folder_problem(folder: &Placed<String>) -> Option<Problem> {
+fn folder_problem(folder: &Spanned<String>) -> Option<Problem> {
     let problem = |message: String| Problem::error(folder.place(), message);
     let path = &folder.value;
     if !path.starts_with('/') {
-        let note = "give the full path of a folder that exists on each host, such as `/data`";
+        let note = "give the full path of a directory that exists on each host, such as `/data`";
         return Some(problem(format!("`{path}` is not a full path")).note(note));
     }
     let is_quotable = |letter: char| !letter.is_control() && !NOT_QUOTABLE.contains(&letter);
     (!path.chars().all(is_quotable)).then(|| {
         problem("a path with quotation marks, backslashes or control characters".to_owned())
-            .note("not every shell takes them; name a link to the folder")
+            .note("not every shell takes them; name a link to the directory")
     })
 }
 
@@ -274,12 +279,12 @@ impl<'de> Deserialize<'de> for Host {
 mod tests {
     #![allow(clippy::unwrap_used)]
 
-    use super::super::{Place, PlaceFile};
+    use super::super::{Inventory, InventoryFile};
     use super::*;
 
     fn ssh(text: &str) -> Ssh {
-        match Place::parse("lab.yaml", text).map(|place| place.file) {
-            Ok(PlaceFile::Ssh(ssh)) => ssh,
+        match Inventory::parse("lab.yaml", text).map(|place| place.file) {
+            Ok(InventoryFile::Ssh(ssh)) => ssh,
             other => panic!("{other:?}"),
         }
     }
@@ -321,7 +326,7 @@ mod tests {
             ("db1, db2, db1", "`db1` is given twice"),
         ] {
             let text = format!("ssh:\n  hosts: [{hosts}]\n");
-            let error = Place::parse("lab.yaml", &text).unwrap_err().to_string();
+            let error = Inventory::parse("lab.yaml", &text).unwrap_err().to_string();
             assert!(
                 error.contains(expected) && error.contains("lab.yaml:2:"),
                 "{error}"
@@ -338,7 +343,7 @@ mod tests {
             (r"/a\b", "a path with quotation marks"),
         ] {
             let text = format!("ssh:\n  hosts: [db1]\n  folder: {folder}\n");
-            let error = Place::parse("lab.yaml", &text).unwrap_err().to_string();
+            let error = Inventory::parse("lab.yaml", &text).unwrap_err().to_string();
             assert!(
                 error.contains(expected) && error.contains("lab.yaml:3:"),
                 "{error}"

@@ -21,7 +21,7 @@ const ANSWER_TIMEOUT: Duration = Duration::from_secs(60);
 const SSH_FAILED: i32 = 255;
 /// The exit code of a shell if a program exists but cannot be started.
 const NOT_STARTED: i32 = 126;
-/// The folder of the program on a host, for a shell.
+/// The directory of the program on a host, for a shell.
 const CACHE: &str = "${XDG_CACHE_HOME:-$HOME/.cache}/whitewater";
 /// The exit code of the scripts if other users could replace the program.
 const NOT_PRIVATE: i32 = 77;
@@ -30,7 +30,7 @@ const NOT_PRIVATE: i32 = 77;
 /// * `look PATH` sets `mode`, `owner` and `group`, and does not follow a link.
 /// * `shared` tells whether others may write to what was looked at. A group with the name of the user has no other members.
 /// * `private` sets `folder` to the real path of the cache, which has to exist. It exits unless that belongs to this user, and no other
-///   user can rename it or a folder above it. Whoever can do that to the home folder has the login anyway.
+///   user can rename it or a directory above it. Whoever can do that to the home directory has the login anyway.
 /// * `own FILE` tells whether this is a program that only this user can write.
 /// * `sum FILE` prints the checksum, or fails if the host has no program for that.
 const FUNCTIONS: [&str; 7] = [
@@ -128,13 +128,13 @@ fn not_private(login: &Login, output: &Output) -> PlaceError {
     PlaceError::Host {
         host: login.host.clone(),
         said: last_lines(output),
-        advice: "this program is not run from a folder in which somebody else could replace it: correct that, or set \
+        advice: "this program is not run from a directory in which another user could replace it: correct that, or set \
                  XDG_CACHE_HOME for that user to a folder of their own"
             .to_owned(),
     }
 }
 
-/// Carries out [`search_script`].
+/// Runs [`search_script`].
 pub(super) async fn search(login: &Login, mut command: Command) -> Result<Found, PlaceError> {
     let Ok(searched) = timeout(ANSWER_TIMEOUT, run(command.stdin(Stdio::null()))).await else {
         return Err(login.unanswered(ANSWER_TIMEOUT));
@@ -187,7 +187,7 @@ pub(super) fn copy_script(program: &str, bytes: u64) -> String {
     script(program, &commands)
 }
 
-/// Carries out [`copy_script`].
+/// Runs [`copy_script`].
 pub(super) async fn copy(login: &Login, mut command: Command) -> Result<(), PlaceError> {
     let copied = run(&mut command).await?;
     let advice = match copied.status.code() {
@@ -345,7 +345,7 @@ mod tests {
                 .await
                 .unwrap()
         };
-        // As in `/var/tmp`, where only its owner can rename a folder.
+        // As in `/var/tmp`, where only its owner can rename a directory.
         set_mode(cache, 0o1777);
         install(PROGRAM, cache).await.unwrap();
         assert!(start_agent().await.status.success());

@@ -1,28 +1,28 @@
-//! Nodes that run on the hosts already, because somebody else has started them.
+//! An external cluster on SSH hosts.
 
 use serde::Deserialize;
 
-use crate::place::running::port_problems;
-use crate::place::{Restart, RunningNodes, Tls};
-use crate::yaml::{Placed, Problem};
+use crate::place::external::port_problems;
+use crate::place::{ExternalNodes, Restart, Tls};
+use crate::yaml::{Problem, Spanned};
 
 /// What the file says about them: `running`. All fields can be left out: `running: {}`.
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct Running {
     /// The command that starts a node again on its host, for a shell.
-    restart: Option<Placed<String>>,
+    restart: Option<Spanned<String>>,
     /// The ports of each node, if they are not the usual ones of the store.
-    ports: Option<Vec<Placed<u16>>>,
+    ports: Option<Vec<Spanned<u16>>>,
     /// Given if clients need TLS.
     pub(super) tls: Option<Tls>,
 }
 
 impl Running {
-    pub(super) fn nodes(&self) -> RunningNodes {
+    pub(super) fn nodes(&self) -> ExternalNodes {
         let restart = self.restart.as_ref().map(|command| command.value.clone());
         let restart = restart.map_or(Restart::Unknown, Restart::Command);
-        RunningNodes::new(restart, self.ports.as_deref())
+        ExternalNodes::new(restart, self.ports.as_deref())
     }
 
     pub(super) fn problems(&self) -> Vec<Problem> {
@@ -39,11 +39,11 @@ impl Running {
 mod tests {
     #![allow(clippy::unwrap_used)]
 
-    use crate::place::Place;
+    use crate::place::Inventory;
 
-    fn parse(running: &str) -> Result<Place, String> {
+    fn parse(running: &str) -> Result<Inventory, String> {
         let text = format!("ssh:\n  hosts: [db1]\n  running: {running}\n");
-        Place::parse("lab.yaml", &text).map_err(|error| error.to_string())
+        Inventory::parse("lab.yaml", &text).map_err(|error| error.to_string())
     }
 
     #[test]
@@ -60,7 +60,7 @@ mod tests {
         assert_eq!(running.restart.command(), Some("systemctl start etcd"));
         assert_eq!(running.ports(&usual), [12379, 12380]);
 
-        let place = Place::parse("lab.yaml", "ssh: { hosts: [db1] }").unwrap();
+        let place = Inventory::parse("lab.yaml", "ssh: { hosts: [db1] }").unwrap();
         assert!(place.running().is_none());
     }
 

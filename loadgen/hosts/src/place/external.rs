@@ -1,14 +1,14 @@
-//! Nodes that run in a place already, because somebody else has started them.
+//! The nodes of an external cluster: one that this program has not started. The key `running` selects them.
 
 use std::collections::BTreeSet;
 
 use serde::{Deserialize, Deserializer};
 
-use crate::yaml::{Place, Placed, Problem};
+use crate::yaml::{Location, Problem, Spanned};
 
-/// What is known about such nodes.
+/// What is known about the nodes of an external cluster.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct RunningNodes {
+pub struct ExternalNodes {
     /// How a node is started again.
     pub restart: Restart,
     /// Those in the file, if it names any.
@@ -38,10 +38,10 @@ impl Restart {
     }
 }
 
-impl RunningNodes {
+impl ExternalNodes {
     /// `ports` are those in the file.
-    pub(super) fn new(restart: Restart, ports: Option<&[Placed<u16>]>) -> RunningNodes {
-        RunningNodes {
+    pub(super) fn new(restart: Restart, ports: Option<&[Spanned<u16>]>) -> ExternalNodes {
+        ExternalNodes {
             restart,
             ports: ports.map(|ports| ports.iter().map(|port| port.value).collect()),
         }
@@ -64,13 +64,13 @@ where
 }
 
 /// The problem with a field that is given, but means nothing for these nodes.
-pub(super) fn needless(field: &str, place: Option<Place>, nodes: &str) -> Option<Problem> {
+pub(super) fn needless(field: &str, place: Option<Location>, nodes: &str) -> Option<Problem> {
     let message = format!("`{field}` has no effect on {nodes}");
     place.map(|place| Problem::error(Some(place), message).note("leave it out"))
 }
 
 /// Mistakes in the ports of a file.
-pub(super) fn port_problems(ports: Option<&[Placed<u16>]>) -> Vec<Problem> {
+pub(super) fn port_problems(ports: Option<&[Spanned<u16>]>) -> Vec<Problem> {
     let (mut known, mut problems) = (BTreeSet::new(), Vec::new());
     for port in ports.into_iter().flatten() {
         if port.value == 0 {

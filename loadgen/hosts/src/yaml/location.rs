@@ -5,11 +5,10 @@ use std::ops::Deref;
 
 use schemars::{JsonSchema, Schema, SchemaGenerator};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
-use serde_saphyr::{Location, Spanned};
 
 /// A location in a file.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Place {
+pub struct Location {
     /// Line, from 1.
     pub line: usize,
     /// Column in characters, from 1.
@@ -18,11 +17,11 @@ pub struct Place {
     pub length: usize,
 }
 
-impl Place {
+impl Location {
     /// Converts the YAML parser's location; `None` if it is unknown.
-    pub(crate) fn of(location: Location) -> Option<Place> {
+    pub(crate) fn of(location: serde_saphyr::Location) -> Option<Location> {
         let number = |n: u64| usize::try_from(n).unwrap_or(usize::MAX);
-        (location != Location::UNKNOWN).then(|| Place {
+        (location != serde_saphyr::Location::UNKNOWN).then(|| Location {
             line: number(location.line()),
             column: number(location.column()),
             length: number(location.span().len()),
@@ -34,32 +33,35 @@ impl Place {
 ///
 /// Equality ignores the location, so what is written out and read back stays equal. It derefs to the value.
 #[derive(Debug, Clone, Copy)]
-pub struct Placed<T> {
+pub struct Spanned<T> {
     /// The value.
     pub value: T,
-    place: Option<Place>,
+    location: Option<Location>,
 }
 
-impl<T> Placed<T> {
+impl<T> Spanned<T> {
     /// Its location; `None` for a default.
-    pub fn place(&self) -> Option<Place> {
-        self.place
+    pub fn place(&self) -> Option<Location> {
+        self.location
     }
 }
 
-impl<T> From<T> for Placed<T> {
+impl<T> From<T> for Spanned<T> {
     fn from(value: T) -> Self {
-        Self { value, place: None }
+        Self {
+            value,
+            location: None,
+        }
     }
 }
 
-impl<T: Default> Default for Placed<T> {
+impl<T: Default> Default for Spanned<T> {
     fn default() -> Self {
         T::default().into()
     }
 }
 
-impl<T> Deref for Placed<T> {
+impl<T> Deref for Spanned<T> {
     type Target = T;
 
     fn deref(&self) -> &T {
@@ -67,29 +69,29 @@ impl<T> Deref for Placed<T> {
     }
 }
 
-impl<T: PartialEq> PartialEq for Placed<T> {
+impl<T: PartialEq> PartialEq for Spanned<T> {
     fn eq(&self, other: &Self) -> bool {
         self.value == other.value
     }
 }
 
-impl<T: Serialize> Serialize for Placed<T> {
+impl<T: Serialize> Serialize for Spanned<T> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         self.value.serialize(serializer)
     }
 }
 
-impl<'de, T: Deserialize<'de>> Deserialize<'de> for Placed<T> {
+impl<'de, T: Deserialize<'de>> Deserialize<'de> for Spanned<T> {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        let spanned = Spanned::<T>::deserialize(deserializer)?;
+        let spanned = serde_saphyr::Spanned::<T>::deserialize(deserializer)?;
         Ok(Self {
             value: spanned.value,
-            place: Place::of(spanned.referenced),
+            location: Location::of(spanned.referenced),
         })
     }
 }
 
-impl<T: JsonSchema> JsonSchema for Placed<T> {
+impl<T: JsonSchema> JsonSchema for Spanned<T> {
     fn inline_schema() -> bool {
         T::inline_schema()
     }
