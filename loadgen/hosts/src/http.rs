@@ -104,6 +104,6 @@ fn failed(error: hyper::Error) -> io::Error {
     if error.is_parse() {
         io::Error::other("the response is not HTTP/1")
     } else {
-        io::Error::other(reports::with_causes(&error))
+        io::Error::other(record::with_causes(&error))
     }
 }

@@ -1,6 +1,6 @@
 //! CPU time of this process and of the machine; `None` where the kernel does not provide it.
 
-use reports::record::Nanos;
+use record::Nanos;
 
 use super::{MachineStat, ProcessStat};
 

@@ -3,7 +3,7 @@
 use std::fmt;
 use std::path::{Path, PathBuf};
 
-use reports::text_file;
+use record::text_file;
 use rustls::pki_types::ServerName;
 use serde::{Deserialize, Serialize};
 

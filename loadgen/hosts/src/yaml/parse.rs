@@ -3,7 +3,7 @@
 use std::io;
 use std::path::Path;
 
-use reports::text_file;
+use record::text_file;
 use serde::de::DeserializeOwned;
 use serde_saphyr::Error as YamlError;
 

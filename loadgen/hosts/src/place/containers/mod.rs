@@ -96,7 +96,7 @@ impl PlaceKind for Containers {
                 hosts: (1..=hosts).map(|host| format!("new container {host}")).collect(),
                 steps: vec![format!(
                     "start each container with `{}`, with this program mounted as its agent, and remove it afterwards",
-                    reports::shell_command(&run)
+                    record::format::command(&run)
                 )],
             };
         };

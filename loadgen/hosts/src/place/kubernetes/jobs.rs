@@ -1,6 +1,6 @@
 //! New pods. Each belongs to a Job of its own, so the cluster removes it when it has ended, even if this machine has failed.
 
-use reports::count;
+use record::format::count;
 use serde_json::{Value, json};
 use tokio::time::{Instant, sleep};
 

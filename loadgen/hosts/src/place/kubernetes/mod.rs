@@ -219,7 +219,7 @@ impl Kubernetes {
     fn command_for_owner(&self, words: &[&str]) -> String {
         let words = [&["kubectl", "--context", self.context.as_str()][..], words].concat();
         let words: Vec<String> = words.into_iter().map(str::to_owned).collect();
-        reports::shell_command(&words)
+        record::format::command(&words)
     }
 
     /// Copies this program into all pods as soon as they run.

@@ -72,7 +72,7 @@ impl Kubernetes {
         if all.len() != nodes {
             let said = format!(
                 "`{labels}` selects {}, but {nodes} are needed",
-                reports::count(all.len(), "running pod")
+                record::format::count(all.len(), "running pod")
             );
             let advice = "select the pod of each node with `running`, and give their number: `nodes` in a scenario, \
                           `--hosts` for load agents";

@@ -37,7 +37,7 @@ impl Login {
         let words = [options, &[host.to_owned()]].concat();
         Login {
             host: host.to_owned(),
-            arguments: reports::shell_command(&words),
+            arguments: record::format::command(&words),
         }
     }
 

@@ -10,7 +10,7 @@ use std::io;
 use std::net::IpAddr;
 use std::sync::OnceLock;
 
-use reports::record::own_sha256;
+use record::own_sha256;
 use serde::de::value::MapAccessDeserializer;
 use serde::de::{MapAccess, Visitor};
 use serde::{Deserialize, Deserializer};
@@ -101,7 +101,7 @@ impl PlaceKind for Ssh {
     fn preview(&self, hosts: usize) -> Preview {
         let login = [&["ssh".to_owned()], &self.options[..], &["HOST".to_owned()]].concat();
         let mut steps = vec![
-            format!("log in to each host with `{}`", reports::shell_command(&login)),
+            format!("log in to each host with `{}`", record::format::command(&login)),
             "copy this program to `~/.cache/whitewater` there, where it stays, and run it as an agent"
                 .to_owned(),
         ];
