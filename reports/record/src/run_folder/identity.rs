@@ -1,6 +1,5 @@
 //! Start time and seed of a run.
 
-use std::hash::{BuildHasher, RandomState};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 /// The current time in milliseconds since 1970, for [`rfc3339`] and [`super::default_run_path`].
@@ -11,7 +10,9 @@ pub fn unix_time_ms() -> u64 {
 
 /// A random seed of 32 bits, short enough to type.
 pub fn drawn_seed() -> u64 {
-    RandomState::new().hash_one(unix_time_ms()) & 0xffff_ffff
+    getrandom::u32()
+        .expect("the kernel provides random numbers")
+        .into()
 }
 
 /// Formats a time as RFC 3339 in UTC, to the second, as in [`super::Manifest::started_at`].
