@@ -1,28 +1,41 @@
-//! `chaos agent`: runs the nodes of one host on orders from another machine. [`crate::remote`] is the other side, and says how
-//! the two work together.
+//! Nodes on other machines, as `chaos` sees them.
+//!
+//! An agent runs on each host, started through the login that the user already has (`ssh`, `podman`). It speaks gRPC over its
+//! standard input and output, so it needs no open port for its orders, and its end is the end of the connection: then it kills its
+//! nodes, closes its proxies and removes its files, whether `chaos` has finished, was killed, or lost the network.
+//!
+//! Stores are started as on this machine: on ports of the loopback interface, which no network reaches. All hosts share these ports.
+//! Where no node listens on one, an agent does, and forwards the connections to the host of the node:
+//!
+//! ```text
+//!  chaos                       host 1                                        host 2
+//!  client ─► proxy ─► port ═══════════════════════ standard input ══════════► port ─► n2
+//!                              n1 ─► proxy n1-n2 ─► port ─► token ─► gateway ─► port ─► n2
+//! ```
+//!
+//! The proxies of a link run beside the node that connects, so each agent holds those of its own node.
+//!
+//! A store that somebody else has started keeps its addresses. The agent beside it listens on the ports that `chaos` has chosen for
+//! the node, and forwards connections to the store. The store knows nothing of proxies, so the agent has the packet filter of its host
+//! lead the connections to other members there. At the end, the agent heals the store instead of killing it.
 
-mod consent;
-#[cfg(test)]
-mod fake_store;
-mod fetch;
-mod foreign_process;
-mod gateway;
-mod greeting;
-mod healer;
-mod init;
-mod leftovers;
-mod listener;
-mod nodes;
-mod packet_filter;
-mod restart;
-mod run;
-mod run_lock;
-mod running_process;
-mod running_store;
+mod client;
+mod network;
+mod protocol;
+mod relay;
+mod remote_node;
+mod request_queue;
 mod server;
-mod started_node;
-#[cfg(test)]
-mod tests;
+mod tunnel;
+mod version;
 
-pub(crate) use leftovers::kill_nodes;
-pub(crate) use run::main;
+pub use client::AgentError;
+pub(crate) use client::{Agent, ForwardedPort};
+pub(crate) use network::own_network;
+pub(crate) use protocol::*;
+pub(crate) use relay::{accept_connections, join_connections};
+pub(crate) use remote_node::RemoteProcess;
+pub(crate) use request_queue::OrderQueue;
+pub(crate) use server::{json, kill_nodes, main};
+pub(crate) use tunnel::{SEGMENTS_QUEUED_MAX, carry};
+pub(crate) use version::with_version;

@@ -9,8 +9,7 @@ use std::sync::Arc;
 use tokio::task::spawn_blocking;
 
 use super::ClusterError;
-use super::order_queue::OrderQueue;
-use crate::remote::NodeOrder;
+use crate::agent::{NodeOrder, OrderQueue};
 
 /// A copy of one node's data, on the host of the node. Removed when dropped, unless it was restored.
 #[derive(Debug)]
@@ -56,11 +55,11 @@ impl From<KeptCopy> for DataCopy {
 
 /// A copy that an agent keeps on another host.
 #[derive(Debug)]
-pub(super) struct KeptCopy {
+pub(crate) struct KeptCopy {
     /// Those for the node.
-    pub(super) orders: Arc<OrderQueue>,
+    pub(crate) orders: Arc<OrderQueue>,
     /// Its number, by which the agent knows it.
-    pub(super) number: u32,
+    pub(crate) number: u32,
 }
 
 impl KeptCopy {
@@ -86,7 +85,7 @@ pub(crate) struct FolderCopy {
 
 impl FolderCopy {
     /// Copies the folder or file `data` to `name` in the same folder. The data must not change meanwhile.
-    pub(super) async fn take(data: &Path, name: &str) -> Result<FolderCopy, ClusterError> {
+    pub(crate) async fn take(data: &Path, name: &str) -> Result<FolderCopy, ClusterError> {
         let copy = FolderCopy {
             path: data.with_file_name(name),
             data: data.to_owned(),
@@ -119,7 +118,7 @@ impl Drop for FolderCopy {
 }
 
 /// Copies a folder or file to a path that does not exist.
-pub(super) fn copy_all(from: &Path, to: &Path) -> io::Result<()> {
+pub(crate) fn copy_all(from: &Path, to: &Path) -> io::Result<()> {
     if !from.is_dir() {
         fs::copy(from, to)?;
         return keep_owner(from, to);

@@ -10,10 +10,10 @@ use loadgen::target::{Plan, Ports};
 
 use super::hosts::at_once;
 use super::links::create_proxy;
-use super::remote_process::RemoteProcess;
 use super::{ClusterError, ClusterSpec, Hosts, Link};
+use crate::agent::RemoteProcess;
+use crate::agent::{Agent, Blueprint, Destination, Forward, ForwardedPort, SeatPorts};
 use crate::proxy::FaultProxy;
-use crate::remote::{Agent, Blueprint, Destination, Forward, ForwardedPort, SeatPorts};
 
 pub(super) struct Deployment {
     hosts: Arc<Hosts>,
@@ -182,9 +182,9 @@ mod tests {
     use tokio::time::timeout;
 
     use super::*;
+    use crate::agent::Order;
     use crate::cluster::Cluster;
     use crate::cluster::fake_host::{etcd_on, fake_host, usual_answer};
-    use crate::remote::Order;
     use crate::store::Store;
 
     /// Much more than a start takes on hosts that answer.

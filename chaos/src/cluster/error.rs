@@ -7,8 +7,8 @@ use std::time::Duration;
 use loadgen::target::{LocalError, Ports};
 
 use super::{DiskError, Exit};
+use crate::agent::AgentError;
 use crate::proxy::ProxyError;
-use crate::remote::AgentError;
 use crate::store::StoreError;
 
 /// Why a cluster could not be started or changed, or how a node failed.
@@ -219,7 +219,7 @@ impl From<StoreError> for ClusterError {
 impl ClusterError {
     /// The end of a node by SIGKILL, which a process does not send to itself. `oom_kills` is how many processes the kernel has killed
     /// meanwhile because memory had run out.
-    pub(super) fn killed(node: String, oom_kills: u64) -> ClusterError {
+    pub(crate) fn killed(node: String, oom_kills: u64) -> ClusterError {
         match oom_kills {
             0 => ClusterError::Killed { node },
             _ => ClusterError::OutOfMemory { node },

@@ -22,7 +22,7 @@ use tonic::transport::Server;
 use tonic::{Request, Response, Status, Streaming};
 
 use super::{ClusterSpec, Hosts};
-use crate::remote::{Gateway, NodeReport, Order, with_version};
+use crate::agent::{Gateway, NodeReport, Order, with_version};
 
 /// Connects standard input and output to a port, after the line with which an agent begins.
 const CONNECT: &str = "printf %s \"$1\"; exec 3<>/dev/tcp/127.0.0.1/$0 4<&0; cat <&4 >&3 & exec cat <&3";

@@ -13,8 +13,8 @@ use serde::de::DeserializeOwned;
 use tokio::task::JoinSet;
 
 use super::ClusterError;
-use super::running_cluster::RunningCluster;
-use crate::remote::{Agent, AgentError, Destination, Forward, ForwardedPort, Gateway, Order, own_network};
+use super::external::RunningCluster;
+use crate::agent::{Agent, AgentError, Destination, Forward, ForwardedPort, Gateway, Order, own_network};
 
 /// The fastest of so many readings counts: it leaves the least doubt about when the clock was read.
 const CLOCK_READINGS: usize = 9;

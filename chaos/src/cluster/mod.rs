@@ -10,28 +10,22 @@
 //! The nodes can also run on other hosts, each beside an agent ([`Hosts`]). [`NodeProcess`] is one interface to
 //! both. Somebody else may have started them there (`running_cluster`); then they go on after the run.
 
-mod control;
 mod data_copy;
 mod deployment;
 pub(crate) mod disks;
 mod encryption;
 mod error;
+mod external;
 #[cfg(test)]
 pub(crate) mod fake_host;
-mod freezer;
 mod hosts;
 mod joining_nodes;
 mod links;
-mod local_files;
-mod local_process;
 mod members;
 mod node_names;
-mod order_queue;
 mod peer_router;
 mod process;
 mod relocation;
-mod remote_process;
-mod running_cluster;
 mod shutdown;
 
 use std::collections::BTreeMap;
@@ -51,19 +45,19 @@ use encryption::Encryption;
 use peer_router::PeerRouter;
 use relocation::VacatedAddress;
 
+pub(crate) use crate::node::child::LocalProcess;
+pub(crate) use crate::node::files::{free_bytes, read_byte};
+pub use crate::node::freezer::Freezer;
+pub(crate) use crate::node::freezer::SharedPid;
 pub(crate) use ::hosts::process::ProcessGroups;
 pub use data_copy::DataCopy;
-pub(crate) use data_copy::{FolderCopy, remove};
+pub(crate) use data_copy::{FolderCopy, KeptCopy, remove};
 pub use disks::DiskError;
 pub use error::ClusterError;
-pub use freezer::Freezer;
-pub(crate) use freezer::SharedPid;
 pub(crate) use hosts::Distance;
 pub use hosts::{HostTiming, Hosts};
 pub use links::{Link, link_names, still_open};
 pub use loadgen::target::Exit;
-pub(crate) use local_files::{free_bytes, read_byte};
-pub(crate) use local_process::LocalProcess;
 pub(crate) use node_names::NodeNames;
 pub use process::NodeProcess;
 

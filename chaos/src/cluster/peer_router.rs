@@ -23,8 +23,8 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::task::{JoinSet, spawn_blocking};
 
 use super::ClusterError;
-use super::freezer::SharedPid;
-use crate::remote::{accept_connections, join_connections};
+use crate::agent::{accept_connections, join_connections};
+use crate::node::freezer::SharedPid;
 
 /// Where to forward the connections of one node.
 #[derive(Clone)]

@@ -8,12 +8,9 @@ use loadgen::target::{NodeSpec, Plan};
 use nix::unistd::Pid;
 use server::faults::{self, Answer, Loss};
 
-use super::freezer::SharedPid;
-use super::local_files::read_byte;
-use super::local_process::LocalProcess;
-use super::remote_process::RemoteProcess;
-use super::{ClusterError, DataCopy, Exit};
-use crate::remote::{NodeOrder, TimedAnswer};
+use super::{ClusterError, DataCopy, Exit, LocalProcess, SharedPid, read_byte};
+use crate::agent::RemoteProcess;
+use crate::agent::{NodeOrder, TimedAnswer};
 
 /// A node with its command line, and with its process while there is one.
 pub struct NodeProcess {

@@ -2,7 +2,7 @@
 
 use std::io;
 
-use crate::remote::AgentError;
+use crate::agent::AgentError;
 
 /// Why a call to a fault proxy failed.
 ///

@@ -6,7 +6,7 @@ use std::net::SocketAddr;
 
 use super::request::ProxyRequest;
 use super::{Counters, Embedded, OnHosts, ProxyError, ProxyInfo, Remote, Toxic};
-use crate::remote::Agent;
+use crate::agent::Agent;
 
 /// Where the fault proxies run.
 #[derive(Debug)]

@@ -10,7 +10,7 @@ use tokio::task::JoinSet;
 
 use super::request::{ProxyRequest, handle};
 use super::{Embedded, ProxyError};
-use crate::remote::{Agent, AgentError, Order};
+use crate::agent::{Agent, AgentError, Order};
 
 /// The proxies on this machine, and those on the hosts of the nodes.
 ///

@@ -9,9 +9,9 @@ use super::cleanup::outlived;
 use super::failure::Failure;
 use super::leftovers::HealError;
 use super::{NODES, Run, RunEvent};
+use crate::agent::RunningStore;
 use crate::cluster::{Distance, HostTiming, Hosts};
 use crate::place::{self, Place, PlaceError};
-use crate::remote::RunningStore;
 use crate::testbed::wait_for_interrupt;
 
 /// Starts an agent on the host of each node, and reports how far away they are, from here and from each other.
@@ -128,8 +128,8 @@ mod tests {
     use serde_json::json;
 
     use super::*;
+    use crate::agent::Order;
     use crate::cluster::fake_host::{fake_host, usual_answer};
-    use crate::remote::Order;
 
     /// What is reported if the nodes have left this behind on their host.
     async fn problems(left: Result<Vec<i32>, i32>) -> Vec<String> {

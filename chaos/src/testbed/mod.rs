@@ -16,7 +16,6 @@ mod links;
 mod live;
 mod local;
 mod power;
-mod stalls;
 mod traffic;
 
 use std::pin::pin;
@@ -32,6 +31,7 @@ use crate::cluster::ClusterError;
 use crate::monitor::Monitor;
 use crate::syntax::{Drift, Jump};
 
+pub(crate) use crate::stalls::{Stall, StallMonitor, stalled};
 pub(crate) use borrowed::{OutOfReach, Pausable, Restartable};
 pub(crate) use capability::Capability;
 pub(crate) use errors::RunErrors;
@@ -39,7 +39,6 @@ pub(crate) use links::{LinkFault, Route, Symptom, directions};
 pub(crate) use live::{Freeze, LiveTestbed, Service};
 pub(crate) use local::{Local, wait_for_interrupt};
 pub(crate) use power::PowerCut;
-pub(crate) use stalls::{Stall, StallMonitor, stalled};
 pub(crate) use traffic::Traffic;
 
 /// A membership change that takes longer has failed, whatever other faults are in force.

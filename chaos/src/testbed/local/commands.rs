@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use server::faults::{Answer, Command};
 
+use crate::agent::TimedAnswer;
 use crate::cluster::{Cluster, ClusterError};
-use crate::remote::TimedAnswer;
 
 #[derive(Clone)]
 pub(super) struct NodeReply {

@@ -7,12 +7,11 @@ use loadgen::RunClock;
 use reports::record::NodeInfo;
 use tokio::sync::watch;
 
-use super::{Local, wait_for_interrupt};
+use super::{HostMonitor, Local, wait_for_interrupt};
 use crate::cluster::{Cluster, ClusterSpec, still_open};
 use crate::monitor::{Monitor, OnSample};
 use crate::proxy::FaultProxy;
 use crate::store::QuotaGauge;
-use crate::testbed::stalls::HostMonitor;
 use crate::testbed::{Freeze, LiveTestbed, Result, RunErrors, Service, Stall};
 
 impl LiveTestbed for Local {

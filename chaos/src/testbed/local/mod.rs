@@ -5,6 +5,7 @@ mod backup;
 mod clocks;
 mod commands;
 mod disks;
+mod host_monitor;
 mod lifecycle;
 mod links;
 mod members;
@@ -26,7 +27,6 @@ use server::faults::{DamageKind, DiskFaults};
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep_until};
 
-use super::stalls::HostMonitor;
 use super::{Capability, Injection, LinkFault, Result, RunErrors, Testbed};
 use crate::cluster::{Cluster, NodeProcess};
 use crate::monitor::{Monitor, MonitorGuard};
@@ -34,6 +34,7 @@ use crate::syntax::{Drift, Jump};
 use backup::Backup;
 use clocks::ClockFault;
 use disks::DiskFault;
+use host_monitor::HostMonitor;
 use links::{Change, CounterSnapshot};
 use membership::JoiningNode;
 

@@ -26,7 +26,7 @@ use tonic::codegen::tokio_stream::wrappers::ReceiverStream;
 use tonic::transport::{Channel, Endpoint};
 
 use super::*;
-use crate::remote::*;
+use crate::agent::*;
 
 type Client = HostServiceClient<Channel>;
 

@@ -10,15 +10,15 @@ use hosts::sockets::{Socket, open_sockets, tcp_sockets};
 
 /// A process that listens on one or more ports.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct Listener {
-    pub(super) pid: i32,
+pub(crate) struct Listener {
+    pub(crate) pid: i32,
     /// Where to connect on this host, for each of the ports.
-    pub(super) addresses: Vec<SocketAddrV4>,
+    pub(crate) addresses: Vec<SocketAddrV4>,
 }
 
 impl Listener {
     /// The process that listens on all these ports. This reads the open files of every process.
-    pub(super) fn find(ports: &[u16]) -> Result<Listener, ListenerError> {
+    pub(crate) fn find(ports: &[u16]) -> Result<Listener, ListenerError> {
         let sockets = listening_sockets(ports)?;
         let owners = owners(&sockets);
         let has_all = |owner: &&Owner| ports.iter().all(|port| owner.listens_on(*port));
@@ -33,19 +33,19 @@ impl Listener {
 }
 
 /// Where to connect on this host for each of the ports, even if the process that listens there is in another container.
-pub(super) fn listening_addresses(ports: &[u16]) -> Result<Vec<SocketAddrV4>, ListenerError> {
+pub(crate) fn listening_addresses(ports: &[u16]) -> Result<Vec<SocketAddrV4>, ListenerError> {
     let sockets = listening_sockets(ports)?;
     addresses(&sockets.iter().collect::<Vec<_>>(), ports)
 }
 
 /// The number of a socket that listens on this port. No later one has the same.
-pub(super) fn listening_socket(port: u16) -> Option<u64> {
+pub(crate) fn listening_socket(port: u16) -> Option<u64> {
     let sockets = listening_sockets(&[port]).ok()?;
     sockets.iter().map(|socket| socket.inode).min()
 }
 
 /// The other hosts to which the process that listens on this port has connections at the same port.
-pub(super) fn hosts_connected_at(port: u16) -> BTreeSet<IpAddr> {
+pub(crate) fn hosts_connected_at(port: u16) -> BTreeSet<IpAddr> {
     let mut connections = tcp_sockets(Socket::ESTABLISHED);
     if let Ok(store) = Listener::find(&[port]) {
         // Clients here may use another store at this port.
@@ -147,7 +147,7 @@ fn no_common_owner(ports: &[u16], owners: &[Owner<'_>]) -> ListenerError {
 
 /// Why no store can be tested at some ports.
 #[derive(Debug, thiserror::Error)]
-pub(super) enum ListenerError {
+pub(crate) enum ListenerError {
     #[error(
         "nothing listens on port {port} here; start the store, name the right one with --target, or correct `ports:` in \
          the file given with --on"

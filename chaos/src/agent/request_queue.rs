@@ -10,15 +10,14 @@ use serde::de::DeserializeOwned;
 use tokio::sync::OwnedMutexGuard;
 use tokio::time::sleep;
 
-use super::freezer::SharedPid;
-use super::{ClusterError, Exit};
-use crate::remote::{Agent, NodeError, NodeOrder, NodeReport, Order};
+use crate::agent::{Agent, NodeError, NodeOrder, NodeReport, Order};
+use crate::cluster::{ClusterError, Exit, SharedPid};
 
 /// Time between two questions whether the process has ended.
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 #[derive(Debug)]
-pub(super) struct OrderQueue {
+pub(crate) struct OrderQueue {
     agent: Agent,
     /// The number of the node in the plan.
     node: usize,
@@ -41,7 +40,7 @@ struct End {
 }
 
 impl OrderQueue {
-    pub(super) fn new(agent: Agent, node: usize) -> OrderQueue {
+    pub(crate) fn new(agent: Agent, node: usize) -> OrderQueue {
         OrderQueue {
             pid: SharedPid::on_host(agent.clone()),
             agent,
@@ -53,17 +52,17 @@ impl OrderQueue {
         }
     }
 
-    pub(super) fn pid(&self) -> &SharedPid {
+    pub(crate) fn pid(&self) -> &SharedPid {
         &self.pid
     }
 
     /// The host of the node, and the free space there for its data, in bytes.
-    pub(super) fn free_space(&self) -> (&str, u64) {
+    pub(crate) fn free_space(&self) -> (&str, u64) {
         (self.agent.host(), self.free_bytes.load(Ordering::Relaxed))
     }
 
     /// Carries out an order after the earlier ones. `T` is the type of its result.
-    pub(super) async fn execute<T>(self: &Arc<Self>, order: NodeOrder) -> Result<T, ClusterError>
+    pub(crate) async fn execute<T>(self: &Arc<Self>, order: NodeOrder) -> Result<T, ClusterError>
     where
         T: DeserializeOwned + Send + 'static,
     {
@@ -84,7 +83,7 @@ impl OrderQueue {
 
     /// Starts the process, unless an order has already done so whose caller had given up. Returns the crash
     /// of the last one instead if nobody knows of it yet.
-    pub(super) async fn start(self: &Arc<Self>) -> Result<(), ClusterError> {
+    pub(crate) async fn start(self: &Arc<Self>) -> Result<(), ClusterError> {
         let turn = self.next_turn().await;
         if self.pid.get().is_some() {
             return Ok(());
@@ -120,13 +119,13 @@ impl OrderQueue {
     }
 
     /// Sends an order whose result does not matter.
-    pub(super) fn send(&self, order: NodeOrder) {
+    pub(crate) fn send(&self, order: NodeOrder) {
         let node = self.node;
         self.agent.send(Order::Node { node, order });
     }
 
     /// How the process has ended, if it was not asked to. Returned once.
-    pub(super) fn take_end(&self) -> Option<Result<Exit, ClusterError>> {
+    pub(crate) fn take_end(&self) -> Option<Result<Exit, ClusterError>> {
         std::mem::take(&mut *self.lock()).exit
     }
 
@@ -136,7 +135,7 @@ impl OrderQueue {
     }
 
     /// Keeps asking whether the process has ended.
-    pub(super) async fn monitor(self: Arc<Self>) {
+    pub(crate) async fn monitor(self: Arc<Self>) {
         loop {
             sleep(POLL_INTERVAL).await;
             let _turn = self.turn.lock().await;
@@ -148,7 +147,7 @@ impl OrderQueue {
     }
 
     /// Asks for the state of the node, after all earlier orders.
-    pub(super) async fn refresh(&self) {
+    pub(crate) async fn refresh(&self) {
         let _turn = self.turn.lock().await;
         self.ask_for_end().await;
     }

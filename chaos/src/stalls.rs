@@ -15,22 +15,25 @@ use std::time::Duration;
 
 use loadgen::RunClock;
 use reports::record::Nanos;
-use tokio::task::JoinSet;
-use tokio::time::sleep;
-
-use crate::cluster::Hosts;
-use crate::remote::{Agent, Order, PastStall};
+use serde::{Deserialize, Serialize};
 
 /// Time between two writes or questions.
-const INTERVAL: Duration = Duration::from_millis(100);
+pub(crate) const INTERVAL: Duration = Duration::from_millis(100);
 /// The smallest delay that counts as a stall.
-const STALL_MIN: Duration = Duration::from_millis(250);
+pub(crate) const STALL_MIN: Duration = Duration::from_millis(250);
 
 /// A period in which a machine made no progress.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Stall {
     pub(crate) from: Nanos,
     pub(crate) to: Nanos,
+}
+
+/// A period in which a host made no progress. Its clock may differ, so this says how long ago it was.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct PastStall {
+    pub(crate) began: Duration,
+    pub(crate) ended: Duration,
 }
 
 /// Watches this machine in a thread, until it is dropped.
@@ -91,76 +94,15 @@ fn write_and_sync(file: &File) -> std::io::Result<()> {
     file.sync_data()
 }
 
-/// Asks other hosts again and again for a sign of life, until it is dropped.
-pub(crate) struct HostMonitor {
-    clock: RunClock,
-    hosts: Vec<(Agent, SharedProgress)>,
-    _tasks: JoinSet<()>,
-}
-
-impl HostMonitor {
-    pub(crate) fn start(hosts: &Hosts, clock: RunClock) -> HostMonitor {
-        let mut tasks = JoinSet::new();
-        let watched = hosts.agents().iter().zip(hosts.timings());
-        let watched = watched.map(|(agent, timing)| {
-            let progress = SharedProgress::new(clock, INTERVAL + timing.round_trip);
-            tasks.spawn(watch_host(agent.clone(), progress.clone()));
-            (agent.clone(), progress)
-        });
-        HostMonitor {
-            clock,
-            hosts: watched.collect(),
-            _tasks: tasks,
-        }
-    }
-
-    /// All stalls so far of the hosts and of the connections to them, including those that still last.
-    pub(crate) async fn stalls(&self) -> Vec<Stall> {
-        let mut stalls = Vec::new();
-        for (agent, progress) in &self.hosts {
-            stalls.extend(progress.stalls());
-            stalls.extend(self.noticed_by(agent).await);
-        }
-        stalls
-    }
-
-    /// The stalls that an agent has noticed on its host, for example because the disk did not respond.
-    async fn noticed_by(&self, agent: &Agent) -> Vec<Stall> {
-        let asked_at = self.clock.now();
-        let stalls = agent.execute::<Vec<PastStall>>(Order::ReadStalls).await;
-        let answered_at = asked_at.midpoint(self.clock.now());
-        let time = |ago: Duration| answered_at.saturating_sub(ago.as_nanos() as Nanos);
-        // If the connection is lost, the nodes there report the loss.
-        let stalls = stalls.unwrap_or_default().into_iter().map(|stall| Stall {
-            from: time(stall.began),
-            to: time(stall.ended),
-        });
-        stalls.collect()
-    }
-}
-
-async fn watch_host(agent: Agent, progress: SharedProgress) {
-    loop {
-        sleep(INTERVAL).await;
-        // This order waits for no other. If the connection is lost, it fails at once, and the nodes there
-        // report the loss.
-        let _ = agent.execute::<u64>(Order::ReadClock).await;
-        if let Some(Stall { from, to }) = progress.note() {
-            let late = Duration::from_nanos(to - from);
-            tracing::warn!("{} or the connection to it stalled for {late:.1?}", agent.host());
-        }
-    }
-}
-
 /// The progress of one machine, for the monitor that notes it and for those who read it. Clones share it.
 #[derive(Clone)]
-struct SharedProgress {
+pub(crate) struct SharedProgress {
     clock: RunClock,
     progress: Arc<Mutex<Progress>>,
 }
 
 impl SharedProgress {
-    fn new(clock: RunClock, interval: Duration) -> SharedProgress {
+    pub(crate) fn new(clock: RunClock, interval: Duration) -> SharedProgress {
         SharedProgress {
             clock,
             progress: Arc::new(Mutex::new(Progress::new(clock.now(), interval))),
@@ -168,12 +110,12 @@ impl SharedProgress {
     }
 
     /// Records a sign of life, and returns the stall that it has ended.
-    fn note(&self) -> Option<Stall> {
+    pub(crate) fn note(&self) -> Option<Stall> {
         self.lock().note(self.clock.now())
     }
 
     /// All stalls so far in order, including one that still lasts.
-    fn stalls(&self) -> Vec<Stall> {
+    pub(crate) fn stalls(&self) -> Vec<Stall> {
         let progress = self.lock();
         let current = progress.stall(self.clock.now());
         progress.stalls.iter().copied().chain(current).collect()
@@ -236,10 +178,7 @@ pub(crate) fn stalled(stalls: &[Stall], from: Nanos, to: Nanos) -> Nanos {
 mod tests {
     #![allow(clippy::unwrap_used)]
 
-    use std::sync::atomic::{AtomicBool, Ordering};
-
     use super::*;
-    use crate::cluster::fake_host::{fake_host, usual_answer};
 
     const MS: Nanos = 1_000_000;
 
@@ -271,43 +210,6 @@ mod tests {
         };
         assert!(stall.began >= stall.ended + STALL_MIN, "{stall:?}");
         drop(release);
-    }
-
-    /// Its agent does not reply to questions about the clock, and reports that its disk was stalled for a millisecond.
-    #[tokio::test]
-    async fn stalls_of_a_host_and_of_its_disk_count() {
-        let is_silent = Arc::new(AtomicBool::new(false));
-        let silence = Arc::clone(&is_silent);
-        let host = fake_host("db1", move |order| {
-            let is_silent = silence.load(Ordering::Relaxed);
-            async move {
-                match order {
-                    Order::ReadClock if is_silent => std::future::pending().await,
-                    Order::ReadStalls => serde_json::json!([PastStall {
-                        began: Duration::from_millis(2),
-                        ended: Duration::from_millis(1),
-                    }]),
-                    order => usual_answer(&order, "a"),
-                }
-            }
-        });
-        let hosts = Hosts::open(vec![host.await], 1).await.unwrap();
-        is_silent.store(true, Ordering::Relaxed);
-        let monitor = HostMonitor::start(&hosts, RunClock::start());
-        sleep(INTERVAL + hosts.timings()[0].round_trip + STALL_MIN).await;
-        let lengths: Vec<Nanos> = monitor
-            .stalls()
-            .await
-            .iter()
-            .map(|stall| stall.to - stall.from)
-            .collect();
-        let [of_host, of_disk] = lengths[..] else {
-            panic!("{lengths:?}")
-        };
-        assert!(
-            of_host >= STALL_MIN.as_nanos() as Nanos && of_disk == MS,
-            "{lengths:?}"
-        );
     }
 
     #[test]

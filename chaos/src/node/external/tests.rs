@@ -7,9 +7,9 @@ use nix::sys::signal::kill;
 use nix::unistd::Pid;
 use serde::de::DeserializeOwned;
 
+use super::fake_store::FakeStore;
+use super::listener::Listener;
 use super::*;
-use crate::agent::fake_store::FakeStore;
-use crate::agent::listener::Listener;
 
 async fn order<T: DeserializeOwned>(node: &mut RunningProcess, order: NodeOrder) -> T {
     let result = node.carry_out(order).await.unwrap();

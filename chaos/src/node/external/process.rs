@@ -18,7 +18,7 @@ const INIT: i32 = 1;
 
 /// This process, and no later one with the same id.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct ForeignProcess {
+pub(crate) struct ForeignProcess {
     pid: i32,
     mark: Mark,
 }
@@ -34,7 +34,7 @@ enum Mark {
 
 impl ForeignProcess {
     /// An error if there is no such process.
-    pub(super) fn of(pid: i32) -> Result<ForeignProcess, ProcessError> {
+    pub(crate) fn of(pid: i32) -> Result<ForeignProcess, ProcessError> {
         let stat = ProcessStat::of(pid).ok_or(ProcessError::Gone { pid })?;
         Ok(ForeignProcess {
             pid,
@@ -44,7 +44,7 @@ impl ForeignProcess {
 
     /// The process in another container that listens on this port. Nothing is known of it but that socket, and like the first process
     /// there, it gets no signals.
-    pub(super) fn out_of_reach(port: u16) -> Option<ForeignProcess> {
+    pub(crate) fn out_of_reach(port: u16) -> Option<ForeignProcess> {
         let number = listening_socket(port)?;
         Some(ForeignProcess {
             pid: INIT,
@@ -52,21 +52,21 @@ impl ForeignProcess {
         })
     }
 
-    pub(super) fn pid(self) -> i32 {
+    pub(crate) fn pid(self) -> i32 {
         self.pid
     }
 
-    pub(super) fn is_there(self) -> bool {
+    pub(crate) fn is_there(self) -> bool {
         self.state().is_some()
     }
 
     /// Whether this user may send it signals.
-    pub(super) fn check_rights(self) -> Result<(), ProcessError> {
+    pub(crate) fn check_rights(self) -> Result<(), ProcessError> {
         self.signal(None)
     }
 
     /// Suspends it (SIGSTOP), and waits until the system reports it as stopped.
-    pub(super) async fn suspend(self) -> Result<(), ProcessError> {
+    pub(crate) async fn suspend(self) -> Result<(), ProcessError> {
         self.signal(Some(Signal::SIGSTOP))?;
         let is_done = |state: Option<char>| matches!(state, Some('T') | None);
         self.wait_until(is_done, Signal::SIGSTOP, REACTION_TIMEOUT)
@@ -78,7 +78,7 @@ impl ForeignProcess {
     }
 
     /// Resumes it (SIGCONT), and waits until it runs. Accepts that it may have ended.
-    pub(super) async fn resume(self) -> Result<(), ProcessError> {
+    pub(crate) async fn resume(self) -> Result<(), ProcessError> {
         match self.signal(Some(Signal::SIGCONT)) {
             Ok(()) | Err(ProcessError::Gone { .. }) => {}
             Err(error) => return Err(error),
@@ -88,12 +88,12 @@ impl ForeignProcess {
     }
 
     /// Sends a signal that ends it; [`ForeignProcess::gone`] waits until it has.
-    pub(super) fn end(self, signal: Signal) -> Result<(), ProcessError> {
+    pub(crate) fn end(self, signal: Signal) -> Result<(), ProcessError> {
         self.signal(Some(signal))
     }
 
     /// Waits until it has ended after this signal.
-    pub(super) async fn gone(self, signal: Signal, limit: Duration) -> Result<(), ProcessError> {
+    pub(crate) async fn gone(self, signal: Signal, limit: Duration) -> Result<(), ProcessError> {
         self.wait_until(|state| state.is_none(), signal, limit).await
     }
 
@@ -144,7 +144,7 @@ impl ForeignProcess {
 
 /// Why a process cannot be controlled.
 #[derive(Debug, thiserror::Error)]
-pub(super) enum ProcessError {
+pub(crate) enum ProcessError {
     #[error("process {pid} has ended")]
     Gone { pid: i32 },
     #[error(

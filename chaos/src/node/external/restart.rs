@@ -13,7 +13,7 @@ const LINES_MAX: usize = 5;
 
 /// A command that starts a store, and may wait until that is ready. It goes on if this is dropped: it may be the store itself.
 #[derive(Debug)]
-pub(super) struct Restart {
+pub(crate) struct Restart {
     command: String,
     shell: Child,
     /// Not a pipe: the store may inherit it, and write to it for ever.
@@ -22,7 +22,7 @@ pub(super) struct Restart {
 
 impl Restart {
     /// `command` is for a shell.
-    pub(super) fn run(command: &str) -> io::Result<Restart> {
+    pub(crate) fn run(command: &str) -> io::Result<Restart> {
         let output = tempfile::tempfile()?;
         let shell = Command::new("sh")
             .args(["-c", command])
@@ -40,7 +40,7 @@ impl Restart {
     }
 
     /// How the command has failed, if it has.
-    pub(super) fn failure(&mut self) -> Option<String> {
+    pub(crate) fn failure(&mut self) -> Option<String> {
         let status = self.shell.try_wait().ok().flatten()?;
         let (command, exit) = (&self.command, Exit::from(status));
         if exit.is_success() {

@@ -15,8 +15,8 @@ use tokio::process::{Child, ChildStderr, Command};
 use tokio::time::timeout;
 
 use super::gateway::host_addresses;
-use super::listener::hosts_connected_at;
-use crate::remote::Redirect;
+use crate::agent::Redirect;
+use crate::node::external::listener::hosts_connected_at;
 
 /// What the names of all these tables begin with.
 pub(super) const TABLE_PREFIX: &str = "whitewater-";

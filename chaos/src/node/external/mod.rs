@@ -3,6 +3,15 @@
 //! Orders may suspend it, or kill it if its owner has said how to start it again. It outlives every run: [`RunningProcess::end`] heals it,
 //! and a [`Healer`] does if this process ends before.
 
+#[cfg(test)]
+pub(crate) mod fake_store;
+pub(crate) mod listener;
+pub(crate) mod lookup;
+mod process;
+mod restart;
+#[cfg(test)]
+mod tests;
+
 use std::net::SocketAddrV4;
 use std::panic::resume_unwind;
 use std::sync::Arc;
@@ -13,17 +22,14 @@ use serde_json::Value;
 use tokio::task::spawn_blocking;
 use tokio::time::{Instant, sleep, timeout};
 
-use super::foreign_process::ForeignProcess;
-use super::healer::{Healer, after_end_of};
-use super::listener::ListenerError;
-use super::nodes::json;
-use super::restart::Restart;
-use super::running_store::{self, LookError};
-use crate::remote::{Blueprint, NodeError, NodeOrder, RunningStore};
+use super::cleanup_guard::{Healer, after_end_of};
+use crate::agent::json;
+use crate::agent::{Blueprint, NodeError, NodeOrder, RunningStore};
 use crate::store::{NodeOptions, ProbeConnection, Protocol, SAMPLE_TIMEOUT, StoreKind};
-
-#[cfg(test)]
-mod tests;
+use listener::ListenerError;
+use lookup::LookError;
+use process::ForeignProcess;
+use restart::Restart;
 
 /// Time for it to end after SIGKILL.
 const KILL_TIMEOUT: Duration = Duration::from_secs(5);
@@ -35,7 +41,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(20);
 const RESTARTS_TIMEOUT: Duration = Duration::from_secs(15);
 const RESTART_INTERVAL: Duration = Duration::from_secs(1);
 
-pub(super) struct RunningProcess {
+pub(crate) struct RunningProcess {
     name: String,
     store: RunningStore,
     kind: Arc<dyn StoreKind>,
@@ -56,7 +62,7 @@ pub(super) struct RunningProcess {
 impl RunningProcess {
     /// Finds the process of node number `node`, and waits until it responds at all its ports: what cannot be tested is refused before
     /// anything happens to it.
-    pub(super) async fn prepare(
+    pub(crate) async fn prepare(
         store: RunningStore,
         blueprint: Blueprint,
         node: usize,
@@ -103,21 +109,21 @@ impl RunningProcess {
         Ok(process)
     }
 
-    pub(super) fn pid(&self) -> Option<i32> {
+    pub(crate) fn pid(&self) -> Option<i32> {
         self.process.map(ForeignProcess::pid)
     }
 
-    pub(super) fn is_paused(&self) -> bool {
+    pub(crate) fn is_paused(&self) -> bool {
         self.is_paused
     }
 
     /// Whether orders have changed its state, so that it still has to be healed.
-    pub(super) fn is_disturbed(&self) -> bool {
+    pub(crate) fn is_disturbed(&self) -> bool {
         self.healer.is_some()
     }
 
     /// The results are those of a node that was started here.
-    pub(super) async fn carry_out(&mut self, order: NodeOrder) -> Result<Value, NodeError> {
+    pub(crate) async fn carry_out(&mut self, order: NodeOrder) -> Result<Value, NodeError> {
         match order {
             NodeOrder::Prepare(_) => Err(self.error("is suspended or down because of an earlier order")),
             NodeOrder::Start => self.start().await.map(json),
@@ -299,7 +305,7 @@ impl RunningProcess {
 
     /// Leaves the store as it was before the run: resumes it, or starts it again, and waits until it responds. If it has crashed and
     /// nobody knows yet, returns the crash afterwards.
-    pub(super) async fn end(&mut self) -> Result<(), NodeError> {
+    pub(crate) async fn end(&mut self) -> Result<(), NodeError> {
         let crash = self.ended_by_itself();
         if self.process.is_none() || self.is_disturbed() {
             self.heal().await?;
@@ -355,7 +361,7 @@ impl RunningProcess {
     async fn look(&mut self) -> Result<(), LookError> {
         let store = self.store.clone();
         // In a thread of its own: it reads many files, and this one forwards all connections.
-        let found = spawn_blocking(move || running_store::look(&store)).await;
+        let found = spawn_blocking(move || lookup::look(&store)).await;
         let (process, addresses) = found.unwrap_or_else(|panic| resume_unwind(panic.into_panic()))?;
         if !self.addresses.is_empty() && addresses != self.addresses {
             let (before, now) = (self.addresses.clone(), addresses);

@@ -8,7 +8,7 @@ use loadgen::sampling::ProcessStat;
 use nix::sys::signal::Signal;
 use nix::unistd::Pid;
 
-use crate::remote::{Agent, Order};
+use crate::agent::{Agent, Order};
 
 /// The process id of a node, while it has a process. Clones share it.
 #[derive(Debug, Clone, Default)]
@@ -34,7 +34,7 @@ const NO_PROCESS: i32 = 0;
 
 impl SharedPid {
     /// Of a node that consists of several processes.
-    pub(super) fn with_children() -> SharedPid {
+    pub(crate) fn with_children() -> SharedPid {
         SharedPid {
             has_children: true,
             ..SharedPid::default()
@@ -42,7 +42,7 @@ impl SharedPid {
     }
 
     /// For a node beside this agent.
-    pub(super) fn on_host(agent: Agent) -> SharedPid {
+    pub(crate) fn on_host(agent: Agent) -> SharedPid {
         let elsewhere = Elsewhere {
             agent,
             is_paused: AtomicBool::new(false),
@@ -60,13 +60,13 @@ impl SharedPid {
             .map(Pid::from_raw)
     }
 
-    pub(super) fn set(&self, pid: Option<Pid>) {
+    pub(crate) fn set(&self, pid: Option<Pid>) {
         self.pid
             .store(pid.map_or(NO_PROCESS, Pid::as_raw), Ordering::SeqCst);
     }
 
     /// Records what the agent reports.
-    pub(super) fn update(&self, pid: Option<i32>, is_paused: bool) {
+    pub(crate) fn update(&self, pid: Option<i32>, is_paused: bool) {
         self.set(pid.map(Pid::from_raw));
         if let Some(elsewhere) = &self.elsewhere {
             elsewhere.is_paused.store(is_paused, Ordering::SeqCst);
@@ -74,7 +74,7 @@ impl SharedPid {
     }
 
     /// Whether the node must not run any more, see [`Freezer::hold`].
-    pub(super) fn is_held(&self) -> bool {
+    pub(crate) fn is_held(&self) -> bool {
         self.is_held.load(Ordering::SeqCst)
     }
 
@@ -108,7 +108,7 @@ impl SharedPid {
     }
 
     /// All its processes on this machine; empty if the node is down.
-    pub(super) fn processes(&self) -> Vec<i32> {
+    pub(crate) fn processes(&self) -> Vec<i32> {
         self.local().map(Processes::pids).unwrap_or_default()
     }
 }

@@ -20,7 +20,7 @@ use tokio::time::timeout;
 
 use super::consent::Consent;
 use super::nodes::Nodes;
-use super::server::{self, Host};
+use super::service::{self, Host};
 use super::{init, leftovers};
 
 /// Time for the last reply to reach the other side.
@@ -130,7 +130,7 @@ where
     let ports = host.network.node_ports().clone();
     let mut nodes = Nodes::new(node_command, path, host.freezer.clone(), ports);
     let (stop, stopped) = oneshot::channel::<()>();
-    let mut serving = pin!(server::serve(Arc::clone(&host), connection, async {
+    let mut serving = pin!(service::serve(Arc::clone(&host), connection, async {
         // Also completes if the sender is dropped.
         let _ = stopped.await;
     }));

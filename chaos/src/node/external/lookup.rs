@@ -1,27 +1,23 @@
 //! Looks for a store that somebody else has started on this host.
 
-use std::net::SocketAddrV4;
+use std::net::{Ipv4Addr, SocketAddrV4};
 
-use super::foreign_process::{ForeignProcess, ProcessError};
-use super::gateway::host_addresses;
 use super::listener::{Listener, ListenerError, listening_addresses};
-use crate::remote::{FoundStore, RunningStore};
+use super::process::{ForeignProcess, ProcessError};
+use crate::agent::{FoundStore, RunningStore};
 
 /// Finds a store. Unless it is out of reach, it has to be possible to suspend and kill it.
-pub(super) fn find(store: &RunningStore) -> Result<FoundStore, LookError> {
+pub(crate) fn find(store: &RunningStore, host: Vec<Ipv4Addr>) -> Result<FoundStore, LookError> {
     let (process, listening) = look(store)?;
     if !store.is_out_of_reach {
         process.check_rights()?;
     }
-    Ok(FoundStore {
-        listening,
-        host: host_addresses(),
-    })
+    Ok(FoundStore { listening, host })
 }
 
 /// The process that listens on all ports of a store, and where to connect on this host for each of them. This may read the open files of
 /// every process.
-pub(super) fn look(store: &RunningStore) -> Result<(ForeignProcess, Vec<SocketAddrV4>), LookError> {
+pub(crate) fn look(store: &RunningStore) -> Result<(ForeignProcess, Vec<SocketAddrV4>), LookError> {
     if !store.is_out_of_reach {
         let listener = Listener::find(&store.ports)?;
         return Ok((ForeignProcess::of(listener.pid)?, listener.addresses));
@@ -34,7 +30,7 @@ pub(super) fn look(store: &RunningStore) -> Result<(ForeignProcess, Vec<SocketAd
 
 /// Why there is no store to test.
 #[derive(Debug, thiserror::Error)]
-pub(super) enum LookError {
+pub(crate) enum LookError {
     #[error(transparent)]
     NotFound(#[from] ListenerError),
     #[error(transparent)]

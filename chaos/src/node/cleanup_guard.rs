@@ -9,14 +9,14 @@ const AT_THE_END: &str = r#"read end; exec sh -c "$1""#;
 
 /// A command that runs as soon as this is dropped or this process has ended, however that happens. It can be called off.
 #[derive(Debug)]
-pub(super) struct Healer {
+pub(crate) struct Healer {
     /// Its standard input is closed when this is dropped.
     shell: Child,
 }
 
 impl Healer {
     /// `command` is for a shell.
-    pub(super) fn start(command: &str) -> io::Result<Healer> {
+    pub(crate) fn start(command: &str) -> io::Result<Healer> {
         let shell = Command::new("sh")
             .args(["-c", AT_THE_END, "sh", command])
             .stdin(Stdio::piped())
@@ -29,7 +29,7 @@ impl Healer {
     }
 
     /// The command is not needed any more.
-    pub(super) fn call_off(mut self) {
+    pub(crate) fn call_off(mut self) {
         // It is killed before its standard input is closed. If this fails, it has ended already.
         let _ = self.shell.kill();
         let _ = self.shell.wait();
@@ -37,7 +37,7 @@ impl Healer {
 }
 
 /// A command that first kills this process: service managers start nothing as long as the one from before is there.
-pub(super) fn after_end_of(pid: i32, command: &str) -> String {
+pub(crate) fn after_end_of(pid: i32, command: &str) -> String {
     format!(
         "kill -KILL {pid}; while grep -qs '^State:.[^XZ]' /proc/{pid}/status; do sleep 0.1; done; {command}"
     )

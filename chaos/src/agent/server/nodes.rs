@@ -28,10 +28,10 @@ use serde_json::Value;
 use tokio::sync::{mpsc, oneshot};
 
 use super::gateway::NodePorts;
-use super::running_process::RunningProcess;
 use super::started_node::StartedNode;
+use crate::agent::{Blueprint, NodeError, NodeOrder, NodeReport};
 use crate::cluster::{self, ClusterError, Freezer, LocalProcess, ProcessGroups};
-use crate::remote::{Blueprint, NodeError, NodeOrder, NodeReport};
+use crate::node::external::RunningProcess;
 use crate::store::NodeOptions;
 
 /// What is to be done with the nodes of this host, one after the other.
@@ -232,7 +232,7 @@ fn plan(blueprint: &Blueprint, folder: &Path) -> Plan {
 }
 
 /// The result of an order.
-pub(super) fn json(result: impl Serialize) -> Value {
+pub(crate) fn json(result: impl Serialize) -> Value {
     serde_json::to_value(result).expect("numbers and texts can be written as JSON")
 }
 
@@ -261,7 +261,7 @@ mod tests {
     use loadgen::sampling::ProcessStat;
 
     use super::*;
-    use crate::agent::fake_store::FakeStore;
+    use crate::node::external::fake_store::FakeStore;
 
     #[test]
     fn errors_name_files_where_they_will_be_after_the_run() {

@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use crate::remote::{NodeOrder, Order};
+use crate::agent::{NodeOrder, Order};
 
 /// The owner of a host creates this file to allow tests of the store there.
 const FILE: &str = "/etc/whitewater-allowed";
@@ -68,7 +68,7 @@ mod tests {
     use std::net::Ipv4Addr;
 
     use super::*;
-    use crate::remote::{Blueprint, Redirect, RunningStore};
+    use crate::agent::{Blueprint, Redirect, RunningStore};
 
     fn prepare(running: Option<RunningStore>) -> Order {
         let blueprint = Blueprint {

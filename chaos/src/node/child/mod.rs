@@ -3,6 +3,8 @@
 //! It never outlives this process, nor the thread that started it (see [`Installed`](loadgen::target::Installed)). So start
 //! nodes on a thread that lives long enough, such as the one that drives the runtime.
 
+mod control;
+
 use std::fs::{self, File, OpenOptions};
 use std::io;
 use std::path::PathBuf;
@@ -20,12 +22,11 @@ use server::faults::{self, Answer, Loss};
 use tokio::process::Command;
 use tokio::time::{Instant, sleep, timeout};
 
-use super::control::Control;
-use super::data_copy::FolderCopy;
 use super::freezer::SharedPid;
-use super::{ClusterError, Exit};
-use crate::remote::TimedAnswer;
+use crate::agent::TimedAnswer;
+use crate::cluster::{ClusterError, Exit, FolderCopy};
 use crate::store::{ProbeConnection, Protocol, SAMPLE_TIMEOUT, StoreKind};
+use control::Control;
 
 /// For a node of the reference store to stop, and for any node to exit after SIGKILL.
 const STOP_TIMEOUT: Duration = Duration::from_secs(5);
@@ -43,7 +44,7 @@ pub(crate) struct LocalProcess {
     kind: Arc<dyn StoreKind>,
     /// How many of its ports other nodes reach through proxies: the last ones.
     peer_ports: usize,
-    pub(super) node_spec: NodeSpec,
+    pub(crate) node_spec: NodeSpec,
     command: Command,
     child: Option<Child>,
     /// The pipes of the current or last process; `None` for stores other than the reference store.
@@ -100,7 +101,7 @@ impl LocalProcess {
     }
 
     /// Changes its addresses and command line; this takes effect at the next start.
-    pub(super) fn apply_plan(&mut self, plan: &Plan, node: usize) -> Result<(), ClusterError> {
+    pub(crate) fn apply_plan(&mut self, plan: &Plan, node: usize) -> Result<(), ClusterError> {
         self.command = command(&self.kind, plan, node)?;
         self.node_spec = plan.seats[node].clone();
         Ok(())

@@ -5,8 +5,8 @@ use std::io;
 use std::path::Path;
 use std::process::ExitCode;
 
-use super::healer::Healer;
 use crate::cluster::ProcessGroups;
+use crate::node::cleanup_guard::Healer;
 
 /// Has the processes of the nodes in this folder killed, and the folder removed, when this process ends.
 pub(super) fn remove_at_the_end(folder: &Path) -> io::Result<Healer> {

@@ -63,13 +63,6 @@ pub(crate) struct Gateway {
     pub(crate) network: String,
 }
 
-/// A period in which a host made no progress. Its clock may differ, so this says how long ago it was.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct PastStall {
-    pub(crate) began: Duration,
-    pub(crate) ended: Duration,
-}
-
 /// A store that runs on the host already, because somebody else has started it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct RunningStore {

@@ -14,9 +14,9 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 
+use super::RunningProcess;
 use super::listener::Listener;
-use super::running_process::RunningProcess;
-use crate::remote::{Blueprint, RunningStore, SeatPorts};
+use crate::agent::{Blueprint, RunningStore, SeatPorts};
 
 /// In case that nobody ends it.
 const LIFETIME: Duration = Duration::from_secs(5 * 60);
@@ -34,8 +34,8 @@ async fn listen(ports: &[&str]) {
 }
 
 /// Dropping it kills whatever listens on its ports by then.
-pub(super) struct FakeStore {
-    pub(super) ports: Vec<u16>,
+pub(crate) struct FakeStore {
+    pub(crate) ports: Vec<u16>,
     process: Child,
     /// The shell command that starts it.
     command: String,
@@ -44,7 +44,7 @@ pub(super) struct FakeStore {
 
 impl FakeStore {
     /// Starts it, and waits until it listens. A test calls this first: see [`Program::new`].
-    pub(super) async fn start() -> FakeStore {
+    pub(crate) async fn start() -> FakeStore {
         let program = Program::new(listen);
         let mut claims = Ports::default();
         let ports = claims.take(2).unwrap();
@@ -58,34 +58,34 @@ impl FakeStore {
         }
     }
 
-    pub(super) fn pid(&self) -> i32 {
+    pub(crate) fn pid(&self) -> i32 {
         self.process.id() as i32
     }
 
     /// Ends it without an order.
-    pub(super) fn crash(&mut self) {
+    pub(crate) fn crash(&mut self) {
         self.process.kill().unwrap();
         self.process.wait().unwrap();
     }
 
     /// Starts it again after its end, as a supervisor does.
-    pub(super) async fn come_back(&mut self) {
+    pub(crate) async fn come_back(&mut self) {
         self.process.wait().unwrap();
         self.process = start(&self.command, &self.ports).await;
     }
 
     /// The command with which its owner starts it again.
-    pub(super) fn restart(&self) -> String {
+    pub(crate) fn restart(&self) -> String {
         self.command.clone()
     }
 
     /// The store as a node with the name `n1`.
-    pub(super) async fn as_node(&self, restart: Option<String>) -> RunningProcess {
+    pub(crate) async fn as_node(&self, restart: Option<String>) -> RunningProcess {
         self.prepare(restart, false).await
     }
 
     /// The same, as if its process were in another container.
-    pub(super) async fn as_node_out_of_reach(&self) -> RunningProcess {
+    pub(crate) async fn as_node_out_of_reach(&self) -> RunningProcess {
         self.prepare(None, true).await
     }
 

@@ -28,11 +28,11 @@ use super::gateway::Network;
 use super::nodes::{Job, NodeRequest, json};
 use super::packet_filter::PacketFilter;
 use super::run_lock::RunLock;
-use super::running_store;
-use crate::cluster::Freezer;
+use crate::agent::{NodeOrder, NodeReport, Order, SEGMENTS_QUEUED_MAX, carry, with_version};
+use crate::node::Freezer;
+use crate::node::external::lookup;
 use crate::proxy::{self, Embedded, ProxyError};
-use crate::remote::{NodeOrder, NodeReport, Order, SEGMENTS_QUEUED_MAX, carry, with_version};
-use crate::testbed::StallMonitor;
+use crate::stalls::StallMonitor;
 
 /// Clients may give up many connections at once. By default, 20 of them end the connection of the agent.
 const RESETS_MAX: usize = 1 << 20;
@@ -132,7 +132,7 @@ impl Host {
                 locked.map(json).map_err(|error| refusal(&error))
             }
             Order::FindStore(store) => {
-                let found = running_store::find(&store);
+                let found = lookup::find(&store, super::gateway::host_addresses());
                 found.map(json).map_err(|error| refusal(&error))
             }
             Order::Redirect(redirects) => {

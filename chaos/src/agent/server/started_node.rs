@@ -7,8 +7,8 @@ use std::{fs, io};
 use serde_json::Value;
 
 use super::nodes::{json, node_error, process_error};
+use crate::agent::NodeOrder;
 use crate::cluster::{self, ClusterError, Exit, FolderCopy, LocalProcess};
-use crate::remote::NodeOrder;
 
 /// A prepared node.
 pub(super) struct StartedNode {

@@ -18,7 +18,7 @@ use reports::record::{rfc3339, unix_time_ms};
 use tokio::time::timeout;
 
 use super::{Cluster, ClusterError, Hosts, Link, NodeNames};
-use crate::remote::{Destination, Forward, FoundStore, Order, Redirect, RunningStore};
+use crate::agent::{Destination, Forward, FoundStore, Order, Redirect, RunningStore};
 use crate::store::Introduction;
 
 /// Time for a node to say what it calls itself. It has responded before.
@@ -226,9 +226,9 @@ mod tests {
     use serde_json::{Value, json};
 
     use super::*;
+    use crate::agent::NodeOrder;
     use crate::cluster::fake_host::{etcd_on, fake_host, usual_answer};
     use crate::proxy::FaultProxy;
-    use crate::remote::NodeOrder;
 
     /// Every host has it, for its containers.
     const BRIDGE: Ipv4Addr = Ipv4Addr::new(172, 17, 0, 1);

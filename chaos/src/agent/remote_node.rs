@@ -5,14 +5,13 @@ use std::sync::Arc;
 use loadgen::target::NodeSpec;
 use tokio::task::JoinSet;
 
-use super::ClusterError;
-use super::data_copy::KeptCopy;
-use super::order_queue::OrderQueue;
-use crate::remote::{Agent, Blueprint, NodeOrder};
+use super::OrderQueue;
+use crate::agent::{Agent, Blueprint, NodeOrder};
+use crate::cluster::{ClusterError, KeptCopy};
 
-pub(super) struct RemoteProcess {
-    pub(super) node_spec: NodeSpec,
-    pub(super) orders: Arc<OrderQueue>,
+pub(crate) struct RemoteProcess {
+    pub(crate) node_spec: NodeSpec,
+    pub(crate) orders: Arc<OrderQueue>,
     copies: u32,
     /// Asks whether the process has ended.
     _guard: JoinSet<()>,
@@ -20,7 +19,7 @@ pub(super) struct RemoteProcess {
 
 impl RemoteProcess {
     /// Prepares node number `node` of a cluster without starting it. `node_spec` is its place here.
-    pub(super) async fn prepare(
+    pub(crate) async fn prepare(
         agent: Agent,
         blueprint: Blueprint,
         node: usize,
@@ -41,7 +40,7 @@ impl RemoteProcess {
     }
 
     /// Has its agent copy its data, and keep the copy.
-    pub(super) async fn copy_data(&mut self) -> Result<KeptCopy, ClusterError> {
+    pub(crate) async fn copy_data(&mut self) -> Result<KeptCopy, ClusterError> {
         self.copies += 1;
         let number = self.copies;
         self.orders.execute::<()>(NodeOrder::CopyData(number)).await?;
@@ -62,9 +61,9 @@ mod tests {
     use serde_json::json;
 
     use super::*;
+    use crate::agent::{NodeError, NodeReport, Order};
     use crate::cluster::NodeProcess;
     use crate::cluster::fake_host::fake_host;
-    use crate::remote::{NodeError, NodeReport, Order};
 
     /// Otherwise, the store would be accused of not having written something there.
     #[tokio::test]
