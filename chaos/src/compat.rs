@@ -282,7 +282,20 @@ impl Feature {
 }
 
 #[doc(hidden)]
+impl crate::monitor::Monitor {
+    #[deprecated(since = "0.2.0", note = "use `sample_now`")]
+    pub async fn look_again(&self) {
+        self.sample_now().await;
+    }
+}
+
+#[doc(hidden)]
 impl Cluster {
+    #[deprecated(since = "0.2.0", note = "use `pause_all`")]
+    pub async fn hold_still(&mut self) -> Result<(), ClusterError> {
+        self.pause_all().await
+    }
+
     #[deprecated(since = "0.2.0", note = "use `proxy_ports`")]
     pub fn doors(&self) -> Vec<u16> {
         self.proxy_ports()
@@ -296,6 +309,15 @@ impl Cluster {
 
 #[doc(hidden)]
 impl NodeProcess {
+    /// The contents of its log. Empty if it cannot be read, and for a node on another host.
+    #[deprecated(since = "0.2.0", note = "use `log`")]
+    pub fn said(&self) -> String {
+        match self.host() {
+            None => std::fs::read_to_string(&self.node_spec().log).unwrap_or_default(),
+            Some(_) => String::new(),
+        }
+    }
+
     #[deprecated(since = "0.2.0", note = "use `send_command`")]
     pub async fn tell(&mut self, command: Command) -> Result<(), ClusterError> {
         self.send_command(command).await

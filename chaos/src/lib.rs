@@ -14,8 +14,9 @@
 //! * `testbed`: what faults can use, on processes and in the simulator. [`cluster`] starts and stops processes, with
 //!   a [`proxy`] on every link (embedded, or on a running toxiproxy-server); [`monitor`] samples the state of the
 //!   nodes.
-//! * [`place`]: other machines and containers for nodes, which [`loadgen::place`] prepares. On each, an `agent` does what
-//!   [`cluster`] does here; [`remote`] is the connection to it, with the orders that it understands.
+//! * `node`: the trait `Node`, with all operations on one node: a child process, an external one, or either behind an agent.
+//! * [`place`]: other machines and containers for nodes, which [`loadgen::place`] prepares. `agent` is the program that runs the
+//!   nodes on each, with its protocol and its client; [`remote`] has its errors. `stalls` detects stalls of a machine.
 //! * [`store`]: the supported stores and their features, and how each of them is started and observed.
 //! * [`clients`]: watches, scans and sessions that run beside the load.
 //! * [`history`]: reads and writes histories in several formats.

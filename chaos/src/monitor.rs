@@ -190,7 +190,7 @@ impl Monitor {
     }
 
     /// Waits for a complete new poll of every node, with or without a response.
-    pub async fn look_again(&self) {
+    pub async fn sample_now(&self) {
         let nodes: Vec<usize> = (0..self.lock().polls.len()).collect();
         self.wait_for_samples_of(&nodes).await;
     }
@@ -318,7 +318,7 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn samples_of_a_node_that_nobody_polls_are_not_awaited_forever() {
         let monitor = Monitor::of(1, Box::new(|_| {}));
-        assert!(timeout(2 * TWO_POLLS_TIMEOUT, monitor.look_again()).await.is_ok());
+        assert!(timeout(2 * TWO_POLLS_TIMEOUT, monitor.sample_now()).await.is_ok());
     }
 
     #[test]

@@ -1,4 +1,4 @@
-//! An agent as `chaos` sees it: carries out orders, forwards ports, and returns files.
+//! An agent as `chaos` sees it: carries out requests, forwards ports, and returns files.
 
 use std::error::Error as _;
 use std::fs::{self, File};
@@ -10,7 +10,7 @@ use std::task::{Context, Waker};
 use std::time::Duration;
 
 use hosts::sockets::Callers;
-use loadgen::place::connection::{HostProcess, NoAgent, START_TIMEOUT, connect};
+use loadgen::place::connection::{HostProcess, NoAgent, connect};
 use proto::chaos::host_service_client::HostServiceClient;
 use proto::chaos::{FetchRequest, FilePart, Segment};
 use serde::de::{DeserializeOwned, IgnoredAny};
@@ -27,14 +27,15 @@ use tonic::{Code, Status};
 
 use super::relay::accept_connections;
 use super::tunnel::{SEGMENTS_QUEUED_MAX, carry};
-use super::{Order, version};
+use super::{AgentError, Request, version};
+use crate::node::FreezeHost;
 
 /// Time for an agent to end its nodes and remove their files.
 const CLEANUP_TIMEOUT: Duration = Duration::from_secs(30);
 /// Time for its process to exit after that.
 const EXIT_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Sends orders to an agent.
+/// Sends requests to an agent.
 type Client = HostServiceClient<Channel>;
 
 /// An agent on another machine and the connection to it. Clones share both, and the last one ends them.
@@ -65,9 +66,9 @@ impl Agent {
             process: Arc::new(process),
             runtime: Handle::current(),
         };
-        // The connection begins with the first order. Until then, the agent hears nothing, and would soon give up.
-        // Every version knows this order, and its answer shows whether the agent has another one.
-        agent.execute::<u64>(Order::ReadClock).await?;
+        // The connection begins with the first request. Until then, the agent hears nothing, and would soon give up.
+        // Every version knows this request, and its answer shows whether the agent has another one.
+        agent.execute::<u64>(Request::ReadClock).await?;
         Ok(agent)
     }
 
@@ -75,27 +76,27 @@ impl Agent {
         &self.host
     }
 
-    /// Carries out an order and returns its result, whose type the documentation of `Order` names.
-    pub(crate) async fn execute<T: DeserializeOwned>(&self, order: Order) -> Result<T, AgentError> {
-        let json = serde_json::to_vec(&order).expect("an order can be written as JSON");
-        let order = proto::chaos::Order { json: json.into() };
-        let answer = self.client.clone().execute(order).await;
+    /// Carries out a request and returns its result, whose type the documentation of `Request` names.
+    pub(crate) async fn execute<T: DeserializeOwned>(&self, request: Request) -> Result<T, AgentError> {
+        let json = serde_json::to_vec(&request).expect("a request can be written as JSON");
+        let request = proto::chaos::Order { json: json.into() };
+        let answer = self.client.clone().execute(request).await;
         let answer = self.check(answer).await?;
         version::check(&answer).map_err(|what| self.refused(what))?;
         serde_json::from_slice(&answer.get_ref().json)
             .map_err(|error| self.refused(format!("its answer cannot be read: {error}")))
     }
 
-    /// Sends an order from any thread, without waiting for its result. Later orders do not overtake it.
-    pub(crate) fn send(&self, order: Order) {
+    /// Sends a request from any thread, without waiting for its result. Later requests do not overtake it.
+    pub(crate) fn send(&self, request: Request) {
         let agent = self.clone();
         let mut call = Box::pin(unconstrained(async move {
-            if let Err(error) = agent.execute::<IgnoredAny>(order).await {
-                tracing::debug!(%error, "an order failed for whose result nobody waits");
+            if let Err(error) = agent.execute::<IgnoredAny>(request).await {
+                tracing::debug!(%error, "a request failed for whose result nobody waits");
             }
         }));
         let _runtime = self.runtime.enter();
-        // The first poll puts the order in the queue of the connection, which a new task would do too late.
+        // The first poll puts the request in the queue of the connection, which a new task would do too late.
         let mut context = Context::from_waker(Waker::noop());
         if call.as_mut().poll(&mut context).is_pending() {
             self.runtime.spawn(call);
@@ -134,10 +135,10 @@ impl Agent {
         Ok(())
     }
 
-    /// Ends the agent (`Order::Exit`), and waits until its process is gone.
+    /// Ends the agent (`Request::Exit`), and waits until its process is gone.
     pub(crate) async fn close(&self) {
         // If this fails, the agent has lost the connection, and exits as well.
-        let _ = timeout(CLEANUP_TIMEOUT, self.execute::<IgnoredAny>(Order::Exit)).await;
+        let _ = timeout(CLEANUP_TIMEOUT, self.execute::<IgnoredAny>(Request::Exit)).await;
         self.process.end_within(EXIT_TIMEOUT).await;
     }
 
@@ -166,6 +167,12 @@ impl Agent {
             what,
             is_missing: false,
         }
+    }
+}
+
+impl FreezeHost for Agent {
+    fn freeze(&self) {
+        self.send(Request::Freeze);
     }
 }
 
@@ -225,80 +232,6 @@ fn write_part(path: &Path, part: &FilePart, latest: Option<(String, File)>) -> i
     };
     file.write_all(&part.data)?;
     Ok(file)
-}
-
-/// Why an agent could not be started or did not carry out an order.
-#[derive(Debug, thiserror::Error)]
-pub enum AgentError {
-    /// The program that leads to the host could not be started.
-    #[error("cannot connect to {host}; check that this program is installed: {source}")]
-    Start {
-        /// The name of the host.
-        host: String,
-        /// The error of the operating system.
-        source: io::Error,
-    },
-    /// Something other than the agent has written to the connection.
-    #[error(
-        "{host} has printed {output:?} where its agent should answer; a login there must print nothing by itself"
-    )]
-    Printed {
-        /// The name of the host.
-        host: String,
-        /// The first line.
-        output: String,
-    },
-    /// The login, or the start of a container, takes too long.
-    #[error("no agent has answered on {host} within {:?}{}", START_TIMEOUT, explanation(.said))]
-    Silent {
-        /// The name of the host.
-        host: String,
-        /// The last lines on standard error.
-        said: String,
-    },
-    /// The connection has ended.
-    #[error("the connection to {host} has ended{}", explanation(.said))]
-    Lost {
-        /// The name of the host.
-        host: String,
-        /// The last lines that the agent or `ssh` wrote to standard error.
-        said: String,
-    },
-    /// The agent refused the order.
-    #[error("{host}: {what}")]
-    Refused {
-        /// The name of the host.
-        host: String,
-        /// What it replied.
-        what: String,
-        /// Whether the proxy that the order names does not exist.
-        is_missing: bool,
-    },
-    /// The port is in use on this machine.
-    #[error("cannot forward port {port} to {host}; stop what listens there on this machine: {source}")]
-    Port {
-        /// The name of the host.
-        host: String,
-        /// The port.
-        port: u16,
-        /// The error of the operating system.
-        source: io::Error,
-    },
-    /// A file of a node could not be written on this machine.
-    #[error("cannot write {}: {source}", path.display())]
-    File {
-        /// Its path.
-        path: PathBuf,
-        /// The error of the operating system.
-        source: io::Error,
-    },
-}
-
-fn explanation(said: &str) -> String {
-    match said {
-        "" => "; check that the host is up".to_owned(),
-        said => format!(": {said}"),
-    }
 }
 
 #[cfg(test)]

@@ -1,7 +1,7 @@
-//! Nodes on other machines, as `chaos` sees them.
+//! The agent that runs nodes on another host: its `protocol`, its `client`, and its `server`, which is `chaos agent`.
 //!
 //! An agent runs on each host, started through the login that the user already has (`ssh`, `podman`). It speaks gRPC over its
-//! standard input and output, so it needs no open port for its orders, and its end is the end of the connection: then it kills its
+//! standard input and output, so it needs no open port for its requests, and its end is the end of the connection: then it kills its
 //! nodes, closes its proxies and removes its files, whether `chaos` has finished, was killed, or lost the network.
 //!
 //! Stores are started as on this machine: on ports of the loopback interface, which no network reaches. All hosts share these ports.
@@ -29,13 +29,12 @@ mod server;
 mod tunnel;
 mod version;
 
-pub use client::AgentError;
+pub(crate) use self::server::{Proxies, kill_nodes, main};
+pub use crate::node::AgentError;
 pub(crate) use client::{Agent, ForwardedPort};
 pub(crate) use network::own_network;
 pub(crate) use protocol::*;
 pub(crate) use relay::{accept_connections, join_connections};
-pub(crate) use remote_node::RemoteProcess;
-pub(crate) use request_queue::OrderQueue;
-pub(crate) use server::{json, kill_nodes, main};
+pub(crate) use remote_node::RemoteNode;
 pub(crate) use tunnel::{SEGMENTS_QUEUED_MAX, carry};
 pub(crate) use version::with_version;

@@ -1,18 +1,17 @@
-//! The orders that an agent carries out.
+//! The requests that an agent handles, and their results. Both cross the connection as JSON.
 
-use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr, SocketAddrV4};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use reports::with_causes;
 use serde::{Deserialize, Serialize};
-use server::faults;
 
-use crate::store::Store;
+use crate::node::{ExternalStore, NodeConfig, NodeError, NodeRequest, NodeResponse};
 
-/// An order, with the type of its result.
+/// A request to a host, with the type of its result.
 #[derive(Debug, Clone, Serialize, Deserialize)]
-pub(crate) enum Order {
+pub(crate) enum Request {
     /// Opens the gateway, through which the other hosts reach the ports of this one: [`Gateway`].
     OpenGateway {
         /// What a caller has to know.
@@ -35,23 +34,24 @@ pub(crate) enum Order {
     /// ports and proxies. `holder` describes this run to those that are refused.
     Lock { ports: Vec<u16>, holder: String },
     /// Looks for a store that somebody else has started here, and checks that its owner allows tests: [`FoundStore`].
-    FindStore(RunningStore),
+    FindStore(ExternalStore),
     /// Leads the connections of the store on this host to others through proxies, and resets those that exist. This
-    /// replaces the redirects of earlier orders; an empty list only ends them. [`Order::EndNodes`] does so as well.
+    /// replaces the redirects of earlier requests; an empty list only ends them. [`Request::EndNodes`] does so as well.
     Redirect(Vec<Redirect>),
-    /// An order for a node. Orders for nodes are carried out one after the other: [`NodeReport`].
-    Node { node: usize, order: NodeOrder },
-    /// Suspends at once all nodes that the agent has started, without waiting for other orders. They never run again.
+    /// Prepares node number `node` without starting it: [`NodeReport`].
+    PrepareNode { node: usize, config: Box<NodeConfig> },
+    /// An operation on a prepared node: [`NodeReport`]. Those of all nodes are handled one after the other.
+    Node { node: usize, request: NodeRequest },
+    /// Suspends all child nodes at once, without waiting for other requests. They never run again.
     Freeze,
-    /// Ends all nodes, and kills what they have left behind: the ids of the processes that had outlived their
-    /// nodes, or else that of one which is still there (`Result<Vec<i32>, i32>`). Nodes that somebody else has started
-    /// are healed instead.
+    /// Kills all child nodes and their orphans, and heals external nodes. Returns the PIDs of the orphans that it killed. Fails with the
+    /// PID of a survivor: `Result<Vec<i32>, i32>`.
     EndNodes,
-    /// The periods in which the disk or the processor of this host made no progress: [`Vec<PastStall>`].
+    /// The periods in which the disk or the processor of this host made no progress: `Vec<PastStall>`.
     ReadStalls,
     /// Ends all nodes and removes all files. The agent exits after its reply.
     Exit,
-    /// An order for the proxies, as `proxy` writes it.
+    /// A request for the proxies, as `proxy` writes it.
     Proxy(serde_json::Value),
 }
 
@@ -63,18 +63,7 @@ pub(crate) struct Gateway {
     pub(crate) network: String,
 }
 
-/// A store that runs on the host already, because somebody else has started it.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct RunningStore {
-    /// Its ports, in the order of those of a node.
-    pub(crate) ports: Vec<u16>,
-    /// The command that starts it again, for a shell.
-    pub(crate) restart: Option<String>,
-    /// Set if its process is in another container, which shares only its network with the agent: no signal reaches it.
-    pub(crate) is_out_of_reach: bool,
-}
-
-/// What an agent has found out about a [`RunningStore`].
+/// What an agent has found out about a [`ExternalStore`].
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct FoundStore {
     /// Where to connect on its host, for each of its ports.
@@ -110,111 +99,111 @@ pub(crate) enum Destination {
     Host { gateway: SocketAddr, port: u16 },
 }
 
-/// What a node is to do. The results are those of the methods of [`NodeProcess`](crate::cluster::NodeProcess).
-#[derive(Debug, Clone, Serialize, Deserialize)]
-pub(crate) enum NodeOrder {
-    /// Writes its files. Nothing is started.
-    Prepare(Box<Blueprint>),
-    AddArgument(String),
-    Start,
-    Ready,
-    Kill,
-    Stop,
-    Pause,
-    PauseUnlessExiting,
-    Resume,
-    CutPower {
-        torn: Option<u64>,
-    },
-    AwaitPowerOff,
-    SendCommand(faults::Command),
-    /// Its reply to the last command: [`TimedAnswer`].
-    Answer,
-    LastAnswer,
-    AllowExit(Option<i32>),
-    AllowedExit {
-        wait: bool,
-    },
-    EndedByItself,
-    /// Copies its data and keeps the copy under this number.
-    CopyData(u32),
-    RestoreCopy(u32),
-    DropCopy(u32),
-    /// Reads a byte of one of its files, given by the path that the node has reported: [`u8`].
-    ReadByte {
-        file: PathBuf,
-        offset: u64,
-    },
-    ReadLog,
-    End,
-}
-
-impl NodeOrder {
-    /// Whether it does nothing but wait, so that it need not be finished for a caller who has given up.
-    pub(crate) fn only_waits(&self) -> bool {
-        matches!(
-            self,
-            NodeOrder::Ready
-                | NodeOrder::Answer
-                | NodeOrder::LastAnswer
-                | NodeOrder::AwaitPowerOff
-                | NodeOrder::AllowedExit { .. }
-        )
-    }
-}
-
-/// Everything that an agent needs to start a node.
-#[derive(Debug, Clone, Serialize, Deserialize)]
-pub(crate) struct Blueprint {
-    pub(crate) store: Store,
-    /// Additional arguments for every node.
-    pub(crate) arguments: Vec<String>,
-    pub(crate) in_process_faults: bool,
-    /// Settings of the store, by name.
-    pub(crate) settings: BTreeMap<String, String>,
-    /// Set if the nodes run already, because somebody else has started them. Their ports in `seats` then lead to
-    /// those of the stores.
-    pub(crate) running: Option<RunningStore>,
-    /// Identifier of the cluster.
-    pub(crate) token: String,
-    /// All nodes of the cluster. Their folders are below one of the agent.
-    pub(crate) seats: Vec<SeatPorts>,
-}
-
-/// The ports of a node, and the addresses at which the prepared node reaches them.
-#[derive(Debug, Clone, Serialize, Deserialize)]
-pub(crate) struct SeatPorts {
-    pub(crate) name: String,
-    pub(crate) ports: Vec<u16>,
-    pub(crate) proxies: BTreeMap<u16, String>,
-}
-
-/// The state of a node after an order, and the result of the order.
+/// The state of a node after a request, and the result of the request.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(crate) struct NodeReport {
     pub(crate) pid: Option<i32>,
     pub(crate) is_paused: bool,
-    /// On the disk of the node's data; `u64::MAX` if that is unknown.
-    pub(crate) free_bytes: u64,
-    pub(crate) result: Result<serde_json::Value, NodeError>,
+    /// On the disk with its data, if that is known.
+    pub(crate) free_bytes: Option<u64>,
+    pub(crate) result: Result<NodeResponse, NodeFailure>,
 }
 
-/// The reply of a node to a command for its disk or clock. The times are those of the host's
-/// [`OsClock`](server::clock::OsClock).
-#[derive(Debug, Clone, Serialize, Deserialize)]
-pub(crate) struct TimedAnswer {
-    pub(crate) answer: faults::Answer,
-    /// When the command was sent to the node.
-    pub(crate) asked_at: Duration,
-    /// When the reply had arrived.
-    pub(crate) answered_at: Duration,
+/// A [`NodeError`] on the connection, with a variant for each kind that a verdict tells apart. Its paths are those at which `chaos`
+/// keeps the files after the run.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) enum NodeFailure {
+    /// The node did not respond in time, which a stall of its host can explain.
+    NotReady {
+        node: String,
+        port: u16,
+        waited: Duration,
+        log: PathBuf,
+    },
+    /// The node is to blame.
+    Crash(String),
+    Other(String),
 }
 
-/// An error of a node, as text.
-#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error, Serialize, Deserialize)]
-#[error("{what}")]
-pub(crate) struct NodeError {
-    pub(crate) what: String,
-    /// See [`ClusterError::is_crash`](crate::cluster::ClusterError::is_crash).
-    pub(crate) is_crash: bool,
+impl NodeFailure {
+    /// `folder` holds the directories of the agent's nodes.
+    pub(super) fn new(error: NodeError, folder: &Path) -> NodeFailure {
+        let here = format!("{}/", folder.display());
+        let relocated = |text: String| text.replace(&here, "nodes/");
+        match error {
+            NodeError::NotReady {
+                node,
+                port,
+                waited,
+                log,
+            } => NodeFailure::NotReady {
+                node,
+                port,
+                waited,
+                log: relocated(log.display().to_string()).into(),
+            },
+            error if error.is_crash() => NodeFailure::Crash(relocated(with_causes(&error))),
+            error => NodeFailure::Other(relocated(with_causes(&error))),
+        }
+    }
+
+    /// The error for the caller of the agent on `host`.
+    pub(super) fn on_host(self, host: &str) -> NodeError {
+        let on_host = |what, is_crash| NodeError::OnHost {
+            host: host.to_owned(),
+            what,
+            is_crash,
+        };
+        match self {
+            NodeFailure::NotReady {
+                node,
+                port,
+                waited,
+                log,
+            } => NodeError::NotReady {
+                node: format!("{node} on {host}"),
+                port,
+                waited,
+                log,
+            },
+            NodeFailure::Crash(what) => on_host(what, true),
+            NodeFailure::Other(what) => on_host(what, false),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::io;
+
+    use super::*;
+
+    const FOLDER: &str = "/tmp/whitewater-1";
+
+    #[test]
+    fn errors_name_files_where_they_will_be_after_the_run() {
+        let error = NodeError::Folder {
+            path: Path::new(FOLDER).join("n1/data"),
+            source: io::Error::other("disk full"),
+        };
+        let expected = NodeFailure::Other("cannot prepare nodes/n1/data: disk full".to_owned());
+        assert_eq!(NodeFailure::new(error, Path::new(FOLDER)), expected);
+    }
+
+    /// As on this machine: with a stall of its host, the verdict is inconclusive.
+    #[test]
+    fn a_late_start_on_another_host_stays_a_late_start() {
+        let error = NodeError::NotReady {
+            node: "n1".to_owned(),
+            port: 2380,
+            waited: Duration::from_secs(9),
+            log: Path::new(FOLDER).join("n1/log"),
+        };
+        let error = NodeFailure::new(error, Path::new(FOLDER)).on_host("db1");
+        assert!(matches!(error, NodeError::NotReady { .. }), "{error}");
+        assert_eq!(
+            error.to_string(),
+            "node n1 on db1 did not respond on port 2380 within 9s; see nodes/n1/log"
+        );
+    }
 }

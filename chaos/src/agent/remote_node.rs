@@ -1,53 +1,109 @@
-//! A node beside an agent on another host.
+//! A node behind an agent on another host.
 
 use std::sync::Arc;
 
-use loadgen::target::NodeSpec;
+use loadgen::target::Exit;
+use nix::unistd::Pid;
 use tokio::task::JoinSet;
 
-use super::OrderQueue;
-use crate::agent::{Agent, Blueprint, NodeOrder};
-use crate::cluster::{ClusterError, KeptCopy};
+use super::Agent;
+use super::request_queue::RequestQueue;
+use crate::node::{FolderCopy, KeptCopy, Node, NodeConfig, NodeError, NodeRequest, NodeResponse, SharedPid};
 
-pub(crate) struct RemoteProcess {
-    pub(crate) node_spec: NodeSpec,
-    pub(crate) orders: Arc<OrderQueue>,
-    copies: u32,
-    /// Asks whether the process has ended.
-    _guard: JoinSet<()>,
+/// Forwards every operation to the agent, which has the child node or the external node.
+pub(crate) struct RemoteNode {
+    queue: Arc<RequestQueue>,
+    /// Polls for an exit.
+    _monitor: JoinSet<()>,
 }
 
-impl RemoteProcess {
-    /// Prepares node number `node` of a cluster without starting it. `node_spec` is its place here.
+impl RemoteNode {
+    /// Prepares node number `node` of a cluster without starting it.
     pub(crate) async fn prepare(
         agent: Agent,
-        blueprint: Blueprint,
+        config: NodeConfig,
         node: usize,
-        node_spec: NodeSpec,
-    ) -> Result<RemoteProcess, ClusterError> {
-        let orders = Arc::new(OrderQueue::new(agent, node));
-        orders
-            .execute::<()>(NodeOrder::Prepare(Box::new(blueprint)))
-            .await?;
-        let mut guard = JoinSet::new();
-        guard.spawn(Arc::clone(&orders).monitor());
-        Ok(RemoteProcess {
-            node_spec,
-            orders,
-            copies: 0,
-            _guard: guard,
+    ) -> Result<RemoteNode, NodeError> {
+        let queue = Arc::new(RequestQueue::new(agent, node, config.nodes[node].name.clone()));
+        queue.prepare(config).await?;
+        let mut monitor = JoinSet::new();
+        monitor.spawn(Arc::clone(&queue).monitor());
+        Ok(RemoteNode {
+            queue,
+            _monitor: monitor,
         })
     }
 
-    /// Has its agent copy its data, and keep the copy.
-    pub(crate) async fn copy_data(&mut self) -> Result<KeptCopy, ClusterError> {
-        self.copies += 1;
-        let number = self.copies;
-        self.orders.execute::<()>(NodeOrder::CopyData(number)).await?;
-        Ok(KeptCopy {
-            orders: Arc::clone(&self.orders),
-            number,
-        })
+    /// Always the PID in the agent's last report.
+    pub(crate) fn shared_pid(&self) -> SharedPid {
+        self.queue.pid().clone()
+    }
+}
+
+#[tonic::async_trait]
+impl Node for RemoteNode {
+    fn name(&self) -> &str {
+        self.queue.name()
+    }
+
+    fn pid(&self) -> Option<i32> {
+        self.queue.pid().get().map(Pid::as_raw)
+    }
+
+    fn is_paused(&self) -> bool {
+        self.queue.pid().is_stopped()
+    }
+
+    async fn has_process(&self) -> bool {
+        self.queue.refresh().await;
+        self.pid().is_some()
+    }
+
+    fn free_bytes(&self) -> Option<u64> {
+        self.queue.free_bytes()
+    }
+
+    fn take_exit(&mut self) -> Option<Result<Exit, NodeError>> {
+        self.queue.take_exit()
+    }
+
+    fn take_copy(&mut self, number: u32) -> Result<Box<dyn KeptCopy>, NodeError> {
+        let queue = Arc::clone(&self.queue);
+        Ok(Box::new(RemoteCopy { queue, number }))
+    }
+
+    async fn forward(&mut self, request: NodeRequest) -> Result<NodeResponse, NodeError> {
+        self.queue.execute(request).await
+    }
+
+    fn notify(&mut self, request: NodeRequest) {
+        self.queue.send(request);
+    }
+}
+
+/// A copy of a node's data that its agent keeps under a number.
+#[derive(Debug)]
+struct RemoteCopy {
+    queue: Arc<RequestQueue>,
+    number: u32,
+}
+
+#[tonic::async_trait]
+impl KeptCopy for RemoteCopy {
+    async fn put_back(self: Box<Self>) -> Result<(), NodeError> {
+        let request = NodeRequest::restore_copy { number: self.number };
+        self.queue.execute(request).await.map(drop)
+    }
+
+    fn into_local(self: Box<Self>) -> Option<FolderCopy> {
+        None
+    }
+}
+
+impl Drop for RemoteCopy {
+    /// The agent ignores this if the copy was restored.
+    fn drop(&mut self) {
+        self.queue.send(NodeRequest::remove_copy { number: self.number });
     }
 }
 
@@ -56,42 +112,35 @@ mod tests {
     #![allow(clippy::unwrap_used)]
 
     use std::future::ready;
-    use std::path::Path;
 
     use serde_json::json;
 
     use super::*;
-    use crate::agent::{NodeError, NodeReport, Order};
-    use crate::cluster::NodeProcess;
+    use crate::agent::{NodeFailure, NodeReport, Request};
     use crate::cluster::fake_host::fake_host;
 
     /// Otherwise, the store would be accused of not having written something there.
     #[tokio::test]
     async fn a_log_that_cannot_be_read_is_not_empty() {
-        let host = fake_host("db1", |order| {
+        let host = fake_host("db1", |request| {
             let report = NodeReport {
                 pid: None,
                 is_paused: false,
-                free_bytes: u64::MAX,
-                result: Err(NodeError {
-                    what: "node n1: its log cannot be read".to_owned(),
-                    is_crash: false,
-                }),
+                free_bytes: None,
+                result: Err(NodeFailure::Other("node n1: its log cannot be read".to_owned())),
             };
-            ready(match order {
-                Order::Node { .. } => json!(report),
+            ready(match request {
+                Request::Node { .. } => json!(report),
                 _ => json!(0),
             })
         });
         let host = host.await;
         let agent = Agent::start(&host.name, host.command).await.unwrap();
-        let process = RemoteProcess {
-            node_spec: NodeSpec::new(Path::new("nodes"), "n1".to_owned(), &[1]),
-            orders: Arc::new(OrderQueue::new(agent, 0)),
-            copies: 0,
-            _guard: JoinSet::new(),
+        let mut node = RemoteNode {
+            queue: Arc::new(RequestQueue::new(agent, 0, "n1".to_owned())),
+            _monitor: JoinSet::new(),
         };
-        let error = NodeProcess::from(process).read_log().await;
+        let error = node.read_log().await;
         let error = error.unwrap_err().to_string();
         assert_eq!(error, "on db1: node n1: its log cannot be read");
     }

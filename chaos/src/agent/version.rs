@@ -1,4 +1,4 @@
-//! Detects an agent of another version, whose orders and results may mean something else.
+//! Detects an agent of another version, whose requests and results may mean something else.
 //!
 //! `chaos` copies or mounts itself, so this only happens if its file is replaced meanwhile, or if a host starts another one.
 

@@ -155,7 +155,7 @@ pub fn main() -> ExitCode {
         Command::NodeExec(arguments) => loadgen::cli::node_exec(&arguments),
         Command::NodeGroup(arguments) => loadgen::cli::node_group(&arguments),
         Command::Agent { folder, allowed } => match node_command() {
-            Ok(command) => crate::agent::main(command, folder, allowed),
+            Ok(command) => crate::agent::main(command, folder, allowed, crate::proxy::for_agent),
             Err(error) => exit_code(Err(error.into())),
         },
         Command::KillNodes { folder } => crate::agent::kill_nodes(&folder),

@@ -1,32 +1,18 @@
 //! Copies of node data.
 
-use std::fs;
-use std::io;
-use std::os::unix::fs::{MetadataExt, chown};
-use std::path::{Path, PathBuf};
-use std::sync::Arc;
-
-use tokio::task::spawn_blocking;
-
 use super::ClusterError;
-use crate::agent::{NodeOrder, OrderQueue};
+use crate::node::KeptCopy;
 
 /// A copy of one node's data, on the host of the node. Removed when dropped, unless it was restored.
 #[derive(Debug)]
-pub struct DataCopy(AnyCopy);
-
-#[derive(Debug)]
-enum AnyCopy {
-    Here(FolderCopy),
-    OnHost(KeptCopy),
-}
+pub struct DataCopy(pub(super) Box<dyn KeptCopy>);
 
 impl DataCopy {
     /// Replaces the data with the copy. The node must not be running. Only on this machine.
     pub fn restore(self) -> Result<(), ClusterError> {
-        match self.0 {
-            AnyCopy::Here(copy) => copy.restore(),
-            AnyCopy::OnHost(_) => Err(ClusterError::Unsupported(
+        match self.0.into_local() {
+            Some(copy) => Ok(copy.restore()?),
+            None => Err(ClusterError::Unsupported(
                 "restore data on other hosts with this call".to_owned(),
             )),
         }
@@ -34,163 +20,6 @@ impl DataCopy {
 
     /// Like [`restore`](DataCopy::restore), wherever the node is.
     pub(crate) async fn put_back(self) -> Result<(), ClusterError> {
-        match self.0 {
-            AnyCopy::Here(copy) => copy.restore(),
-            AnyCopy::OnHost(copy) => copy.restore().await,
-        }
-    }
-}
-
-impl From<FolderCopy> for DataCopy {
-    fn from(copy: FolderCopy) -> DataCopy {
-        DataCopy(AnyCopy::Here(copy))
-    }
-}
-
-impl From<KeptCopy> for DataCopy {
-    fn from(copy: KeptCopy) -> DataCopy {
-        DataCopy(AnyCopy::OnHost(copy))
-    }
-}
-
-/// A copy that an agent keeps on another host.
-#[derive(Debug)]
-pub(crate) struct KeptCopy {
-    /// Those for the node.
-    pub(crate) orders: Arc<OrderQueue>,
-    /// Its number, by which the agent knows it.
-    pub(crate) number: u32,
-}
-
-impl KeptCopy {
-    async fn restore(self) -> Result<(), ClusterError> {
-        self.orders.execute(NodeOrder::RestoreCopy(self.number)).await
-    }
-}
-
-impl Drop for KeptCopy {
-    /// The agent ignores this if the copy was restored.
-    fn drop(&mut self) {
-        self.orders.send(NodeOrder::DropCopy(self.number));
-    }
-}
-
-/// A copy of one node's data, in the same folder. Removed when dropped, unless it was restored.
-#[derive(Debug)]
-pub(crate) struct FolderCopy {
-    path: PathBuf,
-    /// The original.
-    data: PathBuf,
-}
-
-impl FolderCopy {
-    /// Copies the folder or file `data` to `name` in the same folder. The data must not change meanwhile.
-    pub(crate) async fn take(data: &Path, name: &str) -> Result<FolderCopy, ClusterError> {
-        let copy = FolderCopy {
-            path: data.with_file_name(name),
-            data: data.to_owned(),
-        };
-        let result = spawn_blocking(move || copy_all(&copy.data, &copy.path).map(|()| copy)).await;
-        result
-            .unwrap_or_else(|panic| Err(io::Error::other(panic)))
-            .map_err(|source| ClusterError::Folder {
-                path: data.to_owned(),
-                source,
-            })
-    }
-
-    /// Replaces the data with the copy. The node must not be running.
-    pub(crate) fn restore(self) -> Result<(), ClusterError> {
-        let result = remove(&self.data).and_then(|()| fs::rename(&self.path, &self.data));
-        result.map_err(|source| ClusterError::Folder {
-            path: self.data.clone(),
-            source,
-        })
-    }
-}
-
-impl Drop for FolderCopy {
-    fn drop(&mut self) {
-        if let Err(error) = remove(&self.path) {
-            tracing::warn!("cannot remove {}: {error}", self.path.display());
-        }
-    }
-}
-
-/// Copies a folder or file to a path that does not exist.
-pub(crate) fn copy_all(from: &Path, to: &Path) -> io::Result<()> {
-    if !from.is_dir() {
-        fs::copy(from, to)?;
-        return keep_owner(from, to);
-    }
-    fs::create_dir(to)?;
-    for entry in fs::read_dir(from)? {
-        let entry = entry?;
-        copy_all(&entry.path(), &to.join(entry.file_name()))?;
-    }
-    keep_owner(from, to)
-}
-
-/// Gives a copy the owner of the original: nodes may run as another user than this process.
-fn keep_owner(from: &Path, to: &Path) -> io::Result<()> {
-    let (original, copy) = (fs::metadata(from)?, fs::metadata(to)?);
-    match original.uid() == copy.uid() {
-        true => Ok(()),
-        false => chown(to, Some(original.uid()), Some(original.gid())),
-    }
-}
-
-/// Removes a folder or file if it exists.
-pub(crate) fn remove(path: &Path) -> io::Result<()> {
-    let result = match path.is_dir() {
-        true => fs::remove_dir_all(path),
-        false => fs::remove_file(path),
-    };
-    match result {
-        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
-        result => result,
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    #![allow(clippy::unwrap_used)]
-
-    use super::*;
-
-    #[tokio::test]
-    async fn a_copy_is_restored_or_removed_when_dropped() {
-        let node = tempfile::tempdir().unwrap();
-        let data = node.path().join("data");
-        fs::create_dir_all(data.join("log")).unwrap();
-        fs::write(data.join("log/1"), "old").unwrap();
-        let (kept, dropped) = (
-            FolderCopy::take(&data, "a").await,
-            FolderCopy::take(&data, "b").await,
-        );
-        fs::write(data.join("log/1"), "new").unwrap();
-        fs::write(data.join("log/2"), "new").unwrap();
-        drop(dropped.unwrap());
-        kept.unwrap().restore().unwrap();
-        assert_eq!(fs::read_to_string(data.join("log/1")).unwrap(), "old");
-        assert!(
-            !data.join("log/2").exists(),
-            "files created after the copy are gone"
-        );
-        assert_eq!(fs::read_dir(node.path()).unwrap().count(), 1);
-    }
-
-    #[tokio::test]
-    async fn a_single_file_can_be_copied_and_restored() {
-        let node = tempfile::tempdir().unwrap();
-        let data = node.path().join("data");
-        let missing = FolderCopy::take(&data, "a").await.unwrap_err();
-        assert!(missing.to_string().contains("data"), "{missing}");
-        fs::write(&data, "old").unwrap();
-        let copy = FolderCopy::take(&data, "a").await.unwrap();
-        fs::write(&data, "new").unwrap();
-        copy.restore().unwrap();
-        assert_eq!(fs::read_to_string(&data).unwrap(), "old");
-        assert_eq!(fs::read_dir(node.path()).unwrap().count(), 1);
+        Ok(self.0.put_back().await?)
     }
 }

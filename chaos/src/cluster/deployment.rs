@@ -10,15 +10,15 @@ use loadgen::target::{Plan, Ports};
 
 use super::hosts::at_once;
 use super::links::create_proxy;
-use super::{ClusterError, ClusterSpec, Hosts, Link};
-use crate::agent::RemoteProcess;
-use crate::agent::{Agent, Blueprint, Destination, Forward, ForwardedPort, SeatPorts};
+use super::{ClusterError, ClusterSpec, Hosts, Link, NodeProcess};
+use crate::agent::{Agent, Destination, Forward, ForwardedPort, RemoteNode};
+use crate::node::{NodeAddresses, NodeConfig};
 use crate::proxy::FaultProxy;
 
 pub(super) struct Deployment {
     hosts: Arc<Hosts>,
     /// What all nodes have in common. The token and the nodes are those of the plan.
-    blueprint: Blueprint,
+    config: NodeConfig,
     /// Ports on which nothing listens, for the proxies between nodes and the addresses that they share.
     free_ports: Vec<u16>,
     /// The ports of the nodes on this machine.
@@ -40,14 +40,14 @@ impl Deployment {
         }
         Ok(Some(Deployment {
             hosts: Arc::clone(hosts),
-            blueprint: Blueprint {
+            config: NodeConfig {
                 store: spec.store.clone(),
                 arguments: spec.node_arguments.clone(),
-                in_process_faults: spec.obedient,
+                fault_injection: spec.obedient,
                 settings: spec.settings.clone(),
-                running: hosts.running.as_ref().map(|running| running.store.clone()),
+                external: hosts.external.as_ref().map(|external| external.store.clone()),
                 token: String::new(),
-                seats: Vec::new(),
+                nodes: Vec::new(),
             },
             free_ports: Vec::new(),
             forwarded: Vec::new(),
@@ -67,7 +67,7 @@ impl Deployment {
         &self.hosts.agents()[self.host_of(number)]
     }
 
-    /// The time that an order to the host of a node takes.
+    /// The time that a request to the host of a node takes.
     pub(super) fn round_trip(&self, number: usize) -> Duration {
         self.hosts.timings()[self.host_of(number)].round_trip
     }
@@ -82,7 +82,7 @@ impl Deployment {
         let own = numbers.len() * count;
         // Hosts can be far away, so they are asked only once, also for the links: each port for other nodes needs a
         // proxy for each of them, and perhaps an address that they share.
-        let between = numbers.len().pow(2) * self.blueprint.store.info().peer_ports.len();
+        let between = numbers.len().pow(2) * self.config.peer_ports();
         let mut taken = self.hosts.free_ports(own + between, ports).await?;
         self.free_ports = taken.split_off(own);
         let hosts = numbers.map(|number| self.host_of(number));
@@ -143,22 +143,29 @@ impl Deployment {
         &self,
         plan: &Plan,
         (number, node): (usize, usize),
-    ) -> Result<RemoteProcess, ClusterError> {
-        let seats = plan.seats.iter().map(|node_spec| SeatPorts {
+    ) -> Result<NodeProcess, ClusterError> {
+        let nodes = plan.seats.iter().map(|node_spec| NodeAddresses {
             name: node_spec.name.clone(),
             ports: node_spec.ports.clone(),
             proxies: node_spec.proxies.clone(),
         });
-        let blueprint = Blueprint {
+        let config = NodeConfig {
             token: plan.token.clone(),
-            seats: seats.collect(),
-            ..self.blueprint.clone()
+            nodes: nodes.collect(),
+            ..self.config.clone()
         };
         // What is known about the node is kept here during the run, and its files come later.
         let folder = plan.folder.join(&plan.seats[node].name);
         fs::create_dir_all(&folder).map_err(|source| ClusterError::Folder { path: folder, source })?;
-        let agent = self.agent_of(number).clone();
-        RemoteProcess::prepare(agent, blueprint, node, plan.seats[node].clone()).await
+        let agent = self.agent_of(number);
+        let remote = RemoteNode::prepare(agent.clone(), config, node).await?;
+        let (host, pid) = (agent.host().to_owned(), remote.shared_pid());
+        Ok(NodeProcess::new(
+            Box::new(remote),
+            plan.seats[node].clone(),
+            Some(host),
+            pid,
+        ))
     }
 }
 
@@ -182,7 +189,7 @@ mod tests {
     use tokio::time::timeout;
 
     use super::*;
-    use crate::agent::Order;
+    use crate::agent::Request;
     use crate::cluster::Cluster;
     use crate::cluster::fake_host::{etcd_on, fake_host, usual_answer};
     use crate::store::Store;
@@ -192,7 +199,7 @@ mod tests {
 
     #[tokio::test]
     async fn clusters_that_need_other_hosts_are_not_started() {
-        let host = fake_host("db1", |order| ready(usual_answer(&order, "a"))).await;
+        let host = fake_host("db1", |request| ready(usual_answer(&request, "a"))).await;
         let hosts = Arc::new(Hosts::open(vec![host], 1).await.unwrap());
         let is_possible = |store, nodes, own_disks| {
             let deployment = Deployment::of(&ClusterSpec {
@@ -213,21 +220,21 @@ mod tests {
     #[tokio::test]
     async fn all_links_are_created_at_once_after_one_question_for_ports() {
         const NODES: usize = 3;
-        let orders = Arc::new(Mutex::new(Vec::new()));
+        let requests = Arc::new(Mutex::new(Vec::new()));
         // No proxy is there before all of them are ordered.
         let all_ordered = Arc::new(Barrier::new(NODES * (NODES - 1)));
         let mut pipes = Vec::new();
         for host in 0..NODES {
-            let (orders, all_ordered) = (Arc::clone(&orders), Arc::clone(&all_ordered));
-            let answer = move |order: Order| {
-                let answer = usual_answer(&order, &host.to_string());
-                let what = match order {
-                    Order::BusyPorts(_) => "question",
-                    Order::Forward(_) => "forward",
-                    Order::Proxy(order) if order.get("CreateAt").is_some() => "proxy",
+            let (requests, all_ordered) = (Arc::clone(&requests), Arc::clone(&all_ordered));
+            let answer = move |request: Request| {
+                let answer = usual_answer(&request, &host.to_string());
+                let what = match request {
+                    Request::BusyPorts(_) => "question",
+                    Request::Forward(_) => "forward",
+                    Request::Proxy(request) if request.get("CreateAt").is_some() => "proxy",
                     _ => "other",
                 };
-                orders.lock().unwrap().push(what);
+                requests.lock().unwrap().push(what);
                 let all_ordered = Arc::clone(&all_ordered);
                 async move {
                     if what == "proxy" {
@@ -244,10 +251,10 @@ mod tests {
         let spec = etcd_on(&hosts, folder.path());
         let started = timeout(START_TIMEOUT, Cluster::start(&spec, proxy)).await;
         let mut cluster = started.expect("all proxies are ordered at once").unwrap();
-        let orders = orders.lock().unwrap().clone();
-        let count = |what: &str| orders.iter().filter(|order| **order == what).count();
+        let requests = requests.lock().unwrap().clone();
+        let count = |what: &str| requests.iter().filter(|request| **request == what).count();
         assert_eq!(count("question"), NODES);
-        // One order to each host leads to the nodes, and one to the addresses that they share.
+        // One request to each host leads to the nodes, and one to the addresses that they share.
         assert_eq!(count("forward"), 2 * NODES);
         cluster.shutdown().await;
         hosts.close().await;

@@ -30,13 +30,13 @@ impl Cluster {
     /// Looks at the certificates of the nodes that run already, before anything happens to them. An error if somebody could not connect to
     /// a node through a proxy.
     pub(super) async fn find_encryption(&self) -> Result<Encryption, ClusterError> {
-        let running = self
+        let external = self
             .hosts()
-            .and_then(|hosts| Some((hosts, hosts.running.as_ref()?)));
-        let Some((hosts, running)) = running else {
+            .and_then(|hosts| Some((hosts, hosts.external.as_ref()?)));
+        let Some((hosts, external)) = external else {
             return Ok(Encryption::default());
         };
-        let tls = running.tls.as_ref();
+        let tls = external.tls.as_ref();
         let mut security = tls.map(|tls| tls.security.clone()).unwrap_or_default();
         let (mut ports, mut for_members) = (BTreeSet::new(), Vec::new());
         for (node, node_spec) in self.plan.seats.iter().enumerate() {
@@ -55,7 +55,7 @@ impl Cluster {
             let mut shown = shown.into_iter();
             let for_clients = shown.next().flatten();
             for_members.extend(shown.flatten().map(|certificate| (&*node_spec.name, certificate)));
-            let own = names_of(hosts.agents()[node].host(), running.addresses(node));
+            let own = names_of(hosts.agents()[node].host(), external.addresses(node));
             if let Some(name) = name_for_clients(tls, for_clients.as_ref(), &own).map_err(refusal)? {
                 let (_, observed) = self.observed(&self.nodes[node]);
                 security = security

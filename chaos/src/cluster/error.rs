@@ -6,8 +6,9 @@ use std::time::Duration;
 
 use loadgen::target::{LocalError, Ports};
 
+use super::hosts::THIS_MACHINE;
 use super::{DiskError, Exit};
-use crate::agent::AgentError;
+use crate::node::{AgentError, NodeError};
 use crate::proxy::ProxyError;
 use crate::store::StoreError;
 
@@ -119,7 +120,7 @@ pub enum ClusterError {
     /// The nodes run in a place where this cannot be done to them.
     #[error("this testbed cannot {0}")]
     Unsupported(String),
-    /// Another host cannot be reached, or its agent refused an order.
+    /// Another host cannot be reached, or its agent refused a request.
     #[error(transparent)]
     Agent(#[from] AgentError),
     /// An error of a node on another host, as text.
@@ -216,21 +217,74 @@ impl From<StoreError> for ClusterError {
     }
 }
 
-impl ClusterError {
-    /// The end of a node by SIGKILL, which a process does not send to itself. `oom_kills` is how many processes the kernel has killed
-    /// meanwhile because memory had run out.
-    pub(crate) fn killed(node: String, oom_kills: u64) -> ClusterError {
-        match oom_kills {
-            0 => ClusterError::Killed { node },
-            _ => ClusterError::OutOfMemory { node },
+impl From<NodeError> for ClusterError {
+    fn from(error: NodeError) -> ClusterError {
+        match error {
+            NodeError::Store(error) => error.into(),
+            NodeError::Local(error) => error.into(),
+            NodeError::Agent(error) => error.into(),
+            NodeError::Spawn {
+                node,
+                program,
+                source,
+            } => ClusterError::Spawn {
+                node,
+                program,
+                source,
+            },
+            NodeError::EndedEarly {
+                node,
+                exit,
+                log,
+                tail,
+            } => ClusterError::EndedEarly {
+                node,
+                exit,
+                log,
+                tail,
+            },
+            NodeError::NotReady {
+                node,
+                port,
+                waited,
+                log,
+            } => ClusterError::NotReady {
+                node,
+                port,
+                waited,
+                log,
+            },
+            NodeError::Crashed {
+                surroundings,
+                node,
+                what,
+                log,
+                tail,
+            } => ClusterError::Crashed {
+                surroundings,
+                node,
+                what,
+                log,
+                tail,
+            },
+            NodeError::ExternalCrash { .. } => ClusterError::OnHost {
+                host: THIS_MACHINE.to_owned(),
+                what: error.to_string(),
+                is_crash: true,
+            },
+            NodeError::OutOfMemory { node } => ClusterError::OutOfMemory { node },
+            NodeError::Killed { node } => ClusterError::Killed { node },
+            NodeError::Process { node, what } => ClusterError::Process { node, what },
+            NodeError::Folder { path, source } => ClusterError::Folder { path, source },
+            NodeError::Unsupported { node, operation } => {
+                ClusterError::Unsupported(format!("do `{operation}` on node {node}"))
+            }
+            NodeError::OnHost { host, what, is_crash } => ClusterError::OnHost { host, what, is_crash },
         }
     }
+}
 
-    /// For nodes on other hosts.
-    pub(super) fn cannot_move() -> ClusterError {
-        ClusterError::Unsupported("move nodes on other hosts to another address".to_owned())
-    }
-
+impl ClusterError {
     /// Whether the node is to blame rather than its environment, given that the cluster was running before: a node that exits by
     /// itself or does not come back is unavailable to its users.
     pub fn is_crash(&self) -> bool {
@@ -265,8 +319,61 @@ mod tests {
 
     #[test]
     fn a_node_that_uses_up_the_memory_has_crashed() {
-        assert!(ClusterError::killed("n2".into(), 1).is_crash());
-        assert!(!ClusterError::killed("n2".into(), 0).is_crash());
+        assert!(ClusterError::from(NodeError::killed("n2".into(), 1)).is_crash());
+        assert!(!ClusterError::from(NodeError::killed("n2".into(), 0)).is_crash());
+    }
+
+    /// An agent reports the one, and this machine the other.
+    #[test]
+    fn an_error_of_a_node_keeps_its_message_and_its_blame() {
+        let (node, what, tail) = (|| "n2".to_owned(), || "failed".to_owned(), || "last".to_owned());
+        let (log, source) = (|| PathBuf::from("n2/log"), || io::Error::other("denied"));
+        let ended = |code: i32| NodeError::EndedEarly {
+            node: node(),
+            exit: Exit::from_raw(code << 8),
+            log: log(),
+            tail: tail(),
+        };
+        let crashed = |surroundings| NodeError::Crashed {
+            surroundings,
+            node: node(),
+            what: what(),
+            log: log(),
+            tail: tail(),
+        };
+        for error in [
+            ended(5),
+            ended(6),
+            crashed(true),
+            crashed(false),
+            NodeError::killed(node(), 0),
+            NodeError::killed(node(), 1),
+            NodeError::process("n2", what()),
+            NodeError::Spawn {
+                node: node(),
+                program: "etcd".to_owned(),
+                source: source(),
+            },
+            NodeError::NotReady {
+                node: node(),
+                port: 1,
+                waited: Duration::from_secs(1),
+                log: log(),
+            },
+            NodeError::Folder {
+                path: log(),
+                source: source(),
+            },
+            NodeError::OnHost {
+                host: "db2".to_owned(),
+                what: what(),
+                is_crash: true,
+            },
+        ] {
+            let before = (error.to_string(), error.is_crash());
+            let error = ClusterError::from(error);
+            assert_eq!((error.to_string(), error.is_crash()), before);
+        }
     }
 
     #[test]

@@ -18,7 +18,8 @@ use reports::record::{rfc3339, unix_time_ms};
 use tokio::time::timeout;
 
 use super::{Cluster, ClusterError, Hosts, Link, NodeNames};
-use crate::agent::{Destination, Forward, FoundStore, Order, Redirect, RunningStore};
+use crate::agent::{Destination, Forward, FoundStore, Redirect, Request};
+use crate::node::ExternalStore;
 use crate::store::Introduction;
 
 /// Time for a node to say what it calls itself. It has responded before.
@@ -26,8 +27,8 @@ const ANSWER_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// What is known of such a cluster.
 #[derive(Debug)]
-pub(super) struct RunningCluster {
-    pub(super) store: RunningStore,
+pub(super) struct ExternalCluster {
+    pub(super) store: ExternalStore,
     /// Set if its clients need TLS.
     pub(super) tls: Option<NodeTls>,
     /// In the order of the hosts, and so of the nodes.
@@ -39,12 +40,12 @@ impl Hosts {
     /// `tls` is for its clients.
     pub(crate) async fn find_stores(
         mut self,
-        store: RunningStore,
+        store: ExternalStore,
         tls: Option<NodeTls>,
     ) -> Result<Hosts, ClusterError> {
-        match RunningCluster::find(&self, store, tls).await {
-            Ok(running) => {
-                self.running = Some(running);
+        match ExternalCluster::find(&self, store, tls).await {
+            Ok(external) => {
+                self.external = Some(external);
                 Ok(self)
             }
             Err(error) => {
@@ -56,31 +57,31 @@ impl Hosts {
 }
 
 /// Locks the store on all hosts. All runs do so in the same order, so that of two which begin at once, one gets all locks.
-async fn lock(hosts: &Hosts, store: &RunningStore) -> Result<(), ClusterError> {
+async fn lock(hosts: &Hosts, store: &ExternalStore) -> Result<(), ClusterError> {
     let user = std::env::var("USER").map(|user| format!(" of {user}"));
     let user = user.unwrap_or_default();
     let machine = std::fs::read_to_string("/proc/sys/kernel/hostname").unwrap_or_default();
     let (process, since) = (std::process::id(), rfc3339(unix_time_ms()));
-    let order = Order::Lock {
+    let request = Request::Lock {
         ports: store.ports.clone(),
         holder: format!("process {process}{user} on {}, since {since}", machine.trim()),
     };
     let mut agents: Vec<_> = hosts.networks.iter().zip(hosts.agents()).collect();
     agents.sort_by_key(|(network, _)| *network);
     for (_, agent) in agents {
-        agent.execute::<()>(order.clone()).await?;
+        agent.execute::<()>(request.clone()).await?;
     }
     Ok(())
 }
 
-impl RunningCluster {
+impl ExternalCluster {
     async fn find(
         hosts: &Hosts,
-        store: RunningStore,
+        store: ExternalStore,
         tls: Option<NodeTls>,
-    ) -> Result<RunningCluster, ClusterError> {
+    ) -> Result<ExternalCluster, ClusterError> {
         lock(hosts, &store).await?;
-        let found = hosts.order_all::<FoundStore>(|_| Order::FindStore(store.clone()));
+        let found = hosts.request_all::<FoundStore>(|_| Request::FindStore(store.clone()));
         let mut found = found.await?;
         for (found, gateway) in found.iter_mut().zip(&hosts.gateways) {
             // Clouds give machines public addresses that only their routers know.
@@ -94,7 +95,7 @@ impl RunningCluster {
                 return Err(ClusterError::NoOwnAddress { host });
             }
         }
-        Ok(RunningCluster { store, tls, found })
+        Ok(ExternalCluster { store, tls, found })
     }
 
     /// The addresses of a host that lead to no other one.
@@ -112,11 +113,11 @@ impl RunningCluster {
         forwards.collect()
     }
 
-    /// For each host, the connections of its node that go through the proxies of these links instead. `seats` are those of all nodes.
-    fn redirects(&self, seats: &[NodeSpec], links: &[Link]) -> Vec<Vec<Redirect>> {
+    /// For each host, the connections of its node that go through the proxies of these links instead. `nodes` are those of all nodes.
+    fn redirects(&self, nodes: &[NodeSpec], links: &[Link]) -> Vec<Vec<Redirect>> {
         let mut redirects = vec![Vec::new(); self.found.len()];
         for link in links {
-            let mut ports = seats[link.to].ports.iter().zip(&self.store.ports);
+            let mut ports = nodes[link.to].ports.iter().zip(&self.store.ports);
             let port = ports.find_map(|(ours, port)| (*ours == link.port).then_some(*port));
             if let (Some(from), Some(port)) = (link.from, port) {
                 redirects[from].push(Redirect {
@@ -132,12 +133,12 @@ impl RunningCluster {
 
 impl Cluster {
     /// Whether the nodes have to survive the run, because somebody else has started them.
-    pub(crate) fn must_survive(&self) -> bool {
-        self.hosts().is_some_and(|hosts| hosts.running.is_some())
+    pub(crate) fn is_external(&self) -> bool {
+        self.hosts().is_some_and(|hosts| hosts.external.is_some())
     }
 
     /// Finds the nodes that run already, and checks that they are one cluster. Nothing is done to them.
-    pub(super) async fn join_running(&mut self) -> Result<(), ClusterError> {
+    pub(super) async fn attach_external(&mut self) -> Result<(), ClusterError> {
         let plan = self.plan.clone();
         for node in 0..plan.seats.len() {
             let process = self.prepare_node(&plan, (node, node)).await?;
@@ -184,12 +185,12 @@ impl Cluster {
     /// Lets the nodes that run already connect to each other through the proxies of these links, and directly where there is none.
     pub(super) async fn redirect_through(&self, links: &[Link]) -> Result<(), ClusterError> {
         let Some(hosts) = self.hosts() else { return Ok(()) };
-        let Some(running) = &hosts.running else {
+        let Some(external) = &hosts.external else {
             return Ok(());
         };
-        let redirects = running.redirects(&self.plan.seats, links);
-        let orders = hosts.order_all::<()>(|host| Order::Redirect(redirects[host].clone()));
-        orders.await?;
+        let redirects = external.redirects(&self.plan.seats, links);
+        let requests = hosts.request_all::<()>(|host| Request::Redirect(redirects[host].clone()));
+        requests.await?;
         Ok(())
     }
 }
@@ -226,23 +227,23 @@ mod tests {
     use serde_json::{Value, json};
 
     use super::*;
-    use crate::agent::NodeOrder;
     use crate::cluster::fake_host::{etcd_on, fake_host, usual_answer};
+    use crate::node::NodeRequest;
     use crate::proxy::FaultProxy;
 
     /// Every host has it, for its containers.
     const BRIDGE: Ipv4Addr = Ipv4Addr::new(172, 17, 0, 1);
 
-    /// All orders so far, each with the number of its host.
-    type Orders = Arc<Mutex<Vec<(usize, Order)>>>;
+    /// All requests so far, each with the number of its host.
+    type Requests = Arc<Mutex<Vec<(usize, Request)>>>;
 
     fn address(host: usize) -> Ipv4Addr {
         Ipv4Addr::new(10, 9, 0, host as u8 + 1)
     }
 
-    fn answer(host: usize, order: &Order) -> Value {
-        match order {
-            Order::FindStore(store) => {
+    fn answer(host: usize, request: &Request) -> Value {
+        match request {
+            Request::FindStore(store) => {
                 let ports = store.ports.iter();
                 json!(FoundStore {
                     listening: ports
@@ -251,23 +252,23 @@ mod tests {
                     host: vec![BRIDGE, address(host)],
                 })
             }
-            order => usual_answer(order, &host.to_string()),
+            request => usual_answer(request, &host.to_string()),
         }
     }
 
     /// Three hosts on which etcd runs already.
-    async fn hosts(orders: &Orders) -> Arc<Hosts> {
+    async fn hosts(requests: &Requests) -> Arc<Hosts> {
         let mut pipes = Vec::new();
         for host in 0..3 {
-            let orders = Arc::clone(orders);
-            let answer = move |order: Order| {
-                let answer = answer(host, &order);
-                orders.lock().unwrap().push((host, order));
+            let requests = Arc::clone(requests);
+            let answer = move |request: Request| {
+                let answer = answer(host, &request);
+                requests.lock().unwrap().push((host, request));
                 ready(answer)
             };
             pipes.push(fake_host(&format!("db{}", host + 1), answer).await);
         }
-        let store = RunningStore {
+        let store = ExternalStore {
             ports: vec![2379, 2380],
             restart: None,
             is_out_of_reach: false,
@@ -283,24 +284,24 @@ mod tests {
         cluster
     }
 
-    /// The orders of one host.
-    fn orders_of(host: usize, orders: &Orders) -> Vec<Order> {
-        let orders = orders.lock().unwrap();
-        let orders = orders.iter().filter(|(number, _)| *number == host);
-        orders.map(|(_, order)| order.clone()).collect()
+    /// The requests of one host.
+    fn requests_of(host: usize, requests: &Requests) -> Vec<Request> {
+        let requests = requests.lock().unwrap();
+        let requests = requests.iter().filter(|(number, _)| *number == host);
+        requests.map(|(_, request)| request.clone()).collect()
     }
 
     #[tokio::test]
     async fn nodes_that_run_already_reach_each_other_through_the_proxies() {
-        let (folder, orders) = (tempfile::tempdir().unwrap(), Orders::default());
-        let hosts = hosts(&orders).await;
+        let (folder, requests) = (tempfile::tempdir().unwrap(), Requests::default());
+        let hosts = hosts(&requests).await;
         let mut cluster = start(&hosts, folder.path()).await;
         for host in 0..3 {
             let (mut redirects, mut stores) = (Vec::new(), Vec::new());
-            for order in orders_of(host, &orders) {
-                match order {
-                    Order::Redirect(order) => redirects.push(order),
-                    Order::Forward(forwards) => {
+            for request in requests_of(host, &requests) {
+                match request {
+                    Request::Redirect(request) => redirects.push(request),
+                    Request::Forward(forwards) => {
                         stores.extend(forwards.into_iter().filter_map(|forward| match forward.to {
                             Destination::Address(store) => Some(store),
                             _ => None,
@@ -329,38 +330,44 @@ mod tests {
     /// Also after a violation, when other nodes are suspended and then killed.
     #[tokio::test]
     async fn nodes_of_somebody_else_survive_the_run() {
-        let (folder, orders) = (tempfile::tempdir().unwrap(), Orders::default());
-        let hosts = hosts(&orders).await;
+        let (folder, requests) = (tempfile::tempdir().unwrap(), Requests::default());
+        let hosts = hosts(&requests).await;
         let mut cluster = start(&hosts, folder.path()).await;
         cluster.freezer().freeze();
-        cluster.hold_still().await.unwrap();
+        cluster.pause_all().await.unwrap();
         cluster.kill_all().await;
         let released = cluster.release_nodes().await;
         assert!(released.is_empty(), "{released:?}");
         let failed = cluster.shutdown().await;
         assert!(failed.is_empty(), "{failed:?}");
         for host in 0..3 {
-            let orders = orders_of(host, &orders);
-            let harmless = |order: &Order| match order {
-                Order::Node { order, .. } => matches!(
-                    order,
-                    NodeOrder::Prepare(_) | NodeOrder::Ready | NodeOrder::EndedByItself | NodeOrder::End
+            let requests = requests_of(host, &requests);
+            // The agent's tests show that an external node ignores `Freeze`, `halt` and `discard`.
+            let harmless = |request: &Request| match request {
+                Request::Node { request, .. } => matches!(
+                    request,
+                    NodeRequest::ready {}
+                        | NodeRequest::poll_exit {}
+                        | NodeRequest::halt {}
+                        | NodeRequest::discard {}
+                        | NodeRequest::end {}
                 ),
-                order => !matches!(order, Order::Freeze),
+                Request::PrepareNode { config, .. } => config.external.is_some(),
+                _ => true,
             };
-            assert!(orders.iter().all(harmless), "{orders:?}");
-            let is_farewell = |order: &&Order| match order {
-                Order::Redirect(redirects) => redirects.is_empty(),
-                Order::Node { order, .. } => matches!(order, NodeOrder::End),
-                Order::Proxy(order) => *order == json!("DeleteAll"),
+            assert!(requests.iter().all(harmless), "{requests:?}");
+            let is_farewell = |request: &&Request| match request {
+                Request::Redirect(redirects) => redirects.is_empty(),
+                Request::Node { request, .. } => matches!(request, NodeRequest::end {}),
+                Request::Proxy(request) => *request == json!("DeleteAll"),
                 _ => false,
             };
             // Without its proxies, a node that still needs them would be cut off.
-            let farewell: Vec<&Order> = orders.iter().filter(is_farewell).collect();
+            let farewell: Vec<&Request> = requests.iter().filter(is_farewell).collect();
             assert!(
                 matches!(
                     farewell[..],
-                    [Order::Redirect(_), Order::Node { .. }, Order::Proxy(_)]
+                    [Request::Redirect(_), Request::Node { .. }, Request::Proxy(_)]
                 ),
                 "{farewell:?}"
             );

@@ -1,4 +1,4 @@
-//! Hosts for tests. They are inside of this process, and their agents answer orders as the test says.
+//! Hosts for tests. They are inside of this process, and their agents answer requests as the test says.
 
 #![allow(clippy::unwrap_used)]
 
@@ -19,18 +19,19 @@ use tokio::process::Command;
 use tokio::sync::Notify;
 use tonic::codegen::tokio_stream::{Stream, StreamExt, once, pending};
 use tonic::transport::Server;
-use tonic::{Request, Response, Status, Streaming};
+use tonic::{Response, Status, Streaming};
 
 use super::{ClusterSpec, Hosts};
-use crate::agent::{Gateway, NodeReport, Order, with_version};
+use crate::agent::{Gateway, NodeReport, Request, with_version};
+use crate::node::NodeResponse;
 
 /// Connects standard input and output to a port, after the line with which an agent begins.
 const CONNECT: &str = "printf %s \"$1\"; exec 3<>/dev/tcp/127.0.0.1/$0 4<&0; cat <&4 >&3 & exec cat <&3";
 
-/// Starts a host whose agent answers each order with the result of `answer`.
+/// Starts a host whose agent answers each request with the result of `answer`.
 pub(crate) async fn fake_host<F, A>(name: &str, answer: F) -> HostPipe
 where
-    F: Fn(Order) -> A + Send + Sync + 'static,
+    F: Fn(Request) -> A + Send + Sync + 'static,
     A: Future<Output = Value> + Send + 'static,
 {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
@@ -58,28 +59,36 @@ where
 }
 
 /// The answer of a host in this network that reaches all others. All its ports are free, and its nodes do nothing.
-pub(crate) fn usual_answer(order: &Order, network: &str) -> Value {
-    match order {
-        Order::OpenGateway { .. } => {
+pub(crate) fn usual_answer(request: &Request, network: &str) -> Value {
+    match request {
+        Request::OpenGateway { .. } => {
             let gateway = Gateway {
                 address: ([127, 0, 0, 1], 1).into(),
                 network: network.to_owned(),
             };
             serde_json::to_value(gateway).unwrap()
         }
-        Order::TryGateways(others) => json!(vec![Ok::<_, String>(Duration::ZERO); others.len()]),
-        Order::BusyPorts(_) => json!([]),
-        Order::Forward(_) | Order::Lock { .. } | Order::Redirect(_) => Value::Null,
+        Request::TryGateways(others) => json!(vec![Ok::<_, String>(Duration::ZERO); others.len()]),
+        Request::BusyPorts(_) => json!([]),
+        Request::Forward(_) | Request::Lock { .. } | Request::Redirect(_) => Value::Null,
         // All others have no result.
-        Order::Proxy(order) => order["CreateAt"][1].clone(),
-        Order::Node { .. } => json!(NodeReport {
-            pid: Some(7),
-            is_paused: false,
-            free_bytes: u64::MAX,
-            result: Ok(Value::Null),
-        }),
+        Request::Proxy(request) => request["CreateAt"][1].clone(),
+        Request::PrepareNode { .. } => report(NodeResponse::Done),
+        // Only for operations whose result is nothing.
+        Request::Node { request, .. } => {
+            report(serde_json::from_value(json!({ request.name(): null })).unwrap())
+        }
         _ => json!(0),
     }
+}
+
+fn report(response: NodeResponse) -> Value {
+    json!(NodeReport {
+        pid: Some(7),
+        is_paused: false,
+        free_bytes: None,
+        result: Ok(response),
+    })
 }
 
 /// An etcd cluster with a node on each of these hosts.
@@ -108,28 +117,31 @@ type Answers<T> = Pin<Box<dyn Stream<Item = Result<T, Status>> + Send>>;
 #[tonic::async_trait]
 impl<F, A> HostService for FakeHost<F>
 where
-    F: Fn(Order) -> A + Send + Sync + 'static,
+    F: Fn(Request) -> A + Send + Sync + 'static,
     A: Future<Output = Value> + Send + 'static,
 {
     type TunnelStream = Answers<Segment>;
     type FetchStream = Answers<FilePart>;
 
-    async fn execute(&self, request: Request<wire::Order>) -> Result<Response<wire::Result>, Status> {
-        let order: Order = serde_json::from_slice(&request.into_inner().json).unwrap();
-        if matches!(order, Order::Exit) {
+    async fn execute(&self, request: tonic::Request<wire::Order>) -> Result<Response<wire::Result>, Status> {
+        let request: Request = serde_json::from_slice(&request.into_inner().json).unwrap();
+        if matches!(request, Request::Exit) {
             self.exit.notify_one();
         }
-        let answer = (self.answer)(order).await;
+        let answer = (self.answer)(request).await;
         Ok(with_version(wire::Result {
             json: answer.to_string().into(),
         }))
     }
 
-    async fn tunnel(&self, _: Request<Streaming<Segment>>) -> Result<Response<Self::TunnelStream>, Status> {
+    async fn tunnel(
+        &self,
+        _: tonic::Request<Streaming<Segment>>,
+    ) -> Result<Response<Self::TunnelStream>, Status> {
         Err(Status::unimplemented("this host has no ports"))
     }
 
-    async fn fetch(&self, _: Request<FetchRequest>) -> Result<Response<Self::FetchStream>, Status> {
+    async fn fetch(&self, _: tonic::Request<FetchRequest>) -> Result<Response<Self::FetchStream>, Status> {
         Err(Status::unimplemented("this host has no files"))
     }
 }

@@ -13,15 +13,15 @@ use serde::de::DeserializeOwned;
 use tokio::task::JoinSet;
 
 use super::ClusterError;
-use super::external::RunningCluster;
-use crate::agent::{Agent, AgentError, Destination, Forward, ForwardedPort, Gateway, Order, own_network};
+use super::external::ExternalCluster;
+use crate::agent::{Agent, AgentError, Destination, Forward, ForwardedPort, Gateway, Request, own_network};
 
 /// The fastest of so many readings counts: it leaves the least doubt about when the clock was read.
 const CLOCK_READINGS: usize = 9;
 /// How often ports are chosen before it is an error that some are in use.
 const PORT_CHOICES_MAX: usize = 10;
 /// This machine in messages, where hosts have their names.
-const THIS_MACHINE: &str = "this machine";
+pub(super) const THIS_MACHINE: &str = "this machine";
 
 /// The hosts of a cluster. Node number `i` runs on host number `i`.
 #[derive(Debug)]
@@ -35,7 +35,7 @@ pub struct Hosts {
     /// From each host to each other one.
     distances: Vec<Distance>,
     /// Set if the nodes run there already, because somebody else has started them.
-    pub(super) running: Option<RunningCluster>,
+    pub(super) external: Option<ExternalCluster>,
 }
 
 /// How far away a host is.
@@ -43,7 +43,7 @@ pub struct Hosts {
 pub struct HostTiming {
     /// Its name.
     pub host: String,
-    /// The time between an order and its result.
+    /// The time between a request and its result.
     pub round_trip: Duration,
     /// How far its clock is ahead of the one here, in milliseconds; negative if it is behind.
     pub clock_offset_ms: i64,
@@ -79,7 +79,7 @@ impl Hosts {
             networks: Vec::new(),
             timings: Vec::new(),
             distances: Vec::new(),
-            running: None,
+            external: None,
         };
         let connected = match failed {
             Some(error) => Err(error.into()),
@@ -97,12 +97,12 @@ impl Hosts {
         let token = random_token();
         let hosts = self.agents.iter().cloned().zip(addresses);
         let connects = hosts.map(|(agent, address)| {
-            let order = Order::OpenGateway {
+            let request = Request::OpenGateway {
                 token: token.clone(),
                 address,
                 seed,
             };
-            connect(agent, order)
+            connect(agent, request)
         });
         let mut networks = vec![(THIS_MACHINE.to_owned(), own_network())];
         for connected in at_once(connects).await {
@@ -120,10 +120,10 @@ impl Hosts {
 
     /// Lets each host connect to all others, and measure how far away they are.
     async fn try_gateways(&mut self) -> Result<(), ClusterError> {
-        let tried = self.order_all::<Vec<Result<Duration, String>>>(|host| {
+        let tried = self.request_all::<Vec<Result<Duration, String>>>(|host| {
             let mut others = self.gateways.clone();
             others.remove(host);
-            Order::TryGateways(others)
+            Request::TryGateways(others)
         });
         let tried = tried.await?;
         let name = |host: usize| self.agents[host].host().to_owned();
@@ -172,9 +172,9 @@ impl Hosts {
                 to: Destination::Host { gateway, port },
             };
             for (host, forwards) in forwards.iter_mut().enumerate() {
-                match &self.running {
+                match &self.external {
                     _ if host != home => forwards.extend(ports.iter().map(to_home)),
-                    Some(running) => forwards.extend(running.forwards(home, ports)),
+                    Some(external) => forwards.extend(external.forwards(home, ports)),
                     None => {}
                 }
             }
@@ -188,7 +188,7 @@ impl Hosts {
         let (mut free, mut choices) = (Vec::new(), 1);
         loop {
             let taken = ports.take(count - free.len())?;
-            let answers = self.order_all::<Vec<u16>>(|_| Order::BusyPorts(taken.clone()));
+            let answers = self.request_all::<Vec<u16>>(|_| Request::BusyPorts(taken.clone()));
             let answers = answers.await?;
             let in_use = answers.concat();
             free.extend(taken.into_iter().filter(|port| !in_use.contains(port)));
@@ -206,20 +206,23 @@ impl Hosts {
 
     /// Makes each host forward ports of its loopback interface. `forwards` are in the order of the hosts.
     pub(super) async fn forward(&self, forwards: Vec<Vec<Forward>>) -> Result<(), ClusterError> {
-        self.order_all::<()>(|host| Order::Forward(forwards[host].clone()))
+        self.request_all::<()>(|host| Request::Forward(forwards[host].clone()))
             .await?;
         Ok(())
     }
 
-    /// Gives each host its order, all at once, and returns the results in the order of the hosts.
-    pub(super) async fn order_all<T>(&self, order: impl Fn(usize) -> Order) -> Result<Vec<T>, AgentError>
+    /// Gives each host its request, all at once, and returns the results in the order of the hosts.
+    pub(super) async fn request_all<T>(
+        &self,
+        request: impl Fn(usize) -> Request,
+    ) -> Result<Vec<T>, AgentError>
     where
         T: DeserializeOwned + Send + 'static,
     {
-        let orders = self.agents.iter().cloned().enumerate();
-        let calls = orders.map(|(host, agent)| {
-            let order = order(host);
-            async move { agent.execute::<T>(order).await }
+        let requests = self.agents.iter().cloned().enumerate();
+        let calls = requests.map(|(host, agent)| {
+            let request = request(host);
+            async move { agent.execute::<T>(request).await }
         });
         at_once(calls).await.into_iter().collect()
     }
@@ -229,7 +232,7 @@ impl Hosts {
     pub(crate) async fn end_nodes(&self) -> Vec<(String, Result<Vec<i32>, i32>)> {
         let agents = self.agents.iter().cloned();
         let ended = at_once(agents.map(|agent| async move {
-            let left = agent.execute::<Result<Vec<i32>, i32>>(Order::EndNodes).await;
+            let left = agent.execute::<Result<Vec<i32>, i32>>(Request::EndNodes).await;
             // An agent that has lost the connection does the same by itself.
             (agent.host().to_owned(), left.unwrap_or(Ok(Vec::new())))
         }));
@@ -271,7 +274,7 @@ pub(super) async fn at_once<T: Send + 'static>(
 }
 
 /// Opens the gateway of a host, and measures how far away it is.
-async fn connect(agent: Agent, open_gateway: Order) -> Result<(Gateway, HostTiming), AgentError> {
+async fn connect(agent: Agent, open_gateway: Request) -> Result<(Gateway, HostTiming), AgentError> {
     Ok((agent.execute(open_gateway).await?, measure(&agent).await?))
 }
 
@@ -289,7 +292,7 @@ async fn measure(agent: &Agent) -> Result<HostTiming, AgentError> {
     let mut readings = Vec::new();
     for _ in 0..CLOCK_READINGS {
         let (asked_at, start) = (SystemTime::now(), Instant::now());
-        let shown_ns: u64 = agent.execute(Order::ReadClock).await?;
+        let shown_ns: u64 = agent.execute(Request::ReadClock).await?;
         let round_trip = start.elapsed();
         let middle = asked_at + round_trip / 2;
         readings.push((round_trip, milliseconds_ahead(shown_ns, middle)));
@@ -326,15 +329,15 @@ mod tests {
     /// A host in this network. The problems are those with its way to the others.
     async fn host(name: &str, network: &str, problems: [Option<&'static str>; 2]) -> HostPipe {
         let network = network.to_owned();
-        let answer = move |order: Order| -> Value {
-            match order {
-                Order::TryGateways(_) => {
+        let answer = move |request: Request| -> Value {
+            match request {
+                Request::TryGateways(_) => {
                     json!(problems.map(|problem| problem.map_or(Ok(Duration::ZERO), Err)))
                 }
-                order => usual_answer(&order, &network),
+                request => usual_answer(&request, &network),
             }
         };
-        fake_host(name, move |order| std::future::ready(answer(order))).await
+        fake_host(name, move |request| std::future::ready(answer(request))).await
     }
 
     #[tokio::test]
@@ -370,10 +373,10 @@ mod tests {
 
     #[tokio::test]
     async fn only_ports_that_are_in_use_are_chosen_again() {
-        let host = fake_host("db1", |order| {
-            std::future::ready(match order {
-                Order::BusyPorts(ports) if ports.len() > 1 => json!([ports[0]]),
-                order => usual_answer(&order, "a"),
+        let host = fake_host("db1", |request| {
+            std::future::ready(match request {
+                Request::BusyPorts(ports) if ports.len() > 1 => json!([ports[0]]),
+                request => usual_answer(&request, "a"),
             })
         });
         let hosts = Hosts::open(vec![host.await], 1).await.unwrap();

@@ -37,7 +37,7 @@ impl Cluster {
             .push(NodeSpec::new(&plan.folder, self.next_newcomer(), &port));
         let node = plan.seats.len() - 1;
         let mut process = self.prepare_node(&plan, (number, node)).await?;
-        process.add_argument("--join").await?;
+        process.as_node().add_argument("--join".to_owned()).await?;
         for ((_, port), router) in &self.peer_routers {
             router.add_route(PeerRoute {
                 caller: process.shared_pid(),

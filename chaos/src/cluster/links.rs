@@ -50,7 +50,7 @@ impl Cluster {
         self.deployment.is_some() && link.from.is_some()
     }
 
-    /// The time that an order takes to the farthest host at the ends of a link, if the nodes run on other hosts.
+    /// The time that a request takes to the farthest host at the ends of a link, if the nodes run on other hosts.
     pub(crate) fn round_trip(&self, link: &Link) -> Option<Duration> {
         let deployment = self.deployment.as_ref()?;
         let ends = link.from.into_iter().chain([link.to]);

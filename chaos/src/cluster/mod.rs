@@ -37,6 +37,7 @@ use loadgen::client::Security;
 use loadgen::target::{Plan, Ports, Target};
 use tokio::net::TcpListener;
 
+use crate::node::ChildNode;
 use crate::proxy::FaultProxy;
 use crate::store::{NodeOptions, Observer, Protocol, SAMPLE_TIMEOUT, Store, StoreKind};
 use deployment::Deployment;
@@ -45,13 +46,10 @@ use encryption::Encryption;
 use peer_router::PeerRouter;
 use relocation::VacatedAddress;
 
-pub(crate) use crate::node::child::LocalProcess;
-pub(crate) use crate::node::files::{free_bytes, read_byte};
-pub use crate::node::freezer::Freezer;
-pub(crate) use crate::node::freezer::SharedPid;
+pub use crate::node::Freezer;
+pub(crate) use crate::node::{SharedPid, free_bytes, remove};
 pub(crate) use ::hosts::process::ProcessGroups;
 pub use data_copy::DataCopy;
-pub(crate) use data_copy::{FolderCopy, KeptCopy, remove};
 pub use disks::DiskError;
 pub use error::ClusterError;
 pub(crate) use hosts::Distance;
@@ -188,8 +186,8 @@ impl Cluster {
         self.create_links().await?;
         let clients = self.links.iter().filter(|link| link.from.is_none());
         self.client_endpoints = clients.map(|link| link.address.to_string()).collect();
-        if self.must_survive() {
-            return self.join_running().await;
+        if self.is_external() {
+            return self.attach_external().await;
         }
         let mut plan = self.plan.clone();
         let listeners = match &mut self.deployment {
@@ -227,13 +225,16 @@ impl Cluster {
         plan: &Plan,
         (number, node): (usize, usize),
     ) -> Result<NodeProcess, ClusterError> {
-        let process: NodeProcess = match &self.deployment {
-            None => LocalProcess::prepare(&self.kind, self.peer_ports.len(), plan, node)?.into(),
-            Some(deployment) => deployment.prepare(plan, (number, node)).await?.into(),
+        let process = match &self.deployment {
+            None => {
+                let child = ChildNode::prepare(&self.kind, self.peer_ports.len(), plan, node)?;
+                let pid = child.shared_pid();
+                NodeProcess::new(Box::new(child), plan.seats[node].clone(), None, pid)
+            }
+            Some(deployment) => deployment.prepare(plan, (number, node)).await?,
         };
-        if !self.must_survive() {
-            self.freezer.add(&process.shared_pid());
-        }
+        // An agent freezes only its child nodes.
+        self.freezer.add(&process.shared_pid());
         Ok(process)
     }
 
@@ -385,7 +386,7 @@ impl Cluster {
     /// Whether a node that does not exit in time after SIGTERM is killed, as a service manager would do. Only the reference store
     /// promises a time for that.
     pub(crate) fn kills_after_stop_timeout(&self) -> bool {
-        !self.kind.is_reference_store() && !self.must_survive()
+        !self.kind.is_reference_store() && !self.is_external()
     }
 
     /// One node, to control its process.

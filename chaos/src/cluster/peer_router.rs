@@ -24,7 +24,7 @@ use tokio::task::{JoinSet, spawn_blocking};
 
 use super::ClusterError;
 use crate::agent::{accept_connections, join_connections};
-use crate::node::freezer::SharedPid;
+use crate::node::SharedPid;
 
 /// Where to forward the connections of one node.
 #[derive(Clone)]

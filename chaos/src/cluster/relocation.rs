@@ -30,7 +30,8 @@ impl Cluster {
     /// their addresses.
     pub async fn relocate(&mut self, node: usize) -> Result<(), ClusterError> {
         if self.deployment.is_some() {
-            return Err(ClusterError::cannot_move());
+            let what = "move nodes on other hosts to another address";
+            return Err(ClusterError::Unsupported(what.to_owned()));
         }
         assert!(
             !self.kind.shares_addresses(),

@@ -8,29 +8,25 @@ impl Cluster {
         self.freezer.clone()
     }
 
-    /// Suspends all nodes, and waits until they are. Continues after errors, and returns the first.
-    pub async fn hold_still(&mut self) -> Result<(), ClusterError> {
+    /// Suspends all nodes, and waits until they are. Continues after errors, and returns the first. External nodes keep running.
+    pub async fn pause_all(&mut self) -> Result<(), ClusterError> {
         let mut result = Ok(());
-        if self.must_survive() {
-            return result;
-        }
         for node in self.nodes.iter_mut().chain(&mut self.joining_nodes) {
+            let node = node.as_node();
             if node.has_process().await {
-                result = result.and(node.pause_unless_exiting().await);
+                result = result.and(node.halt().await);
             }
         }
-        result
+        Ok(result?)
     }
 
     /// Kills all nodes without letting them run again, so that their data stays as it is. A node that cannot be killed is left to
-    /// [`Cluster::shutdown`].
+    /// [`Cluster::shutdown`]. External nodes keep running.
     pub async fn kill_all(&mut self) {
-        if self.must_survive() {
-            return;
-        }
         for node in self.nodes.iter_mut().chain(&mut self.joining_nodes) {
+            let node = node.as_node();
             if node.has_process().await
-                && let Err(error) = node.kill().await
+                && let Err(error) = node.discard().await
             {
                 tracing::debug!("{error}");
             }
@@ -41,7 +37,7 @@ impl Cluster {
     /// has suspended or ended run again. Clients still reach them. Returns each error, with what the owner has
     /// to do if it has left a node without serving.
     pub(crate) async fn release_nodes(&mut self) -> Vec<(ClusterError, Option<String>)> {
-        if !self.must_survive() || self.nodes.is_empty() {
+        if !self.is_external() || self.nodes.is_empty() {
             return Vec::new();
         }
         // First, because some only start if they reach the others.

@@ -7,16 +7,16 @@ use std::process::{Child, Command, Stdio};
 /// Runs a command as soon as standard input is closed.
 const AT_THE_END: &str = r#"read end; exec sh -c "$1""#;
 
-/// A command that runs as soon as this is dropped or this process has ended, however that happens. It can be called off.
+/// A command that runs as soon as this is dropped or this process has ended, however that happens. It can be disarmed.
 #[derive(Debug)]
-pub(crate) struct Healer {
+pub(crate) struct CleanupGuard {
     /// Its standard input is closed when this is dropped.
     shell: Child,
 }
 
-impl Healer {
+impl CleanupGuard {
     /// `command` is for a shell.
-    pub(crate) fn start(command: &str) -> io::Result<Healer> {
+    pub(crate) fn arm(command: &str) -> io::Result<CleanupGuard> {
         let shell = Command::new("sh")
             .args(["-c", AT_THE_END, "sh", command])
             .stdin(Stdio::piped())
@@ -25,11 +25,11 @@ impl Healer {
             // A signal for the group of this process must not reach it.
             .process_group(0)
             .spawn()?;
-        Ok(Healer { shell })
+        Ok(CleanupGuard { shell })
     }
 
     /// The command is not needed any more.
-    pub(crate) fn call_off(mut self) {
+    pub(crate) fn disarm(mut self) {
         // It is killed before its standard input is closed. If this fails, it has ended already.
         let _ = self.shell.kill();
         let _ = self.shell.wait();
@@ -37,7 +37,7 @@ impl Healer {
 }
 
 /// A command that first kills this process: service managers start nothing as long as the one from before is there.
-pub(crate) fn after_end_of(pid: i32, command: &str) -> String {
+pub(super) fn after_end_of(pid: i32, command: &str) -> String {
     format!(
         "kill -KILL {pid}; while grep -qs '^State:.[^XZ]' /proc/{pid}/status; do sleep 0.1; done; {command}"
     )
@@ -52,12 +52,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_command_runs_at_the_end_unless_it_is_called_off() {
+    fn the_command_runs_at_the_end_unless_it_is_disarmed() {
         let folder = tempfile::tempdir().unwrap();
         let [needed, needless] = ["needed", "needless"].map(|name| folder.path().join(name));
-        let healer = |file: &Path| Healer::start(&format!("echo > '{}'", file.display())).unwrap();
-        let (kept, called_off) = (healer(&needed), healer(&needless));
-        called_off.call_off();
+        let cleanup = |file: &Path| CleanupGuard::arm(&format!("echo > '{}'", file.display())).unwrap();
+        let (kept, disarmed) = (cleanup(&needed), cleanup(&needless));
+        disarmed.disarm();
         assert!(!needed.exists() && !needless.exists());
         drop(kept);
         testkit::eventually("the command to run", || needed.metadata());

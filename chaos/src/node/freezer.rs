@@ -1,5 +1,6 @@
 //! Suspends all nodes of a cluster at once, from any thread and without waiting.
 
+use std::fmt::Debug;
 use std::sync::atomic::{AtomicBool, AtomicI32, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard};
 
@@ -8,7 +9,11 @@ use loadgen::sampling::ProcessStat;
 use nix::sys::signal::Signal;
 use nix::unistd::Pid;
 
-use crate::agent::{Agent, Order};
+/// Another host with nodes.
+pub(crate) trait FreezeHost: Debug + Send + Sync {
+    /// Suspends all its nodes, from any thread and without waiting.
+    fn freeze(&self);
+}
 
 /// The process id of a node, while it has a process. Clones share it.
 #[derive(Debug, Clone, Default)]
@@ -25,7 +30,7 @@ pub(crate) struct SharedPid {
 /// What is known of a process on another host.
 #[derive(Debug)]
 struct Elsewhere {
-    agent: Agent,
+    host: Box<dyn FreezeHost>,
     is_paused: AtomicBool,
 }
 
@@ -34,17 +39,17 @@ const NO_PROCESS: i32 = 0;
 
 impl SharedPid {
     /// Of a node that consists of several processes.
-    pub(crate) fn with_children() -> SharedPid {
+    pub(super) fn with_children() -> SharedPid {
         SharedPid {
             has_children: true,
             ..SharedPid::default()
         }
     }
 
-    /// For a node beside this agent.
-    pub(crate) fn on_host(agent: Agent) -> SharedPid {
+    /// For a node on this host.
+    pub(crate) fn on_host(host: Box<dyn FreezeHost>) -> SharedPid {
         let elsewhere = Elsewhere {
-            agent,
+            host,
             is_paused: AtomicBool::new(false),
         };
         SharedPid {
@@ -61,6 +66,11 @@ impl SharedPid {
     }
 
     pub(crate) fn set(&self, pid: Option<Pid>) {
+        // `kill` would take these for process groups.
+        assert!(
+            self.elsewhere.is_some() || pid.is_none_or(|pid| pid.as_raw() > 0),
+            "{pid:?} is not the PID of a process"
+        );
         self.pid
             .store(pid.map_or(NO_PROCESS, Pid::as_raw), Ordering::SeqCst);
     }
@@ -74,7 +84,7 @@ impl SharedPid {
     }
 
     /// Whether the node must not run any more, see [`Freezer::hold`].
-    pub(crate) fn is_held(&self) -> bool {
+    pub(super) fn is_held(&self) -> bool {
         self.is_held.load(Ordering::SeqCst)
     }
 
@@ -99,7 +109,7 @@ impl SharedPid {
     /// Suspends all processes of the node, without waiting until they are.
     fn freeze(&self) {
         match &self.elsewhere {
-            Some(elsewhere) => elsewhere.agent.send(Order::Freeze),
+            Some(elsewhere) => elsewhere.host.freeze(),
             None => {
                 // An error means that the process has already ended.
                 let _ = self.local().map(|processes| processes.signal(Signal::SIGSTOP));
@@ -123,7 +133,7 @@ impl Freezer {
     }
 
     /// Sends SIGSTOP to all processes. The system reports them as stopped a little later;
-    /// [`NodeProcess::pause`](super::NodeProcess::pause) waits for that.
+    /// [`NodeProcess::pause`](crate::cluster::NodeProcess::pause) waits for that.
     pub fn freeze(&self) {
         for node in self.lock().iter() {
             node.freeze();

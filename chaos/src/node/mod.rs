@@ -1,9 +1,35 @@
-//! The process of a node.
+//! What can be done to one node, wherever it runs.
+//!
+//! [`Node`] has three implementations:
+//!
+//! | type | the node is |
+//! |---|---|
+//! | [`ChildNode`] | a child process of this one: of `chaos`, or of its agent on another host |
+//! | [`ExternalNode`] | a member of an external cluster, which outlives the run; it is controlled by the agent on its host |
+//! | `agent::RemoteNode` | one of these two behind an agent; it forwards every operation |
+//!
+//! To add an operation, declare it in `operations.rs`, and implement it for the nodes that support it. Its request, its response, and
+//! both ends of the agent's connection follow from the declaration. The other nodes return [`NodeError::Unsupported`].
 
-pub(crate) mod child;
-pub(crate) mod cleanup_guard;
+mod child;
+mod cleanup_guard;
+mod config;
+mod data_copy;
+mod declare;
+mod error;
 pub(crate) mod external;
-pub(crate) mod files;
-pub(crate) mod freezer;
+mod files;
+mod freezer;
+mod operations;
 
+pub(crate) use child::ChildNode;
+pub(crate) use cleanup_guard::CleanupGuard;
+pub(crate) use config::{ExternalStore, NodeAddresses, NodeConfig};
+pub(crate) use data_copy::{FolderCopy, KeptCopy, copy_all, remove};
+pub use error::AgentError;
+pub(crate) use error::NodeError;
+pub(crate) use external::ExternalNode;
+pub(crate) use files::free_bytes;
 pub use freezer::Freezer;
+pub(crate) use freezer::{FreezeHost, SharedPid};
+pub(crate) use operations::{Node, NodeRequest, NodeResponse, RawExit, TimedAnswer};

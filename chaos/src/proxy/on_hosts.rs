@@ -10,7 +10,7 @@ use tokio::task::JoinSet;
 
 use super::request::{ProxyRequest, handle};
 use super::{Embedded, ProxyError};
-use crate::agent::{Agent, AgentError, Order};
+use crate::agent::{Agent, AgentError, Request};
 
 /// The proxies on this machine, and those on the hosts of the nodes.
 ///
@@ -56,7 +56,7 @@ impl OnHosts {
         };
         match calling_node(proxy).and_then(|node| self.agents.get(node)) {
             Some(agent) => {
-                let result = agent.execute(Order::Proxy(request.as_json())).await;
+                let result = agent.execute(Request::Proxy(request.as_json())).await;
                 result.map_err(|error| proxy_error(proxy, error))
             }
             None => handle(&self.here, request).await,
@@ -66,8 +66,8 @@ impl OnHosts {
     /// Sends the request to all other hosts at once. If it fails on one, the others still finish.
     async fn broadcast(&self, request: &ProxyRequest) -> Result<Vec<Value>, ProxyError> {
         let calls = self.agents.iter().cloned().map(|agent| {
-            let order = Order::Proxy(request.as_json());
-            async move { agent.execute::<Value>(order).await }
+            let request = Request::Proxy(request.as_json());
+            async move { agent.execute::<Value>(request).await }
         });
         let results = calls.collect::<JoinSet<_>>().join_all().await;
         let results: Result<Vec<Value>, AgentError> = results.into_iter().collect();

@@ -8,7 +8,7 @@ use super::{Embedded, ProxyError, Toxic};
 
 /// The calls of [`FaultProxy`](crate::proxy::FaultProxy) by name, each with its arguments in the same order.
 #[derive(Debug, Clone, Serialize, Deserialize)]
-pub(crate) enum ProxyRequest {
+pub(super) enum ProxyRequest {
     CreateAt(String, String, String),
     SetEnabled(String, bool),
     Redirect(String, Option<String>, String),
@@ -58,7 +58,7 @@ impl ProxyRequest {
 }
 
 /// Makes the call that the request names, and returns its result as JSON.
-pub(crate) async fn handle(proxies: &Embedded, request: ProxyRequest) -> Result<Value, ProxyError> {
+pub(super) async fn handle(proxies: &Embedded, request: ProxyRequest) -> Result<Value, ProxyError> {
     match request {
         ProxyRequest::CreateAt(name, listen, upstream) => {
             json(proxies.create_at(&name, &listen, &upstream).await)

@@ -9,8 +9,8 @@ use super::cleanup::outlived;
 use super::failure::Failure;
 use super::leftovers::HealError;
 use super::{NODES, Run, RunEvent};
-use crate::agent::RunningStore;
 use crate::cluster::{Distance, HostTiming, Hosts};
+use crate::node::ExternalStore;
 use crate::place::{self, Place, PlaceError};
 use crate::testbed::wait_for_interrupt;
 
@@ -45,10 +45,10 @@ pub(super) async fn open(run: &Run<'_>, place: &Place) -> Result<Arc<Hosts>, Fai
 }
 
 /// How to find the nodes that run there already, if somebody else has started them.
-fn running_store(run: &Run<'_>, place: &Place) -> Option<RunningStore> {
+fn running_store(run: &Run<'_>, place: &Place) -> Option<ExternalStore> {
     let running = place.running()?;
     let usual = run.scenario.cluster.target.info().usual_ports;
-    Some(RunningStore {
+    Some(ExternalStore {
         ports: running.ports(usual),
         restart: running.restart.command().map(str::to_owned),
         is_out_of_reach: running.restart == Restart::OutOfReach,
@@ -128,14 +128,14 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::agent::Order;
+    use crate::agent::Request;
     use crate::cluster::fake_host::{fake_host, usual_answer};
 
     /// What is reported if the nodes have left this behind on their host.
     async fn problems(left: Result<Vec<i32>, i32>) -> Vec<String> {
         let host = fake_host("db1", move |order| {
             std::future::ready(match order {
-                Order::EndNodes => json!(left),
+                Request::EndNodes => json!(left),
                 order => usual_answer(&order, "a"),
             })
         });
@@ -163,7 +163,7 @@ mod tests {
             let round_trips = micros.map(|micros| Ok::<_, String>(Duration::from_micros(micros)));
             let host = fake_host(name, move |order| {
                 std::future::ready(match order {
-                    Order::TryGateways(_) => json!(round_trips),
+                    Request::TryGateways(_) => json!(round_trips),
                     order => usual_answer(&order, name),
                 })
             });

@@ -78,7 +78,7 @@ pub(crate) trait LiveTestbed: Testbed + Sized {
     async fn reset_links(&mut self) {}
 
     /// Waits until all nodes are suspended, after the call of [`freezer`](LiveTestbed::freezer). They must not run again.
-    async fn hold_still(&mut self) -> Result {
+    async fn pause_all(&mut self) -> Result {
         Ok(())
     }
 

@@ -302,7 +302,7 @@ async fn pause_and_kill(scratch: &Scratch) {
     let mut cluster = scratch.cluster().await;
     cluster.node_mut(1).kill().await.unwrap();
     cluster.freezer().freeze();
-    cluster.hold_still().await.unwrap();
+    cluster.pause_all().await.unwrap();
     let running = cluster.nodes().iter().filter_map(|node| node.pid());
     let states: Vec<String> = running
         .map(|pid| fs::read_to_string(format!("/proc/{pid}/stat")).unwrap())

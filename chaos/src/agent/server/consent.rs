@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use crate::agent::{NodeOrder, Order};
+use crate::agent::Request;
 
 /// The owner of a host creates this file to allow tests of the store there.
 const FILE: &str = "/etc/whitewater-allowed";
@@ -25,10 +25,10 @@ impl Consent {
         }
     }
 
-    /// An error if the order needs a consent that is missing.
-    pub(super) fn check(&self, order: &Order) -> Result<(), NotAllowed> {
+    /// An error if the request needs a consent that is missing.
+    pub(super) fn check(&self, request: &Request) -> Result<(), NotAllowed> {
         match self {
-            Consent::File(file) if needs_consent(order) && !file.exists() => Err(NotAllowed {
+            Consent::File(file) if needs_consent(request) && !file.exists() => Err(NotAllowed {
                 file: file.display().to_string(),
             }),
             Consent::File(_) | Consent::Seen => Ok(()),
@@ -36,16 +36,13 @@ impl Consent {
     }
 }
 
-/// Whether an order begins something with a store that somebody else has started.
-fn needs_consent(order: &Order) -> bool {
-    match order {
-        Order::Lock { .. } | Order::FindStore(_) => true,
+/// Whether a request begins something with a store that somebody else has started.
+fn needs_consent(request: &Request) -> bool {
+    match request {
+        Request::Lock { .. } | Request::FindStore(_) => true,
         // The end of all redirects is always allowed.
-        Order::Redirect(redirects) => !redirects.is_empty(),
-        Order::Node {
-            order: NodeOrder::Prepare(blueprint),
-            ..
-        } => blueprint.running.is_some(),
+        Request::Redirect(redirects) => !redirects.is_empty(),
+        Request::PrepareNode { config, .. } => config.external.is_some(),
         _ => false,
     }
 }
@@ -68,27 +65,28 @@ mod tests {
     use std::net::Ipv4Addr;
 
     use super::*;
-    use crate::agent::{Blueprint, Redirect, RunningStore};
+    use crate::agent::Redirect;
+    use crate::node::{ExternalStore, NodeConfig};
 
-    fn prepare(running: Option<RunningStore>) -> Order {
-        let blueprint = Blueprint {
+    fn prepare(external: Option<ExternalStore>) -> Request {
+        let config = NodeConfig {
             store: "etcd".parse().unwrap(),
             arguments: Vec::new(),
-            in_process_faults: false,
+            fault_injection: false,
             settings: Default::default(),
-            running,
+            external,
             token: String::new(),
-            seats: Vec::new(),
+            nodes: Vec::new(),
         };
-        Order::Node {
+        Request::PrepareNode {
             node: 0,
-            order: NodeOrder::Prepare(Box::new(blueprint)),
+            config: Box::new(config),
         }
     }
 
     #[test]
     fn only_what_disturbs_a_store_of_somebody_else_needs_its_file() {
-        let store = RunningStore {
+        let store = ExternalStore {
             ports: vec![2379, 2380],
             restart: None,
             is_out_of_reach: false,
@@ -102,25 +100,25 @@ mod tests {
         let file = folder.path().join("allowed");
         let (by_file, seen) = (Consent::File(file.clone()), Consent::Seen);
         let disturbing = [
-            Order::Lock {
+            Request::Lock {
                 ports: store.ports.clone(),
                 holder: String::new(),
             },
-            Order::FindStore(store.clone()),
-            Order::Redirect(vec![redirect]),
+            Request::FindStore(store.clone()),
+            Request::Redirect(vec![redirect]),
             prepare(Some(store)),
         ];
-        for order in &disturbing {
-            let error = by_file.check(order).unwrap_err().to_string();
+        for request in &disturbing {
+            let error = by_file.check(request).unwrap_err().to_string();
             assert!(error.contains(&format!("`touch {}`", file.display())), "{error}");
-            seen.check(order).unwrap();
+            seen.check(request).unwrap();
         }
-        for order in [Order::Redirect(Vec::new()), prepare(None), Order::EndNodes] {
-            by_file.check(&order).unwrap();
+        for request in [Request::Redirect(Vec::new()), prepare(None), Request::EndNodes] {
+            by_file.check(&request).unwrap();
         }
         fs::write(&file, "").unwrap();
-        for order in &disturbing {
-            by_file.check(order).unwrap();
+        for request in &disturbing {
+            by_file.check(request).unwrap();
         }
     }
 }

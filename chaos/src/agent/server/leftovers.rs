@@ -5,14 +5,15 @@ use std::io;
 use std::path::Path;
 use std::process::ExitCode;
 
-use crate::cluster::ProcessGroups;
-use crate::node::cleanup_guard::Healer;
+use hosts::process::ProcessGroups;
+
+use crate::node::CleanupGuard;
 
 /// Has the processes of the nodes in this folder killed, and the folder removed, when this process ends.
-pub(super) fn remove_at_the_end(folder: &Path) -> io::Result<Healer> {
+pub(super) fn remove_at_the_end(folder: &Path) -> io::Result<CleanupGuard> {
     let program = quoted(&std::env::current_exe()?)?;
     let folder = quoted(&fs::canonicalize(folder)?)?;
-    Healer::start(&format!("{program} kill-nodes {folder} && rm -rf {folder}"))
+    CleanupGuard::arm(&format!("{program} kill-nodes {folder} && rm -rf {folder}"))
 }
 
 /// `chaos kill-nodes`: kills the nodes in this folder, and all that they have started. Fails if a process is still there.

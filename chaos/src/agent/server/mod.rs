@@ -1,5 +1,4 @@
-//! `chaos agent`: runs the nodes of one host on orders from another machine. [`super::client`] is the other side, and says how
-//! the two work together.
+//! `chaos agent`: runs the nodes of one host on requests from another machine.
 
 mod consent;
 mod fetch;
@@ -12,10 +11,9 @@ mod packet_filter;
 mod run;
 mod run_lock;
 mod service;
-mod started_node;
 #[cfg(test)]
 mod tests;
 
 pub(crate) use leftovers::kill_nodes;
-pub(crate) use nodes::json;
 pub(crate) use run::main;
+pub(crate) use service::Proxies;

@@ -16,7 +16,7 @@ use tokio::time::timeout;
 
 use super::gateway::host_addresses;
 use crate::agent::Redirect;
-use crate::node::external::listener::hosts_connected_at;
+use crate::node::external::hosts_connected_at;
 
 /// What the names of all these tables begin with.
 pub(super) const TABLE_PREFIX: &str = "whitewater-";

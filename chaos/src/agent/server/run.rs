@@ -20,7 +20,7 @@ use tokio::time::timeout;
 
 use super::consent::Consent;
 use super::nodes::Nodes;
-use super::service::{self, Host};
+use super::service::{self, Host, NewProxies};
 use super::{init, leftovers};
 
 /// Time for the last reply to reach the other side.
@@ -29,10 +29,15 @@ const REPLY_TIMEOUT: Duration = Duration::from_secs(1);
 /// Runs the agent on this machine until its standard input ends. `node_command` starts a node of the
 /// reference store. `folder` will hold a temporary one with all files; by default, that of the system does. `is_allowed`
 /// tells whether the owner of a store that runs here is known to allow tests.
-pub(crate) fn main(node_command: Vec<String>, folder: Option<PathBuf>, is_allowed: bool) -> ExitCode {
+pub(crate) fn main(
+    node_command: Vec<String>,
+    folder: Option<PathBuf>,
+    is_allowed: bool,
+    new_proxies: NewProxies,
+) -> ExitCode {
     let result = match init::is_first_process() {
         true => init::run_agent_as_child().map_err(Into::into),
-        false => run_to_end(node_command, folder, is_allowed).map(|()| ExitCode::SUCCESS),
+        false => run_to_end(node_command, folder, is_allowed, new_proxies).map(|()| ExitCode::SUCCESS),
     };
     result.unwrap_or_else(|error| {
         // Nobody may be there any more to read this.
@@ -45,13 +50,14 @@ fn run_to_end(
     node_command: Vec<String>,
     folder: Option<PathBuf>,
     is_allowed: bool,
+    new_proxies: NewProxies,
 ) -> Result<(), Box<dyn Error>> {
     start_logging();
     // The nodes end with the thread that has started them, so this is the only one.
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_all()
         .build()?;
-    let result = runtime.block_on(run(node_command, folder, Consent::new(is_allowed)));
+    let result = runtime.block_on(run(node_command, folder, Consent::new(is_allowed), new_proxies));
     // Otherwise, this would wait for files that are being copied.
     runtime.shutdown_background();
     result
@@ -73,6 +79,7 @@ async fn run(
     node_command: Vec<String>,
     folder: Option<PathBuf>,
     consent: Consent,
+    new_proxies: NewProxies,
 ) -> Result<(), Box<dyn Error>> {
     let interrupted = interrupted()?;
     let mut connection = stdio::open().map_err(|error| {
@@ -85,11 +92,19 @@ async fn run(
         None => TemporaryFolder::new()?,
     };
     // This needs a shell. A container may have none, but everything in it ends with the agent.
-    let healer = leftovers::remove_at_the_end(folder.path()).ok();
+    let cleanup = leftovers::remove_at_the_end(folder.path()).ok();
     connection.write_all(AGENT_LINE.as_bytes()).await?;
-    let served = serve(connection, folder, node_command, consent, interrupted).await;
-    if let Some(healer) = healer {
-        healer.call_off();
+    let served = serve(
+        connection,
+        folder,
+        node_command,
+        consent,
+        new_proxies,
+        interrupted,
+    )
+    .await;
+    if let Some(cleanup) = cleanup {
+        cleanup.disarm();
     }
     served
 }
@@ -116,6 +131,7 @@ pub(super) async fn serve<T>(
     folder: TemporaryFolder,
     node_command: Vec<String>,
     consent: Consent,
+    new_proxies: NewProxies,
     interrupted: impl Future<Output = ()>,
 ) -> Result<(), Box<dyn Error>>
 where
@@ -126,7 +142,13 @@ where
     let (exit_sender, mut exits) = mpsc::unbounded_channel();
     // Errors of nodes name their files in this form.
     let path = fs::canonicalize(folder.path())?;
-    let host = Arc::new(Host::new(path.clone(), consent, job_sender, exit_sender));
+    let host = Arc::new(Host::new(
+        path.clone(),
+        consent,
+        new_proxies,
+        job_sender,
+        exit_sender,
+    ));
     let ports = host.network.node_ports().clone();
     let mut nodes = Nodes::new(node_command, path, host.freezer.clone(), ports);
     let (stop, stopped) = oneshot::channel::<()>();

@@ -7,12 +7,14 @@ use std::pin::Pin;
 use std::sync::{Arc, OnceLock};
 use std::time::{SystemTime, UNIX_EPOCH};
 
+use hosts::sockets::Callers;
 use loadgen::RunClock;
 use loadgen::place::connection::{CONNECTION_WINDOW, KEEP_ALIVE_INTERVAL, KEEP_ALIVE_TIMEOUT, STREAM_WINDOW};
 use loadgen::place::stdio::Connection;
 use proto::chaos::host_service_server::{HostService, HostServiceServer};
 use proto::chaos::{self as wire, FetchRequest, FilePart, Segment};
 use reports::with_causes;
+use serde::Serialize;
 use serde_json::Value;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
@@ -20,18 +22,17 @@ use tokio::sync::{mpsc, oneshot};
 use tonic::codegen::tokio_stream::wrappers::ReceiverStream;
 use tonic::codegen::tokio_stream::{Stream, StreamExt, once, pending};
 use tonic::transport::Server;
-use tonic::{Request, Response, Status, Streaming};
+use tonic::{Response, Status, Streaming};
 
 use super::consent::Consent;
 use super::fetch::read_files;
-use super::gateway::Network;
-use super::nodes::{Job, NodeRequest, json};
+use super::gateway::{Network, host_addresses};
+use super::nodes::Job;
 use super::packet_filter::PacketFilter;
 use super::run_lock::RunLock;
-use crate::agent::{NodeOrder, NodeReport, Order, SEGMENTS_QUEUED_MAX, carry, with_version};
+use crate::agent::{FoundStore, Request, SEGMENTS_QUEUED_MAX, carry, with_version};
 use crate::node::Freezer;
-use crate::node::external::lookup;
-use crate::proxy::{self, Embedded, ProxyError};
+use crate::node::external::check_store;
 use crate::stalls::StallMonitor;
 
 /// Clients may give up many connections at once. By default, 20 of them end the connection of the agent.
@@ -57,6 +58,19 @@ where
         .await
 }
 
+/// The fault proxies of a host. The module `proxy` implements this, and is also a client of the agent.
+#[tonic::async_trait]
+pub(crate) trait Proxies: Send + Sync {
+    /// Handles what [`Request::Proxy`] holds. The status is `NotFound` if there is no such proxy.
+    async fn handle(&self, request: Value) -> Result<Value, Status>;
+
+    /// Closes all proxies and their connections.
+    async fn close(&self);
+}
+
+/// Creates [`Proxies`] that admit these callers, with a seed for their random choices.
+pub(super) type NewProxies = fn(Callers, u64) -> Box<dyn Proxies>;
+
 /// What this host does for the cluster, except for its nodes.
 pub(super) struct Host {
     /// The parent of the nodes' folders.
@@ -68,7 +82,8 @@ pub(super) struct Host {
     consent: Consent,
     run_lock: RunLock,
     /// They exist since the gateway is open.
-    proxies: OnceLock<Embedded>,
+    proxies: OnceLock<Box<dyn Proxies>>,
+    new_proxies: NewProxies,
     /// Watches the disk with the data of the nodes, if files can be created there.
     stall_monitor: Option<StallMonitor>,
     nodes: mpsc::UnboundedSender<Job>,
@@ -76,10 +91,11 @@ pub(super) struct Host {
 }
 
 impl Host {
-    /// What concerns the nodes goes to `nodes`. An order to exit goes to `exits`, as a sender for the reply.
+    /// What concerns the nodes goes to `nodes`. A request to exit goes to `exits`, as a sender for the reply.
     pub(super) fn new(
         folder: PathBuf,
         consent: Consent,
+        new_proxies: NewProxies,
         nodes: mpsc::UnboundedSender<Job>,
         exits: mpsc::UnboundedSender<oneshot::Sender<()>>,
     ) -> Host {
@@ -92,6 +108,7 @@ impl Host {
             consent,
             run_lock: RunLock::default(),
             proxies: OnceLock::new(),
+            new_proxies,
             nodes,
             exits,
         }
@@ -100,87 +117,86 @@ impl Host {
     /// Closes the proxies, the gateway and all forwarded ports, and lets the next run begin.
     pub(super) async fn close(&self) {
         if let Some(proxies) = self.proxies.get() {
-            proxies.shutdown().await;
+            proxies.close().await;
         }
         self.network.close().await;
         self.run_lock.release().await;
     }
 
-    async fn carry_out(&self, order: Order) -> Result<Value, Status> {
-        self.consent.check(&order).map_err(|error| refusal(&error))?;
-        match order {
-            Order::OpenGateway { token, address, seed } => {
+    async fn handle(&self, request: Request) -> Result<Value, Status> {
+        self.consent.check(&request).map_err(|error| refusal(&error))?;
+        match request {
+            Request::OpenGateway { token, address, seed } => {
                 self.proxies
-                    .get_or_init(|| Embedded::admitting(self.network.callers.clone(), seed));
+                    .get_or_init(|| (self.new_proxies)(self.network.callers.clone(), seed));
                 let opened = self.network.open_gateway(token, address).await;
                 opened.map(json).map_err(|error| refusal(&error))
             }
-            Order::TryGateways(gateways) => Ok(json(self.network.try_gateways(gateways).await)),
-            Order::ReadClock => Ok(json(nanoseconds_since_1970())),
-            Order::BusyPorts(mut ports) => {
+            Request::TryGateways(gateways) => Ok(json(self.network.try_gateways(gateways).await)),
+            Request::ReadClock => Ok(json(nanoseconds_since_1970())),
+            Request::BusyPorts(mut ports) => {
                 ports.retain(|port| TcpListener::bind((Ipv4Addr::LOCALHOST, *port)).is_err());
                 Ok(json(ports))
             }
-            Order::Forward(forwards) => {
+            Request::Forward(forwards) => {
                 let forwarded = self.network.forward(forwards).await;
                 forwarded.map(json).map_err(|error| refusal(&error))
             }
-            Order::Lock { ports, holder } => {
+            Request::Lock { ports, holder } => {
                 // Not for nodes that an agent starts: they may run as another user, and listen on the loopback interface themselves.
                 self.network.callers.restrict();
                 let locked = self.run_lock.acquire(&ports, &holder).await;
                 locked.map(json).map_err(|error| refusal(&error))
             }
-            Order::FindStore(store) => {
-                let found = lookup::find(&store, super::gateway::host_addresses());
-                found.map(json).map_err(|error| refusal(&error))
+            Request::FindStore(store) => {
+                let listening = check_store(&store).map_err(|error| refusal(&error))?;
+                let host = host_addresses();
+                Ok(json(FoundStore { listening, host }))
             }
-            Order::Redirect(redirects) => {
+            Request::Redirect(redirects) => {
                 let redirected = self.packet_filter.redirect(redirects).await;
                 redirected.map(json).map_err(|error| refusal(&error))
             }
-            Order::Node { node, order } => self.order_node(node, order).await.map(json),
-            Order::Freeze => {
+            Request::PrepareNode { node, config } => {
+                self.run_job(|reply| Job::Prepare(node, config, reply)).await
+            }
+            Request::Node { node, request } => self.run_job(|reply| Job::Handle(node, request, reply)).await,
+            Request::Freeze => {
                 self.freezer.hold();
                 Ok(Value::Null)
             }
-            Order::EndNodes => {
+            Request::EndNodes => {
                 // A store that goes on must reach the others without the proxies, which end soon.
                 self.packet_filter.close().await;
-                let (reply, left) = oneshot::channel();
-                let sent = self.nodes.send(Job::EndAll(reply));
-                sent.map_err(|_| exiting())?;
-                left.await.map(json).map_err(|_| exiting())
+                self.run_job(Job::EndAll).await
             }
-            Order::ReadStalls => {
+            Request::ReadStalls => {
                 let stalls = self.stall_monitor.as_ref().map(StallMonitor::past_stalls);
                 Ok(json(stalls.unwrap_or_default()))
             }
-            Order::Exit => {
+            Request::Exit => {
                 let (reply, has_ended) = oneshot::channel();
                 let sent = self.exits.send(reply);
                 sent.map_err(|_| exiting())?;
                 has_ended.await.map(json).map_err(|_| exiting())
             }
-            Order::Proxy(order) => {
-                let order = serde_json::from_value(order).map_err(|error| unreadable(&error))?;
+            Request::Proxy(request) => {
                 let proxies = self.proxies.get().ok_or_else(|| {
                     Status::failed_precondition("this host has no proxies before its gateway is open")
                 })?;
-                proxy::handle(proxies, order).await.map_err(|error| match error {
-                    ProxyError::ProxyNotFound { .. } => Status::not_found(error.to_string()),
-                    error => refusal(&error),
-                })
+                proxies.handle(request).await
             }
         }
     }
 
-    async fn order_node(&self, node: usize, order: NodeOrder) -> Result<NodeReport, Status> {
-        let (reply, report) = oneshot::channel();
-        let request = NodeRequest { node, order, reply };
-        let sent = self.nodes.send(Job::CarryOut(request));
-        sent.map_err(|_| exiting())?;
-        report.await.map_err(|_| exiting())
+    /// Queues a job for the nodes, and waits for its result.
+    async fn run_job<T: Serialize>(
+        &self,
+        job: impl FnOnce(oneshot::Sender<T>) -> Job,
+    ) -> Result<Value, Status> {
+        let (reply, result) = oneshot::channel();
+        self.nodes.send(job(reply)).map_err(|_| exiting())?;
+        result.await.map(json).map_err(|_| exiting())
     }
 }
 
@@ -189,10 +205,10 @@ impl HostService for Host {
     type TunnelStream = Pin<Box<dyn Stream<Item = Result<Segment, Status>> + Send>>;
     type FetchStream = ReceiverStream<Result<FilePart, Status>>;
 
-    async fn execute(&self, request: Request<wire::Order>) -> Result<Response<wire::Result>, Status> {
-        let order = serde_json::from_slice(&request.into_inner().json);
-        let order = order.map_err(|error| unreadable(&error))?;
-        let result = self.carry_out(order).await?;
+    async fn execute(&self, request: tonic::Request<wire::Order>) -> Result<Response<wire::Result>, Status> {
+        let request = serde_json::from_slice(&request.into_inner().json);
+        let request = request.map_err(|error| unreadable(&error))?;
+        let result = self.handle(request).await?;
         Ok(with_version(wire::Result {
             json: result.to_string().into(),
         }))
@@ -200,7 +216,7 @@ impl HostService for Host {
 
     async fn tunnel(
         &self,
-        request: Request<Streaming<Segment>>,
+        request: tonic::Request<Streaming<Segment>>,
     ) -> Result<Response<Self::TunnelStream>, Status> {
         let mut incoming = request.into_inner();
         let first = incoming.message().await?.unwrap_or_default();
@@ -216,14 +232,21 @@ impl HostService for Host {
         )))
     }
 
-    async fn fetch(&self, request: Request<FetchRequest>) -> Result<Response<Self::FetchStream>, Status> {
+    async fn fetch(
+        &self,
+        request: tonic::Request<FetchRequest>,
+    ) -> Result<Response<Self::FetchStream>, Status> {
         let logs_only = request.into_inner().logs_only;
         Ok(Response::new(read_files(self.folder.clone(), logs_only)))
     }
 }
 
+fn json(result: impl Serialize) -> Value {
+    serde_json::to_value(result).expect("numbers and texts can be written as JSON")
+}
+
 fn unreadable(error: &serde_json::Error) -> Status {
-    Status::invalid_argument(format!("the agent cannot read this order: {error}"))
+    Status::invalid_argument(format!("the agent cannot read this request: {error}"))
 }
 
 fn refusal(error: &dyn std::error::Error) -> Status {

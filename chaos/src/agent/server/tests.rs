@@ -25,8 +25,10 @@ use tonic::Code;
 use tonic::codegen::tokio_stream::wrappers::ReceiverStream;
 use tonic::transport::{Channel, Endpoint};
 
-use super::*;
-use crate::agent::*;
+use super::{consent, run};
+use crate::agent::{Gateway, NodeReport, Request, carry};
+use crate::node::{ExternalStore, NodeAddresses, NodeConfig, NodeRequest, NodeResponse};
+use crate::proxy::for_agent;
 
 type Client = HostServiceClient<Channel>;
 
@@ -49,7 +51,7 @@ async fn with_agent(test: impl AsyncFnOnce(Client, PathBuf)) {
         let (connection, _) = listener.accept().await.unwrap();
         let command = vec![launcher(programs.path())];
         let consent = consent::Consent::File(NO_CONSENT.into());
-        run::serve(connection, folder, command, consent, pending())
+        run::serve(connection, folder, command, consent, for_agent, pending())
             .await
             .unwrap();
     };
@@ -68,39 +70,38 @@ fn launcher(folder: &Path) -> String {
     path.display().to_string()
 }
 
-async fn execute<T: DeserializeOwned>(client: &mut Client, order: Order) -> T {
-    let json = serde_json::to_vec(&order).unwrap().into();
+async fn execute<T: DeserializeOwned>(client: &mut Client, request: Request) -> T {
+    let json = serde_json::to_vec(&request).unwrap().into();
     let answer = client.execute(proto::chaos::Order { json }).await.unwrap();
     serde_json::from_slice(&answer.into_inner().json).unwrap()
 }
 
-async fn order_node(client: &mut Client, order: NodeOrder) -> NodeReport {
-    execute(client, Order::Node { node: 0, order }).await
+async fn ask_node(client: &mut Client, request: NodeRequest) -> NodeReport {
+    execute(client, Request::Node { node: 0, request }).await
 }
 
 /// Starts a node that runs this shell script. Returns its process id.
 async fn start_node(client: &mut Client, script: &str) -> i32 {
-    let node_spec = SeatPorts {
+    let node_spec = NodeAddresses {
         name: "n1".to_owned(),
         ports: Ports::default().take(1).unwrap(),
         proxies: BTreeMap::new(),
     };
-    let blueprint = Blueprint {
+    let config = NodeConfig {
         store: serde_json::from_value(json!({ "command": ["sh", "-c", script] })).unwrap(),
         arguments: Vec::new(),
-        in_process_faults: false,
+        fault_injection: false,
         settings: BTreeMap::new(),
-        running: None,
+        external: None,
         token: "test".to_owned(),
-        seats: vec![node_spec],
+        nodes: vec![node_spec],
     };
-    let mut pid = None;
-    for order in [NodeOrder::Prepare(Box::new(blueprint)), NodeOrder::Start] {
-        let report = order_node(client, order).await;
-        report.result.unwrap();
-        pid = report.pid;
-    }
-    pid.unwrap()
+    let config = Box::new(config);
+    let prepared: NodeReport = execute(client, Request::PrepareNode { node: 0, config }).await;
+    prepared.result.unwrap();
+    let started = ask_node(client, NodeRequest::start {}).await;
+    started.result.unwrap();
+    started.pid.unwrap()
 }
 
 /// Starts a node that leaves a process behind when it is killed. Returns the ids of both.
@@ -111,12 +112,12 @@ async fn start_node_that_leaves_a_process(client: &mut Client, folder: &Path) ->
 }
 
 async fn open_gateway(client: &mut Client) -> Gateway {
-    let order = Order::OpenGateway {
+    let request = Request::OpenGateway {
         token: "secret".to_owned(),
         address: Some(IpAddr::V4(Ipv4Addr::LOCALHOST)),
         seed: 1,
     };
-    execute(client, order).await
+    execute(client, request).await
 }
 
 fn is_running(process: i32) -> bool {
@@ -162,7 +163,7 @@ async fn an_agent_that_exits_leaves_nothing_behind() {
         assert!(is_running(process) && is_running(left));
         let gateway = open_gateway(&mut client).await;
         TcpStream::connect(gateway.address).await.unwrap();
-        execute::<()>(&mut client, Order::Exit).await;
+        execute::<()>(&mut client, Request::Exit).await;
         assert!(!is_running(process) && !is_running(left) && !folder.exists());
         assert!(TcpStream::connect(gateway.address).await.is_err());
     })
@@ -173,25 +174,25 @@ async fn an_agent_that_exits_leaves_nothing_behind() {
 async fn processes_that_outlive_their_nodes_are_reported() {
     with_agent(async |mut client, folder| {
         let [process, left] = start_node_that_leaves_a_process(&mut client, &folder).await;
-        let ended: Result<Vec<i32>, i32> = execute(&mut client, Order::EndNodes).await;
+        let ended: Result<Vec<i32>, i32> = execute(&mut client, Request::EndNodes).await;
         assert_eq!(ended, Ok(vec![left]));
         assert!(!is_running(process) && !is_running(left));
     })
     .await;
 }
 
-/// An order whose caller has given up may still be carried out after the nodes were frozen.
+/// A request whose caller has given up may still be carried out after the nodes were frozen.
 #[tokio::test]
 async fn frozen_nodes_never_run_again() {
     with_agent(async |mut client, _| {
         let process = start_node(&mut client, IDLE).await;
-        execute::<()>(&mut client, Order::Freeze).await;
-        for order in [NodeOrder::CopyData(1), NodeOrder::Resume] {
-            order_node(&mut client, order).await.result.unwrap_err();
+        execute::<()>(&mut client, Request::Freeze).await;
+        for request in [NodeRequest::copy_data {}, NodeRequest::resume {}] {
+            ask_node(&mut client, request).await.result.unwrap_err();
             assert_eq!(ProcessStat::of(process).unwrap().state, 'T');
         }
-        order_node(&mut client, NodeOrder::Kill).await.result.unwrap();
-        let report = order_node(&mut client, NodeOrder::Start).await;
+        ask_node(&mut client, NodeRequest::kill {}).await.result.unwrap();
+        let report = ask_node(&mut client, NodeRequest::start {}).await;
         assert_eq!(report.pid, None);
         report.result.unwrap_err();
     })
@@ -209,9 +210,9 @@ async fn the_nodes_end_with_the_connection() {
 async fn a_node_that_runs_is_not_started_again() {
     with_agent(async |mut client, _| {
         let process = start_node(&mut client, IDLE).await;
-        let report = order_node(&mut client, NodeOrder::Start).await;
+        let report = ask_node(&mut client, NodeRequest::start {}).await;
         assert_eq!(report.pid, Some(process));
-        let error = report.result.unwrap_err().to_string();
+        let error = report.result.unwrap_err().on_host("db1").to_string();
         assert!(error.contains("already running"), "{error}");
     })
     .await;
@@ -223,21 +224,20 @@ async fn a_node_that_has_ended_is_not_waited_for() {
         start_node(&mut client, "echo the port is in use; exit 5").await;
         // `chaos` asks this all the time.
         let deadline = testkit::Deadline::start();
-        while order_node(&mut client, NodeOrder::EndedByItself)
+        while ask_node(&mut client, NodeRequest::poll_exit {})
             .await
             .result
-            .unwrap()
-            .is_null()
+            .is_ok()
         {
             sleep(deadline.pause("the node to exit", &"it runs")).await;
         }
-        let report = timeout(SOON, order_node(&mut client, NodeOrder::Ready))
+        let report = timeout(SOON, ask_node(&mut client, NodeRequest::ready {}))
             .await
             .unwrap();
-        let error = report.result.unwrap_err();
-        assert!(!error.is_crash, "exit code 5 blames the host");
+        let error = report.result.unwrap_err().on_host("db1");
+        assert!(!error.is_crash(), "exit code 5 blames the host");
         assert!(
-            error.what.contains("exit code 5") && error.what.contains("in use"),
+            error.to_string().contains("exit code 5") && error.to_string().contains("in use"),
             "{error}"
         );
     })
@@ -245,15 +245,18 @@ async fn a_node_that_has_ended_is_not_waited_for() {
 }
 
 #[tokio::test]
-async fn an_order_that_only_waits_ends_with_its_caller() {
+async fn a_request_that_only_waits_ends_with_its_caller() {
     with_agent(async |mut client, _| {
         let process = start_node(&mut client, IDLE).await;
-        let ready = order_node(&mut client, NodeOrder::Ready);
+        let ready = ask_node(&mut client, NodeRequest::ready {});
         timeout(Duration::from_millis(100), ready).await.unwrap_err();
-        let killed = timeout(SOON, order_node(&mut client, NodeOrder::Kill))
+        let killed = timeout(SOON, ask_node(&mut client, NodeRequest::kill {}))
             .await
             .unwrap();
-        assert_eq!(killed.result.unwrap(), process);
+        assert!(
+            matches!(killed.result, Ok(NodeResponse::kill(pid)) if pid == process),
+            "{killed:?}"
+        );
     })
     .await;
 }
@@ -261,12 +264,12 @@ async fn an_order_that_only_waits_ends_with_its_caller() {
 #[tokio::test]
 async fn the_store_of_somebody_else_is_not_looked_for_without_consent() {
     with_agent(async |mut client, _| {
-        let order = Order::FindStore(RunningStore {
+        let request = Request::FindStore(ExternalStore {
             ports: vec![1],
             restart: None,
             is_out_of_reach: false,
         });
-        let json = serde_json::to_vec(&order).unwrap().into();
+        let json = serde_json::to_vec(&request).unwrap().into();
         let refusal = client.execute(proto::chaos::Order { json }).await.unwrap_err();
         assert_eq!(refusal.code(), Code::FailedPrecondition);
         assert!(refusal.message().contains(NO_CONSENT), "{refusal}");
@@ -279,10 +282,10 @@ async fn errors_tell_whether_a_proxy_is_missing() {
     with_agent(async |mut client, _| {
         open_gateway(&mut client).await;
         let mut code = async |json: String| {
-            let order = proto::chaos::Order { json: json.into() };
-            client.execute(order).await.unwrap_err().code()
+            let request = proto::chaos::Order { json: json.into() };
+            client.execute(request).await.unwrap_err().code()
         };
-        let missing = Order::Proxy(json!({ "Proxy": "n1-n2" }));
+        let missing = Request::Proxy(json!({ "Proxy": "n1-n2" }));
         let missing = serde_json::to_string(&missing).unwrap();
         assert_eq!(code(missing).await, Code::NotFound);
         assert_eq!(code("\"Dance\"".to_owned()).await, Code::InvalidArgument);

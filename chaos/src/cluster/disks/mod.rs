@@ -24,7 +24,7 @@ use nix::unistd::syncfs;
 use server::faults::Loss;
 use tokio::task::spawn_blocking;
 
-use super::data_copy;
+use crate::node::{copy_all, remove};
 use contents::Contents;
 
 /// Only those who may open it can mount an image.
@@ -252,7 +252,7 @@ impl Disk {
         let entries = fs::read_dir(&self.root).map_err(|source| error_at(&self.root, source))?;
         for entry in entries.flatten() {
             let copy = self.image.with_file_name(entry.file_name());
-            let copied = data_copy::remove(&copy).and_then(|()| data_copy::copy_all(&entry.path(), &copy));
+            let copied = remove(&copy).and_then(|()| copy_all(&entry.path(), &copy));
             copied.map_err(|source| error_at(&copy, source))?;
         }
         Ok(())

@@ -7,7 +7,7 @@ use server::faults::{Answer, Command};
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader, Lines};
 use tokio::process::{ChildStdin, ChildStdout};
 
-pub(crate) struct Control {
+pub(super) struct Control {
     commands: ChildStdin,
     lines: Lines<BufReader<ChildStdout>>,
     /// The number of replies that have not arrived yet.
@@ -17,7 +17,7 @@ pub(crate) struct Control {
 
 impl Control {
     /// Takes the pipes of a process that was just started.
-    pub(crate) fn of(child: &mut Child) -> Option<Control> {
+    pub(super) fn of(child: &mut Child) -> Option<Control> {
         let (commands, replies) = child.take_pipes()?;
         Some(Control {
             commands,
@@ -27,7 +27,7 @@ impl Control {
         })
     }
 
-    pub(crate) async fn send(&mut self, command: Command) -> Result<(), String> {
+    pub(super) async fn send(&mut self, command: Command) -> Result<(), String> {
         let text = serde_json::to_string(&command).expect("a command can be written as JSON");
         self.pending += 1;
         let written = self.commands.write_all(format!("{text}\n").as_bytes()).await;
@@ -35,7 +35,7 @@ impl Control {
     }
 
     /// Waits for the reply to the latest command, and discards earlier replies.
-    pub(crate) async fn response(&mut self) -> Result<Answer, String> {
+    pub(super) async fn response(&mut self) -> Result<Answer, String> {
         while let Some(answer) = self.next_response().await {
             self.pending = self.pending.saturating_sub(1);
             if self.pending == 0 {
@@ -46,7 +46,7 @@ impl Control {
     }
 
     /// The last reply before the node ended.
-    pub(crate) async fn last_response(&mut self) -> Option<Answer> {
+    pub(super) async fn last_response(&mut self) -> Option<Answer> {
         while self.next_response().await.is_some() {}
         self.latest.clone()
     }

@@ -14,9 +14,9 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 
-use super::RunningProcess;
+use super::ExternalNode;
 use super::listener::Listener;
-use crate::agent::{Blueprint, RunningStore, SeatPorts};
+use crate::node::{ExternalStore, NodeAddresses, NodeConfig};
 
 /// In case that nobody ends it.
 const LIFETIME: Duration = Duration::from_secs(5 * 60);
@@ -62,7 +62,7 @@ impl FakeStore {
         self.process.id() as i32
     }
 
-    /// Ends it without an order.
+    /// Ends it without a request.
     pub(crate) fn crash(&mut self) {
         self.process.kill().unwrap();
         self.process.wait().unwrap();
@@ -80,36 +80,42 @@ impl FakeStore {
     }
 
     /// The store as a node with the name `n1`.
-    pub(crate) async fn as_node(&self, restart: Option<String>) -> RunningProcess {
+    pub(crate) async fn as_node(&self, restart: Option<String>) -> ExternalNode {
         self.prepare(restart, false).await
     }
 
     /// The same, as if its process were in another container.
-    pub(crate) async fn as_node_out_of_reach(&self) -> RunningProcess {
+    pub(crate) async fn as_node_out_of_reach(&self) -> ExternalNode {
         self.prepare(None, true).await
     }
 
-    async fn prepare(&self, restart: Option<String>, is_out_of_reach: bool) -> RunningProcess {
-        let store = RunningStore {
+    async fn prepare(&self, restart: Option<String>, is_out_of_reach: bool) -> ExternalNode {
+        let config = self.config(restart, is_out_of_reach);
+        let store = config.external.clone().unwrap();
+        ExternalNode::prepare(store, &config, 0).await.unwrap()
+    }
+
+    /// What an agent is told about it.
+    pub(crate) fn config(&self, restart: Option<String>, is_out_of_reach: bool) -> NodeConfig {
+        let store = ExternalStore {
             ports: self.ports.clone(),
             restart,
             is_out_of_reach,
         };
-        let node_spec = SeatPorts {
+        let node_spec = NodeAddresses {
             name: "n1".to_owned(),
             ports: Vec::new(),
             proxies: Default::default(),
         };
-        let blueprint = Blueprint {
+        NodeConfig {
             store: "etcd".parse().unwrap(),
             arguments: Vec::new(),
-            in_process_faults: false,
+            fault_injection: false,
             settings: Default::default(),
-            running: None,
+            external: Some(store),
             token: String::new(),
-            seats: vec![node_spec],
-        };
-        RunningProcess::prepare(store, blueprint, 0).await.unwrap()
+            nodes: vec![node_spec],
+        }
     }
 }
 

@@ -10,15 +10,15 @@ use hosts::sockets::{Socket, open_sockets, tcp_sockets};
 
 /// A process that listens on one or more ports.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Listener {
-    pub(crate) pid: i32,
+pub(super) struct Listener {
+    pub(super) pid: i32,
     /// Where to connect on this host, for each of the ports.
-    pub(crate) addresses: Vec<SocketAddrV4>,
+    pub(super) addresses: Vec<SocketAddrV4>,
 }
 
 impl Listener {
     /// The process that listens on all these ports. This reads the open files of every process.
-    pub(crate) fn find(ports: &[u16]) -> Result<Listener, ListenerError> {
+    pub(super) fn find(ports: &[u16]) -> Result<Listener, ListenerError> {
         let sockets = listening_sockets(ports)?;
         let owners = owners(&sockets);
         let has_all = |owner: &&Owner| ports.iter().all(|port| owner.listens_on(*port));
@@ -33,13 +33,13 @@ impl Listener {
 }
 
 /// Where to connect on this host for each of the ports, even if the process that listens there is in another container.
-pub(crate) fn listening_addresses(ports: &[u16]) -> Result<Vec<SocketAddrV4>, ListenerError> {
+pub(super) fn listening_addresses(ports: &[u16]) -> Result<Vec<SocketAddrV4>, ListenerError> {
     let sockets = listening_sockets(ports)?;
     addresses(&sockets.iter().collect::<Vec<_>>(), ports)
 }
 
 /// The number of a socket that listens on this port. No later one has the same.
-pub(crate) fn listening_socket(port: u16) -> Option<u64> {
+pub(super) fn listening_socket(port: u16) -> Option<u64> {
     let sockets = listening_sockets(&[port]).ok()?;
     sockets.iter().map(|socket| socket.inode).min()
 }

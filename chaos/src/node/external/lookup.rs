@@ -1,36 +1,39 @@
 //! Looks for a store that somebody else has started on this host.
 
-use std::net::{Ipv4Addr, SocketAddrV4};
+use std::net::SocketAddrV4;
 
 use super::listener::{Listener, ListenerError, listening_addresses};
-use super::process::{ForeignProcess, ProcessError};
-use crate::agent::{FoundStore, RunningStore};
+use super::process::{ExternalProcess, ProcessError};
+use crate::node::ExternalStore;
 
-/// Finds a store. Unless it is out of reach, it has to be possible to suspend and kill it.
-pub(crate) fn find(store: &RunningStore, host: Vec<Ipv4Addr>) -> Result<FoundStore, LookError> {
-    let (process, listening) = look(store)?;
+/// Checks that the store is there and, unless it is out of reach, that it accepts signals. Returns where to connect on this host for
+/// each of its ports.
+pub(crate) fn check_store(store: &ExternalStore) -> Result<Vec<SocketAddrV4>, LookupError> {
+    let (process, listening) = find_process(store)?;
     if !store.is_out_of_reach {
         process.check_rights()?;
     }
-    Ok(FoundStore { listening, host })
+    Ok(listening)
 }
 
 /// The process that listens on all ports of a store, and where to connect on this host for each of them. This may read the open files of
 /// every process.
-pub(crate) fn look(store: &RunningStore) -> Result<(ForeignProcess, Vec<SocketAddrV4>), LookError> {
+pub(super) fn find_process(
+    store: &ExternalStore,
+) -> Result<(ExternalProcess, Vec<SocketAddrV4>), LookupError> {
     if !store.is_out_of_reach {
         let listener = Listener::find(&store.ports)?;
-        return Ok((ForeignProcess::of(listener.pid)?, listener.addresses));
+        return Ok((ExternalProcess::of(listener.pid)?, listener.addresses));
     }
     let addresses = listening_addresses(&store.ports)?;
     let port = store.ports.first().copied().unwrap_or_default();
-    let process = ForeignProcess::out_of_reach(port).ok_or(ListenerError::Closed { port })?;
+    let process = ExternalProcess::out_of_reach(port).ok_or(ListenerError::Closed { port })?;
     Ok((process, addresses))
 }
 
 /// Why there is no store to test.
 #[derive(Debug, thiserror::Error)]
-pub(crate) enum LookError {
+pub(crate) enum LookupError {
     #[error(transparent)]
     NotFound(#[from] ListenerError),
     #[error(transparent)]

@@ -1,12 +1,12 @@
-//! A node whose process somebody else has started.
+//! A member of an external cluster.
 //!
-//! Orders may suspend it, or kill it if its owner has said how to start it again. It outlives every run: [`RunningProcess::end`] heals it,
-//! and a [`Healer`] does if this process ends before.
+//! It may be suspended, or killed if its owner has given a restart command. It outlives every run: [`Node::end`] heals it, and a
+//! [`CleanupGuard`] does if this process ends before.
 
 #[cfg(test)]
 pub(crate) mod fake_store;
-pub(crate) mod listener;
-pub(crate) mod lookup;
+mod listener;
+mod lookup;
 mod process;
 mod restart;
 #[cfg(test)]
@@ -17,19 +17,21 @@ use std::panic::resume_unwind;
 use std::sync::Arc;
 use std::time::Duration;
 
+use loadgen::target::Exit;
 use nix::sys::signal::Signal;
-use serde_json::Value;
 use tokio::task::spawn_blocking;
 use tokio::time::{Instant, sleep, timeout};
 
-use super::cleanup_guard::{Healer, after_end_of};
-use crate::agent::json;
-use crate::agent::{Blueprint, NodeError, NodeOrder, RunningStore};
-use crate::store::{NodeOptions, ProbeConnection, Protocol, SAMPLE_TIMEOUT, StoreKind};
+use super::cleanup_guard::after_end_of;
+use super::{CleanupGuard, ExternalStore, Node, NodeConfig, NodeError, RawExit};
+use crate::store::{ProbeConnection, Protocol, SAMPLE_TIMEOUT, StoreKind};
 use listener::ListenerError;
-use lookup::LookError;
-use process::ForeignProcess;
+use lookup::LookupError;
+use process::ExternalProcess;
 use restart::Restart;
+
+pub(crate) use listener::hosts_connected_at;
+pub(crate) use lookup::check_store;
 
 /// Time for it to end after SIGKILL.
 const KILL_TIMEOUT: Duration = Duration::from_secs(5);
@@ -41,52 +43,45 @@ const POLL_INTERVAL: Duration = Duration::from_millis(20);
 const RESTARTS_TIMEOUT: Duration = Duration::from_secs(15);
 const RESTART_INTERVAL: Duration = Duration::from_secs(1);
 
-pub(crate) struct RunningProcess {
+pub(crate) struct ExternalNode {
     name: String,
-    store: RunningStore,
+    store: ExternalStore,
     kind: Arc<dyn StoreKind>,
     /// Where it listens, in the order of its ports.
     addresses: Vec<SocketAddrV4>,
     /// The ports at which it must respond before it counts as started, counted from 0, and how to probe them.
     probed_ports: Vec<(usize, Protocol)>,
     /// Nothing while it is down.
-    process: Option<ForeignProcess>,
+    process: Option<ExternalProcess>,
     is_paused: bool,
-    /// Whether an order has ended it. Its end is no crash then, and nobody looks for another process until the next start.
+    /// Whether a request has ended it. Its end is no crash then, and nobody looks for another process until the next start.
     is_ended: bool,
     has_responded: bool,
-    /// Exists while it may be suspended or down because of an order.
-    healer: Option<Healer>,
+    /// Exists while it may be suspended or down because of a request.
+    cleanup: Option<CleanupGuard>,
 }
 
-impl RunningProcess {
+impl ExternalNode {
     /// Finds the process of node number `node`, and waits until it responds at all its ports: what cannot be tested is refused before
     /// anything happens to it.
     pub(crate) async fn prepare(
-        store: RunningStore,
-        blueprint: Blueprint,
+        store: ExternalStore,
+        config: &NodeConfig,
         node: usize,
-    ) -> Result<RunningProcess, NodeError> {
-        let name = blueprint.seats[node].name.clone();
-        let peer_ports = blueprint.store.info().peer_ports.len();
-        let kind = blueprint.store.kind(NodeOptions {
-            command: Vec::new(),
-            arguments: blueprint.arguments,
-            in_process_faults: blueprint.in_process_faults,
-            // Nothing is started with these options, so the program of the store may be anywhere.
-            is_elsewhere: true,
-            settings: blueprint.settings,
-        });
-        let kind = kind.map_err(|problem| error(&name, &problem.to_string()))?;
+    ) -> Result<ExternalNode, NodeError> {
+        let name = config.nodes[node].name.clone();
+        let peer_ports = config.peer_ports();
+        let kind = config.kind(Vec::new());
+        let kind = kind.map_err(|problem| NodeError::process(&name, problem.to_string()))?;
         let ports = store.ports.len();
         if ports != kind.ports() {
             let what = format!(
                 "has {} ports, but {ports} are given; correct `ports:` in the file given with --on",
                 kind.ports()
             );
-            return Err(error(&name, &what));
+            return Err(NodeError::process(&name, what));
         }
-        let mut process = RunningProcess {
+        let mut process = ExternalNode {
             name,
             store,
             addresses: Vec::new(),
@@ -98,9 +93,9 @@ impl RunningProcess {
             is_paused: false,
             is_ended: false,
             has_responded: false,
-            healer: None,
+            cleanup: None,
         };
-        let found = process.look().await;
+        let found = process.find_process().await;
         found.map_err(|problem| process.error(&problem.to_string()))?;
         process.ready().await?;
         // After a start, only the ports for other nodes respond before there is a quorum.
@@ -109,69 +104,9 @@ impl RunningProcess {
         Ok(process)
     }
 
-    pub(crate) fn pid(&self) -> Option<i32> {
-        self.process.map(ForeignProcess::pid)
-    }
-
-    pub(crate) fn is_paused(&self) -> bool {
-        self.is_paused
-    }
-
-    /// Whether orders have changed its state, so that it still has to be healed.
-    pub(crate) fn is_disturbed(&self) -> bool {
-        self.healer.is_some()
-    }
-
-    /// The results are those of a node that was started here.
-    pub(crate) async fn carry_out(&mut self, order: NodeOrder) -> Result<Value, NodeError> {
-        match order {
-            NodeOrder::Prepare(_) => Err(self.error("is suspended or down because of an earlier order")),
-            NodeOrder::Start => self.start().await.map(json),
-            NodeOrder::Ready => self.ready().await.map(json),
-            NodeOrder::Kill => self.take_down(Signal::SIGKILL, KILL_TIMEOUT).await.map(json),
-            NodeOrder::Stop => self.take_down(Signal::SIGTERM, STOP_TIMEOUT).await.map(json),
-            NodeOrder::Pause => self.pause().await.map(json),
-            NodeOrder::Resume => self.resume().await.map(json),
-            NodeOrder::EndedByItself => {
-                let crash = self.ended_by_itself();
-                self.follow_supervisor().await;
-                Ok(json(crash.map(Err::<i32, NodeError>)))
-            }
-            NodeOrder::End => self.end().await.map(json),
-            // It goes on after a violation, and no fault makes it exit.
-            NodeOrder::PauseUnlessExiting
-            | NodeOrder::AllowExit(_)
-            | NodeOrder::AllowedExit { .. }
-            | NodeOrder::LastAnswer => Ok(Value::Null),
-            // Its log is wherever its owner keeps it.
-            NodeOrder::ReadLog => Ok(json("")),
-            NodeOrder::AddArgument(_) => Err(self.refusal("another argument")),
-            NodeOrder::CutPower { .. } | NodeOrder::AwaitPowerOff => Err(self.refusal("a power loss")),
-            NodeOrder::SendCommand(_) | NodeOrder::Answer => {
-                Err(self.refusal("a fault of its disk or clock"))
-            }
-            NodeOrder::CopyData(_) | NodeOrder::RestoreCopy(_) | NodeOrder::DropCopy(_) => {
-                Err(self.refusal("a copy of its data"))
-            }
-            NodeOrder::ReadByte { .. } => Err(self.refusal("access to its files")),
-        }
-    }
-
-    /// Starts it again, unless it runs. If it has crashed and nobody knows yet, returns the crash instead.
-    async fn start(&mut self) -> Result<(), NodeError> {
-        if let Some(crash) = self.ended_by_itself() {
-            return Err(crash);
-        }
-        if self.process.is_some() {
-            return Ok(());
-        }
-        // Its supervisor may have started it.
-        if self.look().await.is_err() {
-            self.restart().await?;
-        }
-        self.is_ended = false;
-        self.call_off_healer();
-        Ok(())
+    /// Whether operations have changed its state, so that it still has to be healed.
+    fn is_disturbed(&self) -> bool {
+        self.cleanup.is_some()
     }
 
     /// Runs the command of its owner until the store listens. That may go on: some commands wait until there is a quorum. Without a
@@ -184,7 +119,7 @@ impl RunningProcess {
         let deadline = Instant::now() + limit;
         loop {
             let failure = restart.as_mut().and_then(Restart::failure);
-            let Err(problem) = self.look().await else {
+            let Err(problem) = self.find_process().await else {
                 return Ok(());
             };
             if let Some(failure) = failure {
@@ -192,7 +127,7 @@ impl RunningProcess {
             }
             if Instant::now() > deadline {
                 let what = match (&self.store.restart, &problem) {
-                    (Some(command), LookError::NotFound(ListenerError::Closed { port })) => format!(
+                    (Some(command), LookupError::NotFound(ListenerError::Closed { port })) => format!(
                         "does not listen on port {port} within {limit:?} after `{command}`; see its log, and check `restart` in \
                          the file given with --on"
                     ),
@@ -200,35 +135,6 @@ impl RunningProcess {
                 };
                 // The command may be wrong, so the store is not to blame.
                 return Err(self.error(&what));
-            }
-            sleep(POLL_INTERVAL).await;
-        }
-    }
-
-    /// Waits until it responds.
-    async fn ready(&mut self) -> Result<(), NodeError> {
-        let limit = self.kind.start_timeout();
-        let deadline = Instant::now() + limit;
-        loop {
-            if let Some(crash) = self.ended_by_itself() {
-                return Err(crash);
-            }
-            if self.process.is_none() && self.is_ended {
-                return Err(self.error("has not been started"));
-            }
-            self.follow_supervisor().await;
-            let silent = self.silent_address().await;
-            if silent.is_none() && self.process.is_some() {
-                self.has_responded = true;
-                return Ok(());
-            }
-            if Instant::now() > deadline {
-                let address = silent.unwrap_or(self.addresses[0]);
-                let what = format!("did not respond at {address} within {limit:?}");
-                return Err(match self.has_responded {
-                    true => self.crash(&what),
-                    false => self.error(&what),
-                });
             }
             sleep(POLL_INTERVAL).await;
         }
@@ -255,67 +161,33 @@ impl RunningProcess {
                  command to `running:` in the file given with --on",
             ));
         };
-        self.start_healer(&after_end_of(process.pid(), &restart))?;
+        self.arm_cleanup(&after_end_of(process.pid(), &restart))?;
         let sent = process.end(signal);
         sent.map_err(|problem| self.error(&problem.to_string()))?;
-        // Before waiting: this order may never be finished.
+        // Before waiting: this request may never be finished.
         self.is_ended = true;
         let gone = process.gone(signal, limit).await;
         gone.map_err(|problem| self.error(&problem.to_string()))?;
         (self.process, self.is_paused) = (None, false);
         // Its process id may belong to another one soon.
-        self.start_healer(&restart)?;
-        Ok(process.pid())
-    }
-
-    /// Suspends it. Returns its process id.
-    async fn pause(&mut self) -> Result<i32, NodeError> {
-        let process = self.known_process().await?;
-        self.start_healer(&format!("kill -CONT {}", process.pid()))?;
-        // Before the signal: this order may never be finished.
-        self.is_paused = true;
-        let suspended = process.suspend().await;
-        suspended.map_err(|problem| self.error(&problem.to_string()))?;
-        Ok(process.pid())
-    }
-
-    /// Resumes it. Returns its process id.
-    async fn resume(&mut self) -> Result<i32, NodeError> {
-        // If it has ended meanwhile, that is reported as a crash elsewhere.
-        let process = self.process.ok_or_else(|| self.error("is not running"))?;
-        let resumed = process.resume().await;
-        resumed.map_err(|problem| self.error(&problem.to_string()))?;
-        self.is_paused = false;
-        if !self.is_ended {
-            self.call_off_healer();
-        }
+        self.arm_cleanup(&restart)?;
         Ok(process.pid())
     }
 
     /// The crash of a process that was not asked to end. Returned once.
-    fn ended_by_itself(&mut self) -> Option<NodeError> {
+    fn take_crash(&mut self) -> Option<NodeError> {
         self.process.take_if(|process| !process.is_there())?;
         self.is_paused = false;
         if self.is_ended {
             return None;
         }
-        self.call_off_healer();
+        self.disarm_cleanup();
         Some(self.crash("exited unexpectedly; its log, where its owner keeps it, may say why"))
-    }
-
-    /// Leaves the store as it was before the run: resumes it, or starts it again, and waits until it responds. If it has crashed and
-    /// nobody knows yet, returns the crash afterwards.
-    pub(crate) async fn end(&mut self) -> Result<(), NodeError> {
-        let crash = self.ended_by_itself();
-        if self.process.is_none() || self.is_disturbed() {
-            self.heal().await?;
-        }
-        crash.map_or(Ok(()), Err)
     }
 
     async fn heal(&mut self) -> Result<(), NodeError> {
         match self.process {
-            // An order to end it was not finished.
+            // A request to end it was not finished.
             Some(process) if self.is_ended => {
                 // If this fails, it has just ended.
                 let _ = process.end(Signal::SIGKILL);
@@ -335,10 +207,10 @@ impl RunningProcess {
         self.ready().await
     }
 
-    /// Its process, for an order that disturbs it. An error if no signal reaches it. If it has crashed and nobody knows yet, returns the
+    /// Its process, for a request that disturbs it. An error if no signal reaches it. If it has crashed and nobody knows yet, returns the
     /// crash instead.
-    async fn known_process(&mut self) -> Result<ForeignProcess, NodeError> {
-        if let Some(crash) = self.ended_by_itself() {
+    async fn known_process(&mut self) -> Result<ExternalProcess, NodeError> {
+        if let Some(crash) = self.take_crash() {
             return Err(crash);
         }
         self.follow_supervisor().await;
@@ -352,70 +224,179 @@ impl RunningProcess {
     /// After a crash, looks for the process that a supervisor may have started since.
     async fn follow_supervisor(&mut self) {
         if self.process.is_none() && !self.is_ended {
-            // If this fails, the next order tries again.
-            let _ = self.look().await;
+            // If this fails, the next request tries again.
+            let _ = self.find_process().await;
         }
     }
 
     /// Looks for the process that listens on its ports.
-    async fn look(&mut self) -> Result<(), LookError> {
+    async fn find_process(&mut self) -> Result<(), LookupError> {
         let store = self.store.clone();
         // In a thread of its own: it reads many files, and this one forwards all connections.
-        let found = spawn_blocking(move || lookup::look(&store)).await;
+        let found = spawn_blocking(move || lookup::find_process(&store)).await;
         let (process, addresses) = found.unwrap_or_else(|panic| resume_unwind(panic.into_panic()))?;
         if !self.addresses.is_empty() && addresses != self.addresses {
             let (before, now) = (self.addresses.clone(), addresses);
-            return Err(LookError::Moved { before, now });
+            return Err(LookupError::Moved { before, now });
         }
         (self.process, self.addresses) = (Some(process), addresses);
         Ok(())
     }
 
     /// From now on, this command for a shell runs if this process ends.
-    fn start_healer(&mut self, command: &str) -> Result<(), NodeError> {
-        let healer = Healer::start(command).map_err(|problem| {
+    fn arm_cleanup(&mut self, command: &str) -> Result<(), NodeError> {
+        let cleanup = CleanupGuard::arm(command).map_err(|problem| {
             self.error(&format!(
                 "is left alone, because nothing would heal it if this agent were killed: cannot start `sh`: {problem}"
             ))
         })?;
-        if let Some(earlier) = self.healer.replace(healer) {
-            earlier.call_off();
+        if let Some(earlier) = self.cleanup.replace(cleanup) {
+            earlier.disarm();
         }
         Ok(())
     }
 
-    fn call_off_healer(&mut self) {
-        if let Some(healer) = self.healer.take() {
-            healer.call_off();
+    fn disarm_cleanup(&mut self) {
+        if let Some(cleanup) = self.cleanup.take() {
+            cleanup.disarm();
         }
     }
 
-    fn refusal(&self, what: &str) -> NodeError {
-        self.error(&format!(
-            "{what} is not possible for a store that somebody else has started"
-        ))
-    }
-
     fn crash(&self, what: &str) -> NodeError {
-        NodeError {
-            is_crash: true,
-            ..self.error(what)
+        NodeError::ExternalCrash {
+            node: self.name.clone(),
+            what: what.to_owned(),
         }
     }
 
     fn error(&self, what: &str) -> NodeError {
-        error(&self.name, what)
+        NodeError::process(&self.name, what)
+    }
+}
+
+#[tonic::async_trait]
+impl Node for ExternalNode {
+    fn name(&self) -> &str {
+        &self.name
+    }
+
+    fn pid(&self) -> Option<i32> {
+        self.process.map(ExternalProcess::pid)
+    }
+
+    fn is_paused(&self) -> bool {
+        self.is_paused
+    }
+
+    fn is_idle(&self) -> bool {
+        !self.is_disturbed()
+    }
+
+    /// No fault allows it to exit.
+    fn take_exit(&mut self) -> Option<Result<Exit, NodeError>> {
+        self.take_crash().map(Err)
+    }
+
+    /// Does nothing if it runs.
+    async fn start(&mut self) -> Result<(), NodeError> {
+        if let Some(crash) = self.take_crash() {
+            return Err(crash);
+        }
+        if self.process.is_some() {
+            return Ok(());
+        }
+        // Its supervisor may have started it.
+        if self.find_process().await.is_err() {
+            self.restart().await?;
+        }
+        self.is_ended = false;
+        self.disarm_cleanup();
+        Ok(())
+    }
+
+    async fn ready(&mut self) -> Result<(), NodeError> {
+        let limit = self.kind.start_timeout();
+        let deadline = Instant::now() + limit;
+        loop {
+            if let Some(crash) = self.take_crash() {
+                return Err(crash);
+            }
+            if self.process.is_none() && self.is_ended {
+                return Err(self.error("has not been started"));
+            }
+            self.follow_supervisor().await;
+            let silent = self.silent_address().await;
+            if silent.is_none() && self.process.is_some() {
+                self.has_responded = true;
+                return Ok(());
+            }
+            if Instant::now() > deadline {
+                let address = silent.unwrap_or(self.addresses[0]);
+                let what = format!("did not respond at {address} within {limit:?}");
+                return Err(match self.has_responded {
+                    true => self.crash(&what),
+                    false => self.error(&what),
+                });
+            }
+            sleep(POLL_INTERVAL).await;
+        }
+    }
+
+    async fn kill(&mut self) -> Result<i32, NodeError> {
+        self.take_down(Signal::SIGKILL, KILL_TIMEOUT).await
+    }
+
+    async fn stop(&mut self) -> Result<i32, NodeError> {
+        self.take_down(Signal::SIGTERM, STOP_TIMEOUT).await
+    }
+
+    async fn pause(&mut self) -> Result<i32, NodeError> {
+        let process = self.known_process().await?;
+        self.arm_cleanup(&format!("kill -CONT {}", process.pid()))?;
+        // Before the signal: this request may never be finished.
+        self.is_paused = true;
+        let suspended = process.suspend().await;
+        suspended.map_err(|problem| self.error(&problem.to_string()))?;
+        Ok(process.pid())
+    }
+
+    async fn resume(&mut self) -> Result<i32, NodeError> {
+        // If it has ended meanwhile, that is reported as a crash elsewhere.
+        let process = self.process.ok_or_else(|| self.error("is not running"))?;
+        let resumed = process.resume().await;
+        resumed.map_err(|problem| self.error(&problem.to_string()))?;
+        self.is_paused = false;
+        if !self.is_ended {
+            self.disarm_cleanup();
+        }
+        Ok(process.pid())
+    }
+
+    async fn poll_exit(&mut self) -> Result<Option<RawExit>, NodeError> {
+        let crash = self.take_crash();
+        self.follow_supervisor().await;
+        crash.map_or(Ok(None), Err)
+    }
+
+    async fn halt(&mut self) -> Result<(), NodeError> {
+        Ok(())
+    }
+
+    async fn discard(&mut self) -> Result<(), NodeError> {
+        Ok(())
+    }
+
+    /// Resumes or restarts it, and waits until it responds. An unreported crash is returned afterwards.
+    async fn end(&mut self) -> Result<(), NodeError> {
+        let crash = self.take_crash();
+        if self.process.is_none() || self.is_disturbed() {
+            self.heal().await?;
+        }
+        crash.map_or(Ok(()), Err)
     }
 }
 
 async fn responds(address: &str, protocol: Protocol) -> bool {
     let opened = timeout(SAMPLE_TIMEOUT, ProbeConnection::open(protocol, address));
     opened.await.is_ok_and(|connection| connection.is_ok())
-}
-
-fn error(node: &str, what: &str) -> NodeError {
-    NodeError {
-        what: format!("node {node}: {what}"),
-        is_crash: false,
-    }
 }

@@ -18,7 +18,7 @@ const INIT: i32 = 1;
 
 /// This process, and no later one with the same id.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct ForeignProcess {
+pub(super) struct ExternalProcess {
     pid: i32,
     mark: Mark,
 }
@@ -32,11 +32,11 @@ enum Mark {
     Socket { port: u16, number: u64 },
 }
 
-impl ForeignProcess {
+impl ExternalProcess {
     /// An error if there is no such process.
-    pub(crate) fn of(pid: i32) -> Result<ForeignProcess, ProcessError> {
+    pub(super) fn of(pid: i32) -> Result<ExternalProcess, ProcessError> {
         let stat = ProcessStat::of(pid).ok_or(ProcessError::Gone { pid })?;
-        Ok(ForeignProcess {
+        Ok(ExternalProcess {
             pid,
             mark: Mark::Start(stat.started),
         })
@@ -44,29 +44,29 @@ impl ForeignProcess {
 
     /// The process in another container that listens on this port. Nothing is known of it but that socket, and like the first process
     /// there, it gets no signals.
-    pub(crate) fn out_of_reach(port: u16) -> Option<ForeignProcess> {
+    pub(super) fn out_of_reach(port: u16) -> Option<ExternalProcess> {
         let number = listening_socket(port)?;
-        Some(ForeignProcess {
+        Some(ExternalProcess {
             pid: INIT,
             mark: Mark::Socket { port, number },
         })
     }
 
-    pub(crate) fn pid(self) -> i32 {
+    pub(super) fn pid(self) -> i32 {
         self.pid
     }
 
-    pub(crate) fn is_there(self) -> bool {
+    pub(super) fn is_there(self) -> bool {
         self.state().is_some()
     }
 
     /// Whether this user may send it signals.
-    pub(crate) fn check_rights(self) -> Result<(), ProcessError> {
+    pub(super) fn check_rights(self) -> Result<(), ProcessError> {
         self.signal(None)
     }
 
     /// Suspends it (SIGSTOP), and waits until the system reports it as stopped.
-    pub(crate) async fn suspend(self) -> Result<(), ProcessError> {
+    pub(super) async fn suspend(self) -> Result<(), ProcessError> {
         self.signal(Some(Signal::SIGSTOP))?;
         let is_done = |state: Option<char>| matches!(state, Some('T') | None);
         self.wait_until(is_done, Signal::SIGSTOP, REACTION_TIMEOUT)
@@ -78,7 +78,7 @@ impl ForeignProcess {
     }
 
     /// Resumes it (SIGCONT), and waits until it runs. Accepts that it may have ended.
-    pub(crate) async fn resume(self) -> Result<(), ProcessError> {
+    pub(super) async fn resume(self) -> Result<(), ProcessError> {
         match self.signal(Some(Signal::SIGCONT)) {
             Ok(()) | Err(ProcessError::Gone { .. }) => {}
             Err(error) => return Err(error),
@@ -87,13 +87,13 @@ impl ForeignProcess {
         self.wait_until(is_done, Signal::SIGCONT, REACTION_TIMEOUT).await
     }
 
-    /// Sends a signal that ends it; [`ForeignProcess::gone`] waits until it has.
-    pub(crate) fn end(self, signal: Signal) -> Result<(), ProcessError> {
+    /// Sends a signal that ends it; [`ExternalProcess::gone`] waits until it has.
+    pub(super) fn end(self, signal: Signal) -> Result<(), ProcessError> {
         self.signal(Some(signal))
     }
 
     /// Waits until it has ended after this signal.
-    pub(crate) async fn gone(self, signal: Signal, limit: Duration) -> Result<(), ProcessError> {
+    pub(super) async fn gone(self, signal: Signal, limit: Duration) -> Result<(), ProcessError> {
         self.wait_until(|state| state.is_none(), signal, limit).await
     }
 
@@ -171,9 +171,9 @@ mod tests {
 
     use super::*;
 
-    fn start() -> (Child, ForeignProcess) {
+    fn start() -> (Child, ExternalProcess) {
         let child = Command::new("sleep").arg("60").spawn().unwrap();
-        let process = ForeignProcess::of(child.id() as i32).unwrap();
+        let process = ExternalProcess::of(child.id() as i32).unwrap();
         (child, process)
     }
 
@@ -209,7 +209,7 @@ mod tests {
         let Mark::Start(started) = process.mark else {
             panic!("{process:?}")
         };
-        let earlier = ForeignProcess {
+        let earlier = ExternalProcess {
             mark: Mark::Start(started - 1),
             ..process
         };
@@ -222,7 +222,7 @@ mod tests {
 
     #[test]
     fn the_first_process_is_refused() {
-        let process = ForeignProcess {
+        let process = ExternalProcess {
             pid: INIT,
             mark: Mark::Start(0),
         };

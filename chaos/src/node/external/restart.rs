@@ -4,16 +4,15 @@ use std::fs::File;
 use std::io::{self, Read, Seek};
 use std::process::Stdio;
 
+use loadgen::target::Exit;
 use tokio::process::{Child, Command};
-
-use crate::cluster::Exit;
 
 /// The last lines of the output that an error quotes.
 const LINES_MAX: usize = 5;
 
 /// A command that starts a store, and may wait until that is ready. It goes on if this is dropped: it may be the store itself.
 #[derive(Debug)]
-pub(crate) struct Restart {
+pub(super) struct Restart {
     command: String,
     shell: Child,
     /// Not a pipe: the store may inherit it, and write to it for ever.
@@ -22,7 +21,7 @@ pub(crate) struct Restart {
 
 impl Restart {
     /// `command` is for a shell.
-    pub(crate) fn run(command: &str) -> io::Result<Restart> {
+    pub(super) fn run(command: &str) -> io::Result<Restart> {
         let output = tempfile::tempfile()?;
         let shell = Command::new("sh")
             .args(["-c", command])
@@ -40,17 +39,17 @@ impl Restart {
     }
 
     /// How the command has failed, if it has.
-    pub(crate) fn failure(&mut self) -> Option<String> {
+    pub(super) fn failure(&mut self) -> Option<String> {
         let status = self.shell.try_wait().ok().flatten()?;
         let (command, exit) = (&self.command, Exit::from(status));
         if exit.is_success() {
             return None;
         }
-        let said = match last_lines(&mut self.output) {
-            Ok(said) if !said.is_empty() => format!(": {said}"),
+        let output = match last_lines(&mut self.output) {
+            Ok(output) if !output.is_empty() => format!(": {output}"),
             _ => String::new(),
         };
-        Some(format!("`{command}` has failed with {exit}{said}"))
+        Some(format!("`{command}` has failed with {exit}{output}"))
     }
 }
 

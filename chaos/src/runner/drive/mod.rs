@@ -139,7 +139,7 @@ impl Driver<'_> {
         self.share_abort(testbed);
         if self.online.halt().is_none() {
             // A last sample, so that the final events of the run are checked too.
-            self.monitor.look_again().await;
+            self.monitor.sample_now().await;
         }
         record.halt = self.online.finish();
         record.samples = match &record.halt {
@@ -368,7 +368,7 @@ impl Driver<'_> {
     /// ([`SAMPLE_INTERVAL`]) older than the data next to it, unless the node had stopped answering earlier. Its `time`
     /// says when the answer came.
     async fn preserve_nodes(&self, testbed: &mut impl LiveTestbed) -> Result<Vec<NodeSample>, Failure> {
-        if let Err(error) = testbed.hold_still().await {
+        if let Err(error) = testbed.pause_all().await {
             testbed.errors().add_harmless(&error, "");
         }
         // A late answer may still have arrived. `state.json` and the timeline must agree.

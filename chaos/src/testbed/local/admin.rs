@@ -35,7 +35,7 @@ pub(super) async fn transfer(cluster: &Cluster, successor: usize, monitor: &Moni
         Ok(answer) => {
             let term = answer.header.map_or(0, |header| header.term);
             // The next fault that targets the leader must hit the new one.
-            monitor.look_again().await;
+            monitor.sample_now().await;
             let what = format!(
                 "{} transferred leadership; {} leads in term {term}",
                 name(leader),

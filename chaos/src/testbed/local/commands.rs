@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use server::faults::{Answer, Command};
 
-use crate::agent::TimedAnswer;
 use crate::cluster::{Cluster, ClusterError};
+use crate::node::TimedAnswer;
 
 #[derive(Clone)]
 pub(super) struct NodeReply {
@@ -44,7 +44,7 @@ pub(super) async fn send_commands(
             answer,
             asked_at,
             answered_at,
-        } = process.timed_answer().await?;
+        } = process.as_node().answer().await?;
         replies.push(NodeReply {
             node,
             pid: process.pid(),

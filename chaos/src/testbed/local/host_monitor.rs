@@ -7,7 +7,7 @@ use reports::record::Nanos;
 use tokio::task::JoinSet;
 use tokio::time::sleep;
 
-use crate::agent::{Agent, Order};
+use crate::agent::{Agent, Request};
 use crate::cluster::Hosts;
 use crate::stalls::{INTERVAL, PastStall, SharedProgress, Stall};
 
@@ -47,7 +47,7 @@ impl HostMonitor {
     /// The stalls that an agent has noticed on its host, for example because the disk did not respond.
     async fn noticed_by(&self, agent: &Agent) -> Vec<Stall> {
         let asked_at = self.clock.now();
-        let stalls = agent.execute::<Vec<PastStall>>(Order::ReadStalls).await;
+        let stalls = agent.execute::<Vec<PastStall>>(Request::ReadStalls).await;
         let answered_at = asked_at.midpoint(self.clock.now());
         let time = |ago: Duration| answered_at.saturating_sub(ago.as_nanos() as Nanos);
         // If the connection is lost, the nodes there report the loss.
@@ -62,9 +62,9 @@ impl HostMonitor {
 async fn watch_host(agent: Agent, progress: SharedProgress) {
     loop {
         sleep(INTERVAL).await;
-        // This order waits for no other. If the connection is lost, it fails at once, and the nodes there
+        // This request waits for no other. If the connection is lost, it fails at once, and the nodes there
         // report the loss.
-        let _ = agent.execute::<u64>(Order::ReadClock).await;
+        let _ = agent.execute::<u64>(Request::ReadClock).await;
         if let Some(Stall { from, to }) = progress.note() {
             let late = Duration::from_nanos(to - from);
             tracing::warn!("{} or the connection to it stalled for {late:.1?}", agent.host());
@@ -90,16 +90,16 @@ mod tests {
     async fn stalls_of_a_host_and_of_its_disk_count() {
         let is_silent = Arc::new(AtomicBool::new(false));
         let silence = Arc::clone(&is_silent);
-        let host = fake_host("db1", move |order| {
+        let host = fake_host("db1", move |request| {
             let is_silent = silence.load(Ordering::Relaxed);
             async move {
-                match order {
-                    Order::ReadClock if is_silent => std::future::pending().await,
-                    Order::ReadStalls => serde_json::json!([PastStall {
+                match request {
+                    Request::ReadClock if is_silent => std::future::pending().await,
+                    Request::ReadStalls => serde_json::json!([PastStall {
                         began: Duration::from_millis(2),
                         ended: Duration::from_millis(1),
                     }]),
-                    order => usual_answer(&order, "a"),
+                    request => usual_answer(&request, "a"),
                 }
             }
         });

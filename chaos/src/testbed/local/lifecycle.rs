@@ -105,9 +105,9 @@ impl LiveTestbed for Local {
         self.check_for_crashes();
     }
 
-    async fn hold_still(&mut self) -> Result {
+    async fn pause_all(&mut self) -> Result {
         self.is_held = true;
-        self.cluster.hold_still().await
+        self.cluster.pause_all().await
     }
 
     async fn release_nodes(&mut self) {

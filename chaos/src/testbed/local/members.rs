@@ -19,7 +19,7 @@ impl<C: DerefMut<Target = Cluster>> Local<C> {
 
     /// After members were started: checks that they are the same ones.
     pub(super) async fn check_restarts(&mut self, nodes: &[usize]) -> Result {
-        if !self.cluster.must_survive() {
+        if !self.cluster.is_external() {
             return Ok(());
         }
         self.restarted.extend(nodes);

@@ -212,7 +212,7 @@ impl<C: DerefMut<Target = Cluster>> Testbed for Local<C> {
             if self.notices_crashes {
                 self.check_for_crashes();
             }
-            if self.cluster.must_survive() && self.errors.first_outage().is_some() {
+            if self.cluster.is_external() && self.errors.first_outage().is_some() {
                 return false;
             }
             if Instant::now() >= time {

@@ -62,7 +62,7 @@ pub(super) async fn damage(
         let killed = process.kill().await;
         monitor.set_down(node, true);
         killed?;
-        let process = &cluster.nodes()[node];
+        let process = cluster.node_mut(node);
         injection.evidence.push(match damaged {
             Some(damaged) => verify_damage(&damaged, process).await,
             None => evidence_of(
@@ -75,15 +75,15 @@ pub(super) async fn damage(
 }
 
 /// Checks that the byte on disk is the one that the node claims to have written.
-async fn verify_damage(damaged: &Damaged, process: &NodeProcess) -> Evidence {
+async fn verify_damage(damaged: &Damaged, process: &mut NodeProcess) -> Evidence {
     let Damaged {
         file,
         offset,
         before,
         after,
     } = damaged;
-    let (path, node) = (file.display(), process.name());
-    match process.read_byte(file, *offset).await {
+    let (path, node) = (file.display(), process.name().to_owned());
+    match process.as_node().read_byte(file.clone(), *offset).await {
         Ok(byte) => {
             let what = format!(
                 "byte {offset} of {path} of {node} was {before:#04x} and is {byte:#04x} now; the node was killed"
@@ -102,12 +102,12 @@ pub(super) async fn restart_damaged(
 ) -> Result {
     let mut logs = Vec::new();
     for &node in injection.nodes {
-        logs.push((node, cluster.nodes()[node].read_log().await?.len()));
+        logs.push((node, cluster.node_mut(node).log().await?.len()));
     }
     process::restart(cluster, injection.nodes, monitor, &mut injection.evidence).await?;
     for (node, before) in logs {
-        let process = &cluster.nodes()[node];
-        let log = process.read_log().await?;
+        let process = cluster.node_mut(node);
+        let log = process.log().await?;
         let log = log.get(before..).unwrap_or_default();
         let noticed = log
             .lines()

@@ -23,7 +23,7 @@ pub(super) struct ProbedLink {
     pub(super) name: String,
     pub(super) address: SocketAddr,
     pub(super) protocol: Protocol,
-    /// The time for an order to the farthest host at its ends, if the nodes run on other hosts.
+    /// The time for a request to the farthest host at its ends, if the nodes run on other hosts.
     pub(super) round_trip: Option<Duration>,
     /// Whether the proxy is on another host. An agent forwards the connections: they are accepted here, and reset a
     /// little later if the proxy refuses them.

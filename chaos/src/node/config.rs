@@ -1,0 +1,79 @@
+//! What an agent has to know to prepare a node.
+
+use std::collections::BTreeMap;
+use std::path::Path;
+use std::sync::Arc;
+
+use loadgen::target::{NodeSpec, Plan};
+use serde::{Deserialize, Serialize};
+
+use crate::store::{NodeOptions, Store, StoreError, StoreKind};
+
+/// The store of a node, and the cluster around it.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub(crate) struct NodeConfig {
+    pub(crate) store: Store,
+    /// Additional arguments for every node.
+    pub(crate) arguments: Vec<String>,
+    /// Whether nodes inject disk and clock faults into themselves on command.
+    pub(crate) fault_injection: bool,
+    /// Settings of the store, by name.
+    pub(crate) settings: BTreeMap<String, String>,
+    /// Set for an external cluster. The ports in `nodes` then lead to those of its members.
+    pub(crate) external: Option<ExternalStore>,
+    /// Identifier of the cluster.
+    pub(crate) token: String,
+    /// All nodes of the cluster.
+    pub(crate) nodes: Vec<NodeAddresses>,
+}
+
+/// The ports of a node, and the addresses at which the prepared node reaches them.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub(crate) struct NodeAddresses {
+    pub(crate) name: String,
+    pub(crate) ports: Vec<u16>,
+    pub(crate) proxies: BTreeMap<u16, String>,
+}
+
+/// How to find and restart the member of an external cluster on its host.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct ExternalStore {
+    /// Its ports, in the order of those of a node.
+    pub(crate) ports: Vec<u16>,
+    /// The shell command that restarts it.
+    pub(crate) restart: Option<String>,
+    /// Set if its process is in another container, which shares only its network with the agent: no signal reaches it.
+    pub(crate) is_out_of_reach: bool,
+}
+
+impl NodeConfig {
+    /// The store with its options. `command` starts a node of the reference store.
+    pub(crate) fn kind(&self, command: Vec<String>) -> Result<Arc<dyn StoreKind>, StoreError> {
+        self.store.kind(NodeOptions {
+            command,
+            arguments: self.arguments.clone(),
+            in_process_faults: self.fault_injection,
+            // The program of an external node is never started with these options, so it need not be installed.
+            is_elsewhere: self.external.is_some(),
+            settings: self.settings.clone(),
+        })
+    }
+
+    /// How many ports of a node the other nodes reach through proxies: the last ones.
+    pub(crate) fn peer_ports(&self) -> usize {
+        self.store.info().peer_ports.len()
+    }
+
+    /// The plan of the whole cluster, with the directories of all nodes below `folder`.
+    pub(crate) fn plan(&self, folder: &Path) -> Plan {
+        let nodes = self.nodes.iter().map(|node| NodeSpec {
+            proxies: node.proxies.clone(),
+            ..NodeSpec::new(folder, node.name.clone(), &node.ports)
+        });
+        Plan {
+            token: self.token.clone(),
+            folder: folder.to_owned(),
+            seats: nodes.collect(),
+        }
+    }
+}

@@ -1,0 +1,195 @@
+//! Errors of nodes, and of the agents in front of them.
+
+use std::io;
+use std::path::PathBuf;
+use std::time::Duration;
+
+use loadgen::place::connection::START_TIMEOUT;
+use loadgen::target::{Exit, LocalError};
+
+use crate::store::StoreError;
+
+/// Why an operation on a node has failed. The public `ClusterError` has variants of the same names, and documents their fields.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum NodeError {
+    #[error(transparent)]
+    Store(#[from] StoreError),
+    #[error(transparent)]
+    Local(LocalError),
+    #[error("cannot start node {node} ({program}): {source}")]
+    Spawn {
+        node: String,
+        program: String,
+        source: io::Error,
+    },
+    #[error("node {node} ended before it was ready ({exit}); last lines of {}: {tail}", log.display())]
+    EndedEarly {
+        node: String,
+        exit: Exit,
+        log: PathBuf,
+        tail: String,
+    },
+    #[error("node {node} did not respond on port {port} within {waited:?}; see {}", log.display())]
+    NotReady {
+        node: String,
+        port: u16,
+        waited: Duration,
+        log: PathBuf,
+    },
+    #[error("node {node} {what}; last lines of {}: {tail}", log.display())]
+    Crashed {
+        surroundings: bool,
+        node: String,
+        what: String,
+        log: PathBuf,
+        tail: String,
+    },
+    /// The crash of an external node, whose log is unknown.
+    #[error("node {node}: {what}")]
+    ExternalCrash { node: String, what: String },
+    #[error("node {node} was killed by the kernel because the machine ran out of memory")]
+    OutOfMemory { node: String },
+    #[error("node {node} was killed by another process (SIGKILL)")]
+    Killed { node: String },
+    #[error("node {node}: {what}")]
+    Process { node: String, what: String },
+    #[error("cannot prepare {}: {source}", path.display())]
+    Folder { path: PathBuf, source: io::Error },
+    /// This kind of node does not implement the operation.
+    #[error("node {node} does not support `{operation}`")]
+    Unsupported { node: String, operation: &'static str },
+    #[error(transparent)]
+    Agent(#[from] AgentError),
+    #[error("on {host}: {what}")]
+    OnHost {
+        host: String,
+        what: String,
+        is_crash: bool,
+    },
+}
+
+impl From<LocalError> for NodeError {
+    fn from(error: LocalError) -> NodeError {
+        match error {
+            LocalError::NotInstalled { name, package } => StoreError::not_installed(name, package).into(),
+            LocalError::Folder { path, source } => NodeError::Folder { path, source },
+            other => NodeError::Local(other),
+        }
+    }
+}
+
+impl NodeError {
+    pub(crate) fn process(node: &str, what: impl Into<String>) -> NodeError {
+        NodeError::Process {
+            node: node.to_owned(),
+            what: what.into(),
+        }
+    }
+
+    pub(super) fn unsupported(node: &str, operation: &'static str) -> NodeError {
+        NodeError::Unsupported {
+            node: node.to_owned(),
+            operation,
+        }
+    }
+
+    pub(crate) fn wrong_response(node: &str) -> NodeError {
+        NodeError::process(node, "internal error: its agent has responded to another request")
+    }
+
+    /// The end of a node by SIGKILL, which a process does not send to itself. `oom_kills` is how many processes the kernel has killed
+    /// meanwhile because memory had run out.
+    pub(crate) fn killed(node: String, oom_kills: u64) -> NodeError {
+        match oom_kills {
+            0 => NodeError::Killed { node },
+            _ => NodeError::OutOfMemory { node },
+        }
+    }
+
+    /// Whether the node is to blame rather than its environment.
+    pub(crate) fn is_crash(&self) -> bool {
+        match self {
+            NodeError::Crashed { surroundings, .. } => !surroundings,
+            NodeError::EndedEarly { exit, .. } => !exit.blames_surroundings(),
+            NodeError::NotReady { .. } | NodeError::OutOfMemory { .. } | NodeError::ExternalCrash { .. } => {
+                true
+            }
+            NodeError::OnHost { is_crash, .. } => *is_crash,
+            _ => false,
+        }
+    }
+}
+
+/// Why an agent could not be started or did not handle a request.
+#[derive(Debug, thiserror::Error)]
+pub enum AgentError {
+    /// The program that leads to the host could not be started.
+    #[error("cannot connect to {host}; check that this program is installed: {source}")]
+    Start {
+        /// The name of the host.
+        host: String,
+        /// The error of the operating system.
+        source: io::Error,
+    },
+    /// Something other than the agent has written to the connection.
+    #[error(
+        "{host} has printed {output:?} where its agent should answer; a login there must print nothing by itself"
+    )]
+    Printed {
+        /// The name of the host.
+        host: String,
+        /// The first line.
+        output: String,
+    },
+    /// The login, or the start of a container, takes too long.
+    #[error("no agent has answered on {host} within {:?}{}", START_TIMEOUT, explanation(.said))]
+    Silent {
+        /// The name of the host.
+        host: String,
+        /// The last lines on standard error.
+        said: String,
+    },
+    /// The connection has ended.
+    #[error("the connection to {host} has ended{}", explanation(.said))]
+    Lost {
+        /// The name of the host.
+        host: String,
+        /// The last lines that the agent or `ssh` wrote to standard error.
+        said: String,
+    },
+    /// The agent refused the request.
+    #[error("{host}: {what}")]
+    Refused {
+        /// The name of the host.
+        host: String,
+        /// What it replied.
+        what: String,
+        /// Whether the proxy that the request names does not exist.
+        is_missing: bool,
+    },
+    /// The port is in use on this machine.
+    #[error("cannot forward port {port} to {host}; stop what listens there on this machine: {source}")]
+    Port {
+        /// The name of the host.
+        host: String,
+        /// The port.
+        port: u16,
+        /// The error of the operating system.
+        source: io::Error,
+    },
+    /// A file of a node could not be written on this machine.
+    #[error("cannot write {}: {source}", path.display())]
+    File {
+        /// Its path.
+        path: PathBuf,
+        /// The error of the operating system.
+        source: io::Error,
+    },
+}
+
+fn explanation(said: &str) -> String {
+    match said {
+        "" => "; check that the host is up".to_owned(),
+        said => format!(": {said}"),
+    }
+}
