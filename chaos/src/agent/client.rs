@@ -1,4 +1,4 @@
-//! An agent as `chaos` sees it: carries out requests, forwards ports, and returns files.
+//! An agent as `chaos` sees it: handles requests, forwards ports, and returns files.
 
 use std::error::Error as _;
 use std::fs::{self, File};
@@ -76,7 +76,7 @@ impl Agent {
         &self.host
     }
 
-    /// Carries out a request and returns its result, whose type the documentation of `Request` names.
+    /// Sends a request and returns its result, whose type the documentation of `Request` names.
     pub(crate) async fn execute<T: DeserializeOwned>(&self, request: Request) -> Result<T, AgentError> {
         let json = serde_json::to_vec(&request).expect("a request can be written as JSON");
         let request = proto::chaos::Order { json: json.into() };
@@ -119,14 +119,14 @@ impl Agent {
         Ok(ForwardedPort { _work: work })
     }
 
-    /// Copies the files of all nodes there into folders below `into`; with `logs_only`, without their data.
+    /// Copies the files of all nodes there into directories below `into`; with `logs_only`, without their data.
     pub(crate) async fn fetch(&self, into: &Path, logs_only: bool) -> Result<(), AgentError> {
         let answer = self.client.clone().fetch(FetchRequest { logs_only }).await;
         let mut parts = self.check(answer).await?.into_inner();
         let mut latest = None;
         while let Some(part) = self.check(parts.message().await).await? {
             let path = path_inside(into, &part.path)
-                .ok_or_else(|| self.refused(format!("`{}` is not a path inside a folder", part.path)))?;
+                .ok_or_else(|| self.refused(format!("`{}` is not a path inside a directory", part.path)))?;
             latest = match write_part(&path, &part, latest) {
                 Ok(file) => Some((part.path, file)),
                 Err(source) => return Err(AgentError::File { path, source }),
@@ -214,7 +214,7 @@ async fn forward_connection(caller: TcpStream, port: u16, mut client: Client) {
     }
 }
 
-/// `None` if the path leads out of the folder.
+/// `None` if the path leads out of the directory.
 fn path_inside(folder: &Path, path: &str) -> Option<PathBuf> {
     let is_name = |part: Component<'_>| matches!(part, Component::Normal(_));
     let is_inside = !path.is_empty() && Path::new(path).components().all(is_name);

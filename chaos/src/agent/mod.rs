@@ -15,9 +15,9 @@
 //!
 //! The proxies of a link run beside the node that connects, so each agent holds those of its own node.
 //!
-//! A store that somebody else has started keeps its addresses. The agent beside it listens on the ports that `chaos` has chosen for
+//! An external cluster keeps its addresses. The agent beside each member listens on the ports that `chaos` has chosen for
 //! the node, and forwards connections to the store. The store knows nothing of proxies, so the agent has the packet filter of its host
-//! lead the connections to other members there. At the end, the agent heals the store instead of killing it.
+//! redirect the connections to other members there. At the end, the agent heals the store instead of killing it.
 
 mod client;
 mod network;

@@ -33,9 +33,9 @@ pub(crate) enum Request {
     /// Locks the store at these ports against other runs until the agent exits, and admits no other users of the host to its forwarded
     /// ports and proxies. `holder` describes this run to those that are refused.
     Lock { ports: Vec<u16>, holder: String },
-    /// Looks for a store that somebody else has started here, and checks that its owner allows tests: [`FoundStore`].
+    /// Finds the external node on this host, and checks that its owner allows tests: [`FoundStore`].
     FindStore(ExternalStore),
-    /// Leads the connections of the store on this host to others through proxies, and resets those that exist. This
+    /// Redirects the connections of the store on this host to others through proxies, and resets those that exist. This
     /// replaces the redirects of earlier requests; an empty list only ends them. [`Request::EndNodes`] does so as well.
     Redirect(Vec<Redirect>),
     /// Prepares node number `node` without starting it: [`NodeReport`].
@@ -63,7 +63,7 @@ pub(crate) struct Gateway {
     pub(crate) network: String,
 }
 
-/// What an agent has found out about a [`ExternalStore`].
+/// What an agent has found out about an [`ExternalStore`].
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct FoundStore {
     /// Where to connect on its host, for each of its ports.

@@ -63,6 +63,7 @@ impl RequestQueue {
 
     /// The first request for a node.
     pub(super) async fn prepare(&self, config: NodeConfig) -> Result<(), NodeError> {
+        debug_assert!(self.pid.get().is_none(), "{} is prepared twice", self.name);
         let (node, config) = (self.node, Box::new(config));
         self.exchange(Request::PrepareNode { node, config })
             .await

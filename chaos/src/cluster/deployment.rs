@@ -84,6 +84,11 @@ impl Deployment {
         // proxy for each of them, and perhaps an address that they share.
         let between = numbers.len().pow(2) * self.config.peer_ports();
         let mut taken = self.hosts.free_ports(own + between, ports).await?;
+        assert_eq!(
+            taken.len(),
+            own + between,
+            "all ports that were asked for are taken"
+        );
         self.free_ports = taken.split_off(own);
         let hosts = numbers.map(|number| self.host_of(number));
         let nodes: Vec<(usize, &[u16])> = hosts.zip(taken.chunks(count)).collect();
@@ -221,11 +226,11 @@ mod tests {
     async fn all_links_are_created_at_once_after_one_question_for_ports() {
         const NODES: usize = 3;
         let requests = Arc::new(Mutex::new(Vec::new()));
-        // No proxy is there before all of them are ordered.
-        let all_ordered = Arc::new(Barrier::new(NODES * (NODES - 1)));
+        // No proxy is there before all of them are requested.
+        let all_requested = Arc::new(Barrier::new(NODES * (NODES - 1)));
         let mut pipes = Vec::new();
         for host in 0..NODES {
-            let (requests, all_ordered) = (Arc::clone(&requests), Arc::clone(&all_ordered));
+            let (requests, all_requested) = (Arc::clone(&requests), Arc::clone(&all_requested));
             let answer = move |request: Request| {
                 let answer = usual_answer(&request, &host.to_string());
                 let what = match request {
@@ -235,10 +240,10 @@ mod tests {
                     _ => "other",
                 };
                 requests.lock().unwrap().push(what);
-                let all_ordered = Arc::clone(&all_ordered);
+                let all_requested = Arc::clone(&all_requested);
                 async move {
                     if what == "proxy" {
-                        all_ordered.wait().await;
+                        all_requested.wait().await;
                     }
                     answer
                 }
@@ -250,7 +255,7 @@ mod tests {
         let proxy = FaultProxy::on_hosts(1, hosts.agents().to_vec());
         let spec = etcd_on(&hosts, folder.path());
         let started = timeout(START_TIMEOUT, Cluster::start(&spec, proxy)).await;
-        let mut cluster = started.expect("all proxies are ordered at once").unwrap();
+        let mut cluster = started.expect("all proxies are requested at once").unwrap();
         let requests = requests.lock().unwrap().clone();
         let count = |what: &str| requests.iter().filter(|request| **request == what).count();
         assert_eq!(count("question"), NODES);

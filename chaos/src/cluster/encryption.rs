@@ -1,4 +1,4 @@
-//! TLS of a cluster that somebody else has started: which ports speak it, and whether clients and members can connect through proxies.
+//! TLS of an external cluster: which ports speak it, and whether clients and members can connect through proxies.
 
 use std::collections::BTreeSet;
 use std::net::Ipv4Addr;
@@ -27,7 +27,7 @@ pub(super) struct Encryption {
 }
 
 impl Cluster {
-    /// Looks at the certificates of the nodes that run already, before anything happens to them. An error if somebody could not connect to
+    /// Checks the certificates of external nodes, before anything happens to them. An error if a client or a peer could not connect to
     /// a node through a proxy.
     pub(super) async fn find_encryption(&self) -> Result<Encryption, ClusterError> {
         let external = self

@@ -100,7 +100,7 @@ pub enum ClusterError {
         /// What failed, and why.
         what: String,
     },
-    /// A file or folder cannot be created or copied.
+    /// A file or directory cannot be created or copied.
     #[error("cannot prepare {}: {source}", path.display())]
     Folder {
         /// Its path.
@@ -162,7 +162,7 @@ pub enum ClusterError {
     },
     /// All addresses of a host belong to others too.
     #[error(
-        "{host} has no address that only leads there, so the connections of the nodes that run already cannot be told \
+        "{host} has no address that only leads there, so the connections of external nodes cannot be told \
          apart; name the `address` at which they reach it in the file given with --on"
     )]
     NoOwnAddress {

@@ -1,6 +1,6 @@
-//! A cluster that somebody else has started, with a node on each host. It is tested as it is, and goes on after the run.
+//! An external cluster, with a node on each host: unlike a managed one, it runs before and after the run, and is tested as it is.
 //!
-//! Clients and observers reach its nodes like those that are started for a run: at ports of the loopback interface, which lead to the
+//! Clients and observers reach its nodes like managed ones: at ports of the loopback interface, which lead to the
 //! store. The nodes themselves know nothing of proxies, and connect to the addresses of the other hosts. So each agent redirects these
 //! connections, which begin on its host, to the proxies there:
 //!
@@ -36,8 +36,8 @@ pub(super) struct ExternalCluster {
 }
 
 impl Hosts {
-    /// Locks a cluster that runs already against other runs, and looks for its node on each host. After an error, nothing is left running but that cluster.
-    /// `tls` is for its clients.
+    /// Locks an external cluster against other runs, and finds its node on each host. After an error, nothing is left running but that
+    /// cluster. `tls` is for its clients.
     pub(crate) async fn find_stores(
         mut self,
         store: ExternalStore,
@@ -132,12 +132,12 @@ impl ExternalCluster {
 }
 
 impl Cluster {
-    /// Whether the nodes have to survive the run, because somebody else has started them.
+    /// Whether the cluster is external, so that its nodes have to survive the run.
     pub(crate) fn is_external(&self) -> bool {
         self.hosts().is_some_and(|hosts| hosts.external.is_some())
     }
 
-    /// Finds the nodes that run already, and checks that they are one cluster. Nothing is done to them.
+    /// Finds external nodes, and checks that they are one cluster. Nothing is done to them.
     pub(super) async fn attach_external(&mut self) -> Result<(), ClusterError> {
         let plan = self.plan.clone();
         for node in 0..plan.seats.len() {
@@ -154,7 +154,7 @@ impl Cluster {
         Ok(())
     }
 
-    /// Puts the proxies between the nodes that run already, and waits until they respond.
+    /// Puts the proxies between external nodes, and waits until they respond.
     pub(crate) async fn intercept_links(&mut self) -> Result<(), ClusterError> {
         self.redirect_through(&self.links).await?;
         for node in &mut self.nodes {
@@ -163,7 +163,7 @@ impl Cluster {
         Ok(())
     }
 
-    /// Asks the nodes that run already what they call themselves. Each answer has the name of the node in the run.
+    /// Asks external nodes what they call themselves. Each answer has the name of the node in the run.
     async fn ask_for_names(&self) -> Result<Vec<Option<(Introduction, String)>>, ClusterError> {
         let mut introductions = Vec::new();
         for node in &self.nodes {
@@ -182,7 +182,7 @@ impl Cluster {
         Ok(introductions)
     }
 
-    /// Lets the nodes that run already connect to each other through the proxies of these links, and directly where there is none.
+    /// Lets external nodes connect to each other through the proxies of these links, and directly where there is none.
     pub(super) async fn redirect_through(&self, links: &[Link]) -> Result<(), ClusterError> {
         let Some(hosts) = self.hosts() else { return Ok(()) };
         let Some(external) = &hosts.external else {
@@ -256,7 +256,7 @@ mod tests {
         }
     }
 
-    /// Three hosts on which etcd runs already.
+    /// Three hosts with an external etcd cluster.
     async fn hosts(requests: &Requests) -> Arc<Hosts> {
         let mut pipes = Vec::new();
         for host in 0..3 {
@@ -292,7 +292,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn nodes_that_run_already_reach_each_other_through_the_proxies() {
+    async fn external_nodes_reach_each_other_through_the_proxies() {
         let (folder, requests) = (tempfile::tempdir().unwrap(), Requests::default());
         let hosts = hosts(&requests).await;
         let mut cluster = start(&hosts, folder.path()).await;
@@ -329,7 +329,7 @@ mod tests {
 
     /// Also after a violation, when other nodes are suspended and then killed.
     #[tokio::test]
-    async fn nodes_of_somebody_else_survive_the_run() {
+    async fn external_nodes_survive_the_run() {
         let (folder, requests) = (tempfile::tempdir().unwrap(), Requests::default());
         let hosts = hosts(&requests).await;
         let mut cluster = start(&hosts, folder.path()).await;

@@ -34,7 +34,7 @@ pub struct Hosts {
     timings: Vec<HostTiming>,
     /// From each host to each other one.
     distances: Vec<Distance>,
-    /// Set if the nodes run there already, because somebody else has started them.
+    /// Set if the cluster is external.
     pub(super) external: Option<ExternalCluster>,
 }
 
@@ -112,6 +112,11 @@ impl Hosts {
             self.gateways.push(gateway.address);
             self.timings.push(timing);
         }
+        debug_assert_eq!(
+            self.gateways.len(),
+            self.agents.len(),
+            "each host has one gateway"
+        );
         match shared_network(&networks) {
             Some((one, other)) => Err(ClusterError::SharedLoopback { one, other }),
             None => self.try_gateways().await,
@@ -206,6 +211,11 @@ impl Hosts {
 
     /// Makes each host forward ports of its loopback interface. `forwards` are in the order of the hosts.
     pub(super) async fn forward(&self, forwards: Vec<Vec<Forward>>) -> Result<(), ClusterError> {
+        assert_eq!(
+            forwards.len(),
+            self.agents.len(),
+            "each host has one list of forwards"
+        );
         self.request_all::<()>(|host| Request::Forward(forwards[host].clone()))
             .await?;
         Ok(())
@@ -239,7 +249,7 @@ impl Hosts {
         ended.await
     }
 
-    /// Copies the files of all nodes into folders below `folder`; with `logs_only`, without their data. Returns an
+    /// Copies the files of all nodes into directories below `folder`; with `logs_only`, without their data. Returns an
     /// error for each host from which some are missing.
     pub(crate) async fn fetch(&self, folder: &Path, logs_only: bool) -> Vec<AgentError> {
         let copies = self.agents.iter().cloned().map(|agent| {

@@ -91,9 +91,9 @@ impl Cluster {
             port,
             address: SocketAddr::from(([127, 0, 0, 1], 0)),
         };
-        let (seats, mut links) = (&self.plan.seats, Vec::new());
-        for (to, node_spec) in seats.iter().enumerate() {
-            for from in (0..seats.len()).filter(|from| *from != to) {
+        let (nodes, mut links) = (&self.plan.seats, Vec::new());
+        for (to, node_spec) in nodes.iter().enumerate() {
+            for from in (0..nodes.len()).filter(|from| *from != to) {
                 let ports = self.ports_for_peers(node_spec).iter().zip(self.peer_ports);
                 links.extend(ports.map(|(port, suffix)| link(Some(from), (to, *port), suffix)));
             }

@@ -1,4 +1,4 @@
-//! Whether the members of a cluster that somebody else has started are back after a restart.
+//! Whether the members of an external cluster are back after a restart.
 //!
 //! That a process listens on the ports of a member says little: a wrong command may have started it without its data or its cluster.
 

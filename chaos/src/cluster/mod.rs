@@ -8,7 +8,7 @@
 //! fails. If this process is killed, the kernel kills the nodes, even suspended ones.
 //!
 //! The nodes can also run on other hosts, each beside an agent ([`Hosts`]). [`NodeProcess`] is one interface to
-//! both. Somebody else may have started them there (`running_cluster`); then they go on after the run.
+//! both. A cluster there is managed, which this module starts and ends, or `external`, which outlives the run.
 
 mod data_copy;
 mod deployment;
@@ -59,7 +59,7 @@ pub use loadgen::target::Exit;
 pub(crate) use node_names::NodeNames;
 pub use process::NodeProcess;
 
-/// Time between two looks at whether the nodes agree.
+/// Time between two polls of whether the nodes agree.
 const SETTLE_POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// The most round trips to another host until a node there has responded to its observer: some observers ask twice, each time
 /// on a new connection.
@@ -70,7 +70,7 @@ const SAMPLE_ROUND_TRIPS_MAX: u32 = 4;
 pub struct ClusterSpec {
     /// The number of nodes; their names are `n1`, `n2` and so on.
     pub nodes: usize,
-    /// The folder for data and logs; those of node `n1` go to `n1/`.
+    /// The directory for data and logs; those of node `n1` go to `n1/`.
     pub folder: PathBuf,
     /// The store under test.
     pub store: Store,
@@ -79,7 +79,7 @@ pub struct ClusterSpec {
     pub command: Vec<String>,
     /// Additional arguments for every node.
     pub node_arguments: Vec<String>,
-    /// Let nodes inject disk and clock faults into themselves on command. The reference store must support `--obey`.
+    /// Fault injection: let nodes inject disk and clock faults into themselves on command. The reference store must support `--obey`.
     pub obedient: bool,
     /// Put the data of each node on a disk whose power can be cut. This needs root, and the disks outlive the cluster: `chaos heal`
     /// removes them.
@@ -118,7 +118,7 @@ pub struct Cluster {
     /// Set if the nodes run on other hosts.
     deployment: Option<Deployment>,
     names: NodeNames,
-    /// The name or id in its cluster of each node that somebody else has started, if it tells.
+    /// The name or id in its cluster of each external node, if it reports one.
     identities: Vec<Option<String>>,
     encryption: Encryption,
 }
@@ -186,6 +186,11 @@ impl Cluster {
         self.create_links().await?;
         let clients = self.links.iter().filter(|link| link.from.is_none());
         self.client_endpoints = clients.map(|link| link.address.to_string()).collect();
+        assert_eq!(
+            self.client_endpoints.len(),
+            spec.nodes,
+            "each node has one link for its clients"
+        );
         if self.is_external() {
             return self.attach_external().await;
         }
@@ -280,7 +285,7 @@ impl Cluster {
         tokio::time::timeout(limit, settled).await.is_ok()
     }
 
-    /// The settings that decide what the store promises, from the first node that tells them.
+    /// The settings that decide what the store guarantees, from the first node that reports them.
     pub(crate) async fn settings_in_force(&self) -> Option<crate::store::Settings> {
         /// Nothing is under load yet, and it is only asked once.
         const LIMIT: Duration = Duration::from_secs(5);
@@ -304,7 +309,7 @@ impl Cluster {
         Ok(disks::sync(self.disks.clone()).await?)
     }
 
-    /// The folder that holds the folders of all nodes.
+    /// The directory that holds the directories of all nodes.
     pub fn folder(&self) -> &Path {
         &self.plan.folder
     }
@@ -384,7 +389,7 @@ impl Cluster {
     }
 
     /// Whether a node that does not exit in time after SIGTERM is killed, as a service manager would do. Only the reference store
-    /// promises a time for that.
+    /// guarantees a time for that.
     pub(crate) fn kills_after_stop_timeout(&self) -> bool {
         !self.kind.is_reference_store() && !self.is_external()
     }

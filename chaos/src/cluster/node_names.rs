@@ -1,4 +1,4 @@
-//! The names of nodes that somebody else has started: the run calls them `n1`, `n2` and so on, in the order of their hosts, but they have
+//! The names of external nodes: the run calls them `n1`, `n2` and so on, in the order of their hosts, but they have
 //! names of their own.
 
 use reports::record::{Event, NodeSample, Observation};

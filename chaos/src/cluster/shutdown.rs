@@ -1,4 +1,4 @@
-//! How all nodes of a cluster are suspended, and how it ends. Nodes that somebody else has started go on instead.
+//! How all nodes of a cluster are suspended, and how it ends. External nodes keep running instead.
 
 use super::{Cluster, ClusterError, Freezer};
 
@@ -33,7 +33,7 @@ impl Cluster {
         }
     }
 
-    /// Lets nodes of somebody else go on as before the run, and forgets them: they connect to each other directly, and those that a fault
+    /// Heals external nodes, and forgets them: they connect to each other directly, and those that a fault
     /// has suspended or ended run again. Clients still reach them. Returns each error, with what the owner has
     /// to do if it has left a node without serving.
     pub(crate) async fn release_nodes(&mut self) -> Vec<(ClusterError, Option<String>)> {
@@ -48,7 +48,7 @@ impl Cluster {
             let Err(mut error) = node.end().await else {
                 continue;
             };
-            // A crash that nobody knew of does not tell whether the node has been healed since.
+            // An unreported crash does not tell whether the node has been healed since.
             if error.is_crash() {
                 let second = node.end().await;
                 failed.push((error, None));

@@ -20,7 +20,7 @@ pub(crate) trait KeptCopy: Debug + Send + Sync {
     fn into_local(self: Box<Self>) -> Option<FolderCopy>;
 }
 
-/// A copy of one node's data, in the same folder. Removed when dropped, unless it was restored.
+/// A copy of one node's data, in the same directory. Removed when dropped, unless it was restored.
 #[derive(Debug)]
 pub(crate) struct FolderCopy {
     path: PathBuf,
@@ -29,7 +29,7 @@ pub(crate) struct FolderCopy {
 }
 
 impl FolderCopy {
-    /// Copies the folder or file `data` to `name` in the same folder. The data must not change meanwhile.
+    /// Copies the directory or file `data` to `name` in the same directory. The data must not change meanwhile.
     pub(super) async fn take(data: &Path, name: &str) -> Result<FolderCopy, NodeError> {
         let copy = FolderCopy {
             path: data.with_file_name(name),
@@ -73,7 +73,7 @@ impl Drop for FolderCopy {
     }
 }
 
-/// Copies a folder or file to a path that does not exist.
+/// Copies a directory or file to a path that does not exist.
 pub(crate) fn copy_all(from: &Path, to: &Path) -> io::Result<()> {
     if !from.is_dir() {
         fs::copy(from, to)?;
@@ -96,7 +96,7 @@ fn keep_owner(from: &Path, to: &Path) -> io::Result<()> {
     }
 }
 
-/// Removes a folder or file if it exists.
+/// Removes a directory or file if it exists.
 pub(crate) fn remove(path: &Path) -> io::Result<()> {
     let result = match path.is_dir() {
         true => fs::remove_dir_all(path),

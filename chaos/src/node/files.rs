@@ -18,7 +18,7 @@ pub(super) fn read_byte(folder: &Path, file: &Path, offset: u64) -> io::Result<u
     Ok(byte[0])
 }
 
-/// The free space on the disk that holds a folder, if it is known.
+/// The free space on the disk that holds a directory, if it is known.
 pub(crate) fn free_bytes(folder: &Path) -> Option<u64> {
     let disk = statvfs(folder).ok()?;
     Some(disk.blocks_available() * disk.fragment_size())

@@ -1,4 +1,4 @@
-//! Nobody disturbs a store that somebody else has started, unless its owner allows tests.
+//! An external cluster is only tested with the consent of its owner.
 
 use std::path::PathBuf;
 
@@ -36,7 +36,7 @@ impl Consent {
     }
 }
 
-/// Whether a request begins something with a store that somebody else has started.
+/// Whether a request begins to use an external store.
 fn needs_consent(request: &Request) -> bool {
     match request {
         Request::Lock { .. } | Request::FindStore(_) => true,
@@ -85,7 +85,7 @@ mod tests {
     }
 
     #[test]
-    fn only_what_disturbs_a_store_of_somebody_else_needs_its_file() {
+    fn only_what_disturbs_an_external_store_needs_its_file() {
         let store = ExternalStore {
             ports: vec![2379, 2380],
             restart: None,

@@ -14,12 +14,12 @@ use tonic::codegen::tokio_stream::wrappers::ReceiverStream;
 /// The most data in a piece of a file.
 const PART_BYTES_MAX: usize = 64 << 10;
 const PARTS_QUEUED_MAX: usize = 16;
-/// The data of a node in its folder.
+/// The data of a node in its directory.
 const DATA: &str = "data";
 
 type Parts = mpsc::Sender<Result<FilePart, Status>>;
 
-/// Reads the files of all nodes, whose folders are in this one; with `logs_only`, without their data. Sockets and
+/// Reads the files of all nodes, whose directories are in this one; with `logs_only`, without their data. Sockets and
 /// pipes are left out. The first file that cannot be read ends the stream.
 pub(super) fn read_files(nodes: PathBuf, logs_only: bool) -> ReceiverStream<Result<FilePart, Status>> {
     let (parts, stream) = mpsc::channel(PARTS_QUEUED_MAX);
@@ -45,7 +45,7 @@ fn send_folders(root: &Path, logs_only: bool, parts: &Parts) -> Result<(), (Path
             if logs_only && is_node && path.ends_with(DATA) {
                 continue;
             }
-            // A link to a folder may lead anywhere.
+            // A link to a directory may lead anywhere.
             if entry.file_type().map_err(failed)?.is_dir() {
                 folders.push_back(path);
             } else if folder != root && path.is_file() {

@@ -188,7 +188,7 @@ async fn connect(to: Destination, token: &str) -> io::Result<TcpStream> {
     match to {
         Destination::Here(port) => TcpStream::connect((Ipv4Addr::LOCALHOST, port)).await,
         Destination::Address(address) => {
-            // Stores may look for the address of a caller in its certificate, which more often names this one than that of another host.
+            // Bind to 127.0.0.1: peer certificates often list it as an IP SAN.
             let socket = TcpSocket::new_v4()?;
             socket.bind((Ipv4Addr::LOCALHOST, 0).into())?;
             socket.connect(address.into()).await

@@ -1,4 +1,4 @@
-//! The first process of a container.
+//! PID 1 of a container: reaps zombies.
 //!
 //! It inherits every process there whose parent has ended, and has to wait for them. Otherwise they stay as zombies, which look
 //! alive to a store that checks the process id in its lock file. The agent cannot do that itself: it would take the exits of its nodes
@@ -15,7 +15,7 @@ use nix::unistd::Pid;
 const ENDED_BY_SIGNAL: u8 = 128;
 
 /// Whether this process inherits all orphans.
-pub(super) fn is_first_process() -> bool {
+pub(super) fn is_pid_1() -> bool {
     std::process::id() == 1
 }
 

@@ -9,14 +9,14 @@ use hosts::process::ProcessGroups;
 
 use crate::node::CleanupGuard;
 
-/// Has the processes of the nodes in this folder killed, and the folder removed, when this process ends.
+/// Has the processes of the nodes in this directory killed, and the directory removed, when this process ends.
 pub(super) fn remove_at_the_end(folder: &Path) -> io::Result<CleanupGuard> {
     let program = quoted(&std::env::current_exe()?)?;
     let folder = quoted(&fs::canonicalize(folder)?)?;
     CleanupGuard::arm(&format!("{program} kill-nodes {folder} && rm -rf {folder}"))
 }
 
-/// `chaos kill-nodes`: kills the nodes in this folder, and all that they have started. Fails if a process is still there.
+/// `chaos kill-nodes`: kills the nodes in this directory, and all that they have started. Fails if a process is still there.
 pub(crate) fn kill_nodes(folder: &Path) -> ExitCode {
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_time()

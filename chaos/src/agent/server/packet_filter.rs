@@ -122,7 +122,7 @@ async fn start(nft: &mut Command, commands: &str) -> Result<Child, FilterError> 
         .stdin(Stdio::piped())
         .stdout(Stdio::piped())
         .stderr(Stdio::piped())
-        // At its end, it writes all commands to `.nft.history` in this folder.
+        // At its end, it writes all commands to `.nft.history` in this directory.
         .env("HOME", "/dev/null")
         // A signal for the group of this process must not reach it.
         .process_group(0)
@@ -131,7 +131,7 @@ async fn start(nft: &mut Command, commands: &str) -> Result<Child, FilterError> 
     let mut nft = nft.map_err(FilterError::NotStarted)?;
     match timeout(ANSWER_TIMEOUT, execute(&mut nft, commands)).await {
         Ok(Ok(())) => Ok(nft),
-        Ok(Err(said)) => Err(FilterError::Refused { said }),
+        Ok(Err(output)) => Err(FilterError::Refused { output }),
         Err(_) => Err(FilterError::Silent),
     }
 }
@@ -184,9 +184,9 @@ pub(super) enum FilterError {
     NotStarted(io::Error),
     #[error(
         "`nft` has refused to redirect the connections of the store; log in as root, to a host with Linux 5.12 and \
-         nftables 0.9.9 or later: {said}"
+         nftables 0.9.9 or later: {output}"
     )]
-    Refused { said: String },
+    Refused { output: String },
     #[error(
         "`nft` has not redirected the connections of the store within {:?}; try again",
         ANSWER_TIMEOUT
@@ -273,8 +273,8 @@ mod tests {
         drop(nft.stdin.take());
         nft.wait().await.unwrap();
 
-        let of_somebody_else = r"printf 'table ip a {\n}\n'; read end";
-        let error = start_shell(of_somebody_else).await.unwrap_err();
+        let other_table = r"printf 'table ip a {\n}\n'; read end";
+        let error = start_shell(other_table).await.unwrap_err();
         assert!(error.to_string().contains("of this name already"), "{error}");
     }
 
@@ -294,7 +294,7 @@ mod tests {
             .await
             .unwrap_err();
         assert!(
-            matches!(&error, FilterError::Refused { said } if said == "not permitted"),
+            matches!(&error, FilterError::Refused { output } if output == "not permitted"),
             "{error}"
         );
         let error = start(&mut Command::new("/no/nft"), "").await.unwrap_err();

@@ -35,7 +35,7 @@ pub(crate) fn main(
     is_allowed: bool,
     new_proxies: NewProxies,
 ) -> ExitCode {
-    let result = match init::is_first_process() {
+    let result = match init::is_pid_1() {
         true => init::run_agent_as_child().map_err(Into::into),
         false => run_to_end(node_command, folder, is_allowed, new_proxies).map(|()| ExitCode::SUCCESS),
     };
@@ -123,9 +123,9 @@ fn interrupted() -> io::Result<impl Future<Output = ()>> {
     })
 }
 
-/// Serves a connection until it ends, the other side orders this process to exit, or it is interrupted. Then
-/// kills the nodes and what they have started, heals those that somebody else has started, closes all ports and
-/// removes the folder.
+/// Serves a connection until it ends, the other side requests an exit, or it is interrupted. Then
+/// kills the nodes and what they have started, heals external nodes, closes all ports and
+/// removes the directory.
 pub(super) async fn serve<T>(
     stream: T,
     folder: TemporaryFolder,
@@ -168,7 +168,7 @@ where
         exit = exits.recv() => exit,
         () = nodes.work(jobs) => None,
     };
-    // First, so that stores which go on have their own network again when they are healed.
+    // First, so that external nodes have their own network again when they are healed.
     host.packet_filter.close().await;
     match nodes.end_all().await {
         Ok(left) if left.is_empty() => {}

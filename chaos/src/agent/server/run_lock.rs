@@ -1,4 +1,4 @@
-//! One run at a time on a store that somebody else has started.
+//! One run at a time on an external cluster.
 //!
 //! Two runs that each kill a minority kill a majority, and the connections that one has redirected bypass the faults of the other.
 //!

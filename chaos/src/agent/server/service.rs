@@ -73,11 +73,11 @@ pub(super) type NewProxies = fn(Callers, u64) -> Box<dyn Proxies>;
 
 /// What this host does for the cluster, except for its nodes.
 pub(super) struct Host {
-    /// The parent of the nodes' folders.
+    /// The parent of the nodes' directories.
     pub(super) folder: PathBuf,
     pub(super) freezer: Freezer,
     pub(super) network: Network,
-    /// Leads the connections of a store that somebody else has started through the proxies.
+    /// Redirects the connections of an external node through the proxies.
     pub(super) packet_filter: PacketFilter,
     consent: Consent,
     run_lock: RunLock,
@@ -166,7 +166,7 @@ impl Host {
                 Ok(Value::Null)
             }
             Request::EndNodes => {
-                // A store that goes on must reach the others without the proxies, which end soon.
+                // An external node must reach the others without the proxies, which end soon.
                 self.packet_filter.close().await;
                 self.run_job(Job::EndAll).await
             }

@@ -39,7 +39,7 @@ const SOON: Duration = Duration::from_secs(10);
 /// The file with which the owner of a store would allow tests.
 const NO_CONSENT: &str = "/no/consent";
 
-/// Runs an agent, gives the test a client and the folder of the agent, and waits until both have ended.
+/// Runs an agent, gives the test a client and the directory of the agent, and waits until both have ended.
 async fn with_agent(test: impl AsyncFnOnce(Client, PathBuf)) {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = format!("http://{}", listener.local_addr().unwrap());
@@ -142,9 +142,9 @@ async fn node() -> TcpListener {
 
 /// Both ends of a new connection through the agent.
 async fn connect(client: &mut Client, node: &TcpListener) -> (TcpStream, TcpStream) {
-    let door = TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let caller = TcpStream::connect(door.local_addr().unwrap()).await.unwrap();
-    let (socket, _) = door.accept().await.unwrap();
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let caller = TcpStream::connect(listener.local_addr().unwrap()).await.unwrap();
+    let (socket, _) = listener.accept().await.unwrap();
     let (outgoing, segments) = mpsc::channel(1);
     let first = Segment {
         port: node.local_addr().unwrap().port().into(),
@@ -181,7 +181,7 @@ async fn processes_that_outlive_their_nodes_are_reported() {
     .await;
 }
 
-/// A request whose caller has given up may still be carried out after the nodes were frozen.
+/// A request whose caller has given up may still be handled after the nodes were frozen.
 #[tokio::test]
 async fn frozen_nodes_never_run_again() {
     with_agent(async |mut client, _| {
@@ -262,7 +262,7 @@ async fn a_request_that_only_waits_ends_with_its_caller() {
 }
 
 #[tokio::test]
-async fn the_store_of_somebody_else_is_not_looked_for_without_consent() {
+async fn an_external_store_is_not_looked_for_without_consent() {
     with_agent(async |mut client, _| {
         let request = Request::FindStore(ExternalStore {
             ports: vec![1],

@@ -1,6 +1,6 @@
 //! Disks whose power can be cut: a file system of its own for the data of each node.
 //!
-//! It lies in an image, a file in the folder of the node. What the node has written but not synced is still in the memory of the
+//! It lies in an image, a file in the directory of the node. What the node has written but not synced is still in the memory of the
 //! kernel. A power cut aborts the file system, so that nothing of it reaches the image any more. The next mount finds what a machine
 //! finds when its power is back.
 //!
@@ -88,7 +88,7 @@ pub(crate) struct Disk {
 /// Disks without power, and what their nodes saw on them.
 pub(crate) struct Outage(Vec<(Disk, Contents)>);
 
-/// Creates a disk for each node, and moves the data folders there.
+/// Creates a disk for each node, and moves the data directories there.
 pub(super) fn create(plan: &mut Plan) -> Result<Vec<Disk>, DiskError> {
     check_rights()?;
     let mut disks = Vec::new();
@@ -144,7 +144,7 @@ impl Outage {
     }
 }
 
-/// Removes the disks of all nodes in this folder, and leaves their data in the folders of the nodes. No node may be running. Returns
+/// Removes the disks of all nodes in this directory, and leaves their data in the directories of the nodes. No node may be running. Returns
 /// the names of the nodes that had a disk.
 pub(crate) async fn remove_all(nodes: &Path) -> Result<Vec<String>, DiskError> {
     let nodes = nodes.to_owned();
@@ -176,7 +176,7 @@ async fn in_background<T: Send + 'static>(
 }
 
 impl Disk {
-    /// The disk of the node with this folder.
+    /// The disk of the node with this directory.
     fn of(node: &Path) -> Disk {
         Disk {
             image: node.join("disk.img"),
@@ -191,7 +191,7 @@ impl Disk {
         let mut format = Command::new("mkfs.ext4");
         run(format.args(["-q", "-F", "-m", "0"]).arg(&self.image))?;
         self.mount()?;
-        // Only file system checks need it, and some stores refuse a folder that is not empty.
+        // Only file system checks need it, and some stores refuse a directory that is not empty.
         let recovered = self.root.join("lost+found");
         fs::remove_dir(&recovered).map_err(|source| error_at(&recovered, source))
     }
@@ -247,7 +247,7 @@ impl Disk {
         removed.map_err(|source| error_at(&self.image, source))
     }
 
-    /// Copies everything on the disk to the folder of the node.
+    /// Copies everything on the disk to the directory of the node.
     fn save_data(&self) -> Result<(), DiskError> {
         let entries = fs::read_dir(&self.root).map_err(|source| error_at(&self.root, source))?;
         for entry in entries.flatten() {

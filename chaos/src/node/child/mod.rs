@@ -59,7 +59,7 @@ pub(crate) struct ChildNode {
     /// Set if the last process has ended with that code.
     expected_exit: Option<Exit>,
     paused: bool,
-    /// The folder of all nodes.
+    /// The directory of all nodes.
     nodes: PathBuf,
     /// The kernel's count of out-of-memory kills when the process was started.
     oom_kills_at_start: u64,
@@ -296,6 +296,11 @@ impl Node for ChildNode {
         if self.child.is_some() {
             return Err(self.process_error("is already running".to_owned()));
         }
+        debug_assert!(
+            self.pid().is_none() && !self.paused,
+            "{} has no process, but the state of one",
+            self.name()
+        );
         self.check_not_held()?;
         let log = self.open_log()?;
         let copy = log.try_clone().map_err(|source| self.log_error(source))?;

@@ -1,4 +1,4 @@
-//! A store for tests that somebody else has started: this program again, in a process of its own that answers probes like etcd.
+//! An external store for tests: this program again, in a process of its own that answers probes like etcd.
 
 #![allow(clippy::unwrap_used)]
 

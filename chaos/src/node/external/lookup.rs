@@ -1,4 +1,4 @@
-//! Looks for a store that somebody else has started on this host.
+//! Finds the process of an external node on this host.
 
 use std::net::SocketAddrV4;
 

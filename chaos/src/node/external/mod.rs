@@ -54,7 +54,7 @@ pub(crate) struct ExternalNode {
     /// Nothing while it is down.
     process: Option<ExternalProcess>,
     is_paused: bool,
-    /// Whether a request has ended it. Its end is no crash then, and nobody looks for another process until the next start.
+    /// Whether a request has ended it. Its exit is no crash then, and no other process is looked for until the next start.
     is_ended: bool,
     has_responded: bool,
     /// Exists while it may be suspended or down because of a request.
@@ -157,11 +157,16 @@ impl ExternalNode {
         let process = self.known_process().await?;
         let Some(restart) = self.store.restart.clone() else {
             return Err(self.error(
-                "cannot be killed or stopped, because nobody has said how to start it again; add `restart:` with that \
+                "cannot be killed or stopped, because it has no restart command; add `restart:` with that \
                  command to `running:` in the file given with --on",
             ));
         };
         self.arm_cleanup(&after_end_of(process.pid(), &restart))?;
+        debug_assert!(
+            self.is_disturbed(),
+            "{} would stay down if the agent were killed",
+            self.name
+        );
         let sent = process.end(signal);
         sent.map_err(|problem| self.error(&problem.to_string()))?;
         // Before waiting: this request may never be finished.
@@ -207,8 +212,7 @@ impl ExternalNode {
         self.ready().await
     }
 
-    /// Its process, for a request that disturbs it. An error if no signal reaches it. If it has crashed and nobody knows yet, returns the
-    /// crash instead.
+    /// Its process, for a request that disturbs it. An error if no signal reaches it. An unreported crash is returned instead.
     async fn known_process(&mut self) -> Result<ExternalProcess, NodeError> {
         if let Some(crash) = self.take_crash() {
             return Err(crash);

@@ -1,4 +1,4 @@
-//! A process that somebody else has started, as far as signals reach it.
+//! The process of an external node, which is no child of this one: only signals reach it.
 
 use std::time::Duration;
 
@@ -23,7 +23,7 @@ pub(super) struct ExternalProcess {
     mark: Mark,
 }
 
-/// What tells a process from later ones.
+/// What identifies a process, although its PID may be reused.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Mark {
     /// The moment of its start.

@@ -190,7 +190,7 @@ async fn a_command_that_does_not_start_the_store_is_quoted() {
         error.to_string().ends_with("exit code 5: no such service"),
         "{error}"
     );
-    assert!(node.is_disturbed(), "somebody still has to heal it");
+    assert!(node.is_disturbed(), "it still has to be healed");
     store.come_back().await;
     node.end().await.unwrap();
     assert_eq!(node.pid(), Some(store.pid()));

@@ -1,4 +1,4 @@
-//! Precautions with members that somebody else has started, and that only the command of their owner starts again.
+//! Precautions with external nodes, which only the command of their owner restarts.
 
 use std::ops::DerefMut;
 

@@ -1,4 +1,4 @@
-//! A testbed of processes on this machine, with a fault proxy on every link.
+//! A testbed of processes on this machine or on other hosts, with a fault proxy on every link.
 
 mod admin;
 mod backup;
@@ -56,7 +56,7 @@ pub(crate) struct Local<C = Box<Cluster>> {
     is_held: bool,
     /// Whether waiting takes note of crashes. If not, they are left for the owner of the cluster.
     notices_crashes: bool,
-    /// Members of somebody else that were started again, and have not been seen in their cluster since.
+    /// External nodes that were restarted, and have not been seen in their cluster since.
     restarted: Vec<usize>,
     // What has to be undone, keyed by the fault's index in the plan.
     disks: BTreeMap<usize, DiskFault>,
