@@ -273,11 +273,11 @@ impl Symptom {
     }
 }
 
-#[doc(hidden)]
-impl Feature {
-    #[deprecated(since = "0.2.0", note = "use `Fault::needs`")]
-    pub fn needed_for(action: Fault) -> Option<Feature> {
-        action.needs().or(action.is_obeyed().then_some(Feature::Machines))
+impl stores::compat::NeedsFeature for Fault {
+    fn needed_feature(self) -> Option<Feature> {
+        #[allow(deprecated, reason = "so is the only caller")]
+        let is_obeyed = self.is_obeyed();
+        self.needs().or(is_obeyed.then_some(Feature::Machines))
     }
 }
 

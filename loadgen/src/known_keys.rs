@@ -3,8 +3,8 @@
 use std::collections::HashMap;
 
 use reports::record::Operation;
+use stores::call::Call;
 
-use crate::call::Call;
 use crate::outcome::Answer;
 use crate::workload::{Inserts, Workload};
 

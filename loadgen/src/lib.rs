@@ -28,7 +28,6 @@
 //! documentation; `.github/UPGRADING.md` lists their successors.
 
 pub mod agents;
-mod call;
 pub mod cli;
 pub mod client;
 mod clock;
@@ -37,7 +36,6 @@ mod compat;
 pub mod export;
 pub mod history;
 mod known_keys;
-pub mod outcome;
 pub mod pacer;
 pub mod place;
 mod preload;
@@ -64,12 +62,12 @@ pub use clock::RunClock;
 pub use compat::root::*;
 pub use history::{EventWatch, FinalReads, final_reads};
 pub use known_keys::KnownKeys;
-pub use outcome::{Answer, Failure, OperationResult, Outcome};
 pub use preload::PreloadError;
 pub use recorder::{IntervalHistograms, Tag};
 pub use run::{LoadConfig, LoadError, Overflow, Progress, Share, run};
 pub use run_data::RunData;
 pub use schedule::{Arrivals, Rate, Schedule};
+pub use stores::outcome::{self, Answer, Failure, OperationResult, Outcome};
 pub use workload::{
     Inserts, KeyChoice, Mix, Planned, Preset, ValueSize, Workload, WorkloadConfig, WorkloadError,
 };

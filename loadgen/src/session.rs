@@ -10,15 +10,14 @@ use std::time::{Duration, Instant};
 
 use nix::sys::resource::{Resource, getrlimit, setrlimit};
 use reports::with_causes;
-use thiserror::Error;
+use stores::call::Call;
+use stores::wire::{CallError, TLS_FAILED, speaks_tls};
 use tokio::net::lookup_host;
 
-use crate::call::Call;
 use crate::client::{Client, ClientOptions};
 use crate::outcome::Outcome;
 use crate::sampling::Watched;
 use crate::target::{Endpoints, LocalCluster, LocalOptions, NodeStatus, Target};
-use crate::wire::{CallError, TLS_FAILED, speaks_tls};
 
 /// Time limit for a node to report its status.
 const STATUS_TIMEOUT: Duration = Duration::from_secs(2);

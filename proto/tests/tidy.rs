@@ -472,7 +472,7 @@ fn faults_and_stores_are_known_to_their_own_folder_only() {
     let usual = "Store::Raft";
     for (folder, list) in [("chaos/src/fault", "Fault::"), ("chaos/src/store", "Store::")] {
         let kinds = files("rs").into_iter().filter(|path| path.starts_with(folder));
-        assert!(kinds.count() > 5, "{folder} is elsewhere now");
+        assert!(kinds.count() > 1, "{folder} is elsewhere now");
         for path in files("rs") {
             if path.starts_with(folder) || !path.starts_with("chaos/src") {
                 continue;

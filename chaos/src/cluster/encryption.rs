@@ -152,6 +152,12 @@ mod tests {
 
     use super::*;
 
+    fn with_names(names: &[&str]) -> ShownCertificate {
+        let names: Vec<String> = names.iter().map(|name| (*name).to_owned()).collect();
+        let issued = rcgen::generate_simple_self_signed(names).expect("the names are valid");
+        ShownCertificate::new("", issued.cert.der().clone(), true)
+    }
+
     /// The name with which clients check a certificate for these names, on the host `db1`.
     fn chosen(names: &[&str], server_name: Option<&str>) -> Result<ServerName<'static>, String> {
         let tls = NodeTls {
@@ -159,7 +165,7 @@ mod tests {
             server_name: server_name.map(|name| name.to_owned().try_into().unwrap()),
         };
         let own = names_of("root@db1", &[Ipv4Addr::new(10, 0, 0, 1)]);
-        let shown = ShownCertificate::with_names(names);
+        let shown = with_names(names);
         name_for_clients(Some(&tls), Some(&shown), &own).map(Option::unwrap)
     }
 
@@ -176,8 +182,8 @@ mod tests {
     /// They would not reach each other any more, and the cluster would be down.
     #[test]
     fn members_that_would_refuse_each_other_behind_proxies_are_not_tested() {
-        let first = || ("n1", ShownCertificate::with_names(&["10.0.0.1", "127.0.0.1"]));
-        let second = |names: &[&str]| ("n2", ShownCertificate::with_names(names));
+        let first = || ("n1", with_names(&["10.0.0.1", "127.0.0.1"]));
+        let second = |names: &[&str]| ("n2", with_names(names));
         check_members(&[first(), second(&["db2", "localhost"])]).unwrap();
         let mut members = [first(), second(&["db2", "10.0.0.2"])];
         // One that asks for certificates is enough.

@@ -220,7 +220,7 @@ mod tests {
     use reports::record::Value;
 
     use super::*;
-    use crate::store::Attempt;
+    use stores::store::Attempt;
 
     const MB: u64 = 1_000_000;
 

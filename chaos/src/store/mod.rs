@@ -1,67 +1,25 @@
-//! The stores under test: a module for each. It is one file, unless the store needs more to be configured and observed.
-//!
-//! | | addresses of the other nodes | how a node is observed |
-//! |---|---|---|
-//! | `raft` | different for each node | `StateService` (`proto/state.proto`): the complete state, including the log |
-//! | `etcd` | the same for all nodes | its Raft state (`/debug/vars`), revision and `HashKV` |
-//! | `redis`, `valkey` | the same for all nodes | `INFO replication`, and a digest of the data |
-//! | `nats` | the same for all nodes | the leader and the size of the stream behind the bucket (`/jsz`) |
-//! | `galera` | the real ones | `wsrep_last_committed`, and a digest of the data |
-//! | `zookeeper` | the real ones | `srvr`, and its own digests (`hash`) |
-//! | `postgres` | the same for all nodes | Patroni's REST interface: role, timeline and position in the write-ahead log |
-//! | `command` | depends on its placeholders | `GetClusterStatus` of `KeyValueService` (`proto/kv.proto`) |
-//!
-//! To add one, write a file like `example.rs` with the way to start a node (`StoreKind`), what is known of the store (`NamedStore`) and an
-//! `Observer`; `kind.rs` describes them. Say what the store promises (`Promise`), and which anomalies its manual allows. List checks that
-//! need information which the store does not provide in `StoreKind::unsupported_checks`: they are skipped, and the verdict says so.
-//! Declare the file below, and add a line to `stores!`. The client is a `Target` of the load generator, which is a file there.
-//!
-//! Probes need a request without side effects (`StoreKind::protocol`). For HTTP, name a page. For a protocol that no other store speaks,
-//! implement `Ping`, as in `example.rs`. `etcd.rs` is a store of several nodes, with terms, TLS and clusters that already run.
+//! The store that a scenario names. The package `stores` has a folder for each, which says how it is started and observed.
 
-mod command;
-mod connect;
-mod etcd;
 #[cfg(test)]
 mod example;
-mod galera;
-mod http;
-mod kind;
-mod nats;
-mod placeholder;
-mod postgres;
-mod probe;
-mod promise;
-mod quota;
-mod raft;
-mod redis;
-pub(crate) mod settings;
-mod terms;
-mod tls;
-mod zookeeper;
 
 use std::fmt;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::str::FromStr;
 use std::sync::Arc;
-use std::time::Duration;
 
-use loadgen::target::{Installed, Package};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use stores::store::{NamedStore, StoreInfo};
+use stores::target::Installed;
 
-pub(crate) use kind::{Answer, Attempt, Introduction, NodeOptions, Observer, StoreKind};
-use kind::{NamedStore, StoreInfo, launch, observe_each};
-pub use placeholder::Placeholder;
-pub(crate) use probe::{ProbeConnection, Protocol, channel};
-pub(crate) use promise::{Allowance, Allows, Crashed, POWER_LOSS, Promise, Setup, Statement};
-pub(crate) use quota::{QuotaGauge, QuotaUsage};
-pub(crate) use settings::Settings;
-pub(crate) use tls::ShownCertificate;
-
-/// A node on the same machine that does not respond within this time is unreachable.
-pub(crate) const SAMPLE_TIMEOUT: Duration = Duration::from_millis(500);
+pub(crate) use stores::store::{
+    Allowance, Allows, Crashed, Introduction, NodeOptions, Observer, POWER_LOSS, ProbeConnection, Promise,
+    Protocol, QuotaGauge, QuotaUsage, SAMPLE_TIMEOUT, Settings, Setup, ShownCertificate, Statement,
+    StoreError, StoreKind, channel, settings,
+};
+pub use stores::store::{Feature, Placeholder};
 
 /// Defines [`Store`] and everything else that depends on the list of stores. Each line names a type and its module. In scenarios, the
 /// store has the name of the type in kebab case, which has to be the one in its `INFO`.
@@ -83,7 +41,7 @@ macro_rules! stores {
             /// What is known of the store before anything is started.
             pub(crate) fn info(&self) -> &'static StoreInfo {
                 match self {
-                    $($(#[cfg($only)])? Store::$name => &$module::$name::INFO,)*
+                    $($(#[cfg($only)])? Store::$name => &stores::$module::$name::INFO,)*
                     Store::Command(_) => &StoreInfo::DEFAULT,
                 }
             }
@@ -91,14 +49,14 @@ macro_rules! stores {
             /// What the store promises.
             pub(crate) fn promise(&self, setup: &Setup<'_>) -> Promise {
                 match self {
-                    $($(#[cfg($only)])? Store::$name => $module::$name::promise(setup),)*
+                    $($(#[cfg($only)])? Store::$name => stores::$module::$name::promise(setup),)*
                     Store::Command(_) => Promise::linearizable(),
                 }
             }
 
             fn usual_name(&self, name: &str) -> String {
                 match self {
-                    $($(#[cfg($only)])? Store::$name => $module::$name::usual_name(name),)*
+                    $($(#[cfg($only)])? Store::$name => stores::$module::$name::usual_name(name),)*
                     Store::Command(_) => name.to_owned(),
                 }
             }
@@ -106,7 +64,7 @@ macro_rules! stores {
             /// Why a cluster of this size cannot run with these settings.
             pub(crate) fn size_error(&self, settings: &Settings, nodes: u32) -> Option<String> {
                 match self {
-                    $($(#[cfg($only)])? Store::$name => $module::$name::size_error(settings, nodes),)*
+                    $($(#[cfg($only)])? Store::$name => stores::$module::$name::size_error(settings, nodes),)*
                     Store::Command(_) => None,
                 }
             }
@@ -114,7 +72,7 @@ macro_rules! stores {
             /// Why a setting may not do what the user expects, although the store takes it.
             pub(crate) fn doubt(&self, name: &str, value: &str) -> Option<String> {
                 match self {
-                    $($(#[cfg($only)])? Store::$name => $module::$name::doubt(name, value),)*
+                    $($(#[cfg($only)])? Store::$name => stores::$module::$name::doubt(name, value),)*
                     Store::Command(_) => None,
                 }
             }
@@ -125,9 +83,9 @@ macro_rules! stores {
                 let installed = Installed::new(executable.into(), None);
                 Ok(match self {
                     $($(#[cfg($only)])? Store::$name => {
-                        Arc::new($module::$name::new(installed, options).map_err(StoreError::Setting)?)
+                        Arc::new(stores::$module::$name::new(installed, options).map_err(StoreError::Setting)?)
                     })*
-                    Store::Command(arguments) => Arc::new(command::CommandStore::find(installed, arguments, &options)?),
+                    Store::Command(arguments) => Arc::new(stores::command::CommandStore::find(installed, arguments, &options)?),
                 })
             }
         }
@@ -154,69 +112,6 @@ stores! {
     /// The example, which only tests know.
     #[cfg(test)]
     Lines in example,
-}
-
-/// An absolute path, for programs that change their working folder.
-fn full_path(path: &Path) -> PathBuf {
-    std::path::absolute(path).unwrap_or_else(|_| path.to_owned())
-}
-
-/// Why a store cannot be started.
-#[derive(Debug, thiserror::Error)]
-pub(crate) enum StoreError {
-    #[error("there is no program `{name}`: {advice}")]
-    NotInstalled { name: String, advice: String },
-    #[error("`with`: {0}")]
-    Setting(String),
-}
-
-impl StoreError {
-    pub(crate) fn not_installed(name: &str, package: Package) -> StoreError {
-        StoreError::NotInstalled {
-            name: name.to_owned(),
-            advice: package.to_string(),
-        }
-    }
-}
-
-/// Features that not every store supports.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Feature {
-    /// Clients that watch all keys.
-    Watches,
-    /// Clients that scan ranges of keys.
-    Scans,
-    /// Clients that write in sessions.
-    Sessions,
-    /// Adding and removing nodes.
-    Membership,
-    /// Leadership transfers on request.
-    Transfers,
-    /// Snapshots on request.
-    Snapshots,
-    /// Nodes that inject disk and clock faults into themselves.
-    Machines,
-    /// Nodes that discard their unsynced writes by themselves, or a part of them. The data of others needs a disk whose power can be
-    /// cut.
-    PowerLoss,
-    /// Nodes that restart at another address.
-    Relocation,
-}
-
-impl fmt::Display for Feature {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            Feature::Watches => "watches",
-            Feature::Scans => "scans",
-            Feature::Sessions => "sessions",
-            Feature::Membership => "changes of membership",
-            Feature::Transfers => "transfers of leadership",
-            Feature::Snapshots => "snapshots on request",
-            Feature::Machines => "faults of disks and clocks",
-            Feature::PowerLoss => "torn power losses",
-            Feature::Relocation => "moves to another address",
-        })
-    }
 }
 
 impl Store {
@@ -392,6 +287,7 @@ mod tests {
     #![allow(clippy::unwrap_used)]
 
     use super::*;
+    use crate::scenario::Scenario;
 
     #[test]
     fn a_store_has_the_same_name_in_scenarios_and_on_the_command_line() {
@@ -416,5 +312,38 @@ mod tests {
                 "{name}"
             );
         }
+    }
+
+    #[test]
+    fn a_path_that_starts_at_the_working_folder_is_relative() {
+        let relative = |program: &str| {
+            let store = Store::Command(vec![program.to_owned()]);
+            store.relative_program().is_some()
+        };
+        assert!(relative("./my-store") && relative("target/my-store"));
+        assert!(!relative("my-store") && !relative("/usr/bin/my-store"));
+    }
+
+    #[test]
+    fn faults_between_nodes_of_zookeeper_are_refused_by_name() {
+        let error = |fault: &str| {
+            let text =
+                format!("name: a\nduration: 30s\ncluster: {{ target: zookeeper }}\nfaults:\n  - {fault}\n");
+            let parsed = Scenario::parse("a.yaml", &text).map(drop);
+            parsed.err().map(|error| error.to_string()).unwrap_or_default()
+        };
+        for name in ["partition", "latency"] {
+            let rest = match name {
+                "partition" => "shape: isolate",
+                _ => "delay: 20ms",
+            };
+            let told = error(&format!("{name}: {{ {rest}, target: n1, at: 5s, for: 2s }}"));
+            assert!(
+                told.contains(&format!("`{name}`")) && told.contains("zookeeper"),
+                "{told}"
+            );
+        }
+        let of_clients = "latency: { links: clients, delay: 20ms, target: n1, at: 5s, for: 2s }";
+        assert_eq!(error(of_clients), "");
     }
 }

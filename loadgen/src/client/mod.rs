@@ -18,9 +18,7 @@ use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, PoisonError, RwLock};
 use std::time::{Duration, Instant};
 
-use clap::ValueEnum;
 use reports::record::{EndpointLoad, OutcomeKind};
-use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
@@ -33,9 +31,9 @@ use backoff::Backoff;
 use endpoint::Endpoint;
 use retry_loop::RetryLoop;
 
-pub use crate::call::Call;
 pub(crate) use direct::{AttemptOutcome, FailedAttempt, FirstAttempt};
 pub use hosts::security::client::{Security, SecurityFiles};
+pub use stores::call::{Call, Reads};
 
 /// Default backoff range of the first retry.
 const PAUSE_FIRST: Duration = Duration::from_millis(10);
@@ -103,17 +101,6 @@ pub enum Route {
     RoundRobin,
     /// A fixed endpoint, numbered from zero in the order given.
     Endpoint(usize),
-}
-
-/// Consistency of reads.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema, ValueEnum)]
-#[serde(rename_all = "kebab-case")]
-pub enum Reads {
-    /// A read sees every write that was acknowledged before it.
-    #[default]
-    Linearizable,
-    /// The node answers from its local state, which may be stale. A store without such reads serves linearizable ones.
-    Serializable,
 }
 
 /// Why a client cannot be created.

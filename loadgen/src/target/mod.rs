@@ -6,26 +6,10 @@
 //! Every target must classify an error as *not executed* only if the store certainly did not execute the operation. In
 //! doubt, the error is ambiguous.
 //!
-//! # Adding a target
-//!
-//! A target is one file, or a folder if its protocol is large. What to begin with depends on the protocol:
-//!
-//! | | |
-//! |---|---|
-//! | gRPC | `echo.rs`; `protobuf.rs` encodes and decodes fields |
-//! | SQL | `galera/`; `sql/` has what all databases share |
-//! | any other | `example.rs`; `redis/` also has a login, settings, replicas and all operations |
-//!
-//! 1. Implement [`Target`]: `answer` for responses (the hot path, which should allocate only for a value that was read),
-//!    and `probed` for the status of a node. For requests, a gRPC store has `method`, `encode` and `probe`, and any other
-//!    store has a `codec`. Name the errors after which an operation was certainly not executed in `disposition`.
-//! 2. Implement [`Launch`] as well if a cluster can be started on this machine. `chaos` starts its nodes with it too.
-//! 3. Declare the file below, and add a line to the list `targets!`.
-//!
-//! Its scheme is then accepted wherever a target can be named (see [`Endpoints`]):
+//! The scheme of a target is accepted wherever one can be named (see [`Endpoints`]):
 //!
 //! ```
-//! use loadgen::target::Endpoints;
+//! use crate::target::Endpoints;
 //!
 //! let given: Endpoints = "etcd://10.0.0.1:2379,10.0.0.2:2379".parse()?;
 //! assert_eq!(given.target().scheme(), "etcd");
@@ -35,206 +19,29 @@
 //! # Ok::<(), loadgen::target::InvalidEndpoints>(())
 //! ```
 
-mod connection;
-mod echo;
-mod endpoints;
-mod etcd;
-// Public only for the tests of `chaos`, whose example is the other half of this store.
 #[doc(hidden)]
 pub mod example;
-mod galera;
-mod local;
-mod nats;
-mod null;
-mod postgres;
-mod protobuf;
-mod raft;
-pub mod redis;
-mod sql;
-mod zookeeper;
 
-use std::collections::BTreeMap;
-use std::fmt;
-use std::sync::Arc;
-
-use reports::record::{Operation, OutcomeKind};
-use thiserror::Error;
-
-use crate::call::Call;
-use crate::outcome::{Answer, Disposition};
-use crate::wire::{Codec, Method, RpcStatus};
-
-pub(crate) use connection::{NodeConnection, encode};
-pub(crate) use endpoints::schemes;
-pub use endpoints::{ENDPOINTS_MAX, Endpoints, InvalidEndpoints};
-pub use local::{
-    Description, Exit, Installed, Launch, LocalCluster, LocalError, LocalNode, LocalOptions, NodeCommand,
-    NodeSpec, Package, Plan, Ports, Program, TemporaryFolder, node_name,
+pub use stores::echo::Echo;
+pub use stores::endpoints::{ENDPOINTS_MAX, Endpoints, InvalidEndpoints};
+pub use stores::etcd::client::Etcd;
+pub use stores::galera::client::Galera;
+pub use stores::nats::client::Nats;
+pub use stores::null::Null;
+pub use stores::postgres::client::Postgres;
+pub use stores::raft::client::Raft;
+pub use stores::redis::client as redis;
+pub use stores::redis::client::Redis;
+pub use stores::target::{
+    Description, Exit, Installed, Launch, LocalCluster, LocalError, LocalNode, LocalOptions, Malformed,
+    NodeCommand, NodeSpec, NodeStatus, Package, Plan, Ports, Program, Reply, Target, TemporaryFolder,
+    node_name,
 };
+pub use stores::targets;
+pub use stores::zookeeper::client::Zookeeper;
 
 #[doc(hidden)]
 pub use crate::compat::target::*;
-pub(crate) use local::{serve_echo, stop_all};
-
-/// Exports each type from its module, and defines [`targets`] with the values in brackets: one for each scheme.
-macro_rules! targets {
-    ($($name:ident in $module:ident: [$($target:expr),+],)*) => {
-        $(pub use $module::$name;)*
-
-        /// All supported targets, the default first.
-        pub fn targets() -> Vec<Arc<dyn Target>> {
-            vec![$($(Arc::new($target),)+)*]
-        }
-    };
-}
-
-targets! {
-    Raft in raft: [Raft],
-    Etcd in etcd: [Etcd],
-    Redis in redis: [Redis::REDIS, Redis::VALKEY],
-    Postgres in postgres: [Postgres::DEFAULT],
-    Galera in galera: [Galera::DEFAULT],
-    Nats in nats: [Nats::default()],
-    Zookeeper in zookeeper: [Zookeeper::default()],
-    Echo in echo: [Echo],
-    Null in null: [Null],
-}
-
-/// A kind of store and its protocol.
-pub trait Target: fmt::Debug + Send + Sync + 'static {
-    /// Scheme of its URLs, such as `raft`.
-    fn scheme(&self) -> &'static str;
-
-    /// The same store with these settings, by name, as in `redis://?wait=1`.
-    ///
-    /// # Errors
-    /// If there is no such setting, or its value is invalid.
-    fn with_settings(&self, _settings: &BTreeMap<String, String>) -> Result<Arc<dyn Target>, String> {
-        Err(format!(
-            "{}:// has no settings; nothing may follow the port",
-            self.scheme()
-        ))
-    }
-
-    /// The settings that belong to clients. All others belong to the servers of a cluster that is started here.
-    fn client_settings(&self) -> &'static [&'static str] {
-        &[]
-    }
-
-    /// Whether the store supports an operation. A mix with an unsupported one is refused before the run. By default, this is
-    /// everything but scans: most stores do not list keys in order.
-    fn supports(&self, operation: Operation) -> bool {
-        operation != Operation::Scan
-    }
-
-    /// The protocol of a new connection, for a store that does not speak gRPC. Requests are then encoded by the codec,
-    /// and the methods below that encode gRPC requests are not called. `credential` is the value of
-    /// [`Target::credential`].
-    ///
-    /// If the server refuses a connection, and another credential or other TLS settings may help, the error of the codec must
-    /// name the options, such as `--token-file` or `--tls-ca`: the node is reachable then.
-    fn codec(&self, _credential: Option<&str>) -> Option<Box<dyn Codec>> {
-        None
-    }
-
-    /// Whether connections begin without TLS, and ask for it in the protocol of the store.
-    fn asks_for_tls(&self) -> bool {
-        false
-    }
-
-    /// The RPC method for `call`.
-    fn method(&self, _call: &Call) -> Method {
-        Method::NONE
-    }
-
-    /// Appends the encoded request for `call`.
-    fn encode(&self, _call: &Call, _body: &mut Vec<u8>) {}
-
-    /// Appends to the request of a read the option that lets a node answer from its local state: see
-    /// [`Reads::Serializable`](crate::client::Reads). Does nothing for a store without such reads.
-    fn encode_serializable(&self, _call: &Call, _body: &mut Vec<u8>) {}
-
-    /// Decodes the response to `call`.
-    fn answer<'a>(&self, call: &Call, body: &'a [u8]) -> Result<Reply<'a>, Malformed>;
-
-    /// Classifies an error that the server returned. By default, the operation may have been executed, which is never
-    /// wrong. If a write is classified as not executed but was executed, the history is wrong.
-    fn disposition(&self, _status: &RpcStatus) -> Disposition {
-        Disposition::Ambiguous(OutcomeKind::Unlabelled)
-    }
-
-    /// Identifier and address of the leader, if the error names them.
-    fn leader_hint<'a>(&self, _status: &'a RpcStatus) -> (Option<&'a str>, Option<&'a str>) {
-        (None, None)
-    }
-
-    /// Whether the errors of followers name the address of the leader: see [`Target::leader_hint`].
-    fn gives_leader_hints(&self) -> bool {
-        false
-    }
-
-    /// A method without side effects that every healthy node answers.
-    fn probe(&self) -> Method {
-        Method::NONE
-    }
-
-    /// Appends the encoded request of the probe.
-    fn encode_probe(&self, _body: &mut Vec<u8>) {}
-
-    /// Decodes the response to the probe.
-    fn probed(&self, body: &[u8]) -> Result<NodeStatus, Malformed>;
-
-    /// Name and value of the metadata field that carries an authentication token.
-    fn credential(&self, token: &str) -> (&'static str, String) {
-        ("authorization", format!("Bearer {token}"))
-    }
-
-    /// The messages with which nodes refuse a wrong or missing token, for a store that may answer the probe without one. If
-    /// there are any, one read before a run shows whether the token is accepted.
-    fn credential_errors(&self) -> &'static [&'static str] {
-        &[]
-    }
-
-    /// Whether followers refuse writes instead of forwarding them.
-    fn only_leaders_write(&self) -> bool {
-        false
-    }
-
-    /// Whether the target runs inside this process, without connections: [`Target::answer`] is then called with an
-    /// empty body.
-    fn is_in_process(&self) -> bool {
-        false
-    }
-
-    /// How to start a local cluster; `None` if that is not supported or not needed.
-    fn launch(&self) -> Option<&dyn Launch> {
-        None
-    }
-}
-
-/// A decoded response.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Reply<'a> {
-    /// The answer.
-    pub answer: Answer,
-    /// Identifier of the node that answered; empty if unknown.
-    pub node: &'a str,
-    /// Term of the answer.
-    pub term: Option<u64>,
-}
-
-/// Status of a node, as reported by itself.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct NodeStatus {
-    /// Its identifier; empty if unknown.
-    pub node: String,
-    /// Identifier of the leader it follows; empty if there is none.
-    pub leader: String,
-    /// Name and version of its software, such as `etcd 3.5.16`; empty if unknown.
-    pub software: String,
-}
-
-/// A response that cannot be decoded.
-#[derive(Debug, Clone, PartialEq, Eq, Error)]
-#[error("cannot decode the response: {0}")]
-pub struct Malformed(pub String);
+pub(crate) use stores::echo::server::serve_echo;
+pub(crate) use stores::endpoints::schemes;
+pub(crate) use stores::target::{NodeConnection, encode, stop_all};

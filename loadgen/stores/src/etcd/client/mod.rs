@@ -1,0 +1,316 @@
+//! `etcd://`: etcd's v3 API (`api/etcdserverpb/rpc.proto` and `api/mvccpb/kv.proto` in its repository).
+//!
+//! Every node accepts every operation and forwards writes to the leader, so there are no redirects and no leader hints.
+//!
+//! * The index of an answer is a revision: that of the key's last change if a value was found, otherwise that of the
+//!   store.
+//! * A compare-and-swap is a transaction: compare, then put, or else get. An absent key has version 0.
+//! * Reads are linearizable by default, or serializable (`RangeRequest.serializable`).
+//! * Deleting an absent key changes nothing. Its answer has the revision of the store, which other answers may have too.
+//! * An answer identifies its member by number only. Formatting it for each answer would be too expensive, so the probe
+//!   does it once per connection.
+//!
+//! [`disposition`] classifies errors, based on those that etcd 3.4 to 3.6 returns (`api/v3rpc/rpctypes/error.go`) and
+//! the places in its code that return them. An unlisted error is ambiguous.
+
+use reports::record::{Operation, OutcomeKind};
+
+use crate::call::Call;
+use crate::outcome::{Answer, Disposition};
+use crate::target::protobuf::{Fields, put_bytes, put_message, put_number, put_number_always, put_text};
+use crate::target::{Launch, Malformed, NodeStatus, Reply, Target};
+use crate::wire::{Method, RpcStatus};
+
+/// Most keys returned by a scan, as in the reference store. Without a limit, etcd sends the whole range.
+const SCAN_KEYS_MAX: u32 = 1000;
+
+/// The target `etcd://`.
+#[derive(Debug, Clone, Copy, Default)]
+pub struct Etcd;
+
+const PUT: Method = Method::new("/etcdserverpb.KV/Put");
+const RANGE: Method = Method::new("/etcdserverpb.KV/Range");
+const TXN: Method = Method::new("/etcdserverpb.KV/Txn");
+const DELETE_RANGE: Method = Method::new("/etcdserverpb.KV/DeleteRange");
+const STATUS: Method = Method::new("/etcdserverpb.Maintenance/Status");
+
+/// `Compare.CompareTarget.VALUE`. `VERSION` and the result `EQUAL` are 0, the default, and so are not encoded.
+const TARGET_VALUE: u64 = 3;
+
+impl Target for Etcd {
+    fn scheme(&self) -> &'static str {
+        "etcd"
+    }
+
+    fn supports(&self, _operation: Operation) -> bool {
+        true
+    }
+
+    fn method(&self, call: &Call) -> Method {
+        match call {
+            Call::Put { .. } => PUT,
+            Call::Get { .. } | Call::Scan { .. } => RANGE,
+            Call::Cas { .. } => TXN,
+            Call::Delete { .. } => DELETE_RANGE,
+        }
+    }
+
+    fn encode(&self, call: &Call, body: &mut Vec<u8>) {
+        match call {
+            Call::Put { key, value } => {
+                put_text(1, key, body);
+                put_text(2, value, body);
+            }
+            Call::Get { key } | Call::Delete { key } => put_text(1, key, body),
+            Call::Cas { key, expected, value } => transaction(key, expected.as_deref(), value, body),
+            Call::Scan { start, limit } => {
+                let limit = match *limit {
+                    0 => SCAN_KEYS_MAX,
+                    limit => limit.min(SCAN_KEYS_MAX),
+                };
+                // A zero byte is the lowest key as the start of a range, and no limit as its end.
+                put_text(1, if start.is_empty() { "\0" } else { start }, body);
+                put_text(2, "\0", body);
+                put_number(3, u64::from(limit), body);
+            }
+        }
+    }
+
+    fn encode_serializable(&self, call: &Call, body: &mut Vec<u8>) {
+        if matches!(call, Call::Get { .. } | Call::Scan { .. }) {
+            put_number(7, 1, body);
+        }
+    }
+
+    fn answer<'a>(&self, call: &Call, body: &'a [u8]) -> Result<Reply<'a>, Malformed> {
+        let mut header = Header::default();
+        let (mut number, mut entries, mut found) = (0, 0, None);
+        let mut fields = Fields::of(body);
+        while let Some((field, value)) = fields.next()? {
+            match (call, field) {
+                (_, 1) => header = Header::read(value.bytes())?,
+                (Call::Get { .. }, 2) => found = Some(KeyValue::read(value.bytes())?),
+                (Call::Scan { .. }, 2) => entries += 1,
+                // Number of keys deleted, or whether the comparison succeeded.
+                (Call::Delete { .. } | Call::Cas { .. }, 2) => number = value.number(),
+                (Call::Cas { .. }, 3) => found = pair_in_transaction(value.bytes())?,
+                _ => {}
+            }
+        }
+        let index = header.revision;
+        let answer = match call {
+            Call::Put { .. } => Answer::Written { index },
+            Call::Get { .. } => Answer::Read {
+                index: found.as_ref().map_or(index, |found| found.mod_revision),
+                value: found.map(|found| found.value.to_owned()),
+            },
+            Call::Cas { .. } if number != 0 => Answer::Swapped { index },
+            Call::Cas { .. } => Answer::Mismatch {
+                index: found.as_ref().map_or(index, |found| found.mod_revision),
+                current: found.map(|found| found.value.to_owned()),
+            },
+            Call::Delete { .. } => Answer::Deleted {
+                index,
+                existed: number != 0,
+            },
+            Call::Scan { .. } => Answer::Scanned { entries, index },
+        };
+        Ok(Reply {
+            answer,
+            node: "",
+            term: Some(header.term),
+        })
+    }
+
+    fn disposition(&self, status: &RpcStatus) -> Disposition {
+        disposition(status)
+    }
+
+    /// The token comes from `Auth/Authenticate`.
+    fn credential(&self, token: &str) -> (&'static str, String) {
+        ("token", token.to_owned())
+    }
+
+    /// etcd 3.4 tells its status to anybody.
+    fn credential_errors(&self) -> &'static [&'static str] {
+        &["etcdserver: invalid auth token", "etcdserver: user name is empty"]
+    }
+
+    fn probe(&self) -> Method {
+        STATUS
+    }
+
+    fn encode_probe(&self, _body: &mut Vec<u8>) {}
+
+    fn probed(&self, body: &[u8]) -> Result<NodeStatus, Malformed> {
+        let mut presence = NodeStatus::default();
+        let mut fields = Fields::of(body);
+        while let Some((field, value)) = fields.next()? {
+            match field {
+                1 => presence.node = member_name(Header::read(value.bytes())?.member),
+                2 => presence.software = format!("etcd {}", value.text()?),
+                4 => presence.leader = member_name(value.number()),
+                _ => {}
+            }
+        }
+        Ok(presence)
+    }
+
+    fn launch(&self) -> Option<&dyn Launch> {
+        Some(self)
+    }
+}
+
+/// A member's identifier in hexadecimal, as etcd's tools print it; empty for zero.
+fn member_name(id: u64) -> String {
+    match id {
+        0 => String::new(),
+        id => format!("{id:x}"),
+    }
+}
+
+/// Encodes a `TxnRequest`: put if the key holds the expected value, otherwise get.
+fn transaction(key: &str, expected: Option<&str>, value: &str, body: &mut Vec<u8>) {
+    put_message(1, body, |compare| {
+        put_number(2, expected.map_or(0, |_| TARGET_VALUE), compare);
+        put_text(3, key, compare);
+        match expected {
+            Some(expected) => put_bytes(7, expected.as_bytes(), compare),
+            None => put_number_always(4, 0, compare),
+        }
+    });
+    put_message(2, body, |success| {
+        put_message(2, success, |put| {
+            put_text(1, key, put);
+            put_text(2, value, put);
+        });
+    });
+    put_message(3, body, |failure| {
+        put_message(1, failure, |get| put_text(1, key, get))
+    });
+}
+
+/// The pair that the get of a transaction found, in a `ResponseOp`; `None` if the put was executed.
+fn pair_in_transaction(message: &[u8]) -> Result<Option<KeyValue<'_>>, Malformed> {
+    let mut found = None;
+    let mut fields = Fields::of(message);
+    while let Some((field, value)) = fields.next()? {
+        if field != 1 {
+            continue;
+        }
+        let mut range = Fields::of(value.bytes());
+        while let Some((field, value)) = range.next()? {
+            if field == 2 {
+                found = Some(KeyValue::read(value.bytes())?);
+            }
+        }
+    }
+    Ok(found)
+}
+
+/// A `ResponseHeader`.
+#[derive(Default)]
+struct Header {
+    member: u64,
+    revision: u64,
+    term: u64,
+}
+
+impl Header {
+    fn read(message: &[u8]) -> Result<Header, Malformed> {
+        let mut header = Header::default();
+        let mut fields = Fields::of(message);
+        while let Some((field, value)) = fields.next()? {
+            match field {
+                2 => header.member = value.number(),
+                3 => header.revision = value.number(),
+                4 => header.term = value.number(),
+                _ => {}
+            }
+        }
+        Ok(header)
+    }
+}
+
+/// An `mvccpb.KeyValue`.
+#[derive(Default)]
+struct KeyValue<'a> {
+    mod_revision: u64,
+    value: &'a str,
+}
+
+impl<'a> KeyValue<'a> {
+    fn read(message: &'a [u8]) -> Result<KeyValue<'a>, Malformed> {
+        let mut pair = KeyValue::default();
+        let mut fields = Fields::of(message);
+        while let Some((field, value)) = fields.next()? {
+            match field {
+                3 => pair.mod_revision = value.number(),
+                5 => pair.value = value.text()?,
+                _ => {}
+            }
+        }
+        Ok(pair)
+    }
+}
+
+/// The gRPC status codes that etcd uses.
+mod code {
+    pub(super) const CANCELLED: u32 = 1;
+    pub(super) const UNKNOWN: u32 = 2;
+    pub(super) const INVALID_ARGUMENT: u32 = 3;
+    pub(super) const DEADLINE_EXCEEDED: u32 = 4;
+    pub(super) const PERMISSION_DENIED: u32 = 7;
+    pub(super) const RESOURCE_EXHAUSTED: u32 = 8;
+    pub(super) const FAILED_PRECONDITION: u32 = 9;
+    pub(super) const UNAVAILABLE: u32 = 14;
+    pub(super) const UNAUTHENTICATED: u32 = 16;
+}
+
+/// Classifies an error of etcd. Only errors returned before a write is proposed to Raft, or instead of applying it,
+/// count as not executed.
+fn disposition(status: &RpcStatus) -> Disposition {
+    let own = status.message.strip_prefix("etcdserver: ");
+    match (status.code, own) {
+        // Refused by an interceptor, before the operation is processed.
+        (code::UNAVAILABLE, Some("no leader")) => Disposition::Elsewhere,
+        // The same; etcd 3.6 changed the code.
+        (
+            code::UNAVAILABLE | code::FAILED_PRECONDITION,
+            Some("not capable" | "rpc not supported for learner"),
+        ) => Disposition::Elsewhere,
+        // The node's Raft instance dropped the proposal: there is no leader, or a leadership transfer is in progress.
+        (code::UNKNOWN, None) if status.message == "raft proposal dropped" => Disposition::Elsewhere,
+        // Too many committed entries are not applied yet. This is checked before the proposal.
+        (code::RESOURCE_EXHAUSTED, Some("too many requests")) => Disposition::Again,
+        // The request is validated before the proposal.
+        (
+            code::INVALID_ARGUMENT,
+            Some(
+                "key is not provided"
+                | "value is provided"
+                | "lease is provided"
+                | "too many operations in txn request"
+                | "duplicate key given in txn request"
+                | "request is too large"
+                | "user name is empty",
+            ),
+        ) => Disposition::Rejected,
+        // Authentication is checked before the proposal, permissions instead of applying it.
+        (code::UNAUTHENTICATED, Some("invalid auth token")) => Disposition::Rejected,
+        (code::PERMISSION_DENIED, Some("permission denied")) => Disposition::Rejected,
+        // The proposal was not applied in time, but may still be.
+        (code::UNAVAILABLE, Some(text)) if text.starts_with("request timed out") => {
+            Disposition::Ambiguous(OutcomeKind::TimeoutServer)
+        }
+        (code::DEADLINE_EXCEEDED, _) => Disposition::Ambiguous(OutcomeKind::TimeoutServer),
+        (code::CANCELLED, _) => Disposition::Ambiguous(OutcomeKind::Cancelled),
+        // Any other error of etcd itself. One of them is "mvcc: database space exceeded": the first write beyond the
+        // quota is executed although it gets this error (`quotaApplierV3`); only later ones are not.
+        (_, Some(_)) => Disposition::Ambiguous(OutcomeKind::Unsure),
+        _ => Disposition::Ambiguous(OutcomeKind::Unlabelled),
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,169 @@
+//! etcd 3.4 or later, as installed on this machine.
+//!
+//! The initial member addresses are part of the log, and the cluster id is derived from them. So all members must be started with
+//! the same addresses.
+//!
+//! An index is a *revision* here, as in etcd's responses to clients. It counts changes of the data, and the data at a revision is
+//! the same on all members. Entries that are committed but not applied have no revision yet. Term, vote and role come from
+//! `/debug/vars`, which is a consistent snapshot of the Raft state. `Maintenance/Status` is not: it could combine the role of one
+//! term with the number of the next, and so report a leader that never existed.
+
+pub mod client;
+mod compactions;
+mod guarantees;
+mod launch;
+mod messages;
+mod observe;
+mod quota;
+
+use std::process::Command;
+use std::sync::Arc;
+use std::time::Instant;
+
+use hosts::security::client::Security;
+use serde::Deserialize;
+
+use crate::store::http::Http;
+use crate::store::{
+    Answer, Attempt, Introduction, NamedStore, NodeOptions, Observer, Promise, Protocol, QuotaGauge,
+    SAMPLE_TIMEOUT, Settings, Setup, StoreInfo, StoreKind, observe_each, settings,
+};
+use crate::target::{Installed, Launch, LocalError, Package, Plan, Target};
+use crate::wire::{Connection, Options};
+use compactions::Compactions;
+use observe::{MemberNames, MemberObserver, RaftStatus};
+
+const NO_FSYNC: &str = "unsafe-no-fsync";
+
+/// Starts and observes the nodes.
+#[derive(Debug)]
+pub struct Etcd {
+    installed: Installed,
+    extra_arguments: Vec<String>,
+}
+
+impl NamedStore for Etcd {
+    const INFO: StoreInfo = StoreInfo {
+        name: "etcd",
+        program: Some(("etcd", Package::Debian("etcd-server"))),
+        usual_ports: &[2379, 2380],
+        takes_tls: true,
+        has_quota: true,
+        ..StoreInfo::DEFAULT
+    };
+
+    fn promise(setup: &Setup<'_>) -> Promise {
+        guarantees::promise(setup)
+    }
+
+    fn new(installed: Installed, options: NodeOptions) -> Result<Etcd, String> {
+        Ok(Etcd {
+            installed,
+            extra_arguments: options.with_flags(&["proxy", "initial-cluster-token"]),
+        })
+    }
+}
+
+impl StoreKind for Etcd {
+    fn target(&self) -> Arc<dyn Target> {
+        Arc::new(client::Etcd)
+    }
+
+    fn shares_addresses(&self) -> bool {
+        true
+    }
+
+    fn command(&self, plan: &Plan, node: usize) -> Result<Command, LocalError> {
+        let command = client::Etcd.command_with(plan, node, &self.extra_arguments);
+        self.installed.command(&command)
+    }
+
+    fn protocol(&self, _port: usize) -> Option<Protocol> {
+        Some(Protocol::Http("/version"))
+    }
+
+    fn serves_anywhere(&self) -> bool {
+        true
+    }
+
+    /// With TLS, this also shows whether members accept the certificate of the clients.
+    fn introduction<'a>(
+        &'a self,
+        address: &'a str,
+        security: &'a Security,
+    ) -> Attempt<'a, Option<Introduction>> {
+        Box::pin(async move {
+            let asked = async {
+                let mut http = Http::secured(address, security.without_token()).await?;
+                RaftStatus::read(&mut http).await
+            };
+            match asked.await {
+                Ok(raft) => Ok(Some(raft.introduction())),
+                Err(error) if security.uses_tls() => Err(format!(
+                    "cannot be used with the certificates of `tls` in the file given with --on: {error}"
+                )),
+                // The run will show what is wrong with it.
+                Err(_) => Ok(None),
+            }
+        })
+    }
+
+    /// A member only tells its command line.
+    fn settings_in_force<'a>(&'a self, address: &'a str, security: &'a Security) -> Answer<'a, Settings> {
+        #[derive(Deserialize)]
+        struct Started {
+            cmdline: Vec<String>,
+        }
+        Box::pin(async move {
+            let mut http = Http::secured(address, security.without_token()).await.ok()?;
+            let started: Started = serde_json::from_slice(&http.get("/debug/vars", 0).await.ok()?).ok()?;
+            let mut flags = settings::in_arguments(&started.cmdline);
+            flags.retain(|name, _| name == NO_FSYNC);
+            Some(flags)
+        })
+    }
+
+    fn quota_gauge(&self, address: &str, security: &Security) -> Option<Box<dyn QuotaGauge>> {
+        Some(Box::new(quota::MemberGauge::new(
+            address,
+            security.without_token(),
+        )))
+    }
+
+    fn observers(&self, nodes: &[(String, String)]) -> Vec<Box<dyn Observer>> {
+        self.secured_observers(nodes, &Security::default())
+    }
+
+    fn secured_observers(&self, nodes: &[(String, String)], security: &Security) -> Vec<Box<dyn Observer>> {
+        let (names, compactions) = (MemberNames::default(), Compactions::default());
+        let (start, security) = (Instant::now(), security.without_token());
+        let options = Options {
+            connect_timeout: SAMPLE_TIMEOUT,
+            keep_alive: SAMPLE_TIMEOUT,
+            waiting_max: 1,
+        };
+        observe_each(nodes, |name, address| MemberObserver {
+            name: name.to_owned(),
+            address: address.to_owned(),
+            names: Arc::clone(&names),
+            http: None,
+            grpc: Connection::secured(address, options.clone(), security.clone()),
+            security: security.clone(),
+            compactions: compactions.clone(),
+            last_hash: None,
+            start,
+            next_hash: start,
+        })
+    }
+
+    fn unsupported_checks(&self) -> &'static [(&'static str, &'static str)] {
+        &[
+            ("log_matching", "etcd does not expose its log"),
+            ("leader_completeness", "etcd does not expose its log"),
+            (
+                "applied_within_commit",
+                "etcd does not report revisions that are committed but not applied",
+            ),
+        ]
+    }
+}

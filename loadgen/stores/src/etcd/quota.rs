@@ -1,0 +1,146 @@
+//! The space quota of etcd, and its alarms.
+//!
+//! etcd keeps every revision until somebody compacts, and its file only shrinks if somebody defragments. A member whose database reaches
+//! `--quota-backend-bytes` raises the alarm NOSPACE, and the whole cluster refuses puts until somebody disarms that:
+//! <https://etcd.io/docs/v3.5/op-guide/maintenance/#space-quota>.
+
+use std::time::Duration;
+
+use prost::Message;
+use tokio::time::timeout;
+
+use super::messages::{ResponseHeader, STATUS};
+use crate::store::connect::failed;
+use crate::store::http::Http;
+use crate::store::{Attempt, QuotaGauge, QuotaUsage};
+use crate::wire::{Connection, Options, Security};
+
+/// Time for a member to respond.
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(2);
+/// Only etcd 3.6 and later have the quota in their status, but all have it in their metrics.
+const QUOTA_METRIC: &str = "etcd_server_quota_backend_bytes ";
+
+/// Asks one member.
+pub(super) struct MemberGauge {
+    address: String,
+    security: Security,
+    grpc: Connection,
+    /// Its quota, once it was asked for that.
+    quota: Option<Option<u64>>,
+}
+
+impl MemberGauge {
+    pub(super) fn new(address: &str, security: &Security) -> MemberGauge {
+        let options = Options {
+            connect_timeout: ANSWER_TIMEOUT,
+            keep_alive: ANSWER_TIMEOUT,
+            waiting_max: 1,
+        };
+        MemberGauge {
+            address: address.to_owned(),
+            security: security.clone(),
+            grpc: Connection::secured(address, options, security.clone()),
+            quota: None,
+        }
+    }
+
+    async fn read_quota(&self) -> Result<Option<u64>, String> {
+        let metrics = async {
+            let mut http = Http::secured(&self.address, &self.security).await?;
+            http.get("/metrics", 0).await
+        };
+        let metrics = timeout(ANSWER_TIMEOUT, metrics).await.map_err(failed)??;
+        Ok(quota(&String::from_utf8_lossy(&metrics)))
+    }
+}
+
+impl QuotaGauge for MemberGauge {
+    fn read(&mut self) -> Attempt<'_, QuotaUsage> {
+        Box::pin(async {
+            let answer = self.grpc.call(STATUS, Some(ANSWER_TIMEOUT), |_| {});
+            let answer = timeout(ANSWER_TIMEOUT, answer).await.map_err(failed)?;
+            let status = Status::decode(answer.map_err(failed)?.body()).map_err(failed)?;
+            if self.quota.is_none() {
+                self.quota = Some(self.read_quota().await?);
+            }
+            Ok(status.usage(self.quota.flatten()))
+        })
+    }
+}
+
+/// The quota in the metrics of a member. A negative one is none.
+fn quota(metrics: &str) -> Option<u64> {
+    let value = metrics.lines().find_map(|line| line.strip_prefix(QUOTA_METRIC))?;
+    let bytes: f64 = value.trim().parse().ok()?;
+    (bytes > 0.0).then_some(bytes as u64)
+}
+
+/// The relevant part of `StatusResponse`.
+#[derive(Clone, PartialEq, Message)]
+struct Status {
+    #[prost(message, optional, tag = "1")]
+    header: Option<ResponseHeader>,
+    #[prost(uint64, tag = "3")]
+    db_size: u64,
+    /// The alarms of all members, and "etcdserver: no leader".
+    #[prost(string, repeated, tag = "8")]
+    errors: Vec<String>,
+}
+
+impl Status {
+    fn usage(self, quota: Option<u64>) -> QuotaUsage {
+        let alarms = self.errors.iter().filter(|error| error.contains("alarm:"));
+        let alarms: Vec<String> = alarms.map(|alarm| alarm.trim().to_owned()).collect();
+        let revision = self.header.map_or(0, |header| header.revision);
+        let make_room = format!(
+            "`etcdctl compact {revision}`, which discards the earlier revisions of all keys, then `etcdctl defrag --cluster`"
+        );
+        let remedy = if alarms.is_empty() {
+            format!("to make room, run {make_room}")
+        } else if alarms.iter().all(|alarm| alarm.contains("NOSPACE")) {
+            format!("to let it take writes again, run {make_room} and `etcdctl alarm disarm`")
+        } else {
+            "repair the member that `etcdctl alarm list` names, and run `etcdctl alarm disarm`".to_owned()
+        };
+        QuotaUsage {
+            size: self.db_size,
+            quota,
+            alarms,
+            remedy,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn usage(errors: &[&str]) -> QuotaUsage {
+        let status = Status {
+            header: Some(ResponseHeader { revision: 77 }),
+            db_size: 4096,
+            errors: errors.iter().map(ToString::to_string).collect(),
+        };
+        status.usage(None)
+    }
+
+    #[test]
+    fn the_quota_is_read_from_the_metrics() {
+        let metrics = |value| format!("# TYPE {QUOTA_METRIC}gauge\n{QUOTA_METRIC}{value}\nother 1\n");
+        assert_eq!(quota(&metrics("2.147483648e+09")), Some(2 << 30));
+        assert_eq!(quota(&metrics("-1")), None);
+        assert_eq!(quota("other 1\n"), None);
+    }
+
+    #[test]
+    fn each_alarm_has_its_remedy() {
+        let healthy = usage(&["etcdserver: no leader"]);
+        assert!(healthy.alarms.is_empty() && !healthy.remedy.contains("disarm"));
+        let full = usage(&["memberID:7 alarm:NOSPACE "]);
+        assert_eq!(full.alarms, ["memberID:7 alarm:NOSPACE"]);
+        for command in ["compact 77", "defrag --cluster", "alarm disarm"] {
+            assert!(full.remedy.contains(&format!("`etcdctl {command}`")), "{full:?}");
+        }
+        assert!(!usage(&["memberID:7 alarm:CORRUPT "]).remedy.contains("compact"));
+    }
+}

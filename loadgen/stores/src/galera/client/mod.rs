@@ -1,0 +1,200 @@
+//! `galera://`: MariaDB Galera Cluster, over the protocol of MariaDB (`session.rs`).
+//!
+//! * Any node takes writes, and there is no leader. A write that another node has overtaken is refused, and tried again.
+//! * An acknowledged write is on all nodes, but another node may not have applied it yet. So linearizable reads wait
+//!   (`wsrep_sync_wait=1`), and serializable ones do not. With `?wsrep_sync_wait=0`, the default of the servers, no read
+//!   waits, except the one that tells why a write has changed nothing.
+//! * A compare-and-swap is one `UPDATE` with a condition. With `?cas=transaction`, it is a transaction in which the client reads,
+//!   compares and writes (`transaction.rs`), as applications do. Whether that loses updates depends on the isolation of the server.
+//! * There is no index and no term: they are 0 and absent.
+//!
+//! `?user=…&database=…` say who logs in and where: by default `root` without a password, and `test`, which is created if it
+//! is missing.
+
+mod packet;
+mod session;
+mod statement;
+mod transaction;
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use reports::record::OutcomeKind;
+
+use crate::call::Call;
+use crate::outcome::Disposition;
+use crate::target::sql::{self, Login, Report};
+use crate::target::{Malformed, NodeStatus, Reply, Target};
+use crate::wire::{Codec, RpcStatus};
+use session::{Session, SessionOptions};
+
+/// The setting for how long statements wait.
+const SYNC_WAIT: &str = "wsrep_sync_wait";
+/// Reads wait.
+const SYNC_WAIT_DEFAULT: u8 = 1;
+/// Everything waits.
+const SYNC_WAIT_MAX: u8 = 15;
+/// The setting for how a compare-and-swap is executed.
+const CAS: &str = "cas";
+
+/// The target `galera://`.
+#[derive(Debug, Clone)]
+pub struct Galera {
+    settings: BTreeMap<String, String>,
+    options: SessionOptions,
+}
+
+impl Galera {
+    /// Galera with the user and the database of a new MariaDB server.
+    pub const DEFAULT: Galera = Galera {
+        settings: BTreeMap::new(),
+        options: SessionOptions {
+            sync_wait: SYNC_WAIT_DEFAULT,
+            swaps_in_transactions: false,
+        },
+    };
+}
+
+impl Target for Galera {
+    fn scheme(&self) -> &'static str {
+        "galera"
+    }
+
+    fn with_settings(&self, settings: &BTreeMap<String, String>) -> Result<Arc<dyn Target>, String> {
+        sql::check_names(settings, self.client_settings())?;
+        let sync_wait = match settings.get(SYNC_WAIT) {
+            Some(given) => given.parse().ok().filter(|number| *number <= SYNC_WAIT_MAX),
+            None => Some(SYNC_WAIT_DEFAULT),
+        };
+        let sync_wait = sync_wait.ok_or_else(|| {
+            format!("`{SYNC_WAIT}`: expected a number from 0 to {SYNC_WAIT_MAX}; 1 is for reads")
+        })?;
+        let swaps_in_transactions = match settings.get(CAS).map(String::as_str) {
+            None | Some("statement") => false,
+            Some("transaction") => true,
+            Some(other) => return Err(format!("`{CAS}={other}`: expected statement or transaction")),
+        };
+        Ok(Arc::new(Galera {
+            settings: settings.clone(),
+            options: SessionOptions {
+                sync_wait,
+                swaps_in_transactions,
+            },
+        }))
+    }
+
+    fn client_settings(&self) -> &'static [&'static str] {
+        &[sql::USER, sql::DATABASE, SYNC_WAIT, CAS]
+    }
+
+    fn codec(&self, credential: Option<&str>) -> Option<Box<dyn Codec>> {
+        let default = Login {
+            user: "root".to_owned(),
+            password: String::new(),
+            database: "test".to_owned(),
+        };
+        let login = Login::new(credential, &self.settings, default);
+        Some(Box::new(Session::new(login, self.options)))
+    }
+
+    fn asks_for_tls(&self) -> bool {
+        true
+    }
+
+    /// A password, or `user:password`.
+    fn credential(&self, token: &str) -> (&'static str, String) {
+        ("login", token.to_owned())
+    }
+
+    fn answer<'a>(&self, call: &Call, body: &'a [u8]) -> Result<Reply<'a>, Malformed> {
+        sql::answer(call, body)
+    }
+
+    /// An error during the commit (1180) is not certain: the other nodes may have the write.
+    fn disposition(&self, status: &RpcStatus) -> Disposition {
+        let (_, code) = Report::parse(&status.message);
+        match code {
+            // Deadlock, which also means that a write of another node came first, and a row that has changed since it was read.
+            "1213" | "1020" => Disposition::Again,
+            // Outside its cluster, waited in vain for a lock or for earlier writes, or read-only.
+            "1047" | "1205" | "1290" => Disposition::Elsewhere,
+            code if sql::MISSING.contains(&code) => Disposition::Elsewhere,
+            // Access denied to a database or a table, and a key or a message that is too long.
+            "1044" | "1142" | "1143" | "1406" | "1153" => Disposition::Rejected,
+            _ => Disposition::Ambiguous(OutcomeKind::Unlabelled),
+        }
+    }
+
+    fn probed(&self, body: &[u8]) -> Result<NodeStatus, Malformed> {
+        let text = sql::status(body)?;
+        let mut lines = text.lines();
+        let mut line = || lines.next().unwrap_or_default();
+        let (address, version, name) = (line(), line(), line());
+        let version = version.split('-').next().unwrap_or_default();
+        Ok(NodeStatus {
+            node: if name.is_empty() { address } else { name }.to_owned(),
+            leader: String::new(),
+            software: format!("MariaDB {version}"),
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used)]
+
+    use super::*;
+    use crate::target::sql::Returned;
+
+    #[test]
+    fn only_errors_before_the_commit_are_certain() {
+        let of = |message: &str| Galera::DEFAULT.disposition(&RpcStatus::of_store(message));
+        assert_eq!(of("ERROR 1213: Deadlock found"), Disposition::Again);
+        assert_eq!(
+            of("ERROR 1047: WSREP has not yet prepared"),
+            Disposition::Elsewhere
+        );
+        let unlabelled = Disposition::Ambiguous(OutcomeKind::Unlabelled);
+        for open in [
+            "ERROR 1180: Got error 5 during COMMIT",
+            "ERROR 1053: shutdown",
+            "",
+        ] {
+            assert_eq!(of(open), unlabelled, "{open}");
+        }
+    }
+
+    #[test]
+    fn a_node_is_named_as_in_its_cluster() {
+        let probed = |text: &str| {
+            let body = Returned::Value(Some(text.into())).into_body();
+            Galera::DEFAULT.probed(&body).unwrap()
+        };
+        let named = probed("host:3306\n10.11.19-MariaDB-0+deb12u1\nn1");
+        assert_eq!((&*named.node, &*named.leader), ("n1", ""));
+        assert_eq!(named.software, "MariaDB 10.11.19");
+        assert_eq!(probed("host:3306\n10.11.19\n").node, "host:3306");
+    }
+
+    #[test]
+    fn settings_are_checked() {
+        let with = |name: &str, value: &str| {
+            let settings = BTreeMap::from([(name.to_owned(), value.to_owned())]);
+            Galera::DEFAULT.with_settings(&settings)
+        };
+        assert!(with("user", "me").is_ok() && with(SYNC_WAIT, "0").is_ok());
+        assert!(with(CAS, "transaction").is_ok());
+        assert!(with(CAS, "yes").unwrap_err().contains("statement or transaction"));
+        for wrong in ["16", "on", "-1"] {
+            assert!(
+                with(SYNC_WAIT, wrong).unwrap_err().contains("from 0 to 15"),
+                "{wrong}"
+            );
+        }
+        assert!(
+            with("wsrep_on", "1")
+                .unwrap_err()
+                .contains("no setting `wsrep_on`")
+        );
+    }
+}

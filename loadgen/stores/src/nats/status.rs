@@ -1,0 +1,95 @@
+//! What a NATS server reports about JetStream on its monitoring page.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use serde::Deserialize;
+use tokio::time::timeout;
+
+use crate::store::http::Http;
+use crate::target::Plan;
+
+/// The needed part of the page.
+#[derive(Debug, Deserialize)]
+pub(super) struct Status {
+    /// The servers as a whole; absent for a single one.
+    meta_cluster: Option<Group>,
+    #[serde(default)]
+    account_details: Vec<Account>,
+    #[serde(default)]
+    pub(super) config: Config,
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(default)]
+pub(super) struct Config {
+    /// In nanoseconds.
+    pub(super) sync_interval: Option<u64>,
+    pub(super) sync_always: bool,
+}
+
+#[derive(Debug, Deserialize)]
+struct Account {
+    #[serde(default)]
+    stream_detail: Vec<Stream>,
+}
+
+/// A stream. The bucket is the only one.
+#[derive(Debug, Deserialize)]
+pub(super) struct Stream {
+    pub(super) cluster: Option<Group>,
+    pub(super) state: StreamState,
+}
+
+/// Servers with a leader.
+#[derive(Debug, Deserialize)]
+pub(super) struct Group {
+    /// Empty during an election.
+    #[serde(default)]
+    pub(super) leader: String,
+}
+
+#[derive(Debug, Deserialize)]
+pub(super) struct StreamState {
+    pub(super) messages: u64,
+    pub(super) bytes: u64,
+    pub(super) first_seq: u64,
+    pub(super) last_seq: u64,
+}
+
+impl Status {
+    /// Asks the server. After an error, the connection must be dropped.
+    pub(super) async fn ask(http: &mut Http) -> Option<Status> {
+        let page = http.get("/jsz?streams=true", 0).await.ok()?;
+        serde_json::from_slice(&page).ok()
+    }
+
+    /// The stream of the bucket, if this server has a replica.
+    pub(super) fn bucket(&self) -> Option<&Stream> {
+        let mut streams = self
+            .account_details
+            .iter()
+            .flat_map(|account| &account.stream_detail);
+        streams.next()
+    }
+}
+
+/// The address of the page: the same port as for clients, on another address of this machine. So it needs no port of its own.
+pub(super) fn page_address(client_address: &str) -> String {
+    client_address.replace("127.0.0.1", "127.0.0.2")
+}
+
+/// Whether all servers name the same leader of the cluster, and the same one of the bucket.
+pub(super) async fn is_settled(plan: &Plan, limit: Duration) -> Option<()> {
+    let (mut of_cluster, mut of_bucket) = (BTreeSet::new(), BTreeSet::new());
+    for node_spec in &plan.seats {
+        let address = page_address(&node_spec.address());
+        let asked = async { Status::ask(&mut Http::open(&address).await.ok()?).await };
+        let status = timeout(limit, asked).await.ok()??;
+        let bucket = status.bucket().and_then(|bucket| bucket.cluster.as_ref());
+        of_bucket.extend(bucket.map(|group| group.leader.clone()));
+        of_cluster.extend(status.meta_cluster.map(|group| group.leader));
+    }
+    let agree = |leaders: &BTreeSet<String>| leaders.len() <= 1 && !leaders.contains("");
+    (agree(&of_cluster) && agree(&of_bucket)).then_some(())
+}

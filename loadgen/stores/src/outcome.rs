@@ -1,0 +1,310 @@
+//! Outcomes of operations, and the classification of errors.
+//!
+//! An operation counts as *not executed* only if the store said so or if none of its bytes were sent. Otherwise a write
+//! is unknown. A read has no effect, so a read without an answer has failed. Retries are the business of
+//! the client.
+
+use std::fmt;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use reports::record::OutcomeKind;
+
+/// A successful answer of the store.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Answer {
+    /// The write was applied.
+    Written {
+        /// Raft index of the write.
+        index: u64,
+    },
+    /// The value of a key.
+    Read {
+        /// `None` if the key is absent.
+        value: Option<String>,
+        /// Raft index of the key's last mutation.
+        index: u64,
+    },
+    /// The key is absent now.
+    Deleted {
+        /// Raft index of the deletion.
+        index: u64,
+        /// Whether the key held a value before.
+        existed: bool,
+    },
+    /// The compare-and-swap found the expected value and replaced it.
+    Swapped {
+        /// Raft index of the write.
+        index: u64,
+    },
+    /// The compare-and-swap found another value and changed nothing.
+    Mismatch {
+        /// The value found; `None` if the key was absent.
+        current: Option<String>,
+        /// Raft index of the key's last mutation.
+        index: u64,
+    },
+    /// A range was read.
+    Scanned {
+        /// Number of keys found.
+        entries: u64,
+        /// Raft index of the state that was read.
+        index: u64,
+    },
+}
+
+impl Answer {
+    /// The Raft index in the answer.
+    #[inline]
+    pub fn index(&self) -> u64 {
+        match self {
+            Answer::Written { index }
+            | Answer::Read { index, .. }
+            | Answer::Deleted { index, .. }
+            | Answer::Swapped { index }
+            | Answer::Mismatch { index, .. }
+            | Answer::Scanned { index, .. } => *index,
+        }
+    }
+
+    /// The outcome of an operation with this answer, provided that the value read is intact.
+    #[inline]
+    pub fn kind(&self) -> OutcomeKind {
+        match self {
+            Answer::Read { value: None, .. } | Answer::Deleted { existed: false, .. } => {
+                OutcomeKind::NotFound
+            }
+            Answer::Mismatch { .. } => OutcomeKind::CasConflict,
+            _ => OutcomeKind::Ok,
+        }
+    }
+
+    /// Whether the answer acknowledges a write.
+    #[inline]
+    pub fn is_acknowledged_write(&self) -> bool {
+        matches!(
+            self,
+            Answer::Written { .. } | Answer::Deleted { .. } | Answer::Swapped { .. }
+        )
+    }
+}
+
+/// Whether an operation was executed.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Outcome {
+    /// It was executed.
+    Ok(Answer),
+    /// It was not executed and never will be.
+    Failed(Failure),
+    /// It may have been executed, or may be later.
+    Unknown(Failure),
+}
+
+/// The outcome of an operation and the attempts that led to it.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct OperationResult {
+    /// Whether it was executed.
+    pub outcome: Outcome,
+    /// Node that answered.
+    pub node: Option<Arc<str>>,
+    /// Term in which it answered.
+    pub term: Option<u64>,
+    /// Attempts made because a node redirected the client.
+    pub redirects: u32,
+    /// Attempts after the first that were not redirects.
+    pub retries: u32,
+    /// Latency of the attempt that was answered.
+    pub answered_after: Option<Duration>,
+    /// Outcome and latency of each earlier attempt.
+    pub refused: Vec<(OutcomeKind, Duration)>,
+    /// When it ended.
+    pub at: Instant,
+}
+
+impl OperationResult {
+    /// A result without any attempt, ended at `at`.
+    #[doc(hidden)]
+    #[inline]
+    pub fn without_answer(outcome: Outcome, at: Instant) -> OperationResult {
+        OperationResult {
+            outcome,
+            node: None,
+            term: None,
+            redirects: 0,
+            retries: 0,
+            answered_after: None,
+            refused: Vec::new(),
+            at,
+        }
+    }
+
+    /// The answer, if there is one.
+    #[inline]
+    pub fn answer(&self) -> Option<&Answer> {
+        match &self.outcome {
+            Outcome::Ok(answer) => Some(answer),
+            Outcome::Failed(_) | Outcome::Unknown(_) => None,
+        }
+    }
+
+    /// Whether the store answered.
+    #[inline]
+    pub fn is_ok(&self) -> bool {
+        self.answer().is_some()
+    }
+}
+
+/// Why an operation has no answer.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Failure {
+    /// The kind of failure; never a kind that belongs to an answer.
+    pub kind: OutcomeKind,
+    /// The endpoint that caused it; empty if there is none.
+    pub place: String,
+    /// Details for the reader.
+    pub detail: String,
+}
+
+/// A short description of an outcome kind.
+pub fn words(kind: OutcomeKind) -> &'static str {
+    match kind {
+        OutcomeKind::Ok => "ok",
+        OutcomeKind::NotFound => "not found",
+        OutcomeKind::CasConflict => "compare-and-swap conflict",
+        OutcomeKind::Integrity => "corrupt value",
+        OutcomeKind::TimeoutClient => "no answer before the deadline",
+        OutcomeKind::TimeoutServer => "server-side timeout",
+        OutcomeKind::Unavailable => "no node available before the deadline",
+        OutcomeKind::NotLeader => "no leader reached before the deadline",
+        OutcomeKind::Overloaded => "store overloaded until the deadline",
+        OutcomeKind::Transport => "connection lost while waiting",
+        OutcomeKind::Refused => "no connection before the deadline",
+        OutcomeKind::Rejected => "rejected",
+        OutcomeKind::Unsure => "store reports outcome unknown",
+        OutcomeKind::Unlabelled => "error without outcome",
+        OutcomeKind::Cancelled => "cancelled by the server",
+        OutcomeKind::Shed => "never sent",
+        OutcomeKind::Unfinished => "run ended first",
+    }
+}
+
+/// Longest error detail that becomes part of a label.
+const LABEL_CHARS_MAX: usize = 160;
+
+impl Failure {
+    #[doc(hidden)]
+    pub fn new(kind: OutcomeKind, detail: impl Into<String>) -> Failure {
+        Failure {
+            kind,
+            place: String::new(),
+            detail: detail.into(),
+        }
+    }
+
+    /// The same failure, attributed to an endpoint.
+    #[doc(hidden)]
+    pub fn at(self, place: &str) -> Failure {
+        Failure {
+            place: place.to_owned(),
+            ..self
+        }
+    }
+
+    /// The label under which the error is counted: its kind, with the detail for kinds where it does not vary by
+    /// operation. Endpoints are counted separately.
+    pub fn label(&self) -> String {
+        match self.kind {
+            OutcomeKind::NotLeader
+            | OutcomeKind::Rejected
+            | OutcomeKind::Unsure
+            | OutcomeKind::Unlabelled
+            | OutcomeKind::Transport => {
+                let detail: String = self.detail.chars().take(LABEL_CHARS_MAX).collect();
+                format!("{}: {detail}", words(self.kind))
+            }
+            _ => words(self.kind).to_owned(),
+        }
+    }
+}
+
+impl fmt::Display for Failure {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(words(self.kind))?;
+        if !self.place.is_empty() {
+            write!(f, ", at {}", self.place)?;
+        }
+        if !self.detail.is_empty() {
+            write!(f, ": {}", self.detail)?;
+        }
+        Ok(())
+    }
+}
+
+/// How the client reacts to an error.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Disposition {
+    /// Not executed; the error names the leader: ask it at once.
+    Redirect,
+    /// Not executed; try another node after a pause.
+    Elsewhere,
+    /// Not executed because the node is overloaded; try the same node after a pause.
+    Again,
+    /// Not executed, because nothing was sent.
+    NotSent,
+    /// Rejected for good: do not retry.
+    Rejected,
+    /// It may have been executed: do not retry.
+    Ambiguous(OutcomeKind),
+}
+
+impl Disposition {
+    /// The outcome kind of an attempt with this error, and of its operation if no later attempt succeeds.
+    #[inline]
+    pub fn kind(self) -> OutcomeKind {
+        match self {
+            Disposition::Redirect => OutcomeKind::NotLeader,
+            Disposition::Elsewhere => OutcomeKind::Unavailable,
+            Disposition::Again => OutcomeKind::Overloaded,
+            Disposition::NotSent => OutcomeKind::Refused,
+            Disposition::Rejected => OutcomeKind::Rejected,
+            Disposition::Ambiguous(kind) => kind,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn labels_leave_out_details_that_vary() {
+        let one = Failure::new(OutcomeKind::TimeoutClient, "127.0.0.1:1");
+        let two = Failure::new(OutcomeKind::TimeoutClient, "127.0.0.1:2");
+        assert_eq!(one.label(), two.label());
+        let hint = "n2 leads at localhost:2";
+        assert_eq!(
+            Failure::new(OutcomeKind::NotLeader, hint)
+                .at("localhost:1")
+                .label(),
+            format!("no leader reached before the deadline: {hint}")
+        );
+        let verbose = Failure::new(OutcomeKind::Unsure, "x".repeat(1000));
+        assert!(verbose.label().len() < 200);
+    }
+
+    #[test]
+    fn each_answer_has_its_outcome_kind() {
+        let absent = Answer::Read {
+            value: None,
+            index: 1,
+        };
+        assert_eq!(absent.kind(), OutcomeKind::NotFound);
+        let mismatch = Answer::Mismatch {
+            current: None,
+            index: 1,
+        };
+        assert_eq!(mismatch.kind(), OutcomeKind::CasConflict);
+        assert_eq!(Answer::Written { index: 1 }.kind(), OutcomeKind::Ok);
+        assert!(Answer::Written { index: 1 }.is_acknowledged_write() && !mismatch.is_acknowledged_write());
+    }
+}

@@ -1,0 +1,181 @@
+//! `postgres://`: PostgreSQL, over its own protocol (`session.rs`).
+//!
+//! * Only the primary takes writes; a standby refuses them, and the client tries the next node. Reads go to the primary as
+//!   well, unless they are serializable.
+//! * A write that is acknowledged with a warning has an unknown outcome: if the wait for a synchronous standby is
+//!   cancelled, the server reports success, and warns that the transaction might not have been replicated.
+//! * A deletion that finds nothing takes a second statement, which commits a message to the log: a primary that was replaced
+//!   cannot do that. So it takes longer than other deletions.
+//! * There is no index and no term: they are 0 and absent. The timeline, which changes when a standby is promoted, names
+//!   the leader.
+//!
+//! `?user=…&database=…` say who logs in and where; both are `postgres` by default.
+
+mod message;
+mod scram;
+mod session;
+mod statement;
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use reports::record::OutcomeKind;
+
+use crate::call::Call;
+use crate::outcome::Disposition;
+use crate::target::sql::{self, Login, Report};
+use crate::target::{Malformed, NodeStatus, Reply, Target};
+use crate::wire::{Codec, RpcStatus};
+use session::Session;
+
+/// The target `postgres://`.
+#[derive(Debug, Clone)]
+pub struct Postgres {
+    settings: BTreeMap<String, String>,
+}
+
+impl Postgres {
+    /// PostgreSQL with the user and the database that its packages create.
+    pub const DEFAULT: Postgres = Postgres {
+        settings: BTreeMap::new(),
+    };
+}
+
+impl Target for Postgres {
+    fn scheme(&self) -> &'static str {
+        "postgres"
+    }
+
+    fn with_settings(&self, settings: &BTreeMap<String, String>) -> Result<Arc<dyn Target>, String> {
+        sql::check_names(settings, self.client_settings())?;
+        Ok(Arc::new(Postgres {
+            settings: settings.clone(),
+        }))
+    }
+
+    fn client_settings(&self) -> &'static [&'static str] {
+        &[sql::USER, sql::DATABASE]
+    }
+
+    fn codec(&self, credential: Option<&str>) -> Option<Box<dyn Codec>> {
+        let default = Login {
+            user: "postgres".to_owned(),
+            password: String::new(),
+            database: "postgres".to_owned(),
+        };
+        let login = Login::new(credential, &self.settings, default);
+        Some(Box::new(Session::new(login)))
+    }
+
+    fn asks_for_tls(&self) -> bool {
+        true
+    }
+
+    /// A password, or `user:password`.
+    fn credential(&self, token: &str) -> (&'static str, String) {
+        ("login", token.to_owned())
+    }
+
+    fn answer<'a>(&self, call: &Call, body: &'a [u8]) -> Result<Reply<'a>, Malformed> {
+        sql::answer(call, body)
+    }
+
+    /// An error rolls the transaction back. But only those are certain that PostgreSQL itself reports before it commits:
+    /// other stores that speak its protocol have further ones.
+    fn disposition(&self, status: &RpcStatus) -> Disposition {
+        match Report::parse(&status.message) {
+            ("WARNING", _) => Disposition::Ambiguous(OutcomeKind::Unsure),
+            // Read-only transaction.
+            ("ERROR", "25006") => Disposition::Redirect,
+            // A standby that does not have the table yet cannot create it.
+            ("ERROR", code) if sql::MISSING.contains(&code) => Disposition::Elsewhere,
+            // Serialization failure, deadlock, and lock not available.
+            ("ERROR", "40001" | "40P01" | "55P03") => Disposition::Again,
+            // Insufficient privilege, invalid byte sequence, and a key that is too long for an index.
+            ("ERROR", "42501" | "22021" | "54000") => Disposition::Rejected,
+            _ => Disposition::Ambiguous(OutcomeKind::Unlabelled),
+        }
+    }
+
+    fn only_leaders_write(&self) -> bool {
+        true
+    }
+
+    /// A standby is named by its address. The primary and the standbys that follow it share a timeline, which stands for
+    /// the leader.
+    fn probed(&self, body: &[u8]) -> Result<NodeStatus, Malformed> {
+        let text = sql::status(body)?;
+        let mut lines = text.lines();
+        let mut line = || lines.next().unwrap_or_default();
+        let (address, version, is_standby, timeline) = (line(), line(), line() == "t", line());
+        let leader = match timeline {
+            "" => String::new(),
+            timeline => format!("timeline-{timeline}"),
+        };
+        let version = version.split(' ').next().unwrap_or_default();
+        Ok(NodeStatus {
+            node: match is_standby {
+                true => address.to_owned(),
+                false => leader.clone(),
+            },
+            leader,
+            software: format!("PostgreSQL {version}"),
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used)]
+
+    use super::*;
+    use crate::target::sql::Returned;
+
+    #[test]
+    fn only_errors_before_the_commit_are_certain() {
+        let of = |message: &str| Postgres::DEFAULT.disposition(&RpcStatus::of_store(message));
+        assert_eq!(
+            of("ERROR 25006: cannot execute INSERT in a read-only transaction"),
+            Disposition::Redirect
+        );
+        assert_eq!(of("ERROR 40001: could not serialize access"), Disposition::Again);
+        let unsure = Disposition::Ambiguous(OutcomeKind::Unsure);
+        assert_eq!(of("WARNING 01000: canceling wait for replication"), unsure);
+        // A code says nothing if the severity is another one.
+        let unlabelled = Disposition::Ambiguous(OutcomeKind::Unlabelled);
+        for open in ["FATAL 25006: x", "ERROR 40003: completion unknown", "", "?"] {
+            assert_eq!(of(open), unlabelled, "{open}");
+        }
+    }
+
+    #[test]
+    fn a_primary_and_its_standbys_name_the_same_leader() {
+        let probed = |text: &str| {
+            let body = Returned::Value(Some(text.into())).into_body();
+            Postgres::DEFAULT.probed(&body).unwrap()
+        };
+        let primary = probed("10.0.0.1:5432\n15.14 (Debian 15.14-0+deb12u1)\nf\n1A");
+        assert_eq!((&*primary.node, &*primary.leader), ("timeline-1A", "timeline-1A"));
+        assert_eq!(primary.software, "PostgreSQL 15.14");
+        let standby = probed("10.0.0.2:5432\n15.14\nt\n1A");
+        assert_eq!(
+            (&*standby.node, &*standby.leader),
+            ("10.0.0.2:5432", "timeline-1A")
+        );
+        assert_eq!(probed("10.0.0.2:5432\n15.14\nt").leader, "");
+    }
+
+    #[test]
+    fn unknown_settings_are_refused() {
+        let with = |name: &str| {
+            let settings = BTreeMap::from([(name.to_owned(), "x".to_owned())]);
+            Postgres::DEFAULT.with_settings(&settings)
+        };
+        assert!(with("user").is_ok() && with("database").is_ok());
+        assert!(
+            with("fsync")
+                .unwrap_err()
+                .contains("the settings are user, database")
+        );
+    }
+}

@@ -1,0 +1,83 @@
+//! What the manuals of PostgreSQL and Patroni allow.
+
+use std::time::Duration;
+
+use super::configuration::SYNCHRONOUS_MODE;
+use crate::call::Reads;
+use crate::store::guarantees::{CRASHES, restored_leader};
+use crate::store::settings::{has, milliseconds, switch, switch_of};
+use crate::store::{Allows, Crashed, POWER_LOSS, Promise, Setup};
+
+const FSYNC: &str = "postgresql.fsync";
+const COMMIT: &str = "postgresql.synchronous_commit";
+const WRITER_DELAY: &str = "postgresql.wal_writer_delay";
+/// The settings of the server that decide what a crash may lose.
+pub(super) const DURABILITY: [&str; 3] = [FSYNC, COMMIT, WRITER_DELAY];
+
+const MODES: &str = "https://patroni.readthedocs.io/en/latest/replication_modes.html";
+const WRITE_AHEAD_LOG: &str = "https://www.postgresql.org/docs/current/runtime-config-wal.html";
+
+pub(super) fn promise(setup: &Setup<'_>) -> Promise {
+    let settings = setup.settings;
+    let loss = |faults, age| Allows::LossInCrash {
+        faults,
+        of: Crashed::Leader,
+        age,
+    };
+    // There are modes besides `true`.
+    let is_synchronous = settings
+        .get(SYNCHRONOUS_MODE)
+        .is_some_and(|mode| switch(mode) != Some(false));
+    let is_unflushed = switch_of(settings, COMMIT) == Some(false);
+    let waits_for_standby = is_synchronous && !is_unflushed && !has(settings, COMMIT, "local");
+    let mut promise = match waits_for_standby {
+        true => Promise::new(
+            "in synchronous mode, it only promotes a standby that has all committed transactions",
+            MODES,
+        ),
+        false if is_unflushed => Promise::new(
+            "a crash loses at most the commits of three times `wal_writer_delay`",
+            WRITE_AHEAD_LOG,
+        ),
+        false => Promise::new(
+            "a commit is flushed to the write-ahead log, and only a failover may lose it",
+            WRITE_AHEAD_LOG,
+        ),
+    };
+    if setup.nodes > 1 {
+        if !waits_for_standby {
+            let words = "unless commits wait for a standby, a failover may lose committed transactions";
+            promise.allow(Allows::LossInFailover, words, MODES);
+        }
+        promise.allow(
+            Allows::StaleReadsInFailover,
+            "without a watchdog, a former primary may still run while a standby is promoted",
+            "https://patroni.readthedocs.io/en/latest/watchdog.html",
+        );
+    }
+    if !waits_for_standby {
+        promise.allowances.push(restored_leader(MODES));
+    }
+    if is_unflushed {
+        let delay = settings.get(WRITER_DELAY).and_then(|delay| milliseconds(delay));
+        let age = Some(3 * delay.unwrap_or(Duration::from_millis(200)));
+        let words = "with `synchronous_commit: off`, a crash may lose the latest commits";
+        promise.allow(loss(CRASHES, age), words, WRITE_AHEAD_LOG);
+    }
+    if switch_of(settings, FSYNC) == Some(false) {
+        let words = "with `fsync: off`, a power failure may lose or corrupt data";
+        promise.allow(loss(POWER_LOSS, None), words, WRITE_AHEAD_LOG);
+    } else if setup.nodes > 1 && has(settings, COMMIT, "remote_write") {
+        let words = "with `synchronous_commit: remote_write`, a standby has a commit, but not on its disk";
+        promise.allow(loss(POWER_LOSS, None), words, WRITE_AHEAD_LOG);
+    }
+    if setup.reads == Reads::Serializable {
+        promise.allow(
+            Allows::StaleReads,
+            "the data on a standby is eventually consistent with the primary",
+            "https://www.postgresql.org/docs/current/hot-standby.html",
+        );
+        promise.strongest_read = Some(&[]);
+    }
+    promise
+}

@@ -1,0 +1,135 @@
+//! What Patroni reports about its server and the standbys that follow it.
+
+use std::time::Duration;
+
+use reports::record::{NodeSample, Role};
+use serde::Deserialize;
+use tokio::time::timeout;
+
+use super::PATRONI;
+use crate::store::http::Http;
+use crate::store::{Answer, Observer};
+use crate::target::Plan;
+
+/// Whether one server leads, and all others follow it; with `is_synchronous`, a commit must wait for one of them.
+pub(super) async fn is_settled(plan: &Plan, limit: Duration, is_synchronous: bool) -> Option<()> {
+    let mut leader = None;
+    for node_spec in &plan.seats {
+        let address = format!("127.0.0.1:{}", node_spec.ports[PATRONI]);
+        let status = timeout(limit, Status::of(&address)).await.ok()??;
+        if status.state != RUNNING || (status.leads() && leader.is_some()) {
+            return None;
+        }
+        if status.leads() {
+            leader = Some(status);
+        }
+    }
+    let followers = leader?.replication;
+    let streaming = followers.iter().filter(|follower| follower.state == "streaming");
+    let has_synchronous = followers
+        .iter()
+        .any(|follower| matches!(follower.sync_state.as_str(), "sync" | "quorum"));
+    let is_complete = streaming.count() == plan.seats.len() - 1;
+    // A single node has nobody to wait for.
+    (is_complete && (!is_synchronous || has_synchronous || followers.is_empty())).then_some(())
+}
+
+/// Samples role, timeline and position of one server.
+pub(super) struct PatroniObserver {
+    /// That of Patroni.
+    pub(super) address: String,
+}
+
+impl Observer for PatroniObserver {
+    fn sample(&mut self) -> Answer<'_, NodeSample> {
+        Box::pin(async { Some(Status::of(&self.address).await?.to_sample()) })
+    }
+}
+
+/// The state of a server that accepts connections.
+const RUNNING: &str = "running";
+
+/// The relevant part of `/patroni`. A server that does not run has neither timeline nor position.
+#[derive(Debug, Default, Deserialize)]
+#[serde(default)]
+struct Status {
+    state: String,
+    role: String,
+    timeline: Option<u64>,
+    xlog: Position,
+    /// The connections of standbys, also of those that copy the data first.
+    replication: Vec<Follower>,
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(default)]
+struct Position {
+    /// Of a leader.
+    location: Option<u64>,
+    /// Of a standby that has replayed something.
+    replayed_location: Option<u64>,
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(default)]
+struct Follower {
+    state: String,
+    sync_state: String,
+}
+
+impl Status {
+    /// Patroni closes the connection after each answer.
+    async fn of(address: &str) -> Option<Status> {
+        let page = Http::open(address).await.ok()?.get("/patroni", 0).await.ok()?;
+        serde_json::from_slice(&page).ok()
+    }
+
+    fn leads(&self) -> bool {
+        self.state == RUNNING && matches!(self.role.as_str(), "master" | "primary")
+    }
+
+    fn to_sample(&self) -> NodeSample {
+        let role = if self.leads() {
+            Role::Leader
+        } else {
+            Role::Follower
+        };
+        NodeSample {
+            term: self.timeline.unwrap_or_default(),
+            applied: self
+                .xlog
+                .location
+                .or(self.xlog.replayed_location)
+                .unwrap_or_default(),
+            // Servers at the same position of the same timeline have the same data.
+            digest: self.timeline.map(|timeline| format!("timeline-{timeline}")),
+            ..NodeSample::bare("", 0, role)
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used)]
+
+    use super::*;
+
+    fn sample(answer: &str) -> (Role, u64, u64, Option<String>) {
+        let status: Status = serde_json::from_str(answer).unwrap();
+        let sample = status.to_sample();
+        (sample.role, sample.term, sample.applied, sample.digest)
+    }
+
+    #[test]
+    fn role_timeline_and_position_are_read() {
+        let leader = r#"{"state":"running","role":"master","timeline":2,"xlog":{"location":67108864},
+            "replication":[{"application_name":"n1","state":"streaming","sync_state":"async"}]}"#;
+        let timeline = Some("timeline-2".to_owned());
+        assert_eq!(sample(leader), (Role::Leader, 2, 67_108_864, timeline.clone()));
+        let standby = r#"{"state":"running","role":"replica","timeline":2,
+            "xlog":{"received_location":9,"replayed_location":7,"replayed_timestamp":null,"paused":false}}"#;
+        assert_eq!(sample(standby), (Role::Follower, 2, 7, timeline));
+        let stopped = r#"{"state":"stopping","role":"master","cluster_unlocked":true}"#;
+        assert_eq!(sample(stopped), (Role::Follower, 0, 0, None));
+    }
+}

@@ -1,0 +1,101 @@
+//! The reference store of this suite.
+
+pub mod client;
+mod launch;
+pub(crate) mod observe;
+
+use std::ffi::OsStr;
+use std::process::Command;
+use std::sync::Arc;
+
+use hosts::security::client::Security;
+use proto::raft::state_service_client::StateServiceClient;
+
+use crate::store::probe::channel;
+use crate::store::{
+    Attempt, Feature, Introduction, NamedStore, NodeOptions, Observer, StoreInfo, StoreKind, observe_each,
+};
+use crate::target::{Installed, LocalError, Plan, Target};
+use observe::StateObserver;
+
+/// Starts and observes the nodes.
+#[derive(Debug)]
+pub struct Raft {
+    installed: Installed,
+    options: NodeOptions,
+}
+
+impl NamedStore for Raft {
+    const INFO: StoreInfo = StoreInfo {
+        name: "raft",
+        features: &[
+            // Needs the complete client protocol of the suite.
+            Feature::Watches,
+            Feature::Scans,
+            Feature::Sessions,
+            // Needs the requests in `proto/admin.proto`.
+            Feature::Membership,
+            Feature::Transfers,
+            Feature::Snapshots,
+            // Needs faults inside the node (`server::faults`).
+            Feature::Machines,
+            Feature::PowerLoss,
+            // Needs nodes that announce their new address.
+            Feature::Relocation,
+        ],
+        usual_ports: &[50051],
+        ..StoreInfo::DEFAULT
+    };
+
+    fn new(installed: Installed, options: NodeOptions) -> Result<Raft, String> {
+        Ok(Raft { installed, options })
+    }
+}
+
+impl StoreKind for Raft {
+    fn target(&self) -> Arc<dyn Target> {
+        Arc::new(client::Raft)
+    }
+
+    fn command(&self, plan: &Plan, node: usize) -> Result<Command, LocalError> {
+        let (program, first) = self
+            .options
+            .command
+            .split_first()
+            .expect("a command has a program");
+        let mut command = self.installed.run(OsStr::new(program).as_ref());
+        command.args(first);
+        command.args(client::Raft::node_arguments(plan, node));
+        let node_spec = &plan.seats[node];
+        if let Some(address) = node_spec.proxies.get(&node_spec.peer_port()) {
+            command.args(["--advertise", address]);
+        }
+        command.args(self.options.in_process_faults.then_some("--obey"));
+        command.args(self.options.with_flags(&[]));
+        Ok(command)
+    }
+
+    fn is_reference_store(&self) -> bool {
+        true
+    }
+
+    fn introduction<'a>(&'a self, address: &'a str, _: &'a Security) -> Attempt<'a, Option<Introduction>> {
+        Box::pin(async move {
+            let node = channel(address).connect_lazy();
+            let state = StateObserver(StateServiceClient::new(node)).dump(0).await;
+            let state = state.ok_or_else(|| "did not report its state; try again".to_owned())?;
+            let members = state.members.into_iter().map(|member| member.node_id);
+            Ok(Some(Introduction {
+                name: state.node_id,
+                members: members.collect(),
+                mentions_names: true,
+            }))
+        })
+    }
+
+    fn observers(&self, nodes: &[(String, String)]) -> Vec<Box<dyn Observer>> {
+        observe_each(nodes, |_, address| {
+            StateObserver(StateServiceClient::new(channel(address).connect_lazy()))
+        })
+    }
+}

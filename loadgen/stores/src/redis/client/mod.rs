@@ -1,0 +1,302 @@
+//! `redis://` and `valkey://`: Redis and Valkey, over RESP2 (`resp.rs`).
+//!
+//! * Only the primary takes writes; a replica refuses them, and the client tries the next node. Reads go to the primary as
+//!   well, unless they are serializable.
+//! * A compare-and-swap is a script, which runs without interruption.
+//! * There is no index and no term: they are 0 and absent.
+//! * With `?wait=N`, a write counts as acknowledged only if `WAIT` then says that N replicas have it. Otherwise its outcome
+//!   is unknown, because it is not taken back.
+//!
+//! Any other setting is one of the server's configuration file, for a cluster that is started here: `?appendonly=yes`.
+
+pub mod resp;
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use reports::record::OutcomeKind;
+
+use crate::call::Call;
+use crate::outcome::{Answer, Disposition};
+use crate::target::{Launch, Malformed, NodeStatus, Package, Reply, Target};
+use crate::wire::{Codec, RpcStatus};
+use resp::{Resp, Value};
+
+/// The setting that belongs to clients.
+const WAIT: &str = "wait";
+/// The settings that take any text.
+const TEXTS: [&str; 9] = [
+    "syslog-ident",
+    "dbfilename",
+    "appendfilename",
+    "appenddirname",
+    "logfile",
+    "pidfile",
+    "masteruser",
+    "masterauth",
+    "requirepass",
+];
+/// How much of a node's random identifier is shown.
+const NODE_CHARS: usize = 8;
+
+/// The targets `redis://` and `valkey://`.
+#[derive(Debug, Clone)]
+pub struct Redis {
+    kind: Kind,
+    /// The number of replicas that must have a write before it counts as acknowledged.
+    pub(super) wait: Option<u32>,
+    /// Settings of the servers.
+    pub(super) directives: BTreeMap<String, String>,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Kind {
+    Redis,
+    Valkey,
+}
+
+impl Redis {
+    /// Redis with its default settings.
+    pub const REDIS: Redis = Redis::new(Kind::Redis);
+    /// Valkey with its default settings.
+    pub const VALKEY: Redis = Redis::new(Kind::Valkey);
+
+    const fn new(kind: Kind) -> Redis {
+        Redis {
+            kind,
+            wait: None,
+            directives: BTreeMap::new(),
+        }
+    }
+}
+
+impl Target for Redis {
+    fn scheme(&self) -> &'static str {
+        match self.kind {
+            Kind::Redis => "redis",
+            Kind::Valkey => "valkey",
+        }
+    }
+
+    fn with_settings(&self, settings: &BTreeMap<String, String>) -> Result<Arc<dyn Target>, String> {
+        Ok(Arc::new(self.configured(settings)?))
+    }
+
+    fn client_settings(&self) -> &'static [&'static str] {
+        &[WAIT]
+    }
+
+    fn codec(&self, credential: Option<&str>) -> Option<Box<dyn Codec>> {
+        Some(Box::new(Resp::new(credential, self.wait)))
+    }
+
+    /// A password, or `user:password`.
+    fn credential(&self, token: &str) -> (&'static str, String) {
+        ("auth", token.to_owned())
+    }
+
+    fn answer<'a>(&self, call: &Call, body: &'a [u8]) -> Result<Reply<'a>, Malformed> {
+        let index = 0;
+        let text = |value: Option<&[u8]>| value.map(|value| String::from_utf8_lossy(value).into_owned());
+        let answer = match (call, Value::parse(body)?) {
+            (Call::Put { .. }, Value::Simple(b"OK")) => Answer::Written { index },
+            (Call::Get { .. }, Value::Bulk(value)) => Answer::Read {
+                value: text(value),
+                index,
+            },
+            (Call::Delete { .. }, Value::Integer(deleted)) => Answer::Deleted {
+                index,
+                existed: deleted > 0,
+            },
+            (Call::Cas { .. }, Value::Integer(_)) => Answer::Swapped { index },
+            (Call::Cas { .. }, Value::Array(found)) => match found.first() {
+                Some(Value::Bulk(value)) => Answer::Mismatch {
+                    current: text(*value),
+                    index,
+                },
+                _ => return Err(Malformed("the script returned something else".into())),
+            },
+            (_, other) => return Err(Malformed(format!("unexpected answer {other:?}"))),
+        };
+        Ok(Reply {
+            answer,
+            node: "",
+            term: None,
+        })
+    }
+
+    fn disposition(&self, status: &RpcStatus) -> Disposition {
+        let code = status.message.split(' ').next().unwrap_or_default();
+        match code {
+            "READONLY" => Disposition::Redirect,
+            "LOADING" | "MASTERDOWN" | "NOREPLICAS" | "MISCONF" | "CLUSTERDOWN" => Disposition::Elsewhere,
+            "OOM" | "TRYAGAIN" | "BUSY" => Disposition::Again,
+            "NOAUTH" | "WRONGPASS" | "NOPERM" | "WRONGTYPE" | "MOVED" => Disposition::Rejected,
+            resp::NOT_REPLICATED | "UNBLOCKED" => Disposition::Ambiguous(OutcomeKind::Unsure),
+            _ => Disposition::Ambiguous(OutcomeKind::Unlabelled),
+        }
+    }
+
+    fn only_leaders_write(&self) -> bool {
+        true
+    }
+
+    /// A primary and its replicas share an identifier of their common history, which stands for the leader here.
+    fn probed(&self, body: &[u8]) -> Result<NodeStatus, Malformed> {
+        let Value::Bulk(Some(text)) = Value::parse(body)? else {
+            return Err(Malformed("INFO returned no text".into()));
+        };
+        let text = String::from_utf8_lossy(text);
+        let field = |name: &str| {
+            let line = text
+                .lines()
+                .find_map(|line| line.strip_prefix(name)?.strip_prefix(':'));
+            line.unwrap_or_default().to_owned()
+        };
+        let short = |id: String| id.chars().take(NODE_CHARS).collect::<String>();
+        let history = short(field("master_replid"));
+        let is_primary = field("role") == "master";
+        let is_current = is_primary || field("master_link_status") == "up";
+        let valkey = field("valkey_version");
+        Ok(NodeStatus {
+            node: match is_primary {
+                true => history.clone(),
+                false => short(field("run_id")),
+            },
+            leader: if is_current { history } else { String::new() },
+            software: match valkey.is_empty() {
+                true => format!("Redis {}", field("redis_version")),
+                false => format!("Valkey {valkey}"),
+            },
+        })
+    }
+
+    fn launch(&self) -> Option<&dyn Launch> {
+        Some(self)
+    }
+}
+
+impl Redis {
+    /// The same store with these settings.
+    ///
+    /// # Errors
+    /// If a value is invalid.
+    pub fn configured(&self, settings: &BTreeMap<String, String>) -> Result<Redis, String> {
+        // YAML and other tools write `true` or `on` where the server wants `yes`.
+        let directive = |(name, value): (&String, &String)| {
+            let value = match value.to_lowercase().as_str() {
+                _ if TEXTS.contains(&name.as_str()) => value.as_str(),
+                "true" | "on" | "y" => "yes",
+                "false" | "off" | "n" => "no",
+                _ => value,
+            };
+            (name.clone(), value.to_owned())
+        };
+        let mut directives: BTreeMap<String, String> = settings.iter().map(directive).collect();
+        let wait = directives.remove(WAIT).map(|replicas| match replicas.parse() {
+            Ok(0) | Err(_) => Err(format!(
+                "`{WAIT}={replicas}`: expected a number of replicas from 1"
+            )),
+            Ok(replicas) => Ok(replicas),
+        });
+        Ok(Redis {
+            kind: self.kind,
+            wait: wait.transpose()?,
+            directives,
+        })
+    }
+
+    /// The program of the server, and what contains it.
+    pub fn program(&self) -> (&'static str, Package) {
+        match self.kind {
+            Kind::Redis => ("redis-server", Package::Debian("redis-server")),
+            Kind::Valkey => ("valkey-server", Package::Debian("valkey-server")),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used)]
+
+    use super::*;
+
+    fn answer(call: &Call, body: &str) -> Result<Answer, Malformed> {
+        Redis::REDIS
+            .answer(call, body.as_bytes())
+            .map(|reply| reply.answer)
+    }
+
+    #[test]
+    fn answers_are_decoded() {
+        let index = 0;
+        let get = Call::Get { key: "k".into() };
+        let cas = Call::Cas {
+            key: "k".into(),
+            expected: None,
+            value: "v".into(),
+        };
+        let read = |value: Option<&str>| Answer::Read {
+            value: value.map(str::to_owned),
+            index,
+        };
+        assert_eq!(answer(&get, "$2\r\nab\r\n"), Ok(read(Some("ab"))));
+        assert_eq!(answer(&get, "$-1\r\n"), Ok(read(None)));
+        assert!(answer(&get, "+OK\r\n").is_err());
+        assert_eq!(answer(&cas, ":1\r\n"), Ok(Answer::Swapped { index }));
+        let mismatch = |current: Option<&str>| Answer::Mismatch {
+            current: current.map(str::to_owned),
+            index,
+        };
+        assert_eq!(answer(&cas, "*1\r\n$1\r\nx\r\n"), Ok(mismatch(Some("x"))));
+        assert_eq!(answer(&cas, "*1\r\n$-1\r\n"), Ok(mismatch(None)));
+        let delete = Call::Delete { key: "k".into() };
+        let deleted = Answer::Deleted { index, existed: true };
+        assert_eq!(answer(&delete, ":1\r\n"), Ok(deleted));
+    }
+
+    #[test]
+    fn only_errors_before_the_execution_are_certain() {
+        let of = |message: &str| Redis::REDIS.disposition(&RpcStatus::of_store(message));
+        let replica = "READONLY You can't write against a read only replica.";
+        assert_eq!(of(replica), Disposition::Redirect);
+        assert_eq!(
+            of("NOREPLICAS Not enough good replicas to write."),
+            Disposition::Elsewhere
+        );
+        assert_eq!(
+            of("UNBLOCKED force unblock from blocking operation"),
+            Disposition::Ambiguous(OutcomeKind::Unsure)
+        );
+        assert_eq!(
+            of("ERR something else"),
+            Disposition::Ambiguous(OutcomeKind::Unlabelled)
+        );
+    }
+
+    #[test]
+    fn a_primary_and_its_replicas_name_the_same_leader() {
+        let info = |text: &str| Redis::REDIS.probed(format!("${}\r\n{text}\r\n", text.len()).as_bytes());
+        let primary =
+            info("redis_version:7.0.15\r\nrun_id:aaaaaaaaaa\r\nrole:master\r\nmaster_replid:cccccccccc");
+        let primary = primary.unwrap();
+        assert_eq!((&*primary.node, &*primary.leader), ("cccccccc", "cccccccc"));
+        assert_eq!(primary.software, "Redis 7.0.15");
+        let replica = "run_id:bbbbbbbbbb\r\nrole:slave\r\nmaster_link_status:up\r\nmaster_replid:cccccccccc";
+        let connected = info(replica).unwrap();
+        assert_eq!((&*connected.node, &*connected.leader), ("bbbbbbbb", "cccccccc"));
+        assert_eq!(info(&replica.replace(":up", ":down")).unwrap().leader, "");
+    }
+
+    #[test]
+    fn settings_are_those_of_the_client_or_of_the_server() {
+        let with = |name: &str, value: &str| {
+            let settings = BTreeMap::from([(name.to_owned(), value.to_owned())]);
+            Redis::REDIS.with_settings(&settings)
+        };
+        assert!(with("wait", "1").is_ok() && with("appendonly", "yes").is_ok());
+        for wrong in ["0", "all", "-1"] {
+            assert!(with("wait", wrong).unwrap_err().contains("from 1"), "{wrong}");
+        }
+    }
+}

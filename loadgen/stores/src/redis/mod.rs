@@ -1,0 +1,197 @@
+//! Redis and Valkey with Sentinel, as installed on this machine.
+//!
+//! Beside each server runs a Sentinel. They elect a new primary when the old one does not answer, and write the outcome into the
+//! configuration files of the servers, so that a restarted node knows whom to follow.
+//!
+//! There are no terms. Each promotion that is observed counts as one, so that of two primaries the later one is the leader. An index
+//! is an offset in the replication stream, and says nothing across a failover.
+
+pub mod client;
+mod connection;
+mod guarantees;
+mod launch;
+mod observe;
+mod sentinel;
+
+use std::path::PathBuf;
+use std::process::Command;
+use std::sync::Arc;
+use std::time::Duration;
+
+use hosts::security::client::Security;
+
+use crate::store::probe::pingable;
+use crate::store::terms::ObservedTerm;
+use crate::store::{
+    Answer, NamedStore, NodeOptions, Observer, Promise, Protocol, Settings, Setup, StoreInfo, StoreKind,
+    observe_each, settings,
+};
+use crate::target::{Installed, LocalError, Package, Plan, Target};
+use connection::Connection;
+use launch::{announcement, file_names, quoted};
+use observe::ServerObserver;
+
+/// Redis with Sentinel.
+pub type Redis = SentinelCluster<false>;
+
+/// Valkey with Sentinel.
+pub type Valkey = SentinelCluster<true>;
+
+/// Starts and observes the nodes.
+#[derive(Debug)]
+pub struct SentinelCluster<const VALKEY: bool> {
+    installed: Installed,
+    redis: client::Redis,
+    extra_arguments: Vec<String>,
+}
+
+impl<const VALKEY: bool> NamedStore for SentinelCluster<VALKEY> {
+    const INFO: StoreInfo = StoreInfo {
+        name: if VALKEY { "valkey" } else { "redis" },
+        program: Some(if VALKEY {
+            ("valkey-server", Package::Debian("valkey-server"))
+        } else {
+            ("redis-server", Package::Debian("redis-server"))
+        }),
+        // The server's, and that of its Sentinel.
+        peer_ports: &["", "-sentinel"],
+        ..StoreInfo::DEFAULT
+    };
+
+    fn promise(setup: &Setup<'_>) -> Promise {
+        guarantees::promise(
+            setup,
+            if VALKEY {
+                &guarantees::VALKEY
+            } else {
+                &guarantees::REDIS
+            },
+        )
+    }
+
+    fn usual_name(name: &str) -> String {
+        name.to_lowercase()
+    }
+
+    fn size_error(settings: &Settings, nodes: u32) -> Option<String> {
+        let wait: u32 = settings.get("wait")?.parse().ok()?;
+        let replicas = reports::count(nodes.saturating_sub(1), "replica");
+        (wait >= nodes)
+            .then(|| format!("`wait: {wait}` can never be met by {replicas}; lower it, or add nodes"))
+    }
+
+    fn new(installed: Installed, options: NodeOptions) -> Result<Self, String> {
+        let reserved = [
+            "port",
+            "bind",
+            "dir",
+            "replicaof",
+            "slaveof",
+            "requirepass",
+            "daemonize",
+        ];
+        settings::refuse_reserved(&options.settings, &reserved)?;
+        let plain = if VALKEY {
+            client::Redis::VALKEY
+        } else {
+            client::Redis::REDIS
+        };
+        Ok(SentinelCluster {
+            installed,
+            redis: plain.configured(&options.settings)?,
+            extra_arguments: options.arguments,
+        })
+    }
+}
+
+impl<const VALKEY: bool> StoreKind for SentinelCluster<VALKEY> {
+    fn target(&self) -> Arc<dyn Target> {
+        Arc::new(self.redis.clone())
+    }
+
+    fn ports(&self) -> usize {
+        Self::INFO.peer_ports.len()
+    }
+
+    fn shares_addresses(&self) -> bool {
+        true
+    }
+
+    fn has_several_processes(&self) -> bool {
+        true
+    }
+
+    fn files(&self, plan: &Plan, node: usize) -> Vec<(PathBuf, String)> {
+        let [server, sentinel] = file_names(plan, node);
+        let mut directives = self.redis.configuration(plan, node);
+        directives.extend(announcement(plan, node));
+        let text = directives
+            .iter()
+            .map(|(name, value)| match (name.as_str(), value.as_str()) {
+                ("dir", _) | (_, "") => format!("{name} {}\n", quoted(value)),
+                _ => format!("{name} {value}\n"),
+            });
+        vec![
+            (server, text.collect()),
+            (sentinel, sentinel::configuration(plan, node)),
+        ]
+    }
+
+    fn command(&self, plan: &Plan, node: usize) -> Result<Command, LocalError> {
+        let (name, package) = self.redis.program();
+        let program = self.installed.program(name, package)?.display().to_string();
+        let [server, sentinel] = file_names(plan, node).map(|path| path.display().to_string());
+        let mut first = vec![program.clone(), server];
+        first.extend(self.extra_arguments.iter().cloned());
+        let second = vec![program, sentinel, "--sentinel".to_owned()];
+        Ok(self.installed.run_group(&[first, second]))
+    }
+
+    fn protocol(&self, _port: usize) -> Option<Protocol> {
+        Some(Protocol::Own(|address| pingable(Connection::open(address))))
+    }
+
+    fn is_settled<'a>(&'a self, plan: &'a Plan, limit: Duration) -> Answer<'a, ()> {
+        Box::pin(sentinel::is_settled(plan, limit))
+    }
+
+    fn settings_in_force<'a>(&'a self, address: &'a str, _: &'a Security) -> Answer<'a, Settings> {
+        Box::pin(async move {
+            let mut connection = Connection::open(address).await.ok()?;
+            let mut settings = Settings::new();
+            for name in guarantees::PERSISTENCE {
+                settings.extend(
+                    connection
+                        .ask(&["CONFIG", "GET", name], sentinel::fields)
+                        .await
+                        .ok()?,
+                );
+            }
+            Some(settings)
+        })
+    }
+
+    fn observers(&self, nodes: &[(String, String)]) -> Vec<Box<dyn Observer>> {
+        let term = ObservedTerm::default();
+        observe_each(nodes, |_, address| ServerObserver {
+            address: address.to_owned(),
+            connection: None,
+            term: term.clone(),
+            last_offset: None,
+        })
+    }
+
+    fn unsupported_checks(&self) -> &'static [(&'static str, &'static str)] {
+        const NO_TERMS: &str = "Redis has no terms";
+        const NO_LOG: &str = "Redis has no log of what is committed";
+        const OFFSETS: &str = "offsets do not identify a state across a failover";
+        &[
+            ("one_leader_per_term", NO_TERMS),
+            ("log_matching", NO_LOG),
+            ("leader_completeness", NO_LOG),
+            ("applied_within_commit", NO_LOG),
+            ("monotonic", OFFSETS),
+            ("same_state", OFFSETS),
+        ]
+    }
+}

@@ -1,0 +1,96 @@
+//! Samples a server, through `INFO replication` and `DEBUG DIGEST`.
+
+use reports::record::{NodeSample, Role};
+
+use super::connection::Connection;
+use crate::redis::client::resp::Value;
+use crate::store::terms::ObservedTerm;
+use crate::store::{Answer, Observer};
+
+/// Samples the role, the replication offset and the data of one server.
+pub(super) struct ServerObserver {
+    pub(super) address: String,
+    pub(super) connection: Option<Connection>,
+    pub(super) term: ObservedTerm,
+    /// The replication offset in the last sample.
+    pub(super) last_offset: Option<u64>,
+}
+
+impl Observer for ServerObserver {
+    fn sample(&mut self) -> Answer<'_, NodeSample> {
+        Box::pin(async {
+            // Kept only after a complete answer: a late one must not count for the next question.
+            let mut connection = match self.connection.take() {
+                Some(connection) => connection,
+                None => Connection::open(&self.address).await.ok()?,
+            };
+            let info = connection.ask(&["INFO", "replication"], text).await.ok()??;
+            let mut sample = self.interpret(&info);
+            // Reads all data, so only once it does not change any more.
+            if self.last_offset.replace(sample.applied) == Some(sample.applied) {
+                sample.digest = connection.ask(&["DEBUG", "DIGEST"], text).await.ok()?;
+            }
+            self.connection = Some(connection);
+            Some(sample)
+        })
+    }
+}
+
+impl ServerObserver {
+    fn interpret(&mut self, info: &str) -> NodeSample {
+        let field = |name: &str| {
+            let mut lines = info.lines();
+            lines.find_map(|line| line.strip_prefix(name)?.strip_prefix(':'))
+        };
+        let leads = field("role") == Some("master");
+        let offset = if leads {
+            "master_repl_offset"
+        } else {
+            "slave_repl_offset"
+        };
+        NodeSample {
+            term: self.term.observe(leads),
+            applied: field(offset)
+                .and_then(|offset| offset.parse().ok())
+                .unwrap_or_default(),
+            ..NodeSample::bare("", 0, if leads { Role::Leader } else { Role::Follower })
+        }
+    }
+}
+
+/// A text in an answer.
+pub(super) fn text(value: Value<'_>) -> Option<String> {
+    match value {
+        Value::Bulk(Some(text)) | Value::Simple(text) => Some(String::from_utf8_lossy(text).into_owned()),
+        _ => None,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_promotion_begins_a_new_term() {
+        let terms = vec![ObservedTerm::default(); 2].into_iter();
+        let nodes = terms.map(|term| ServerObserver {
+            address: String::new(),
+            connection: None,
+            term,
+            last_offset: None,
+        });
+        let mut nodes: Vec<ServerObserver> = nodes.collect();
+        let primary = "role:master\r\nmaster_repl_offset:7\r\n";
+        let replica = "role:slave\r\nslave_repl_offset:5\r\n";
+        let mut sample = |node: usize, info: &str| {
+            let sample = nodes[node].interpret(info);
+            (sample.role, sample.term, sample.applied)
+        };
+        assert_eq!(sample(0, primary), (Role::Leader, 1, 7));
+        assert_eq!(sample(1, replica), (Role::Follower, 1, 5));
+        // Both lead for a while; the later one counts.
+        assert_eq!(sample(1, primary), (Role::Leader, 2, 7));
+        assert_eq!(sample(0, primary), (Role::Leader, 1, 7));
+        assert_eq!(sample(0, replica), (Role::Follower, 2, 5));
+    }
+}

@@ -1,0 +1,167 @@
+//! What the manual of a store promises, and which anomalies it allows after which events.
+//!
+//! Every store is held to linearizability. Its allowances are the exceptions, and they add up. `verdict::history` finds their causes in
+//! the record of a run.
+
+use std::time::Duration;
+
+use super::Settings;
+use crate::call::Reads;
+
+/// What a promise depends on.
+pub struct Setup<'a> {
+    /// The settings in force.
+    pub settings: &'a Settings,
+    /// The number of nodes.
+    pub nodes: u32,
+    /// How the load reads.
+    pub reads: Reads,
+}
+
+/// What a store promises with its settings.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Promise {
+    /// What holds in spite of the allowances.
+    pub guarantee: Statement,
+    /// The exceptions.
+    pub allowances: Vec<Allowance>,
+    /// Where it says that a client of one node never reads an older value than before, although reads may be stale.
+    pub monotonic_reads: Option<Statement>,
+    /// Settings of a client whose reads are linearizable, although those of the load may be stale.
+    pub strongest_read: Option<&'static [(&'static str, &'static str)]>,
+    /// The number of nodes that hold the data, if not all do.
+    pub replicas: Option<usize>,
+}
+
+/// What a manual says, in our words, and where.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Statement {
+    /// The statement.
+    pub words: &'static str,
+    /// The address of the page that makes it.
+    pub source: &'static str,
+}
+
+/// An anomaly that a manual allows.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Allowance {
+    /// The anomaly.
+    pub allows: Allows,
+    /// Where the manual allows it.
+    pub manual: Statement,
+}
+
+/// Anomalies, each with the cause that it needs.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Allows {
+    /// At any time, a read of the load may return an overwritten value.
+    StaleReads,
+    /// A leader may answer reads while another node is promoted.
+    StaleReadsInFailover,
+    /// A compare-and-swap may overwrite a concurrent write at the same node.
+    LostUpdatesOnOneNode,
+    /// A promotion may lose what was acknowledged since the new leader may have begun to lag.
+    LossInFailover,
+    /// Faults of these kinds may lose what was acknowledged within `age` before them, or at any time before them without one.
+    LossInCrash {
+        /// The kinds of faults, as scenarios name them.
+        faults: &'static [&'static str],
+        /// The nodes that they have to hit.
+        of: Crashed,
+        /// How old a lost write may be.
+        age: Option<Duration>,
+    },
+}
+
+/// The nodes that have to lose a write for the cluster to lose it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Crashed {
+    /// One that leads afterwards.
+    Leader,
+    /// A majority. Nodes that other faults have kept from getting the write count too.
+    Majority,
+    /// All, counted in the same way.
+    All,
+}
+
+/// The fault that loses what is not synced.
+pub const POWER_LOSS: &[&str] = &["power-loss"];
+/// The faults that lose what is only in the memory of a process.
+pub(crate) const CRASHES: &[&str] = &["kill", "power-loss"];
+
+/// A leader that is restored from a backup.
+pub(crate) const fn restored_leader(source: &'static str) -> Allowance {
+    Allowance {
+        allows: Allows::LossInCrash {
+            faults: &["backup-restore"],
+            of: Crashed::Leader,
+            age: Some(Duration::ZERO),
+        },
+        manual: Statement {
+            words: "replicas copy their primary, also one that was restored from a backup",
+            source,
+        },
+    }
+}
+
+impl Promise {
+    /// A promise without exceptions.
+    pub fn new(words: &'static str, source: &'static str) -> Promise {
+        Promise {
+            guarantee: Statement { words, source },
+            allowances: Vec::new(),
+            monotonic_reads: None,
+            strongest_read: None,
+            replicas: None,
+        }
+    }
+
+    /// That of every store with the protocol of this suite.
+    pub fn linearizable() -> Promise {
+        Promise::new(
+            "operations are linearizable, and no acknowledged write is lost",
+            "proto/kv.proto",
+        )
+    }
+
+    /// Adds an allowance.
+    pub fn allow(&mut self, allows: Allows, words: &'static str, source: &'static str) {
+        let manual = Statement { words, source };
+        self.allowances.push(Allowance { allows, manual });
+    }
+
+    /// Whether it has this allowance.
+    pub fn allows(&self, allows: Allows) -> bool {
+        self.allowances.iter().any(|allowance| allowance.allows == allows)
+    }
+
+    /// Whether an allowance may apply to a run.
+    pub fn may_excuse(&self, cuts_power: bool) -> bool {
+        self.allows(Allows::StaleReads)
+            || self.allows(Allows::LostUpdatesOnOneNode)
+            || self.needs_causes(cuts_power)
+    }
+
+    /// Whether an allowance that needs a cause may apply to a run.
+    pub fn needs_causes(&self, cuts_power: bool) -> bool {
+        self.allowances.iter().any(|allowance| match allowance.allows {
+            Allows::StaleReads | Allows::LostUpdatesOnOneNode => false,
+            Allows::StaleReadsInFailover | Allows::LossInFailover => true,
+            Allows::LossInCrash { faults, .. } => cuts_power || faults != POWER_LOSS,
+        })
+    }
+}
+
+impl Allows {
+    /// For a quorum store that acknowledges writes before it syncs them.
+    pub(crate) const UNSYNCED: Allows = Allows::LossInCrash {
+        faults: POWER_LOSS,
+        of: Crashed::Majority,
+        age: None,
+    };
+
+    /// Whether acknowledged writes are lost.
+    pub fn is_loss(self) -> bool {
+        matches!(self, Allows::LossInFailover | Allows::LossInCrash { .. })
+    }
+}

@@ -1,0 +1,279 @@
+//! What a store has to implement: how to start its nodes, and how to observe them.
+
+use std::collections::BTreeMap;
+use std::fmt;
+use std::path::PathBuf;
+use std::pin::Pin;
+use std::process::Command;
+use std::sync::Arc;
+use std::time::Duration;
+
+use hosts::security::client::Security;
+use reports::record::NodeSample;
+
+use super::settings::yaml_switch;
+use super::{Feature, Promise, Protocol, QuotaGauge, Settings, Setup};
+use crate::target::{Installed, Launch, LocalError, Package, Plan, Target};
+
+/// What is known of a store before anything is started.
+pub struct StoreInfo {
+    /// The name in scenarios.
+    pub name: &'static str,
+    /// The program of its nodes, and what contains it; `None` if this program acts as a node.
+    pub program: Option<(&'static str, Package)>,
+    /// The arguments with which this program prints its version.
+    pub version_arguments: fn() -> Vec<String>,
+    /// The features that scenarios may use.
+    pub features: &'static [Feature],
+    /// The ports to which other nodes connect through proxies: the last ones of a node, each with a suffix for the names of its links.
+    pub peer_ports: &'static [&'static str],
+    /// Why all nodes have to run on this machine, if they have to: completes "`galera` is not possible here: …".
+    pub needs_this_machine: Option<&'static str>,
+    /// The ports of a node as it is usually installed, in the order of the node's ports. Empty if clusters that somebody else has started
+    /// cannot be tested.
+    pub usual_ports: &'static [u16],
+    /// Whether they can be tested if their clients need TLS.
+    pub takes_tls: bool,
+    /// Whether its nodes have a [`StoreKind::quota_gauge`].
+    pub has_quota: bool,
+    /// Whether one of its nodes leads the others.
+    pub has_leader: bool,
+}
+
+impl StoreInfo {
+    /// A program of the user, and what most stores have in common.
+    pub const DEFAULT: StoreInfo = StoreInfo {
+        name: "command",
+        program: None,
+        version_arguments: || vec!["--version".to_owned()],
+        features: &[],
+        peer_ports: &[""],
+        needs_this_machine: None,
+        usual_ports: &[],
+        takes_tls: false,
+        has_quota: false,
+        has_leader: true,
+    };
+}
+
+/// A store that scenarios select by name.
+pub trait NamedStore: StoreKind + Sized {
+    /// What is known of the store before anything is started.
+    const INFO: StoreInfo;
+
+    /// What the store promises.
+    fn promise(_setup: &Setup<'_>) -> Promise {
+        Promise::linearizable()
+    }
+
+    /// The spelling that [`promise`](NamedStore::promise) knows, if a setting has several names.
+    fn usual_name(name: &str) -> String {
+        name.to_owned()
+    }
+
+    /// Why a cluster of this size cannot run with these settings.
+    fn size_error(_settings: &Settings, _nodes: u32) -> Option<String> {
+        None
+    }
+
+    /// Why a setting may not do what the user expects, although the store takes it.
+    fn doubt(_name: &str, _value: &str) -> Option<String> {
+        None
+    }
+
+    /// # Errors
+    /// If a setting is unknown or invalid.
+    fn new(installed: Installed, options: NodeOptions) -> Result<Self, String>;
+}
+
+/// How to start and observe the nodes of a store.
+pub trait StoreKind: fmt::Debug + Send + Sync {
+    /// The client for the load.
+    fn target(&self) -> Arc<dyn Target>;
+
+    /// The number of ports for each node. The first is for clients, the last for the other nodes. By default, as many as the load
+    /// generator gives it.
+    fn ports(&self) -> usize {
+        launch(&*self.target()).ports()
+    }
+
+    /// Whether all nodes must know a node by the same address. Otherwise each node gets its own addresses for the others. A node may not
+    /// reach itself at the shared address, only at `127.0.0.1` and its port.
+    fn shares_addresses(&self) -> bool {
+        false
+    }
+
+    /// Whether a node consists of several processes: the one that is started, and its descendants.
+    fn has_several_processes(&self) -> bool {
+        false
+    }
+
+    /// Files to write before a node is started for the first time. If there are any, its data folder is created as well. By default, they
+    /// are those that the load generator writes.
+    fn files(&self, plan: &Plan, node: usize) -> Vec<(PathBuf, String)> {
+        launch(&*self.target()).files(plan, node)
+    }
+
+    /// Prepares the data of all nodes before they are started for the first time. Their files are written by then. An error says what
+    /// failed, and what to do.
+    fn prepare<'a>(&'a self, _plan: &'a Plan) -> Attempt<'a, ()> {
+        Box::pin(std::future::ready(Ok(())))
+    }
+
+    /// Responds with something once all nodes agree on who leads, and follow. Before that, a fault shows nothing about the store, and
+    /// a read may go to a node that is about to give up its data. Only needed if nodes respond before. `limit` is the time for each
+    /// response of a node.
+    fn is_settled<'a>(&'a self, _plan: &'a Plan, _limit: Duration) -> Answer<'a, ()> {
+        Box::pin(std::future::ready(Some(())))
+    }
+
+    /// The settings that decide the promise, as far as the node with this address for clients tells them.
+    fn settings_in_force<'a>(&'a self, _address: &'a str, _: &'a Security) -> Answer<'a, Settings> {
+        Box::pin(std::future::ready(None))
+    }
+
+    /// The command that starts node number `node` of `plan`. The plan contains the addresses that this node should use.
+    fn command(&self, plan: &Plan, node: usize) -> Result<Command, LocalError>;
+
+    /// Time for a node to respond after its start. Includes the recovery of its data.
+    fn start_timeout(&self) -> Duration {
+        Duration::from_secs(20)
+    }
+
+    /// How to probe a port, counted from 0; `None` leaves it out. Probes show what a fault does to a link, and whether a node has started:
+    /// its ports for other nodes respond then, or the one for clients if there are [no proxies between nodes](StoreInfo::peer_ports). They
+    /// must not need a quorum for that.
+    fn protocol(&self, _port: usize) -> Option<Protocol> {
+        Some(Protocol::KeyValue)
+    }
+
+    /// The port that observers use, counted from 0.
+    fn observed_port(&self) -> usize {
+        0
+    }
+
+    /// Whether this is the reference store. Its nodes accept fault commands on standard input and reply on standard output. On
+    /// SIGTERM, they exit quickly with code 0. Nodes of other stores may take long or end by the signal, so they are killed at the
+    /// end of a run.
+    fn is_reference_store(&self) -> bool {
+        false
+    }
+
+    /// The exit code after SIGTERM, if it is not 0.
+    fn stop_code(&self) -> i32 {
+        0
+    }
+
+    /// Whether every node accepts every operation, and forwards it if necessary. Clients then use all nodes in turn.
+    fn serves_anywhere(&self) -> bool {
+        false
+    }
+
+    /// Asks a node of a cluster that somebody else has started, before anything happens to it. `None` if it says nothing about its cluster.
+    /// An error says why it cannot be tested.
+    fn introduction<'a>(&'a self, _address: &'a str, _: &'a Security) -> Attempt<'a, Option<Introduction>> {
+        Box::pin(std::future::ready(Ok(None)))
+    }
+
+    /// A gauge for the quota of a node that somebody else has started, if the store has one.
+    fn quota_gauge(&self, _address: &str, _: &Security) -> Option<Box<dyn QuotaGauge>> {
+        None
+    }
+
+    /// An observer for each of `nodes`, which are given by name and address; see [`StoreKind::observed_port`].
+    fn observers(&self, nodes: &[(String, String)]) -> Vec<Box<dyn Observer>>;
+
+    /// The same for nodes that somebody else has started, and that may accept only TLS.
+    fn secured_observers(&self, nodes: &[(String, String)], _: &Security) -> Vec<Box<dyn Observer>> {
+        self.observers(nodes)
+    }
+
+    /// Checks that need information which the store does not provide, each with the reason. By default, these are the two that need
+    /// the log. The others that use samples are `one_leader_per_term`, `applied_within_commit`, `monotonic` and `same_state`.
+    ///
+    /// A store without terms has to list `one_leader_per_term`. Otherwise, a kill of its leader only counts once a leader of a later
+    /// term is observed, and the run is inconclusive.
+    fn unsupported_checks(&self) -> &'static [(&'static str, &'static str)] {
+        const NO_LOG: &str = "only nodes of `target: raft` expose their log";
+        match self.is_reference_store() {
+            true => &[],
+            false => &[("log_matching", NO_LOG), ("leader_completeness", NO_LOG)],
+        }
+    }
+}
+
+/// What a node says about itself.
+#[derive(Debug)]
+pub struct Introduction {
+    /// Its name or id in its cluster.
+    pub name: String,
+    /// Those of all nodes in its cluster, itself included. Empty if it does not know them.
+    pub members: Vec<String>,
+    /// Whether nodes mention each other by these names to observers and clients.
+    pub mentions_names: bool,
+}
+
+/// The future result of a request to a node; `None` without a response.
+pub type Answer<'a, T> = Pin<Box<dyn Future<Output = Option<T>> + Send + 'a>>;
+
+/// The future result of something that may fail, with the error as text.
+pub type Attempt<'a, T> = Pin<Box<dyn Future<Output = Result<T, String>> + Send + 'a>>;
+
+/// Samples the state of one node, over a direct connection. If a request is cancelled, the next one must not return its response.
+pub trait Observer: Send {
+    /// The current state of the node; the caller fills in name and time. Without `digest`, the check `converges` of a cluster is
+    /// inconclusive. If the store has none, any text will do that only differs if the data does, as in `nats.rs`.
+    fn sample(&mut self) -> Answer<'_, NodeSample>;
+
+    /// The digest of the data at `index`, if the node still has it. Most stores only have that of their newest data.
+    fn digest_at(&mut self, _index: u64) -> Answer<'_, String> {
+        Box::pin(std::future::ready(None))
+    }
+}
+
+/// An observer for each of `nodes`, made by `observer` from its name and address.
+pub(crate) fn observe_each<O: Observer + 'static>(
+    nodes: &[(String, String)],
+    observer: impl Fn(&str, &str) -> O,
+) -> Vec<Box<dyn Observer>> {
+    let boxed =
+        |(name, address): &(String, String)| -> Box<dyn Observer> { Box::new(observer(name, address)) };
+    nodes.iter().map(boxed).collect()
+}
+
+/// Options for starting nodes.
+#[derive(Debug, Clone, Default)]
+pub struct NodeOptions {
+    /// The executable and first arguments for a node of the reference store. The executable also starts the nodes of other stores
+    /// (`node-exec`).
+    pub command: Vec<String>,
+    /// Additional arguments for every node.
+    pub arguments: Vec<String>,
+    /// Let nodes inject disk and clock faults into themselves on command.
+    pub in_process_faults: bool,
+    /// The nodes run on other hosts, so that this machine needs none of their programs.
+    pub is_elsewhere: bool,
+    /// Settings of the store, by name.
+    pub settings: BTreeMap<String, String>,
+}
+
+impl NodeOptions {
+    /// The additional arguments, with the settings as flags. Switches only take `true` and `false`, so the other words that YAML has for
+    /// them are translated, except for the flags that take `texts`.
+    pub(crate) fn with_flags(&self, texts: &[&str]) -> Vec<String> {
+        let flags = self
+            .settings
+            .iter()
+            .map(|(name, value)| match yaml_switch(value) {
+                Some(on) if !texts.contains(&name.as_str()) => format!("--{name}={on}"),
+                _ => format!("--{name}={value}"),
+            });
+        flags.chain(self.arguments.iter().cloned()).collect()
+    }
+}
+
+/// How the load generator starts nodes of the same store.
+pub(crate) fn launch(target: &dyn Target) -> &dyn Launch {
+    let launch = target.launch();
+    launch.expect("a store that the load generator does not start names its own ports and files")
+}

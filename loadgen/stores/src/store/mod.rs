@@ -1,0 +1,62 @@
+//! What a run with faults needs of a store besides its client: how to start, probe and observe its nodes, and what it guarantees.
+
+pub(crate) mod connect;
+mod feature;
+pub(crate) mod guarantees;
+pub(crate) mod http;
+mod kind;
+mod placeholder;
+pub(crate) mod probe;
+mod quota;
+pub mod settings;
+pub(crate) mod terms;
+mod tls;
+
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use crate::target::Package;
+
+pub use feature::Feature;
+pub use guarantees::{Allowance, Allows, Crashed, POWER_LOSS, Promise, Setup, Statement};
+pub use kind::{Answer, Attempt, Introduction, NamedStore, NodeOptions, Observer, StoreInfo, StoreKind};
+pub(crate) use kind::{launch, observe_each};
+pub use placeholder::Placeholder;
+pub use probe::{Ping, ProbeConnection, Protocol, channel};
+pub use quota::{QuotaGauge, QuotaUsage};
+pub use settings::Settings;
+pub use tls::ShownCertificate;
+
+/// A node on the same machine that does not respond within this time is unreachable.
+pub const SAMPLE_TIMEOUT: Duration = Duration::from_millis(500);
+
+/// An absolute path, for programs that change their working folder.
+pub(crate) fn full_path(path: &Path) -> PathBuf {
+    std::path::absolute(path).unwrap_or_else(|_| path.to_owned())
+}
+
+/// Why a store cannot be started.
+#[derive(Debug, thiserror::Error)]
+pub enum StoreError {
+    /// A program is missing.
+    #[error("there is no program `{name}`: {advice}")]
+    NotInstalled {
+        /// Its name.
+        name: String,
+        /// How to install it.
+        advice: String,
+    },
+    /// A setting is unknown or invalid.
+    #[error("`with`: {0}")]
+    Setting(String),
+}
+
+impl StoreError {
+    /// The error for a program of this package.
+    pub fn not_installed(name: &str, package: Package) -> StoreError {
+        StoreError::NotInstalled {
+            name: name.to_owned(),
+            advice: package.to_string(),
+        }
+    }
+}

@@ -1,0 +1,140 @@
+//! Requests without side effects, to find out whether and how fast a node responds.
+
+use proto::raft::key_value_service_client::KeyValueServiceClient;
+use proto::raft::{GetClusterStatusRequest, PutRequest};
+use tonic::transport::{Channel, Endpoint};
+
+use super::http::Http;
+use super::{Attempt, SAMPLE_TIMEOUT};
+
+/// Some stores refuse larger requests.
+const REQUEST_BYTES_MAX: usize = 500_000;
+
+/// How to probe a port of a node.
+#[derive(Debug, Clone, Copy)]
+pub enum Protocol {
+    /// gRPC with `KeyValueService`.
+    KeyValue,
+    /// HTTP, with the path of a page that always exists, such as `/version`.
+    Http(&'static str),
+    /// A protocol that only this store speaks. The function connects to an address: see [`pingable`].
+    Own(fn(&str) -> Attempt<'_, Box<dyn Ping>>),
+}
+
+/// A connection on which a node responds to requests that change nothing. After an error, it is not used again.
+pub trait Ping: Send {
+    /// Sends a request of at least `bytes` and waits for the response. The node must need the whole request for it, but no quorum.
+    fn ping(&mut self, bytes: usize) -> Attempt<'_, ()>;
+}
+
+/// For [`Protocol::Own`], as in `Protocol::Own(|address| pingable(Connection::open(address)))`.
+pub(crate) fn pingable<'a, C: Ping + 'static>(
+    opened: impl Future<Output = Result<C, String>> + Send + 'a,
+) -> Attempt<'a, Box<dyn Ping>> {
+    Box::pin(async move {
+        let connection: Box<dyn Ping> = Box::new(opened.await?);
+        Ok(connection)
+    })
+}
+
+/// An open connection for probes.
+pub struct ProbeConnection(Box<dyn Ping>);
+
+impl ProbeConnection {
+    /// Connects and makes one request, so that later requests are not delayed by the handshake.
+    pub async fn open(protocol: Protocol, address: &str) -> Result<ProbeConnection, String> {
+        let opened: Box<dyn Ping> = match protocol {
+            Protocol::KeyValue => {
+                let channel = channel(address).connect().await;
+                let channel = channel.map_err(|error| format!("{error:?}"))?;
+                Box::new(KeyValueServiceClient::new(channel))
+            }
+            Protocol::Http(path) => {
+                let http = Http::open(address).await?;
+                Box::new(Page { http, path })
+            }
+            Protocol::Own(open) => open(address).await?,
+        };
+        let mut connection = ProbeConnection(opened);
+        connection.request(0).await?;
+        Ok(connection)
+    }
+
+    /// Sends at least `bytes`, in several requests if necessary, and waits for the responses.
+    pub async fn request(&mut self, bytes: usize) -> Result<(), String> {
+        let mut remaining = bytes;
+        loop {
+            let size = remaining.min(REQUEST_BYTES_MAX);
+            self.0.ping(size).await?;
+            remaining -= size;
+            if remaining == 0 {
+                return Ok(());
+            }
+        }
+    }
+}
+
+impl Ping for KeyValueServiceClient<Channel> {
+    fn ping(&mut self, bytes: usize) -> Attempt<'_, ()> {
+        Box::pin(async move {
+            if bytes == 0 {
+                let answer = self.get_cluster_status(GetClusterStatusRequest {}).await;
+                return answer.map(drop).map_err(|status| status.to_string());
+            }
+            // The empty key makes the node refuse the write.
+            let put = PutRequest {
+                key: String::new(),
+                value: "x".repeat(bytes),
+                ..PutRequest::default()
+            };
+            match self.put(put).await {
+                Err(status) if status.code() == tonic::Code::InvalidArgument => Ok(()),
+                Err(status) => Err(status.to_string()),
+                Ok(_) => Err("the node accepted a write with an empty key".to_owned()),
+            }
+        })
+    }
+}
+
+/// A page, on an open connection.
+struct Page {
+    http: Http,
+    path: &'static str,
+}
+
+impl Ping for Page {
+    fn ping(&mut self, bytes: usize) -> Attempt<'_, ()> {
+        Box::pin(async move { self.http.get(self.path, bytes).await.map(drop) })
+    }
+}
+
+/// A direct connection to a node, not through a proxy.
+pub fn channel(address: &str) -> Endpoint {
+    let endpoint =
+        Endpoint::from_shared(format!("http://{address}")).expect("a loopback address is a valid endpoint");
+    endpoint.connect_timeout(SAMPLE_TIMEOUT).tcp_nodelay(true)
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used)]
+
+    use super::*;
+
+    /// Refuses long requests, as some stores do.
+    struct Strict;
+
+    impl Ping for Strict {
+        fn ping(&mut self, bytes: usize) -> Attempt<'_, ()> {
+            let is_short = bytes <= REQUEST_BYTES_MAX;
+            Box::pin(async move { is_short.then_some(()).ok_or("too long".to_owned()) })
+        }
+    }
+
+    #[tokio::test]
+    async fn a_long_request_is_sent_in_parts() {
+        let protocol = Protocol::Own(|_| pingable(async { Ok(Strict) }));
+        let mut connection = ProbeConnection::open(protocol, "").await.unwrap();
+        assert_eq!(connection.request(2 * REQUEST_BYTES_MAX + 1).await, Ok(()));
+    }
+}

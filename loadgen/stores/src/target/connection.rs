@@ -1,0 +1,137 @@
+//! A connection to one node of any store.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::time::timeout;
+
+use super::{NodeStatus, Target};
+use crate::call::Call;
+use crate::wire::{Answer, CallError, CallId, Completions, Connection, NewCodec, Options, Request, Security};
+
+/// Speaks the protocol of the target, gRPC or another one.
+#[derive(Debug)]
+pub struct NodeConnection {
+    target: Arc<dyn Target>,
+    wire: Connection,
+    /// For the second part of the status: see [`crate::wire::Codec::more_status`].
+    more_status: Option<Connection>,
+    is_grpc: bool,
+}
+
+impl NodeConnection {
+    /// A connection to `address` (host:port), which is opened on first use.
+    pub fn new(
+        target: &Arc<dyn Target>,
+        address: &str,
+        options: Options,
+        security: Security,
+    ) -> NodeConnection {
+        let credential = security.credential().map(str::to_owned);
+        let codec = target.codec(credential.as_deref());
+        let is_grpc = codec.is_none();
+        let more_status = codec.and_then(|codec| codec.more_status());
+        let more_status = more_status
+            .map(|codec| Connection::with_codec(address, options.clone(), security.clone(), codec));
+        let wire = if is_grpc {
+            Connection::secured(address, options, security)
+        } else {
+            let target = Arc::clone(target);
+            let codec = NewCodec::new(move || {
+                let codec = target.codec(credential.as_deref());
+                codec.expect("a target always speaks the same protocol")
+            });
+            Connection::with_codec(address, options, security, codec)
+        };
+        NodeConnection {
+            target: Arc::clone(target),
+            wire,
+            more_status,
+            is_grpc,
+        }
+    }
+
+    /// Whether no call is queued or in flight.
+    pub fn is_idle(&self) -> bool {
+        self.wire.is_idle()
+    }
+
+    /// Starts an operation, whose completion arrives in `completions` with `token`.
+    pub fn submit(
+        &self,
+        call: &Call,
+        serializable: bool,
+        timeout: Duration,
+        token: u64,
+        completions: &Arc<Completions>,
+    ) -> CallId {
+        if self.is_grpc {
+            let encode = |body: &mut Vec<u8>| encode(&*self.target, call, serializable, body);
+            let method = self.target.method(call);
+            self.wire
+                .submit(method, Some(timeout), encode, token, completions)
+        } else {
+            self.wire
+                .submit_request(request(call, serializable), token, completions)
+        }
+    }
+
+    /// Executes an operation. Dropping the future cancels it.
+    pub async fn call(
+        &self,
+        call: &Call,
+        serializable: bool,
+        timeout: Duration,
+    ) -> Result<Answer, CallError> {
+        if self.is_grpc {
+            let encode = |body: &mut Vec<u8>| encode(&*self.target, call, serializable, body);
+            self.wire
+                .call(self.target.method(call), Some(timeout), encode)
+                .await
+        } else {
+            self.wire.request(request(call, serializable)).await
+        }
+    }
+
+    /// Asks the node for its status.
+    pub async fn status(&self, limit: Duration) -> Result<NodeStatus, CallError> {
+        let ask = async {
+            if self.is_grpc {
+                let encode = |body: &mut Vec<u8>| self.target.encode_probe(body);
+                let answer = self.wire.call(self.target.probe(), Some(limit), encode);
+                return answer.await.map(|answer| answer.body().to_vec());
+            }
+            let mut status = self.wire.request(Request::Status).await?.body().to_vec();
+            if let Some(connection) = &self.more_status
+                && let Ok(more) = connection.request(Request::Status).await
+            {
+                status.extend_from_slice(more.body());
+            }
+            Ok(status)
+        };
+        let status = timeout(limit, ask).await.unwrap_or_else(|_| {
+            Err(CallError::Lost {
+                reason: format!("no answer within {limit:?}"),
+            })
+        })?;
+        let presence = self.target.probed(&status);
+        presence.map_err(|malformed| CallError::Protocol {
+            reason: malformed.to_string(),
+        })
+    }
+}
+
+/// Appends the encoded gRPC request of an operation.
+pub fn encode(target: &dyn Target, call: &Call, serializable: bool, body: &mut Vec<u8>) {
+    target.encode(call, body);
+    if serializable && !call.is_write() {
+        target.encode_serializable(call, body);
+    }
+}
+
+fn request(call: &Call, serializable: bool) -> Request {
+    Request::Call {
+        call: call.clone(),
+        serializable: serializable && !call.is_write(),
+    }
+}

@@ -1,0 +1,300 @@
+//! Starts temporary clusters on this machine, for targets without endpoints.
+//!
+//! The reference store and the echo server are this executable, started as a node (`loadgen node`, `loadgen
+//! node-echo`); other stores must be installed. Nodes listen only on 127.0.0.1, on free ports, with empty data folders.
+//!
+//! - A started cluster is ready: every node answers, and all know the same leader.
+//! - Stopping or dropping a cluster leaves no process and no temporary folder behind.
+//! - If this process is killed, the system kills the nodes as well (`PR_SET_PDEATHSIG`), even suspended ones. The
+//!   temporary folder then remains until the next cluster is started.
+//! - Nodes are never restarted.
+
+mod error;
+mod folder;
+mod installed;
+mod launch;
+mod plan;
+mod ports;
+mod ready;
+mod supervisor;
+
+use std::ffi::OsString;
+use std::fmt;
+use std::fs::File;
+use std::path::{Path, PathBuf};
+use std::process::{Command, Stdio};
+use std::sync::Arc;
+
+use super::Target;
+use folder::{create_folder, prepare_folder, remove_node_folders};
+use ready::ReadinessProbe;
+pub use supervisor::stop_all;
+use supervisor::{Start, Supervisor};
+
+pub use error::LocalError;
+pub use folder::TemporaryFolder;
+pub use hosts::place::node_name;
+pub use hosts::process::Exit;
+pub use installed::Installed;
+pub use launch::{Launch, NodeCommand, Package, Program};
+pub use plan::{NodeSpec, Plan};
+pub use ports::Ports;
+
+/// How often a cluster is started if its ports are taken.
+const STARTS_MAX: u32 = 4;
+
+/// Options of a local cluster. The defaults are those of the target.
+#[derive(Debug, Clone, Default)]
+pub struct LocalOptions {
+    /// Number of nodes; by default three, or one for the echo server.
+    pub nodes: Option<usize>,
+    /// Folder for data and logs, with a subfolder for each node. It must be new or empty, and is kept. By default a
+    /// temporary folder is used and removed with the cluster.
+    pub dir: Option<PathBuf>,
+    /// Executable that acts as a node; by default this one. Needed by tests, which are other executables.
+    pub executable: Option<PathBuf>,
+    /// Search path for other programs, in the format of `PATH`, which is the default.
+    pub search_path: Option<OsString>,
+    /// Additional arguments for each node.
+    pub node_arguments: Vec<String>,
+}
+
+/// One node of a local cluster.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct LocalNode {
+    /// `n1`, `n2` and so on.
+    pub name: String,
+    /// Client address as host:port.
+    pub address: String,
+    /// Process id of the store itself, not of a wrapper.
+    pub pid: u32,
+}
+
+/// Describes a local cluster in reports.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Description {
+    /// Scheme of the target.
+    pub scheme: &'static str,
+    /// Name and version of the software.
+    pub software: String,
+    /// Number of nodes.
+    pub nodes: usize,
+    /// Command-line arguments of the first node.
+    pub flags: Vec<String>,
+    /// When an acknowledged write is on disk.
+    pub durability: &'static str,
+    /// File system of the data, such as `ext4`.
+    pub filesystem: String,
+    /// Whether that file system is in memory, where syncing is free and gives no durability.
+    pub in_memory: bool,
+}
+
+impl fmt::Display for Description {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Description {
+            software,
+            nodes,
+            durability,
+            filesystem,
+            ..
+        } = self;
+        let nodes = reports::count(nodes, "node");
+        write!(
+            f,
+            "{software}, {nodes} on this machine, {durability}; data on {filesystem}"
+        )?;
+        if self.in_memory {
+            f.write_str(", which is in memory: nothing waits for a disk")?;
+        }
+        Ok(())
+    }
+}
+
+/// A running cluster. Dropping it kills its processes and waits until they are gone.
+#[derive(Debug)]
+pub struct LocalCluster {
+    target: Arc<dyn Target>,
+    nodes: Vec<LocalNode>,
+    description: Description,
+    folder: PathBuf,
+    supervisor: Supervisor,
+    /// Declared last, so that they are released when nothing listens there any more.
+    _ports: Ports,
+}
+
+impl LocalCluster {
+    /// Starts a cluster and waits until it is ready. If something else takes one of its ports before the node does, it
+    /// tries again with other ports. Must be called within a tokio runtime.
+    ///
+    /// # Errors
+    /// Fails if the target does not support local clusters, a program is missing, a folder cannot be created or is not
+    /// empty, a node exits, or the cluster is not ready within half a minute. Nothing is left running then.
+    pub async fn start(target: Arc<dyn Target>, options: &LocalOptions) -> Result<LocalCluster, LocalError> {
+        let mut starts = 1;
+        loop {
+            match LocalCluster::start_once(&target, options).await {
+                Err(error) if error.is_port_taken() && starts < STARTS_MAX => starts += 1,
+                ended => return ended,
+            }
+            if let Some(folder) = &options.dir {
+                remove_node_folders(folder);
+            }
+        }
+    }
+
+    async fn start_once(
+        target: &Arc<dyn Target>,
+        options: &LocalOptions,
+    ) -> Result<LocalCluster, LocalError> {
+        let scheme = target.scheme();
+        let launch = target.launch().ok_or(LocalError::NotLocal { scheme })?;
+        let count = count(launch, options.nodes)?;
+        let executable = match &options.executable {
+            Some(executable) => executable.clone(),
+            None => std::env::current_exe().map_err(|source| LocalError::NoExecutable { source })?,
+        };
+        let installed = Installed::new(executable, options.search_path.clone());
+        let (folder, temporary) = prepare_folder(options.dir.as_deref())?;
+        let mut ports = Ports::default();
+        let plan = Plan::new(&folder, count, &ports.take(count * launch.ports())?);
+        let command = |node| launch.command_with(&plan, node, &options.node_arguments);
+        let mut starts = Vec::with_capacity(count);
+        for (node, node_spec) in plan.seats.iter().enumerate() {
+            // Before anything is written, because a missing program is the most likely error.
+            let process = installed.command(&command(node))?;
+            plan.prepare(node, launch.files(&plan, node))?;
+            if !launch.creates_data_folder() {
+                create_folder(&node_spec.data)?;
+            }
+            starts.push(Start {
+                node_spec: node_spec.clone(),
+                command: redirect_output(process, node_spec)?,
+            });
+        }
+        let (supervisor, pids) = Supervisor::start(starts, temporary).await?;
+        let probe = ReadinessProbe::new(target, launch, &plan);
+        let presence = probe.wait(&supervisor).await?;
+        let (filesystem, in_memory) = filesystem(&folder);
+        Ok(LocalCluster {
+            target: Arc::clone(target),
+            nodes: nodes(&plan, &pids),
+            description: Description {
+                scheme,
+                software: launch.software(&presence),
+                nodes: count,
+                flags: command(0).arguments,
+                durability: launch.durability(),
+                filesystem,
+                in_memory,
+            },
+            folder,
+            supervisor,
+            _ports: ports,
+        })
+    }
+
+    /// The kind of store.
+    pub fn target(&self) -> &Arc<dyn Target> {
+        &self.target
+    }
+
+    /// The nodes.
+    pub fn nodes(&self) -> &[LocalNode] {
+        &self.nodes
+    }
+
+    /// Client addresses of the nodes, as host:port.
+    pub fn endpoints(&self) -> Vec<String> {
+        self.nodes.iter().map(|node| node.address.clone()).collect()
+    }
+
+    /// Name and process id of each node.
+    pub fn pids(&self) -> Vec<(String, u32)> {
+        self.nodes
+            .iter()
+            .map(|node| (node.name.clone(), node.pid))
+            .collect()
+    }
+
+    /// The description for reports.
+    pub fn description(&self) -> &Description {
+        &self.description
+    }
+
+    /// Folder of the nodes' data and logs.
+    pub fn folder(&self) -> &Path {
+        &self.folder
+    }
+
+    /// Checks that all nodes are running.
+    ///
+    /// # Errors
+    /// Names a node that has exited, and how it ended.
+    pub async fn check(&self) -> Result<(), LocalError> {
+        self.supervisor.check().await
+    }
+
+    /// Kills the nodes without a graceful shutdown, and removes the temporary folder.
+    ///
+    /// # Errors
+    /// Fails if a node had exited before, or if the folder cannot be removed. The nodes are stopped in any case.
+    pub async fn stop(self) -> Result<(), LocalError> {
+        self.supervisor.stop().await
+    }
+}
+
+fn count(launch: &dyn Launch, wanted: Option<usize>) -> Result<usize, LocalError> {
+    let (default, most) = launch.nodes();
+    match wanted.unwrap_or(default) {
+        wanted if (1..=most).contains(&wanted) => Ok(wanted),
+        wanted => Err(LocalError::Nodes { wanted, most }),
+    }
+}
+
+fn nodes(plan: &Plan, pids: &[u32]) -> Vec<LocalNode> {
+    let seats = plan.seats.iter().zip(pids);
+    seats
+        .map(|(node_spec, pid)| LocalNode {
+            name: node_spec.name.clone(),
+            address: node_spec.address(),
+            pid: *pid,
+        })
+        .collect()
+}
+
+/// Redirects the standard streams of a node's process.
+fn redirect_output(mut command: Command, node_spec: &NodeSpec) -> Result<Command, LocalError> {
+    let log = File::create(&node_spec.log).map_err(|source| LocalError::Folder {
+        path: node_spec.log.clone(),
+        source,
+    })?;
+    command
+        // The node sees end-of-file when this process exits.
+        .stdin(Stdio::piped())
+        .stdout(Stdio::null())
+        .stderr(log);
+    Ok(command)
+}
+
+/// File system of a folder, and whether it is in memory.
+fn filesystem(folder: &Path) -> (String, bool) {
+    use nix::sys::statfs;
+    let Ok(about) = statfs::statfs(folder) else {
+        return ("an unknown file system".to_owned(), false);
+    };
+    let kind = about.filesystem_type();
+    let known = [
+        (statfs::TMPFS_MAGIC, "tmpfs"),
+        (statfs::EXT4_SUPER_MAGIC, "ext4"),
+        (statfs::XFS_SUPER_MAGIC, "xfs"),
+        (statfs::BTRFS_SUPER_MAGIC, "btrfs"),
+        (statfs::OVERLAYFS_SUPER_MAGIC, "overlayfs"),
+        (statfs::NFS_SUPER_MAGIC, "nfs"),
+    ];
+    let name = known.iter().find(|(magic, _)| *magic == kind);
+    let name = name.map_or_else(
+        || format!("file system {:#x}", kind.0),
+        |(_, name)| (*name).into(),
+    );
+    (name, kind == statfs::TMPFS_MAGIC)
+}

@@ -1,0 +1,243 @@
+//! A request and the statements that it takes. Most need one, but the table may be missing, and a conditional write that
+//! changes nothing must say why.
+
+use std::fmt;
+
+use super::Returned;
+use crate::wire::{Received, Request, RpcStatus};
+
+/// The codes for a missing table, of PostgreSQL and of MariaDB. For a database without codes, report the first one.
+pub(crate) const MISSING: [&str; 2] = ["42P01", "1146"];
+
+/// What a request needs from the server.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Step {
+    /// The operation itself, or the status.
+    Operation,
+    /// The current value, after a conditional write that changed nothing.
+    Read,
+    /// The table, which is missing.
+    CreateTable,
+}
+
+/// An error or a warning of the server.
+#[derive(Debug, Default, Clone, PartialEq, Eq)]
+pub(crate) struct Report {
+    /// Such as `ERROR` or `WARNING`.
+    pub(crate) severity: String,
+    pub(crate) code: String,
+    pub(crate) text: String,
+}
+
+impl fmt::Display for Report {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{} {}: {}", self.severity, self.code, self.text)
+    }
+}
+
+impl Report {
+    pub(crate) fn error(code: &str, text: impl Into<String>) -> Report {
+        Report {
+            severity: "ERROR".to_owned(),
+            code: code.to_owned(),
+            text: text.into(),
+        }
+    }
+
+    /// Severity and code of an error that was shown.
+    pub(crate) fn parse(shown: &str) -> (&str, &str) {
+        let (severity, rest) = shown.split_once(' ').unwrap_or_default();
+        (severity, rest.split(':').next().unwrap_or_default())
+    }
+}
+
+/// A request without a result.
+#[derive(Debug)]
+pub(crate) struct Exchange {
+    number: u64,
+    pub(crate) request: Request,
+    pub(crate) step: Step,
+    returned: Option<Returned>,
+    /// The first error, or warning about a write.
+    trouble: Option<Report>,
+    /// Whether the table had to be created.
+    created: bool,
+    /// The error of the attempt. If several connections try at once, some fail although the table exists afterwards.
+    not_created: Option<Report>,
+}
+
+impl Exchange {
+    pub(crate) fn new(number: u64, request: &Request) -> Exchange {
+        Exchange {
+            number,
+            request: request.clone(),
+            step: Step::Operation,
+            returned: None,
+            trouble: None,
+            created: false,
+            not_created: None,
+        }
+    }
+
+    /// The statement has returned something.
+    pub(crate) fn returned(&mut self, returned: Returned) {
+        self.returned = Some(returned);
+    }
+
+    /// The statement has failed.
+    pub(crate) fn failed(&mut self, error: Report) {
+        self.trouble.get_or_insert(error);
+    }
+
+    /// The statement was a read, and has failed if it returned no row.
+    pub(crate) fn needs_row(&mut self, error: Report) {
+        if self.returned.is_none() {
+            self.failed(error);
+        }
+    }
+
+    /// The statement succeeds with a warning, which matters if it writes.
+    pub(crate) fn warned(&mut self, warning: Report) {
+        if matches!(&self.request, Request::Call { call, .. } if call.is_write()) {
+            self.trouble.get_or_insert(warning);
+        }
+    }
+
+    /// The statement has ended. Returns the result, or `None` if another statement must follow: the one for the new step.
+    pub(crate) fn ended(&mut self) -> Option<Received> {
+        let Some(next) = self.next_step() else {
+            return Some(Received::Result {
+                number: self.number,
+                result: self.result(),
+            });
+        };
+        match self.step {
+            Step::CreateTable => self.not_created = self.trouble.take(),
+            _ => self.created |= next == Step::CreateTable,
+        }
+        (self.step, self.returned, self.trouble) = (next, None, None);
+        None
+    }
+
+    fn next_step(&self) -> Option<Step> {
+        let Request::Call { call, .. } = &self.request else {
+            return None;
+        };
+        match (&self.trouble, &self.returned) {
+            _ if self.step == Step::CreateTable => Some(Step::Operation),
+            (Some(error), _) => {
+                let is_missing = MISSING.contains(&&*error.code);
+                (is_missing && !self.created).then_some(Step::CreateTable)
+            }
+            (None, Some(Returned::Changed(false))) => Some(Step::Read),
+            (None, Some(value)) => value.contradicts(call).then_some(Step::Operation),
+            (None, None) => None,
+        }
+    }
+
+    fn result(&mut self) -> Result<Vec<u8>, RpcStatus> {
+        let error = match (&self.trouble, &self.not_created) {
+            (Some(error), Some(cause)) if MISSING.contains(&&*error.code) => {
+                format!("{error}; it could not be created: {cause}")
+            }
+            (Some(error), _) => error.to_string(),
+            (None, _) => match self.returned.take() {
+                Some(returned) => return Ok(returned.into_body()),
+                None => "the server returned nothing".to_owned(),
+            },
+        };
+        Err(RpcStatus::of_store(error))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used)]
+
+    use super::*;
+    use crate::call::Call;
+
+    fn exchange(call: Call) -> Exchange {
+        let request = Request::Call {
+            call,
+            serializable: false,
+        };
+        Exchange::new(7, &request)
+    }
+
+    fn swap() -> Exchange {
+        exchange(Call::Cas {
+            key: "k".into(),
+            expected: Some("old".into()),
+            value: "new".into(),
+        })
+    }
+
+    fn error(code: &str) -> Report {
+        Report::error(code, "text")
+    }
+
+    /// The step after a statement with this result.
+    fn after(exchange: &mut Exchange, returned: Returned) -> Step {
+        exchange.returned(returned);
+        assert_eq!(exchange.ended(), None);
+        exchange.step
+    }
+
+    /// The step after a statement with this error.
+    fn after_error(exchange: &mut Exchange, code: &str) -> Step {
+        exchange.failed(error(code));
+        assert_eq!(exchange.ended(), None);
+        exchange.step
+    }
+
+    fn result(exchange: &mut Exchange) -> Result<Vec<u8>, String> {
+        match exchange.ended().unwrap() {
+            Received::Result { number: 7, result } => result.map_err(|status| status.message),
+            other => panic!("{other:?}"),
+        }
+    }
+
+    #[test]
+    fn a_swap_is_repeated_if_the_expected_value_has_arrived_since() {
+        let value = |value: &str| Returned::Value(Some(value.into()));
+        let mut swap = swap();
+        assert_eq!(after(&mut swap, Returned::Changed(false)), Step::Read);
+        assert_eq!(after(&mut swap, value("old")), Step::Operation);
+        assert_eq!(after(&mut swap, Returned::Changed(false)), Step::Read);
+        swap.returned(value("other"));
+        assert_eq!(result(&mut swap), Ok(value("other").into_body()));
+    }
+
+    #[test]
+    fn a_missing_table_is_created_once() {
+        let mut swap = swap();
+        assert_eq!(after_error(&mut swap, MISSING[0]), Step::CreateTable);
+        assert_eq!(after_error(&mut swap, "42501"), Step::Operation);
+        swap.failed(error(MISSING[0]));
+        let expected = "ERROR 42P01: text; it could not be created: ERROR 42501: text";
+        assert_eq!(result(&mut swap), Err(expected.to_owned()));
+    }
+
+    #[test]
+    fn a_warning_matters_for_writes_only() {
+        let warned = |call: Call| {
+            let mut exchange = exchange(call);
+            exchange.returned(Returned::Changed(true));
+            exchange.warned(error("01000"));
+            result(&mut exchange)
+        };
+        assert!(warned(Call::Get { key: "k".into() }).is_ok());
+        let write = Call::Put {
+            key: "k".into(),
+            value: "v".into(),
+        };
+        assert_eq!(warned(write).unwrap_err(), "ERROR 01000: text");
+    }
+
+    #[test]
+    fn severity_and_code_are_found_again() {
+        assert_eq!(Report::parse(&error("42P01").to_string()), ("ERROR", "42P01"));
+        assert_eq!(Report::parse(""), ("", ""));
+    }
+}

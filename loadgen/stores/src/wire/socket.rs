@@ -1,0 +1,197 @@
+//! The transport of a connection: TCP, optionally with TLS. Only [`Socket::open`] blocks; reads and writes process as
+//! many bytes as possible.
+
+use std::io::{self, Read, Write};
+use std::pin::Pin;
+use std::sync::Arc;
+use std::task::{Context, Poll};
+
+use hosts::security::wire::ALPN_HTTP2;
+use rustls::ClientConnection;
+use tokio::io::{AsyncRead, ReadBuf};
+use tokio::net::TcpStream;
+
+use super::Security;
+
+/// How the reason begins if the server speaks TLS, but the connection failed because of it.
+pub const TLS_FAILED: &str = "TLS: ";
+
+/// Size of the buffer for encrypted data: a few TLS records (RFC 8446, section 5.1).
+const TLS_BUFFER_BYTES: usize = 64 << 10;
+
+pub(super) struct Socket {
+    stream: TcpStream,
+    tls: Option<Tls>,
+}
+
+struct Tls {
+    session: ClientConnection,
+    /// Buffer for encrypted data on its way into the session.
+    records: Box<[u8]>,
+}
+
+impl Socket {
+    /// The transport over a new connection to `address`, with a TLS handshake if configured.
+    pub(super) async fn open(stream: TcpStream, address: &str, security: &Security) -> io::Result<Socket> {
+        let mut socket = Socket { stream, tls: None };
+        if let Some(config) = &security.tls {
+            let name = security.server_name(address)?;
+            let session = ClientConnection::new(Arc::clone(config), name);
+            socket.tls = Some(Tls {
+                session: session.map_err(io::Error::other)?,
+                records: vec![0; TLS_BUFFER_BYTES].into(),
+            });
+            socket.handshake().await?;
+        }
+        Ok(socket)
+    }
+
+    async fn handshake(&mut self) -> io::Result<()> {
+        let Socket {
+            stream,
+            tls: Some(tls),
+        } = self
+        else {
+            return Ok(());
+        };
+        loop {
+            while tls.flush(stream)? {
+                stream.writable().await?;
+            }
+            if !tls.session.is_handshaking() {
+                break;
+            }
+            stream.readable().await?;
+            match stream.try_read(&mut tls.records) {
+                Ok(0) => {
+                    return Err(closed(&format!(
+                        "{TLS_FAILED}the server closed the connection during the handshake"
+                    )));
+                }
+                Ok(bytes) => {
+                    let taken = tls.process(bytes);
+                    // Send the alert with the reason before returning an error.
+                    let _ = tls.flush(stream);
+                    taken?;
+                }
+                Err(error) if error.kind() == io::ErrorKind::WouldBlock => {}
+                Err(error) => return Err(error),
+            }
+        }
+        match tls.session.alpn_protocol() {
+            None | Some(ALPN_HTTP2) => Ok(()),
+            Some(_) => Err(io::Error::other("the server supports TLS but not HTTP/2")),
+        }
+    }
+
+    /// Writes as many bytes as possible.
+    pub(super) fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        let Some(tls) = &mut self.tls else {
+            return self.stream.try_write(bytes);
+        };
+        match tls.session.writer().write(bytes)? {
+            // The session's buffer is full: send some of it first.
+            0 => match tls.flush(&self.stream)? {
+                true => Err(io::ErrorKind::WouldBlock.into()),
+                false => tls.session.writer().write(bytes),
+            },
+            written => Ok(written),
+        }
+    }
+
+    /// Sends buffered data. Returns whether some must wait until the socket is writable.
+    pub(super) fn flush(&mut self) -> io::Result<bool> {
+        match &mut self.tls {
+            Some(tls) => tls.flush(&self.stream),
+            None => Ok(false),
+        }
+    }
+
+    /// Waits until bytes were read, zero at the end of the stream. If `blocked`, also returns `None` once the socket is
+    /// writable.
+    pub(super) fn poll(
+        &mut self,
+        blocked: bool,
+        buffer: &mut [u8],
+        context: &mut Context<'_>,
+    ) -> Poll<io::Result<Option<usize>>> {
+        let read = match &mut self.tls {
+            None => poll_read(&mut self.stream, buffer, context),
+            Some(tls) => loop {
+                match tls.session.reader().read(buffer) {
+                    Err(error) if error.kind() == io::ErrorKind::WouldBlock => {}
+                    read => break Poll::Ready(read),
+                }
+                match poll_read(&mut self.stream, &mut tls.records, context) {
+                    Poll::Ready(Ok(0)) => break Poll::Ready(Ok(0)),
+                    Poll::Ready(Ok(bytes)) => {
+                        if let Err(error) = tls.process(bytes) {
+                            break Poll::Ready(Err(error));
+                        }
+                    }
+                    Poll::Ready(Err(error)) => break Poll::Ready(Err(error)),
+                    Poll::Pending => break Poll::Pending,
+                }
+            },
+        };
+        if let Poll::Ready(read) = read {
+            return Poll::Ready(read.map(Some));
+        }
+        if blocked && let Poll::Ready(ready) = self.stream.poll_write_ready(context) {
+            return Poll::Ready(ready.map(|()| None));
+        }
+        Poll::Pending
+    }
+}
+
+impl Tls {
+    /// Sends the session's pending data. Returns whether some must wait until the socket is writable.
+    fn flush(&mut self, stream: &TcpStream) -> io::Result<bool> {
+        while self.session.wants_write() {
+            match self.session.write_tls(&mut NonBlocking(stream)) {
+                Ok(_) => {}
+                Err(error) if error.kind() == io::ErrorKind::WouldBlock => return Ok(true),
+                Err(error) => return Err(error),
+            }
+        }
+        Ok(false)
+    }
+
+    /// Processes the first `bytes` bytes of the buffer for encrypted data.
+    fn process(&mut self, bytes: usize) -> io::Result<()> {
+        let mut records = &self.records[..bytes];
+        while !records.is_empty() {
+            self.session.read_tls(&mut records)?;
+            let processed = self.session.process_new_packets();
+            processed.map_err(|error| io::Error::other(format!("{TLS_FAILED}{error}")))?;
+        }
+        Ok(())
+    }
+}
+
+/// A writer that never blocks.
+struct NonBlocking<'a>(&'a TcpStream);
+
+impl Write for NonBlocking<'_> {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        self.0.try_write(bytes)
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
+}
+
+fn poll_read(
+    stream: &mut TcpStream,
+    buffer: &mut [u8],
+    context: &mut Context<'_>,
+) -> Poll<io::Result<usize>> {
+    let mut buffer = ReadBuf::new(buffer);
+    let read = Pin::new(stream).poll_read(context, &mut buffer);
+    read.map(|read| read.map(|()| buffer.filled().len()))
+}
+
+pub(super) fn closed(what: &str) -> io::Error {
+    io::Error::new(io::ErrorKind::UnexpectedEof, what)
+}

@@ -1,0 +1,168 @@
+//! `zookeeper://`: ZooKeeper 3.5 or later, over its own protocol (`message.rs`).
+//!
+//! * **Reads** are plain ones by default: a node answers with what it has. ZooKeeper promises that one connection never
+//!   sees older data than before, but a write that another client made, and that was acknowledged, may still be missing.
+//! * With `?sync=true`, a linearizable read is preceded by `sync`: a follower first catches up with its leader. No majority
+//!   is asked, and the leader waits for nothing, so a read may still be old.
+//! * With `?sync=quorum`, it is preceded by a write that is always refused. The refusal is committed like any write, so the
+//!   read after it is linearizable.
+//! * **Writes** are linearizable, and so is the answer of a compare-and-swap or deletion that changes nothing.
+//! * A deleted key remains as a node without data. ZooKeeper counts the versions of a new node from 0 again, so a
+//!   compare-and-swap could otherwise replace the value of a node that was deleted and created in the meantime.
+//! * The index of an answer is a zxid: that of the key's last change if a value was found, otherwise the last one that the
+//!   node has processed. The term is the epoch of the leader.
+//! * All nodes accept all operations. A value may have almost 1 MiB (`jute.maxbuffer`); a node closes the connection on
+//!   which it receives a longer one.
+//!
+//! Any other setting is one of the server's configuration file, for a cluster that is started here: `?forceSync=no`.
+
+mod errors;
+mod message;
+mod operation;
+mod session;
+mod srvr;
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use crate::call::Call;
+use crate::outcome::{Answer, Disposition};
+use crate::target::{Launch, Malformed, NodeStatus, Reply, Target};
+use crate::wire::{Codec, RpcStatus};
+use session::{BeforeRead, Response, Session};
+
+/// The setting that belongs to clients.
+const SYNC: &str = "sync";
+
+/// The target `zookeeper://`.
+#[derive(Debug, Clone, Default)]
+pub struct Zookeeper {
+    before_read: BeforeRead,
+    /// Settings of the servers.
+    pub(super) directives: BTreeMap<String, String>,
+}
+
+impl Target for Zookeeper {
+    fn scheme(&self) -> &'static str {
+        "zookeeper"
+    }
+
+    fn with_settings(&self, settings: &BTreeMap<String, String>) -> Result<Arc<dyn Target>, String> {
+        let mut directives = settings.clone();
+        let before_read = match directives.remove(SYNC).as_deref() {
+            None | Some("false") => BeforeRead::Nothing,
+            Some("true") => BeforeRead::Sync,
+            Some("quorum") => BeforeRead::RefusedWrite,
+            Some(other) => return Err(format!("`{SYNC}={other}`: expected true, false or quorum")),
+        };
+        Ok(Arc::new(Zookeeper {
+            before_read,
+            directives,
+        }))
+    }
+
+    fn client_settings(&self) -> &'static [&'static str] {
+        &[SYNC]
+    }
+
+    fn codec(&self, credential: Option<&str>) -> Option<Box<dyn Codec>> {
+        Some(Box::new(Session::new(credential, self.before_read)))
+    }
+
+    /// `user:password`, for the scheme `digest`.
+    fn credential(&self, token: &str) -> (&'static str, String) {
+        ("digest", token.to_owned())
+    }
+
+    fn answer<'a>(&self, call: &Call, body: &'a [u8]) -> Result<Reply<'a>, Malformed> {
+        let Response {
+            is_write,
+            value,
+            index,
+            term,
+        } = Response::parse(body)?;
+        let value = value.map(|value| String::from_utf8_lossy(value).into_owned());
+        let answer = match (call, is_write) {
+            (Call::Put { .. }, true) => Answer::Written { index },
+            (Call::Get { .. }, false) => Answer::Read { value, index },
+            (Call::Cas { .. }, true) => Answer::Swapped { index },
+            (Call::Cas { .. }, false) => Answer::Mismatch {
+                current: value,
+                index,
+            },
+            (Call::Delete { .. }, existed) => Answer::Deleted { index, existed },
+            (Call::Put { .. }, false) | (Call::Get { .. }, true) | (Call::Scan { .. }, _) => {
+                return Err(Malformed("this is the answer to another operation".into()));
+            }
+        };
+        Ok(Reply {
+            answer,
+            node: "",
+            term: Some(term),
+        })
+    }
+
+    fn disposition(&self, status: &RpcStatus) -> Disposition {
+        errors::disposition(&status.message)
+    }
+
+    /// A node knows its own number. Whether it leads, and its version, are only in the answer to `srvr`, which may be
+    /// missing. A follower does not say whom it follows.
+    fn probed(&self, body: &[u8]) -> Result<NodeStatus, Malformed> {
+        let (server, text) = body
+            .split_first()
+            .ok_or_else(|| Malformed("the status is empty".into()))?;
+        let about = srvr::About::read(text);
+        let node = server.to_string();
+        Ok(NodeStatus {
+            leader: if about.leads { node.clone() } else { String::new() },
+            node,
+            software: match about.version {
+                Some(version) => format!("ZooKeeper {version}"),
+                None => "ZooKeeper".to_owned(),
+            },
+        })
+    }
+
+    fn launch(&self) -> Option<&dyn Launch> {
+        Some(self)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used)]
+
+    use super::*;
+
+    #[test]
+    fn a_node_is_named_even_if_it_refuses_four_letter_words() {
+        let status = |text: &str| {
+            let body = [&[3], text.as_bytes()].concat();
+            Zookeeper::default().probed(&body).unwrap()
+        };
+        let presence = |leader: &str, software: &str| NodeStatus {
+            node: "3".into(),
+            leader: leader.into(),
+            software: software.into(),
+        };
+        let about = |mode: &str| format!("Zookeeper version: 3.8.0-5a02, built on 2022\nMode: {mode}\n");
+        assert_eq!(status(&about("leader")), presence("3", "ZooKeeper 3.8.0"));
+        assert_eq!(status(&about("follower")), presence("", "ZooKeeper 3.8.0"));
+        let refused = "srvr is not executed because it is not in the whitelist.\n";
+        assert_eq!(status(refused), presence("", "ZooKeeper"));
+        assert_eq!(status(""), presence("", "ZooKeeper"));
+        assert!(Zookeeper::default().probed(b"").is_err());
+    }
+
+    #[test]
+    fn settings_are_those_of_the_client_or_of_the_server() {
+        let with = |name: &str, value: &str| {
+            let settings = BTreeMap::from([(name.to_owned(), value.to_owned())]);
+            Zookeeper::default().with_settings(&settings)
+        };
+        assert!(with("sync", "true").is_ok() && with("forceSync", "no").is_ok());
+        assert!(with("sync", "quorum").is_ok());
+        assert!(with("sync", "yes").unwrap_err().contains("true, false or quorum"));
+    }
+}
