@@ -11,7 +11,7 @@ use std::sync::Arc;
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use stores::store::{NamedStore, StoreInfo};
+use stores::store::StoreInfo;
 use stores::target::Installed;
 
 pub(crate) use stores::store::{
@@ -21,10 +21,10 @@ pub(crate) use stores::store::{
 };
 pub use stores::store::{Feature, Placeholder};
 
-/// Defines [`Store`] and everything else that depends on the list of stores. Each line names a type and its module. In scenarios, the
-/// store has the name of the type in kebab case, which has to be the one in its `INFO`.
+/// Defines [`Store`], with the description of each. In scenarios, a store has the name of its variant in kebab case, which has to be the
+/// one in its description.
 macro_rules! stores {
-    ($($(#[doc = $about:tt])* $(#[cfg($only:meta)])? $name:ident in $module:ident,)*) => {
+    ($($(#[doc = $about:tt])* $(#[cfg($only:meta)])? $name:ident = $info:path,)*) => {
         /// The store under test.
         #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
         #[serde(rename_all = "kebab-case")]
@@ -41,52 +41,9 @@ macro_rules! stores {
             /// What is known of the store before anything is started.
             pub(crate) fn info(&self) -> &'static StoreInfo {
                 match self {
-                    $($(#[cfg($only)])? Store::$name => &stores::$module::$name::INFO,)*
-                    Store::Command(_) => &StoreInfo::DEFAULT,
+                    $($(#[cfg($only)])? Store::$name => &$info,)*
+                    Store::Command(_) => &stores::command::INFO,
                 }
-            }
-
-            /// What the store promises.
-            pub(crate) fn promise(&self, setup: &Setup<'_>) -> Promise {
-                match self {
-                    $($(#[cfg($only)])? Store::$name => stores::$module::$name::promise(setup),)*
-                    Store::Command(_) => Promise::linearizable(),
-                }
-            }
-
-            fn usual_name(&self, name: &str) -> String {
-                match self {
-                    $($(#[cfg($only)])? Store::$name => stores::$module::$name::usual_name(name),)*
-                    Store::Command(_) => name.to_owned(),
-                }
-            }
-
-            /// Why a cluster of this size cannot run with these settings.
-            pub(crate) fn size_error(&self, settings: &Settings, nodes: u32) -> Option<String> {
-                match self {
-                    $($(#[cfg($only)])? Store::$name => stores::$module::$name::size_error(settings, nodes),)*
-                    Store::Command(_) => None,
-                }
-            }
-
-            /// Why a setting may not do what the user expects, although the store takes it.
-            pub(crate) fn doubt(&self, name: &str, value: &str) -> Option<String> {
-                match self {
-                    $($(#[cfg($only)])? Store::$name => stores::$module::$name::doubt(name, value),)*
-                    Store::Command(_) => None,
-                }
-            }
-
-            /// How to start and observe the nodes of a cluster.
-            pub(crate) fn kind(&self, options: NodeOptions) -> Result<Arc<dyn StoreKind>, StoreError> {
-                let executable = options.command.first().cloned().unwrap_or_default();
-                let installed = Installed::new(executable.into(), None);
-                Ok(match self {
-                    $($(#[cfg($only)])? Store::$name => {
-                        Arc::new(stores::$module::$name::new(installed, options).map_err(StoreError::Setting)?)
-                    })*
-                    Store::Command(arguments) => Arc::new(stores::command::CommandStore::find(installed, arguments, &options)?),
-                })
             }
         }
     };
@@ -94,24 +51,24 @@ macro_rules! stores {
 
 stores! {
     /// The reference store of this suite.
-    Raft in raft,
+    Raft = stores::raft::INFO,
     /// etcd, which must be installed.
-    Etcd in etcd,
+    Etcd = stores::etcd::INFO,
     /// Redis with Sentinel, which must be installed.
-    Redis in redis,
+    Redis = stores::redis::INFO,
     /// Valkey with Sentinel, which must be installed.
-    Valkey in redis,
+    Valkey = stores::redis::VALKEY,
     /// NATS JetStream, which must be installed.
-    Nats in nats,
+    Nats = stores::nats::INFO,
     /// ZooKeeper, which must be installed.
-    Zookeeper in zookeeper,
+    Zookeeper = stores::zookeeper::INFO,
     /// MariaDB Galera Cluster, which must be installed.
-    Galera in galera,
+    Galera = stores::galera::INFO,
     /// PostgreSQL with Patroni, which must be installed.
-    Postgres in postgres,
+    Postgres = stores::postgres::INFO,
     /// The example, which only tests know.
     #[cfg(test)]
-    Lines in example,
+    Lines = stores::example::INFO,
 }
 
 impl Store {
@@ -133,13 +90,38 @@ impl Store {
         self.info().features.contains(&feature)
     }
 
+    /// What the store guarantees.
+    pub(crate) fn promise(&self, setup: &Setup<'_>) -> Promise {
+        (self.info().guarantees)(setup)
+    }
+
+    /// Why a cluster of this size cannot run with these settings.
+    pub(crate) fn size_error(&self, settings: &Settings, nodes: u32) -> Option<String> {
+        (self.info().size_error)(settings, nodes)
+    }
+
+    /// Why a setting may not do what the user expects, although the store takes it.
+    pub(crate) fn doubt(&self, name: &str, value: &str) -> Option<String> {
+        (self.info().setting_warning)(name, value)
+    }
+
+    /// How to start and observe the nodes of a cluster. The executable of `options` is also the launcher of other programs (`node-exec`).
+    pub(crate) fn kind(&self, mut options: NodeOptions) -> Result<Arc<dyn StoreKind>, StoreError> {
+        let executable = options.command.first().cloned().unwrap_or_default();
+        if let Store::Command(own) = self {
+            options.command.clone_from(own);
+        }
+        (self.info().configure)(Installed::new(executable.into(), None), options)
+    }
+
     /// The settings under their usual names, with those in the `arguments` of the nodes, which take precedence.
     pub(crate) fn given_settings(&self, settings: &Settings, arguments: &[String]) -> Settings {
         let all = settings
             .clone()
             .into_iter()
             .chain(settings::in_arguments(arguments));
-        all.map(|(name, value)| (self.usual_name(&name), value)).collect()
+        all.map(|(name, value)| ((self.info().usual_name)(&name), value))
+            .collect()
     }
 
     /// Why the store cannot run with these settings.

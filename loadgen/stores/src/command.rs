@@ -35,12 +35,22 @@ use tonic::transport::Channel;
 
 use crate::raft::observe::{hex, non_empty, role};
 use crate::store::probe::channel;
-use crate::store::{Answer, NodeOptions, Observer, Placeholder, StoreError, StoreKind, observe_each};
+use crate::store::{
+    Answer, NodeOptions, Observer, Placeholder, StoreError, StoreInfo, StoreKind, observe_each,
+};
 use crate::target::{Installed, LocalError, Plan, Target};
 
-/// Starts and observes the nodes.
+/// What is known of such a program before anything is started.
+pub const INFO: StoreInfo = StoreInfo::new("command", |installed, options| {
+    Ok(Arc::new(CommandStore::find(
+        installed,
+        &options.command,
+        &options,
+    )?))
+});
+
 #[derive(Debug)]
-pub struct CommandStore {
+struct CommandStore {
     installed: Installed,
     program: PathBuf,
     arguments: Vec<String>,
@@ -48,7 +58,7 @@ pub struct CommandStore {
 
 impl CommandStore {
     /// Finds the program before anything is started, unless the nodes run on other hosts.
-    pub fn find(
+    fn find(
         installed: Installed,
         arguments: &[String],
         options: &NodeOptions,

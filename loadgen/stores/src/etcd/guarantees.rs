@@ -3,7 +3,7 @@
 use super::NO_FSYNC;
 use crate::store::{Allows, Promise, Setup, settings};
 
-pub(super) fn promise(setup: &Setup<'_>) -> Promise {
+pub(super) fn of(setup: &Setup<'_>) -> Promise {
     let mut promise = Promise::new(
         "operations are strictly serializable, and durable once they have completed",
         "https://etcd.io/docs/v3.5/learning/api_guarantees/",

@@ -25,8 +25,8 @@ use serde::Deserialize;
 
 use crate::store::http::Http;
 use crate::store::{
-    Answer, Attempt, Introduction, NamedStore, NodeOptions, Observer, Promise, Protocol, QuotaGauge,
-    SAMPLE_TIMEOUT, Settings, Setup, StoreInfo, StoreKind, observe_each, settings,
+    Answer, Attempt, Introduction, Observer, Protocol, QuotaGauge, SAMPLE_TIMEOUT, Settings, StoreInfo,
+    StoreKind, observe_each, settings,
 };
 use crate::target::{Installed, Launch, LocalError, Package, Plan, Target};
 use crate::wire::{Connection, Options};
@@ -35,33 +35,25 @@ use observe::{MemberNames, MemberObserver, RaftStatus};
 
 const NO_FSYNC: &str = "unsafe-no-fsync";
 
-/// Starts and observes the nodes.
-#[derive(Debug)]
-pub struct Etcd {
-    installed: Installed,
-    extra_arguments: Vec<String>,
-}
-
-impl NamedStore for Etcd {
-    const INFO: StoreInfo = StoreInfo {
-        name: "etcd",
-        program: Some(("etcd", Package::Debian("etcd-server"))),
-        usual_ports: &[2379, 2380],
-        takes_tls: true,
-        has_quota: true,
-        ..StoreInfo::DEFAULT
-    };
-
-    fn promise(setup: &Setup<'_>) -> Promise {
-        guarantees::promise(setup)
-    }
-
-    fn new(installed: Installed, options: NodeOptions) -> Result<Etcd, String> {
-        Ok(Etcd {
+/// What is known of the store before anything is started.
+pub const INFO: StoreInfo = StoreInfo {
+    program: Some(("etcd", Package::Debian("etcd-server"))),
+    usual_ports: &[2379, 2380],
+    takes_tls: true,
+    has_quota: true,
+    guarantees: guarantees::of,
+    ..StoreInfo::new("etcd", |installed, options| {
+        Ok(Arc::new(Etcd {
             installed,
             extra_arguments: options.with_flags(&["proxy", "initial-cluster-token"]),
-        })
-    }
+        }))
+    })
+};
+
+#[derive(Debug)]
+struct Etcd {
+    installed: Installed,
+    extra_arguments: Vec<String>,
 }
 
 impl StoreKind for Etcd {

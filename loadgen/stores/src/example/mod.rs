@@ -12,31 +12,23 @@ use tokio::net::TcpStream;
 
 use crate::store::connect::{connect, failed};
 use crate::store::probe::{Ping, pingable};
-use crate::store::{
-    Answer, Attempt, NamedStore, NodeOptions, Observer, Protocol, StoreInfo, StoreKind, observe_each,
-};
+use crate::store::{Answer, Attempt, Observer, Protocol, StoreInfo, StoreKind, observe_each};
 use crate::target::{Installed, Launch, LocalError, Plan, Target};
 
-/// Starts and observes the node.
+/// What is known of the store before anything is started. Without `guarantees`, it is held to linearizability.
+pub const INFO: StoreInfo = StoreInfo {
+    program: Some(client::PROGRAM),
+    ..StoreInfo::new("lines", |installed, options| {
+        let arguments = options.with_flags(&[]);
+        Ok(Arc::new(Lines { installed, arguments }))
+    })
+};
+
 #[derive(Debug)]
-pub struct Lines {
+struct Lines {
     installed: Installed,
     /// From `with` in the scenario, and from `--node-arg`.
     arguments: Vec<String>,
-}
-
-/// Without `promise`, it is held to linearizability.
-impl NamedStore for Lines {
-    const INFO: StoreInfo = StoreInfo {
-        name: "lines",
-        program: Some(client::PROGRAM),
-        ..StoreInfo::DEFAULT
-    };
-
-    fn new(installed: Installed, options: NodeOptions) -> Result<Lines, String> {
-        let arguments = options.with_flags(&[]);
-        Ok(Lines { installed, arguments })
-    }
 }
 
 impl StoreKind for Lines {

@@ -11,7 +11,7 @@ const ISOLATION: &str = "https://galeracluster.com/library/documentation/isolati
 /// The part of `wsrep_sync_wait` that concerns reads.
 const READS_WAIT: u8 = 1;
 
-pub(super) fn promise(setup: &Setup<'_>) -> Promise {
+pub(super) fn of(setup: &Setup<'_>) -> Promise {
     let settings = setup.settings;
     let mut promise = Promise::new(
         "commits reach all nodes, and of conflicting transactions at different nodes only the first one commits",

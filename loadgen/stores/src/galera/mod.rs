@@ -24,8 +24,8 @@ use hosts::security::client::Security;
 
 use crate::store::probe::pingable;
 use crate::store::{
-    Answer, Attempt, NamedStore, NodeOptions, Observer, Promise, Protocol, Settings, Setup, StoreInfo,
-    StoreKind, full_path, observe_each, settings,
+    Answer, Attempt, NodeOptions, Observer, Protocol, Settings, StoreInfo, StoreKind, configured, full_path,
+    observe_each, settings,
 };
 use crate::target::{Installed, LocalError, NodeSpec, Package, Plan, Target};
 use connection::Connection;
@@ -63,9 +63,21 @@ const GROUP_PORT: usize = 1;
 const MISSED_WRITES_PORT: usize = 2;
 const ALL_DATA_PORT: usize = 3;
 
-/// Starts and observes the nodes.
+/// What is known of the store before anything is started.
+pub const INFO: StoreInfo = StoreInfo {
+    program: Some((PROGRAM, PACKAGES)),
+    peer_ports: &[],
+    needs_this_machine: Some("the data of its nodes has to be prepared on one machine"),
+    has_leader: false,
+    guarantees: guarantees::of,
+    usual_name: Galera::usual_name,
+    ..StoreInfo::new("galera", |installed, options| {
+        configured(Galera::new(installed, options))
+    })
+};
+
 #[derive(Debug)]
-pub struct Galera {
+struct Galera {
     installed: Installed,
     target: Arc<dyn Target>,
     /// Settings of the servers.
@@ -75,20 +87,7 @@ pub struct Galera {
     extra_arguments: Vec<String>,
 }
 
-impl NamedStore for Galera {
-    const INFO: StoreInfo = StoreInfo {
-        name: "galera",
-        program: Some((PROGRAM, PACKAGES)),
-        peer_ports: &[],
-        needs_this_machine: Some("the data of its nodes has to be prepared on one machine"),
-        has_leader: false,
-        ..StoreInfo::DEFAULT
-    };
-
-    fn promise(setup: &Setup<'_>) -> Promise {
-        guarantees::promise(setup)
-    }
-
+impl Galera {
     /// MariaDB takes hyphens for underscores, and `loose` only says that it need not know the setting.
     fn usual_name(name: &str) -> String {
         let name = name.to_lowercase().replace('-', "_");

@@ -9,7 +9,7 @@ use crate::store::{Allows, Crashed, POWER_LOSS, Promise, Setup, Statement, setti
 const MANUAL: &str = "https://docs.nats.io/nats-concepts/jetstream";
 const SYNC_INTERVAL_DEFAULT: Duration = Duration::from_secs(120);
 
-pub(super) fn promise(setup: &Setup<'_>) -> Promise {
+pub(super) fn of(setup: &Setup<'_>) -> Promise {
     let mut promise = Promise::new(
         "writes are linearizable, and survive the restart of servers",
         MANUAL,

@@ -24,8 +24,7 @@ use crate::store::http::Http;
 use crate::store::probe::pingable;
 use crate::store::terms::ObservedTerm;
 use crate::store::{
-    Answer, NamedStore, NodeOptions, Observer, Promise, Protocol, Settings, Setup, StoreInfo, StoreKind,
-    observe_each,
+    Answer, NodeOptions, Observer, Protocol, Settings, StoreInfo, StoreKind, configured, observe_each,
 };
 use crate::target::{Installed, LocalError, Package, Plan, Target};
 use connection::Connection;
@@ -35,26 +34,26 @@ use status::{Status, page_address};
 const SYNC_INTERVAL: &str = "sync_interval";
 const ALWAYS: &str = "always";
 
-/// Starts and observes the nodes.
+/// What is known of the store before anything is started.
+pub const INFO: StoreInfo = StoreInfo {
+    program: Some(("nats-server", Package::Debian("nats-server"))),
+    needs_this_machine: Some("its status page has a port of its own, which is not forwarded"),
+    guarantees: guarantees::of,
+    usual_name: Nats::usual_name,
+    size_error: Nats::size_error,
+    ..StoreInfo::new("nats", |installed, options| {
+        configured(Nats::new(installed, options))
+    })
+};
+
 #[derive(Debug)]
-pub struct Nats {
+struct Nats {
     installed: Installed,
     target: Arc<dyn Target>,
     extra_arguments: Vec<String>,
 }
 
-impl NamedStore for Nats {
-    const INFO: StoreInfo = StoreInfo {
-        name: "nats",
-        program: Some(("nats-server", Package::Debian("nats-server"))),
-        needs_this_machine: Some("its status page has a port of its own, which is not forwarded"),
-        ..StoreInfo::DEFAULT
-    };
-
-    fn promise(setup: &Setup<'_>) -> Promise {
-        guarantees::promise(setup)
-    }
-
+impl Nats {
     fn usual_name(name: &str) -> String {
         match name.to_lowercase().as_str() {
             "sync" => SYNC_INTERVAL.to_owned(),

@@ -17,7 +17,7 @@ pub(super) const DURABILITY: [&str; 3] = [FSYNC, COMMIT, WRITER_DELAY];
 const MODES: &str = "https://patroni.readthedocs.io/en/latest/replication_modes.html";
 const WRITE_AHEAD_LOG: &str = "https://www.postgresql.org/docs/current/runtime-config-wal.html";
 
-pub(super) fn promise(setup: &Setup<'_>) -> Promise {
+pub(super) fn of(setup: &Setup<'_>) -> Promise {
     let settings = setup.settings;
     let loss = |faults, age| Allows::LossInCrash {
         faults,

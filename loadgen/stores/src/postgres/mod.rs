@@ -23,8 +23,7 @@ use std::time::Duration;
 use hosts::security::client::Security;
 
 use crate::store::{
-    Answer, NamedStore, NodeOptions, Observer, Promise, Protocol, Setup, StoreInfo, StoreKind, full_path,
-    observe_each,
+    Answer, NodeOptions, Observer, Protocol, StoreInfo, StoreKind, configured, full_path, observe_each,
 };
 use crate::target::{Installed, Launch, LocalError, NodeSpec, Package, Plan, Target};
 use configuration::Settings;
@@ -51,31 +50,26 @@ const OLDER_ETCD: Package = Package::Other(
 /// The flag of etcd that turns on its v2 interface.
 const OLD_INTERFACE: &str = "--enable-v2";
 
-/// Starts and observes the nodes.
+/// What is known of the store before anything is started.
+pub const INFO: StoreInfo = StoreInfo {
+    // Its version is that of the server. Debian keeps the server itself outside of the search path.
+    program: Some(("psql", PACKAGES)),
+    peer_ports: &["", "-patroni", "-etcd", "-etcd-peer"],
+    guarantees: guarantees::of,
+    usual_name: str::to_lowercase,
+    ..StoreInfo::new("postgres", |installed, options| {
+        configured(Postgres::new(installed, options))
+    })
+};
+
 #[derive(Debug)]
-pub struct Postgres {
+struct Postgres {
     installed: Installed,
     settings: Settings,
     extra_arguments: Vec<String>,
 }
 
-impl NamedStore for Postgres {
-    const INFO: StoreInfo = StoreInfo {
-        name: "postgres",
-        // Its version is that of the server. Debian keeps the server itself outside of the search path.
-        program: Some(("psql", PACKAGES)),
-        peer_ports: &["", "-patroni", "-etcd", "-etcd-peer"],
-        ..StoreInfo::DEFAULT
-    };
-
-    fn promise(setup: &Setup<'_>) -> Promise {
-        guarantees::promise(setup)
-    }
-
-    fn usual_name(name: &str) -> String {
-        name.to_lowercase()
-    }
-
+impl Postgres {
     fn new(installed: Installed, options: NodeOptions) -> Result<Postgres, String> {
         Ok(Postgres {
             installed,
@@ -91,7 +85,7 @@ impl StoreKind for Postgres {
     }
 
     fn ports(&self) -> usize {
-        Self::INFO.peer_ports.len()
+        INFO.peer_ports.len()
     }
 
     fn shares_addresses(&self) -> bool {

@@ -13,43 +13,38 @@ use proto::raft::state_service_client::StateServiceClient;
 
 use crate::store::probe::channel;
 use crate::store::{
-    Attempt, Feature, Introduction, NamedStore, NodeOptions, Observer, StoreInfo, StoreKind, observe_each,
+    Attempt, Feature, Introduction, NodeOptions, Observer, StoreInfo, StoreKind, observe_each,
 };
 use crate::target::{Installed, LocalError, Plan, Target};
 use observe::StateObserver;
 
-/// Starts and observes the nodes.
+/// What is known of the store before anything is started.
+pub const INFO: StoreInfo = StoreInfo {
+    features: &[
+        // Needs the complete client protocol of the suite.
+        Feature::Watches,
+        Feature::Scans,
+        Feature::Sessions,
+        // Needs the requests in `proto/admin.proto`.
+        Feature::Membership,
+        Feature::Transfers,
+        Feature::Snapshots,
+        // Needs faults inside the node (`server::faults`).
+        Feature::Machines,
+        Feature::PowerLoss,
+        // Needs nodes that announce their new address.
+        Feature::Relocation,
+    ],
+    usual_ports: &[50051],
+    ..StoreInfo::new("raft", |installed, options| {
+        Ok(Arc::new(Raft { installed, options }))
+    })
+};
+
 #[derive(Debug)]
-pub struct Raft {
+struct Raft {
     installed: Installed,
     options: NodeOptions,
-}
-
-impl NamedStore for Raft {
-    const INFO: StoreInfo = StoreInfo {
-        name: "raft",
-        features: &[
-            // Needs the complete client protocol of the suite.
-            Feature::Watches,
-            Feature::Scans,
-            Feature::Sessions,
-            // Needs the requests in `proto/admin.proto`.
-            Feature::Membership,
-            Feature::Transfers,
-            Feature::Snapshots,
-            // Needs faults inside the node (`server::faults`).
-            Feature::Machines,
-            Feature::PowerLoss,
-            // Needs nodes that announce their new address.
-            Feature::Relocation,
-        ],
-        usual_ports: &[50051],
-        ..StoreInfo::DEFAULT
-    };
-
-    fn new(installed: Installed, options: NodeOptions) -> Result<Raft, String> {
-        Ok(Raft { installed, options })
-    }
 }
 
 impl StoreKind for Raft {

@@ -32,7 +32,7 @@ pub(super) const VALKEY: Manual = Manual {
     persistence: "https://valkey.io/topics/persistence/",
 };
 
-pub(super) fn promise(setup: &Setup<'_>, manual: &Manual) -> Promise {
+pub(super) fn of(setup: &Setup<'_>, manual: &Manual) -> Promise {
     let settings = setup.settings;
     let loss = |faults, age| Allows::LossInCrash {
         faults,

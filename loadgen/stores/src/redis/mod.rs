@@ -23,8 +23,8 @@ use hosts::security::client::Security;
 use crate::store::probe::pingable;
 use crate::store::terms::ObservedTerm;
 use crate::store::{
-    Answer, NamedStore, NodeOptions, Observer, Promise, Protocol, Settings, Setup, StoreInfo, StoreKind,
-    observe_each, settings,
+    Answer, Configure, NodeOptions, Observer, Promise, Protocol, Settings, Setup, StoreInfo, StoreKind,
+    configured, observe_each, settings,
 };
 use crate::target::{Installed, LocalError, Package, Plan, Target};
 use connection::Connection;
@@ -32,47 +32,46 @@ use launch::{announcement, file_names, quoted};
 use observe::ServerObserver;
 
 /// Redis with Sentinel.
-pub type Redis = SentinelCluster<false>;
+pub const INFO: StoreInfo = info(
+    "redis",
+    "redis-server",
+    |setup| guarantees::of(setup, &guarantees::REDIS),
+    |installed, options| configured(SentinelCluster::new(&client::Redis::REDIS, installed, options)),
+);
 
 /// Valkey with Sentinel.
-pub type Valkey = SentinelCluster<true>;
+pub const VALKEY: StoreInfo = info(
+    "valkey",
+    "valkey-server",
+    |setup| guarantees::of(setup, &guarantees::VALKEY),
+    |installed, options| configured(SentinelCluster::new(&client::Redis::VALKEY, installed, options)),
+);
 
-/// Starts and observes the nodes.
+const fn info(
+    name: &'static str,
+    program: &'static str,
+    guarantees: fn(&Setup<'_>) -> Promise,
+    configure: Configure,
+) -> StoreInfo {
+    StoreInfo {
+        program: Some((program, Package::Debian(program))),
+        // The server's, and that of its Sentinel.
+        peer_ports: &["", "-sentinel"],
+        guarantees,
+        usual_name: str::to_lowercase,
+        size_error: SentinelCluster::size_error,
+        ..StoreInfo::new(name, configure)
+    }
+}
+
 #[derive(Debug)]
-pub struct SentinelCluster<const VALKEY: bool> {
+struct SentinelCluster {
     installed: Installed,
     redis: client::Redis,
     extra_arguments: Vec<String>,
 }
 
-impl<const VALKEY: bool> NamedStore for SentinelCluster<VALKEY> {
-    const INFO: StoreInfo = StoreInfo {
-        name: if VALKEY { "valkey" } else { "redis" },
-        program: Some(if VALKEY {
-            ("valkey-server", Package::Debian("valkey-server"))
-        } else {
-            ("redis-server", Package::Debian("redis-server"))
-        }),
-        // The server's, and that of its Sentinel.
-        peer_ports: &["", "-sentinel"],
-        ..StoreInfo::DEFAULT
-    };
-
-    fn promise(setup: &Setup<'_>) -> Promise {
-        guarantees::promise(
-            setup,
-            if VALKEY {
-                &guarantees::VALKEY
-            } else {
-                &guarantees::REDIS
-            },
-        )
-    }
-
-    fn usual_name(name: &str) -> String {
-        name.to_lowercase()
-    }
-
+impl SentinelCluster {
     fn size_error(settings: &Settings, nodes: u32) -> Option<String> {
         let wait: u32 = settings.get("wait")?.parse().ok()?;
         let replicas = reports::count(nodes.saturating_sub(1), "replica");
@@ -80,7 +79,7 @@ impl<const VALKEY: bool> NamedStore for SentinelCluster<VALKEY> {
             .then(|| format!("`wait: {wait}` can never be met by {replicas}; lower it, or add nodes"))
     }
 
-    fn new(installed: Installed, options: NodeOptions) -> Result<Self, String> {
+    fn new(plain: &client::Redis, installed: Installed, options: NodeOptions) -> Result<Self, String> {
         let reserved = [
             "port",
             "bind",
@@ -91,11 +90,6 @@ impl<const VALKEY: bool> NamedStore for SentinelCluster<VALKEY> {
             "daemonize",
         ];
         settings::refuse_reserved(&options.settings, &reserved)?;
-        let plain = if VALKEY {
-            client::Redis::VALKEY
-        } else {
-            client::Redis::REDIS
-        };
         Ok(SentinelCluster {
             installed,
             redis: plain.configured(&options.settings)?,
@@ -104,13 +98,13 @@ impl<const VALKEY: bool> NamedStore for SentinelCluster<VALKEY> {
     }
 }
 
-impl<const VALKEY: bool> StoreKind for SentinelCluster<VALKEY> {
+impl StoreKind for SentinelCluster {
     fn target(&self) -> Arc<dyn Target> {
         Arc::new(self.redis.clone())
     }
 
     fn ports(&self) -> usize {
-        Self::INFO.peer_ports.len()
+        INFO.peer_ports.len()
     }
 
     fn shares_addresses(&self) -> bool {

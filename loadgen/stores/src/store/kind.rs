@@ -12,13 +12,23 @@ use hosts::security::client::Security;
 use reports::record::NodeSample;
 
 use super::settings::yaml_switch;
-use super::{Feature, Promise, Protocol, QuotaGauge, Settings, Setup};
+use super::{Feature, Promise, Protocol, QuotaGauge, Settings, Setup, StoreError};
 use crate::target::{Installed, Launch, LocalError, Package, Plan, Target};
 
 /// What is known of a store before anything is started.
 pub struct StoreInfo {
     /// The name in scenarios.
     pub name: &'static str,
+    /// How to start and observe the nodes of a cluster.
+    pub configure: Configure,
+    /// What the store guarantees.
+    pub guarantees: fn(&Setup<'_>) -> Promise,
+    /// The spelling that `guarantees` knows, if a setting has several names.
+    pub usual_name: fn(&str) -> String,
+    /// Why a cluster with these settings cannot have so many nodes.
+    pub size_error: fn(&Settings, u32) -> Option<String>,
+    /// Why a setting with this name and value may not do what the user expects, although the store takes it.
+    pub setting_warning: fn(&str, &str) -> Option<String>,
     /// The program of its nodes, and what contains it; `None` if this program acts as a node.
     pub program: Option<(&'static str, Package)>,
     /// The arguments with which this program prints its version.
@@ -40,50 +50,37 @@ pub struct StoreInfo {
     pub has_leader: bool,
 }
 
+/// Applies the options of a cluster to a store. Fails if a setting is unknown or invalid.
+pub type Configure = fn(Installed, NodeOptions) -> Result<Arc<dyn StoreKind>, StoreError>;
+
 impl StoreInfo {
-    /// A program of the user, and what most stores have in common.
-    pub const DEFAULT: StoreInfo = StoreInfo {
-        name: "command",
-        program: None,
-        version_arguments: || vec!["--version".to_owned()],
-        features: &[],
-        peer_ports: &[""],
-        needs_this_machine: None,
-        usual_ports: &[],
-        takes_tls: false,
-        has_quota: false,
-        has_leader: true,
-    };
+    /// What most stores have in common. They are held to linearizability.
+    pub(crate) const fn new(name: &'static str, configure: Configure) -> StoreInfo {
+        StoreInfo {
+            name,
+            configure,
+            guarantees: |_| Promise::linearizable(),
+            usual_name: str::to_owned,
+            size_error: |_, _| None,
+            setting_warning: |_, _| None,
+            program: None,
+            version_arguments: || vec!["--version".to_owned()],
+            features: &[],
+            peer_ports: &[""],
+            needs_this_machine: None,
+            usual_ports: &[],
+            takes_tls: false,
+            has_quota: false,
+            has_leader: true,
+        }
+    }
 }
 
-/// A store that scenarios select by name.
-pub trait NamedStore: StoreKind + Sized {
-    /// What is known of the store before anything is started.
-    const INFO: StoreInfo;
-
-    /// What the store promises.
-    fn promise(_setup: &Setup<'_>) -> Promise {
-        Promise::linearizable()
-    }
-
-    /// The spelling that [`promise`](NamedStore::promise) knows, if a setting has several names.
-    fn usual_name(name: &str) -> String {
-        name.to_owned()
-    }
-
-    /// Why a cluster of this size cannot run with these settings.
-    fn size_error(_settings: &Settings, _nodes: u32) -> Option<String> {
-        None
-    }
-
-    /// Why a setting may not do what the user expects, although the store takes it.
-    fn doubt(_name: &str, _value: &str) -> Option<String> {
-        None
-    }
-
-    /// # Errors
-    /// If a setting is unknown or invalid.
-    fn new(installed: Installed, options: NodeOptions) -> Result<Self, String>;
+/// The result of [`Configure`], from that of a constructor whose errors are about settings.
+pub(crate) fn configured(
+    kind: Result<impl StoreKind + 'static, String>,
+) -> Result<Arc<dyn StoreKind>, StoreError> {
+    Ok(Arc::new(kind.map_err(StoreError::Setting)?))
 }
 
 /// How to start and observe the nodes of a store.
@@ -244,8 +241,7 @@ pub(crate) fn observe_each<O: Observer + 'static>(
 /// Options for starting nodes.
 #[derive(Debug, Clone, Default)]
 pub struct NodeOptions {
-    /// The executable and first arguments for a node of the reference store. The executable also starts the nodes of other stores
-    /// (`node-exec`).
+    /// The executable and first arguments for a node of the reference store, or the command of a scenario that has one.
     pub command: Vec<String>,
     /// Additional arguments for every node.
     pub arguments: Vec<String>,

@@ -19,8 +19,8 @@ use crate::target::Package;
 
 pub use feature::Feature;
 pub use guarantees::{Allowance, Allows, Crashed, POWER_LOSS, Promise, Setup, Statement};
-pub use kind::{Answer, Attempt, Introduction, NamedStore, NodeOptions, Observer, StoreInfo, StoreKind};
-pub(crate) use kind::{launch, observe_each};
+pub use kind::{Answer, Attempt, Configure, Introduction, NodeOptions, Observer, StoreInfo, StoreKind};
+pub(crate) use kind::{configured, launch, observe_each};
 pub use placeholder::Placeholder;
 pub use probe::{Ping, ProbeConnection, Protocol, channel};
 pub use quota::{QuotaGauge, QuotaUsage};

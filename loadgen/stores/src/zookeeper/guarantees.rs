@@ -6,7 +6,7 @@ const CONSISTENCY: &str = "https://zookeeper.apache.org/doc/r3.8.0/zookeeperInte
 const GUARANTEES: &str = "https://zookeeper.apache.org/doc/r3.8.0/zookeeperProgrammers.html#ch_zkGuarantees";
 
 /// Its manual advises clients to `sync` before a read that must not be old, and says that only a write before it is enough.
-pub(super) fn promise(setup: &Setup<'_>) -> Promise {
+pub(super) fn of(setup: &Setup<'_>) -> Promise {
     let mut promise = Promise::new(
         "writes are linearizable and durable, and a read after a write sees all earlier ones",
         CONSISTENCY,

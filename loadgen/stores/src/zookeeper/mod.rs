@@ -22,8 +22,8 @@ use tokio::time::timeout;
 
 use crate::store::probe::pingable;
 use crate::store::{
-    Answer, NamedStore, NodeOptions, Observer, Promise, Protocol, Settings, Setup, StoreInfo, StoreKind,
-    observe_each, settings,
+    Answer, NodeOptions, Observer, Protocol, Settings, StoreInfo, StoreKind, configured, observe_each,
+    settings,
 };
 use crate::target::{Installed, LocalError, Package, Plan, Target};
 use observe::{NodeObserver, Status, agree};
@@ -37,38 +37,34 @@ const JAVA_OPTIONS: [&str; 4] = [
     "-Dzookeeper.4lw.commands.whitelist=srvr,hash",
 ];
 
-/// Starts and observes the nodes.
+/// What is known of the store before anything is started.
+pub const INFO: StoreInfo = StoreInfo {
+    program: Some(("java", Package::Debian("zookeeperd"))),
+    version_arguments: || {
+        let class_path = client::Zookeeper::class_path();
+        let arguments = ["-cp", &class_path, "org.apache.zookeeper.version.VersionInfoMain"];
+        arguments.map(str::to_owned).to_vec()
+    },
+    peer_ports: &[],
+    guarantees: guarantees::of,
+    setting_warning: names::warning,
+    usual_name: Zookeeper::usual_name,
+    ..StoreInfo::new("zookeeper", |installed, options| {
+        configured(Zookeeper::new(installed, options))
+    })
+};
+
 #[derive(Debug)]
-pub struct Zookeeper {
+struct Zookeeper {
     installed: Installed,
     target: Arc<dyn Target>,
     /// Options of Java.
     extra_arguments: Vec<String>,
 }
 
-impl NamedStore for Zookeeper {
-    const INFO: StoreInfo = StoreInfo {
-        name: "zookeeper",
-        program: Some(("java", Package::Debian("zookeeperd"))),
-        version_arguments: || {
-            let class_path = client::Zookeeper::class_path();
-            let arguments = ["-cp", &class_path, "org.apache.zookeeper.version.VersionInfoMain"];
-            arguments.map(str::to_owned).to_vec()
-        },
-        peer_ports: &[],
-        ..StoreInfo::DEFAULT
-    };
-
-    fn promise(setup: &Setup<'_>) -> Promise {
-        guarantees::promise(setup)
-    }
-
+impl Zookeeper {
     fn usual_name(name: &str) -> String {
         name.strip_prefix("zookeeper.").unwrap_or(name).to_owned()
-    }
-
-    fn doubt(name: &str, value: &str) -> Option<String> {
-        names::doubt(name, value)
     }
 
     fn new(installed: Installed, options: NodeOptions) -> Result<Zookeeper, String> {

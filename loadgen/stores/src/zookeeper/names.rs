@@ -47,7 +47,7 @@ pub(super) fn checked(name: &str, value: &str) -> Result<(String, String), Strin
 }
 
 /// Why a setting may have no effect.
-pub(super) fn doubt(name: &str, value: &str) -> Option<String> {
+pub(super) fn warning(name: &str, value: &str) -> Option<String> {
     let name = name.strip_prefix("zookeeper.").unwrap_or(name);
     if !is_known(name) {
         return Some(format!(
