@@ -181,7 +181,7 @@ fn judge_run(
 ) -> Judged {
     let folder = RunFolder::open(&arguments.history).ok();
     let manifest = folder.and_then(|folder| folder.read_manifest().ok().flatten());
-    let promise = &scenario.promise(&recorded_settings(scenario, manifest.as_ref()));
+    let promise = &scenario.guarantees(&recorded_settings(scenario, manifest.as_ref()));
     let nodes = manifest.iter().flat_map(|manifest| &manifest.nodes);
     let nodes: Vec<String> = nodes.map(|node| node.id.clone()).collect();
     let demands = manifest.as_ref().map(Demands::recorded).unwrap_or_default();

@@ -9,7 +9,7 @@ use serde_json::json;
 
 use super::parse::Written;
 use super::{LostWrites, Scenario};
-use crate::store::{Allows, Promise};
+use crate::store::{Allows, Guarantees};
 
 /// The checks that a manual may excuse, each with its line in a scenario that demands it.
 pub(super) const CHECKS: [(CheckName, &str); 3] = [
@@ -120,7 +120,7 @@ impl Demands {
     }
 
     /// A promise without the allowances that are forbidden.
-    pub(crate) fn tighten(&self, promise: &Promise) -> Promise {
+    pub(crate) fn tighten(&self, promise: &Guarantees) -> Guarantees {
         let mut promise = promise.clone();
         promise
             .allowances

@@ -9,7 +9,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::{Faults, Feature, Placed, Rate, Share, Span, Store, Within};
-use crate::store::{Promise, Settings, Setup};
+use crate::store::{Guarantees, Settings, Setup};
 
 /// A run of a cluster under load and faults, and the checks that it must pass.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
@@ -147,8 +147,8 @@ impl Scenario {
     }
 
     /// What the store promises with the settings in force.
-    pub(crate) fn promise(&self, settings: &Settings) -> Promise {
-        self.cluster.target.promise(&Setup {
+    pub(crate) fn guarantees(&self, settings: &Settings) -> Guarantees {
+        self.cluster.target.guarantees(&Setup {
             settings,
             nodes: self.cluster.nodes.value,
             reads: self.workload.reads,

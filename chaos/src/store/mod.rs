@@ -15,7 +15,7 @@ use stores::store::StoreInfo;
 use stores::target::Installed;
 
 pub(crate) use stores::store::{
-    Allowance, Allows, Crashed, Introduction, NodeOptions, Observer, POWER_LOSS, ProbeConnection, Promise,
+    Allowance, Allows, Crashed, Guarantees, Introduction, NodeOptions, Observer, POWER_LOSS, ProbeConnection,
     Protocol, QuotaGauge, QuotaUsage, SAMPLE_TIMEOUT, Settings, Setup, ShownCertificate, Statement,
     StoreError, StoreKind, channel, settings,
 };
@@ -91,7 +91,7 @@ impl Store {
     }
 
     /// What the store guarantees.
-    pub(crate) fn promise(&self, setup: &Setup<'_>) -> Promise {
+    pub(crate) fn guarantees(&self, setup: &Setup<'_>) -> Guarantees {
         (self.info().guarantees)(setup)
     }
 

@@ -29,7 +29,7 @@ use crate::checker::history::History;
 use crate::checker::{self, Invariants, Options};
 use crate::fault::{Data, PlannedFault, Process};
 use crate::scenario::{Demands, LostWrites, Scenario, Target};
-use crate::store::{Promise, Settings};
+use crate::store::{Guarantees, Settings};
 use crate::testbed::{RunErrors, Stall, evidence_of, neutral_evidence, stalled};
 
 /// With fewer answered scans, the check is inconclusive.
@@ -92,7 +92,7 @@ pub(crate) fn judge(
         "each window has its planned fault"
     );
     let nodes: Vec<String> = manifest.nodes.iter().map(|node| node.id.clone()).collect();
-    let promise = scenario.promise(&record.settings_in_force);
+    let promise = scenario.guarantees(&record.settings_in_force);
     let nodes = replicas(&nodes, &promise, &record.samples);
     if !record.settings_in_force.is_empty() {
         manifest.configuration["cluster"]["in_force"] = serde_json::json!(record.settings_in_force);
@@ -119,7 +119,7 @@ pub(crate) fn recorded_settings(scenario: &Scenario, manifest: Option<&Manifest>
 }
 
 /// The nodes that hold the data. If not all do, these are the ones that have shown some, and further ones if they are too few.
-pub(crate) fn replicas(nodes: &[String], promise: &Promise, samples: &[NodeSample]) -> Vec<String> {
+pub(crate) fn replicas(nodes: &[String], promise: &Guarantees, samples: &[NodeSample]) -> Vec<String> {
     let Some(needed) = promise.replicas else {
         return nodes.to_vec();
     };
@@ -176,7 +176,7 @@ pub(crate) fn verdict(
 ) -> Judgement {
     let (end, writes, availability) = (record.load.ended, &measured.writes, &measured.availability);
     let terms = Terms {
-        promise: &scenario.promise(&record.settings_in_force),
+        promise: &scenario.guarantees(&record.settings_in_force),
         demands,
         events: Events {
             faults: &record.windows,

@@ -193,7 +193,7 @@ fn only_external_nodes_converge_without_having_applied_the_same() {
     let nodes = ["n1", "n2"].map(str::to_owned);
     let converge = |is_external| {
         let terms = Terms {
-            promise: &Promise::linearizable(),
+            promise: &Guarantees::linearizable(),
             demands: &Demands::default(),
             events: Events {
                 faults: &[],
@@ -267,9 +267,9 @@ fn only_the_nodes_that_hold_data_have_to_converge() {
         digest: Some("d".to_owned()),
         ..NodeSample::bare(node, 0, Role::Follower)
     };
-    let three = Promise {
+    let three = Guarantees {
         replicas: Some(3),
-        ..Promise::linearizable()
+        ..Guarantees::linearizable()
     };
     assert_eq!(
         replicas(&nodes, &three, &["n2", "n4", "n5"].map(holds)),
@@ -279,5 +279,5 @@ fn only_the_nodes_that_hold_data_have_to_converge() {
         replicas(&nodes, &three, &["n2", "n4"].map(holds)),
         ["n2", "n4", "n1"]
     );
-    assert_eq!(replicas(&nodes, &Promise::linearizable(), &[]), nodes);
+    assert_eq!(replicas(&nodes, &Guarantees::linearizable(), &[]), nodes);
 }

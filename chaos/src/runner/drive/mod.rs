@@ -32,7 +32,7 @@ use crate::fault::{FaultProgress, FaultRunner};
 use crate::monitor::{Monitor, SAMPLE_INTERVAL};
 use crate::place::needs_trial_restarts;
 use crate::scenario::{Reads, Scenario};
-use crate::store::{Promise, Settings};
+use crate::store::{Guarantees, Settings};
 use crate::testbed::{LiveTestbed, RunErrors, Service, StallMonitor, wait_for_interrupt};
 use crate::verdict::{LoadPeriod, RunRecord, invariants};
 
@@ -54,7 +54,7 @@ struct Driver<'a> {
     recorder: Recorder,
     online: OnlineChecker,
     settings_in_force: Settings,
-    promise: Promise,
+    promise: Guarantees,
     abort: &'a Abort,
     /// Set if the nodes have a quota that others need too.
     quota: Option<QuotaMeter>,
@@ -77,7 +77,7 @@ pub(super) async fn drive(
         () = wait_for_interrupt(&mut interrupt) => return Err(Failure::Interrupted),
     }
     let settings_in_force = settings::in_force(run, testbed).await?;
-    let promise = scenario.promise(&settings_in_force);
+    let promise = scenario.guarantees(&settings_in_force);
     // Faults hit a cluster that is older than what the system has not written yet.
     testbed.sync_disks().await?;
     (run.on_event)(RunEvent::Ready { proxy_api });

@@ -7,7 +7,7 @@ use std::time::Duration;
 use record::{FaultWindow, Nanos, NodeSample, Role};
 
 use super::operation::Operation;
-use crate::store::{Allowance, Allows, Crashed, POWER_LOSS, Promise};
+use crate::store::{Allowance, Allows, Crashed, Guarantees, POWER_LOSS};
 use crate::verdict::seconds;
 
 const SECOND: Nanos = 1_000_000_000;
@@ -55,7 +55,7 @@ impl Excuse {
 }
 
 /// The excuses that a store has in a run.
-pub(super) fn find(promise: &Promise, events: Events<'_>) -> Vec<Excuse> {
+pub(super) fn find(promise: &Guarantees, events: Events<'_>) -> Vec<Excuse> {
     let of = |allowance: &Allowance| -> Vec<Excuse> {
         let always = Excuse {
             allowance: *allowance,

@@ -24,12 +24,12 @@ use self::weaken::weaken;
 use crate::checker::history::History;
 use crate::checker::{self, Options};
 use crate::scenario::Demands;
-use crate::store::{Allows, Promise, Statement};
+use crate::store::{Allows, Guarantees, Statement};
 
 /// What a history is held to.
 #[derive(Clone, Copy)]
 pub(crate) struct Terms<'a> {
-    pub(crate) promise: &'a Promise,
+    pub(crate) promise: &'a Guarantees,
     pub(crate) demands: &'a Demands,
     pub(crate) events: Events<'a>,
 }
@@ -181,7 +181,7 @@ pub(crate) fn is_violation(check: &Check) -> bool {
 }
 
 fn cited(statement: Statement) -> Option<Citation> {
-    Some(Citation::new(statement.words, statement.source))
+    Some(Citation::new(statement.text, statement.source))
 }
 
 /// A history with what it is held to.
@@ -265,7 +265,7 @@ impl Case<'_> {
     }
 
     /// `recorded_checks` are those of the recorded history, and `found` is its gravest anomaly.
-    fn trial(&self, promise: &Promise, recorded_checks: &[Check], found: Option<&Anomaly>) -> Trial {
+    fn trial(&self, promise: &Guarantees, recorded_checks: &[Check], found: Option<&Anomaly>) -> Trial {
         let excuses = excuses::find(promise, self.terms.events);
         if excuses.is_empty() {
             let violation = found.cloned();

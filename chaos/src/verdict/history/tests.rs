@@ -99,7 +99,7 @@ impl Story {
                 .map(|(node, leads)| NodeSample::bare(node, at * MILLISECOND, role(leads)))
         });
         let terms = Terms {
-            promise: &scenario.promise(&scenario.given_settings(&[])),
+            promise: &scenario.guarantees(&scenario.given_settings(&[])),
             demands,
             events: Events {
                 faults: &self.faults,

@@ -102,7 +102,7 @@ impl Galera {
         settings::refuse_reserved(&usual, &RESERVED)?;
         if settings::has(&usual, CAS, "transaction") && !usual.contains_key(SNAPSHOT_ISOLATION) {
             return Err(format!(
-                "`{CAS}: transaction` needs `{SNAPSHOT_ISOLATION}: ON` or `OFF`: the promise depends on it, and its default on the version"
+                "`{CAS}: transaction` needs `{SNAPSHOT_ISOLATION}: ON` or `OFF`: the guarantees depend on it, and its default on the version"
             ));
         }
         let provider_options = usual

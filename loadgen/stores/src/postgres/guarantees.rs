@@ -6,7 +6,7 @@ use super::configuration::SYNCHRONOUS_MODE;
 use crate::call::Reads;
 use crate::store::guarantees::{CRASHES, restored_leader};
 use crate::store::settings::{has, milliseconds, switch, switch_of};
-use crate::store::{Allows, Crashed, POWER_LOSS, Promise, Setup};
+use crate::store::{Allows, Crashed, Guarantees, POWER_LOSS, Setup};
 
 const FSYNC: &str = "postgresql.fsync";
 const COMMIT: &str = "postgresql.synchronous_commit";
@@ -17,7 +17,7 @@ pub(super) const DURABILITY: [&str; 3] = [FSYNC, COMMIT, WRITER_DELAY];
 const MODES: &str = "https://patroni.readthedocs.io/en/latest/replication_modes.html";
 const WRITE_AHEAD_LOG: &str = "https://www.postgresql.org/docs/current/runtime-config-wal.html";
 
-pub(super) fn of(setup: &Setup<'_>) -> Promise {
+pub(super) fn of(setup: &Setup<'_>) -> Guarantees {
     let settings = setup.settings;
     let loss = |faults, age| Allows::LossInCrash {
         faults,
@@ -30,54 +30,54 @@ pub(super) fn of(setup: &Setup<'_>) -> Promise {
         .is_some_and(|mode| switch(mode) != Some(false));
     let is_unflushed = switch_of(settings, COMMIT) == Some(false);
     let waits_for_standby = is_synchronous && !is_unflushed && !has(settings, COMMIT, "local");
-    let mut promise = match waits_for_standby {
-        true => Promise::new(
+    let mut guarantees = match waits_for_standby {
+        true => Guarantees::new(
             "in synchronous mode, it only promotes a standby that has all committed transactions",
             MODES,
         ),
-        false if is_unflushed => Promise::new(
+        false if is_unflushed => Guarantees::new(
             "a crash loses at most the commits of three times `wal_writer_delay`",
             WRITE_AHEAD_LOG,
         ),
-        false => Promise::new(
+        false => Guarantees::new(
             "a commit is flushed to the write-ahead log, and only a failover may lose it",
             WRITE_AHEAD_LOG,
         ),
     };
     if setup.nodes > 1 {
         if !waits_for_standby {
-            let words = "unless commits wait for a standby, a failover may lose committed transactions";
-            promise.allow(Allows::LossInFailover, words, MODES);
+            let text = "unless commits wait for a standby, a failover may lose committed transactions";
+            guarantees.allow(Allows::LossInFailover, text, MODES);
         }
-        promise.allow(
+        guarantees.allow(
             Allows::StaleReadsInFailover,
             "without a watchdog, a former primary may still run while a standby is promoted",
             "https://patroni.readthedocs.io/en/latest/watchdog.html",
         );
     }
     if !waits_for_standby {
-        promise.allowances.push(restored_leader(MODES));
+        guarantees.allowances.push(restored_leader(MODES));
     }
     if is_unflushed {
         let delay = settings.get(WRITER_DELAY).and_then(|delay| milliseconds(delay));
         let age = Some(3 * delay.unwrap_or(Duration::from_millis(200)));
-        let words = "with `synchronous_commit: off`, a crash may lose the latest commits";
-        promise.allow(loss(CRASHES, age), words, WRITE_AHEAD_LOG);
+        let text = "with `synchronous_commit: off`, a crash may lose the latest commits";
+        guarantees.allow(loss(CRASHES, age), text, WRITE_AHEAD_LOG);
     }
     if switch_of(settings, FSYNC) == Some(false) {
-        let words = "with `fsync: off`, a power failure may lose or corrupt data";
-        promise.allow(loss(POWER_LOSS, None), words, WRITE_AHEAD_LOG);
+        let text = "with `fsync: off`, a power failure may lose or corrupt data";
+        guarantees.allow(loss(POWER_LOSS, None), text, WRITE_AHEAD_LOG);
     } else if setup.nodes > 1 && has(settings, COMMIT, "remote_write") {
-        let words = "with `synchronous_commit: remote_write`, a standby has a commit, but not on its disk";
-        promise.allow(loss(POWER_LOSS, None), words, WRITE_AHEAD_LOG);
+        let text = "with `synchronous_commit: remote_write`, a standby has a commit, but not on its disk";
+        guarantees.allow(loss(POWER_LOSS, None), text, WRITE_AHEAD_LOG);
     }
     if setup.reads == Reads::Serializable {
-        promise.allow(
+        guarantees.allow(
             Allows::StaleReads,
             "the data on a standby is eventually consistent with the primary",
             "https://www.postgresql.org/docs/current/hot-standby.html",
         );
-        promise.strongest_read = Some(&[]);
+        guarantees.strongest_read = Some(&[]);
     }
-    promise
+    guarantees
 }

@@ -5,7 +5,7 @@ use std::time::Duration;
 use crate::call::Reads;
 use crate::store::guarantees::{CRASHES, restored_leader};
 use crate::store::settings::{has, switch_of, unquoted};
-use crate::store::{Allows, Crashed, POWER_LOSS, Promise, Settings, Setup};
+use crate::store::{Allows, Crashed, Guarantees, POWER_LOSS, Settings, Setup};
 
 /// The settings that decide what a restart may lose.
 pub(super) const PERSISTENCE: [&str; 5] = [
@@ -32,14 +32,14 @@ pub(super) const VALKEY: Manual = Manual {
     persistence: "https://valkey.io/topics/persistence/",
 };
 
-pub(super) fn of(setup: &Setup<'_>, manual: &Manual) -> Promise {
+pub(super) fn of(setup: &Setup<'_>, manual: &Manual) -> Guarantees {
     let settings = setup.settings;
     let loss = |faults, age| Allows::LossInCrash {
         faults,
         of: Crashed::Leader,
         age,
     };
-    let mut promise = Promise::new(
+    let mut guarantees = Guarantees::new(
         "a write is only lost in a failover, or by a primary that restarts before it has persisted it",
         manual.persistence,
     );
@@ -49,41 +49,41 @@ pub(super) fn of(setup: &Setup<'_>, manual: &Manual) -> Promise {
             // A server that is stopped writes a snapshot.
             false => &["kill", "power-loss", "backup-restore"],
         };
-        let words =
+        let text =
             "without `appendonly`, a primary restarts with its last snapshot, and its replicas copy that";
-        promise.allow(loss(faults, snapshot_age(settings)), words, manual.replication);
+        guarantees.allow(loss(faults, snapshot_age(settings)), text, manual.replication);
     } else {
         if !settings.contains_key("appendfsync") || has(settings, "appendfsync", "everysec") {
             // A write to the file waits that long for a sync in progress.
             let age = Some(Duration::from_secs(2));
-            let words = "with `appendfsync: everysec`, a crash may lose the last second of writes";
-            promise.allow(loss(CRASHES, age), words, manual.persistence);
+            let text = "with `appendfsync: everysec`, a crash may lose the last second of writes";
+            guarantees.allow(loss(CRASHES, age), text, manual.persistence);
         }
         if has(settings, "appendfsync", "no")
             || switch_of(settings, "no-appendfsync-on-rewrite") == Some(true)
         {
-            let words = "with these settings, the operating system decides when writes are synced";
-            promise.allow(loss(POWER_LOSS, None), words, manual.persistence);
+            let text = "with these settings, the operating system decides when writes are synced";
+            guarantees.allow(loss(POWER_LOSS, None), text, manual.persistence);
         }
-        promise.allowances.push(restored_leader(manual.replication));
+        guarantees.allowances.push(restored_leader(manual.replication));
     }
     if setup.nodes > 1 {
-        let words = match settings.contains_key("wait") {
+        let text = match settings.contains_key("wait") {
             true => {
                 "`WAIT` does not make it strongly consistent: a failover may still lose acknowledged writes"
             }
             false => "replication is asynchronous, so a failover may lose acknowledged writes",
         };
-        promise.allow(Allows::LossInFailover, words, manual.replication);
-        let words = "a primary that is cut off goes on serving while another one is promoted";
-        promise.allow(Allows::StaleReadsInFailover, words, manual.replication);
+        guarantees.allow(Allows::LossInFailover, text, manual.replication);
+        let text = "a primary that is cut off goes on serving while another one is promoted";
+        guarantees.allow(Allows::StaleReadsInFailover, text, manual.replication);
     }
     if setup.reads == Reads::Serializable {
-        let words = "replication is asynchronous, so a replica may answer with old data";
-        promise.allow(Allows::StaleReads, words, manual.replication);
-        promise.strongest_read = Some(&[]);
+        let text = "replication is asynchronous, so a replica may answer with old data";
+        guarantees.allow(Allows::StaleReads, text, manual.replication);
+        guarantees.strongest_read = Some(&[]);
     }
-    promise
+    guarantees
 }
 
 /// Whether a server exits on SIGTERM without a snapshot.

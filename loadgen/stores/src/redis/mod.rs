@@ -23,7 +23,7 @@ use hosts::security::client::Security;
 use crate::store::probe::pingable;
 use crate::store::terms::ObservedTerm;
 use crate::store::{
-    Answer, Configure, NodeOptions, Observer, Promise, Protocol, Settings, Setup, StoreInfo, StoreKind,
+    Answer, Configure, Guarantees, NodeOptions, Observer, Protocol, Settings, Setup, StoreInfo, StoreKind,
     configured, observe_each, settings,
 };
 use crate::target::{Installed, LocalError, Package, Plan, Target};
@@ -50,7 +50,7 @@ pub const VALKEY: StoreInfo = info(
 const fn info(
     name: &'static str,
     program: &'static str,
-    guarantees: fn(&Setup<'_>) -> Promise,
+    guarantees: fn(&Setup<'_>) -> Guarantees,
     configure: Configure,
 ) -> StoreInfo {
     StoreInfo {

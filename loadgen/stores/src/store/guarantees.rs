@@ -1,4 +1,4 @@
-//! What the manual of a store promises, and which anomalies it allows after which events.
+//! What the manual of a store guarantees, and which anomalies it allows after which events.
 //!
 //! Every store is held to linearizability. Its allowances are the exceptions, and they add up. `verdict::history` finds their causes in
 //! the record of a run.
@@ -8,7 +8,7 @@ use std::time::Duration;
 use super::Settings;
 use crate::call::Reads;
 
-/// What a promise depends on.
+/// What guarantees depend on.
 pub struct Setup<'a> {
     /// The settings in force.
     pub settings: &'a Settings,
@@ -18,9 +18,9 @@ pub struct Setup<'a> {
     pub reads: Reads,
 }
 
-/// What a store promises with its settings.
+/// What a store guarantees with its settings.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Promise {
+pub struct Guarantees {
     /// What holds in spite of the allowances.
     pub guarantee: Statement,
     /// The exceptions.
@@ -37,7 +37,7 @@ pub struct Promise {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Statement {
     /// The statement.
-    pub words: &'static str,
+    pub text: &'static str,
     /// The address of the page that makes it.
     pub source: &'static str,
 }
@@ -98,17 +98,17 @@ pub(crate) const fn restored_leader(source: &'static str) -> Allowance {
             age: Some(Duration::ZERO),
         },
         manual: Statement {
-            words: "replicas copy their primary, also one that was restored from a backup",
+            text: "replicas copy their primary, also one that was restored from a backup",
             source,
         },
     }
 }
 
-impl Promise {
-    /// A promise without exceptions.
-    pub fn new(words: &'static str, source: &'static str) -> Promise {
-        Promise {
-            guarantee: Statement { words, source },
+impl Guarantees {
+    /// Guarantees without exceptions.
+    pub fn new(text: &'static str, source: &'static str) -> Guarantees {
+        Guarantees {
+            guarantee: Statement { text, source },
             allowances: Vec::new(),
             monotonic_reads: None,
             strongest_read: None,
@@ -116,17 +116,17 @@ impl Promise {
         }
     }
 
-    /// That of every store with the protocol of this suite.
-    pub fn linearizable() -> Promise {
-        Promise::new(
+    /// Those of every store with the protocol of this suite.
+    pub fn linearizable() -> Guarantees {
+        Guarantees::new(
             "operations are linearizable, and no acknowledged write is lost",
             "proto/kv.proto",
         )
     }
 
     /// Adds an allowance.
-    pub fn allow(&mut self, allows: Allows, words: &'static str, source: &'static str) {
-        let manual = Statement { words, source };
+    pub fn allow(&mut self, allows: Allows, text: &'static str, source: &'static str) {
+        let manual = Statement { text, source };
         self.allowances.push(Allowance { allows, manual });
     }
 

@@ -12,7 +12,7 @@ use hosts::security::client::Security;
 use reports::record::NodeSample;
 
 use super::settings::yaml_switch;
-use super::{Feature, Promise, Protocol, QuotaGauge, Settings, Setup, StoreError};
+use super::{Feature, Guarantees, Protocol, QuotaGauge, Settings, Setup, StoreError};
 use crate::target::{Installed, Launch, LocalError, Package, Plan, Target};
 
 /// What is known of a store before anything is started.
@@ -22,7 +22,7 @@ pub struct StoreInfo {
     /// How to start and observe the nodes of a cluster.
     pub configure: Configure,
     /// What the store guarantees.
-    pub guarantees: fn(&Setup<'_>) -> Promise,
+    pub guarantees: fn(&Setup<'_>) -> Guarantees,
     /// The spelling that `guarantees` knows, if a setting has several names.
     pub usual_name: fn(&str) -> String,
     /// Why a cluster with these settings cannot have so many nodes.
@@ -59,7 +59,7 @@ impl StoreInfo {
         StoreInfo {
             name,
             configure,
-            guarantees: |_| Promise::linearizable(),
+            guarantees: |_| Guarantees::linearizable(),
             usual_name: str::to_owned,
             size_error: |_, _| None,
             setting_warning: |_, _| None,
@@ -124,7 +124,7 @@ pub trait StoreKind: fmt::Debug + Send + Sync {
         Box::pin(std::future::ready(Some(())))
     }
 
-    /// The settings that decide the promise, as far as the node with this address for clients tells them.
+    /// The settings that decide the guarantees, as far as the node with this address for clients tells them.
     fn settings_in_force<'a>(&'a self, _address: &'a str, _: &'a Security) -> Answer<'a, Settings> {
         Box::pin(std::future::ready(None))
     }

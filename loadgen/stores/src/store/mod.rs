@@ -18,7 +18,7 @@ use std::time::Duration;
 use crate::target::Package;
 
 pub use feature::Feature;
-pub use guarantees::{Allowance, Allows, Crashed, POWER_LOSS, Promise, Setup, Statement};
+pub use guarantees::{Allowance, Allows, Crashed, Guarantees, POWER_LOSS, Setup, Statement};
 pub use kind::{Answer, Attempt, Configure, Introduction, NodeOptions, Observer, StoreInfo, StoreKind};
 pub(crate) use kind::{configured, launch, observe_each};
 pub use placeholder::Placeholder;

@@ -1,5 +1,5 @@
 //! A connection that speaks the protocol of a [`Codec`], as a state machine without I/O and without a clock. It keeps
-//! the same promises as the one for gRPC ([`super::core`]): every request ends exactly once, and counts as *not sent*
+//! the same guarantees as the one for gRPC ([`super::core`]): every request ends exactly once, and counts as *not sent*
 //! only if none of its bytes were written to the socket, or none that could change the store.
 
 use std::collections::VecDeque;

@@ -1,18 +1,18 @@
 //! What the manual of ZooKeeper guarantees.
 
-use crate::store::{Allows, Promise, Setup, Statement, settings};
+use crate::store::{Allows, Guarantees, Setup, Statement, settings};
 
 const CONSISTENCY: &str = "https://zookeeper.apache.org/doc/r3.8.0/zookeeperInternals.html#sc_consistency";
 const GUARANTEES: &str = "https://zookeeper.apache.org/doc/r3.8.0/zookeeperProgrammers.html#ch_zkGuarantees";
 
 /// Its manual advises clients to `sync` before a read that must not be old, and says that only a write before it is enough.
-pub(super) fn of(setup: &Setup<'_>) -> Promise {
-    let mut promise = Promise::new(
+pub(super) fn of(setup: &Setup<'_>) -> Guarantees {
+    let mut guarantees = Guarantees::new(
         "writes are linearizable and durable, and a read after a write sees all earlier ones",
         CONSISTENCY,
     );
     if !settings::has(setup.settings, "sync", "quorum") {
-        let (words, source) = match settings::switch_of(setup.settings, "sync") {
+        let (text, source) = match settings::switch_of(setup.settings, "sync") {
             Some(true) => (
                 "`sync` does not ask a quorum, so a read after it may still be stale",
                 CONSISTENCY,
@@ -22,20 +22,20 @@ pub(super) fn of(setup: &Setup<'_>) -> Promise {
                 GUARANTEES,
             ),
         };
-        promise.allow(Allows::StaleReads, words, source);
-        promise.strongest_read = Some(&[("sync", "quorum")]);
-        promise.monotonic_reads = Some(Statement {
-            words: "a client never sees an older view of the data than before",
+        guarantees.allow(Allows::StaleReads, text, source);
+        guarantees.strongest_read = Some(&[("sync", "quorum")]);
+        guarantees.monotonic_reads = Some(Statement {
+            text: "a client never sees an older view of the data than before",
             source: GUARANTEES,
         });
     }
     // It compares with this word, so that `false` and `No` leave syncing on.
     if setup.settings.get("forceSync").is_some_and(|given| given == "no") {
-        promise.allow(
+        guarantees.allow(
             Allows::UNSYNCED,
             "with `forceSync: no`, it acknowledges writes before they are synced",
             "https://zookeeper.apache.org/doc/r3.8.0/zookeeperAdmin.html",
         );
     }
-    promise
+    guarantees
 }

@@ -1,6 +1,6 @@
 //! `zookeeper://`: ZooKeeper 3.5 or later, over its own protocol (`message.rs`).
 //!
-//! * **Reads** are plain ones by default: a node answers with what it has. ZooKeeper promises that one connection never
+//! * **Reads** are plain ones by default: a node answers with what it has. ZooKeeper guarantees that one connection never
 //!   sees older data than before, but a write that another client made, and that was acknowledged, may still be missing.
 //! * With `?sync=true`, a linearizable read is preceded by `sync`: a follower first catches up with its leader. No majority
 //!   is asked, and the leader waits for nothing, so a read may still be old.
