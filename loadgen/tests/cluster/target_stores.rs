@@ -5,7 +5,8 @@ use std::time::Instant;
 use loadgen::{Answer, Call, Client, ClientOptions};
 
 use crate::local_clusters::{
-    TEST_TIMEOUT, Traces, cas, check_answers, check_store, client, delete, execute, get, options, put, start,
+    TEST_TIMEOUT, Traces, cas, check_answers, check_store, client, delete, execute, get, options, put, read,
+    start,
 };
 
 #[tokio::test]
@@ -94,6 +95,64 @@ async fn a_cluster_of_nats_works_and_leaves_no_traces() {
     let Answer::Read { value: None, .. } = execute(&any, get("never written")).await else {
         panic!("the key is absent");
     };
+    cluster.check().await.unwrap();
+    cluster.stop().await.unwrap();
+    traces.assert_none();
+}
+
+#[tokio::test]
+#[ignore = "needs PostgreSQL and Patroni (Debian: postgresql patroni etcd-server python3-etcd)"]
+async fn a_cluster_of_postgres_works_and_leaves_no_traces() {
+    let cluster = start("postgres://?synchronous_mode=true", &options())
+        .await
+        .unwrap();
+    let traces = Traces::of(&cluster);
+    let about = cluster.description();
+    assert!(about.software.starts_with("PostgreSQL "), "{about:?}");
+    assert!(about.durability.contains("on a standby"), "{about:?}");
+    let client = client(&cluster);
+    let nodes = client
+        .presence_of_all(TEST_TIMEOUT)
+        .await
+        .into_iter()
+        .map(Result::unwrap);
+    let leads: Vec<bool> = nodes.map(|status| status.node == status.leader).collect();
+    assert_eq!(
+        (leads.len(), leads.iter().filter(|leads| **leads).count()),
+        (3, 1)
+    );
+    check_answers(&client).await;
+    let endpoints = cluster.endpoints();
+    cluster.check().await.unwrap();
+    cluster.stop().await.unwrap();
+    traces.assert_none();
+    // The servers are no children of this process.
+    for endpoint in endpoints {
+        assert!(std::net::TcpStream::connect(&endpoint).is_err(), "{endpoint}");
+    }
+}
+
+#[tokio::test]
+#[ignore = "needs MariaDB and Galera (Debian: mariadb-server galera-4 rsync)"]
+async fn a_cluster_of_galera_works_and_leaves_no_traces() {
+    let cluster = start("galera://?innodb_flush_log_at_trx_commit=2", &options())
+        .await
+        .unwrap();
+    let traces = Traces::of(&cluster);
+    let about = cluster.description();
+    assert!(about.software.starts_with("MariaDB "), "{about:?}");
+    assert!(
+        about.durability.contains("innodb_flush_log_at_trx_commit"),
+        "{about:?}"
+    );
+    let client = client(&cluster);
+    check_answers(&client).await;
+    // They are one cluster: each node has what one of them took.
+    execute(&client, put("shared", "one")).await;
+    for endpoint in cluster.endpoints() {
+        let node = Client::of(cluster.target().clone(), &[endpoint], ClientOptions::default()).unwrap();
+        assert_eq!(execute(&node, get("shared")).await, read(Some("one")));
+    }
     cluster.check().await.unwrap();
     cluster.stop().await.unwrap();
     traces.assert_none();

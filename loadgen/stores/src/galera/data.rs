@@ -15,7 +15,8 @@ use tokio::process::Command;
 use tokio::time::{sleep, timeout};
 
 use super::observe::Status;
-use super::{USER, full_path, is_root};
+use super::{USER, is_root};
+use crate::store::full_path;
 use crate::target::{Exit, NodeSpec, Plan};
 
 /// For the first start, and for the stop after it.
@@ -66,7 +67,7 @@ fn check_access(data: &Path) -> Result<(), String> {
     let is_closed = |folder: &&Path| fs::metadata(folder).is_ok_and(|about| about.mode() & OTHERS_ENTER == 0);
     match data.ancestors().skip(1).find(is_closed) {
         Some(closed) if is_root() => Err(format!(
-            "the user `{USER}`, as whom MariaDB runs, cannot enter {}; choose another folder with --out, or do not run as root",
+            "the user `{USER}`, as whom MariaDB runs, cannot enter {}; choose another directory (--out for chaos, TMPDIR for loadgen), or do not run as root",
             closed.display()
         )),
         _ => Ok(()),
@@ -90,7 +91,13 @@ async fn run(mut command: Command) -> Result<(), String> {
 
 /// Starts the first node, waits until it serves, and stops it.
 async fn found_cluster(node_spec: &NodeSpec, mut command: Command) -> Result<(), String> {
-    let failed = |what: &str| format!("{} {what}; see {}", node_spec.name, node_spec.log.display());
+    let failed = |what: &str| {
+        format!(
+            "{} {what}; last lines of its log: {}",
+            node_spec.name,
+            node_spec.log_tail()
+        )
+    };
     let log = File::create(&node_spec.log).map_err(|error| failed(&format!("has no log: {error}")))?;
     let command = command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(log);
     let mut node = command

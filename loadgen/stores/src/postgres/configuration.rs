@@ -1,7 +1,6 @@
 //! The configuration of Patroni, and the settings that a scenario can change.
 
 use std::collections::BTreeMap;
-use std::path::Path;
 
 use serde_json::{Value, json};
 
@@ -29,8 +28,8 @@ const INTERFACE: &str = "dcs";
 const ETCD_V3: &str = "etcd3";
 const ETCD_V2: &str = "etcd";
 
-/// What a scenario can set.
-#[derive(Debug)]
+/// What a scenario or the URL of a target can set.
+#[derive(Debug, Clone)]
 pub(super) struct Settings {
     /// Patroni's dynamic configuration, and settings of the server.
     dynamic: BTreeMap<String, Value>,
@@ -39,15 +38,20 @@ pub(super) struct Settings {
 }
 
 impl Settings {
+    pub(super) const DEFAULT: Settings = Settings {
+        dynamic: BTreeMap::new(),
+        interface: ETCD_V3,
+    };
+
+    /// Leaves out the settings that are `of_clients`.
+    ///
     /// # Errors
     /// If there is no such setting.
-    pub(super) fn new(given: &BTreeMap<String, String>) -> Result<Settings, String> {
-        let mut settings = Settings {
-            dynamic: BTreeMap::new(),
-            interface: ETCD_V3,
-        };
+    pub(super) fn new(given: &BTreeMap<String, String>, of_clients: &[&str]) -> Result<Settings, String> {
+        let mut settings = Settings::DEFAULT;
         for (name, text) in given {
             match name.as_str() {
+                name if of_clients.contains(&name) => {}
                 INTERFACE => {
                     let interface = [ETCD_V3, ETCD_V2].into_iter().find(|known| known == text);
                     settings.interface = interface.ok_or_else(|| {
@@ -73,7 +77,7 @@ impl Settings {
                     return Err(format!(
                         "there is no setting `{name}`; the settings are {}, {INTERFACE}, and those of the server, such as \
                          `{SERVER_PREFIX}fsync`",
-                        DYNAMIC.join(", ")
+                        [of_clients, DYNAMIC].concat().join(", ")
                     ));
                 }
             }
@@ -86,6 +90,11 @@ impl Settings {
         self.interface == ETCD_V2
     }
 
+    /// Whether a setting is given.
+    pub(super) fn has(&self, name: &str) -> bool {
+        self.dynamic.contains_key(name)
+    }
+
     /// Whether a commit waits for a standby.
     pub(super) fn is_synchronous(&self) -> bool {
         let mode = self.dynamic.get(SYNCHRONOUS_MODE);
@@ -94,8 +103,8 @@ impl Settings {
     }
 }
 
-/// The configuration file of a node. `programs` is the folder with those of the server.
-pub(super) fn file(plan: &Plan, node: usize, programs: &Path, settings: &Settings) -> String {
+/// The configuration file of a node.
+pub(super) fn file(plan: &Plan, node: usize, settings: &Settings) -> String {
     let node_spec = &plan.seats[node];
     let own = |port: usize| format!("127.0.0.1:{}", node_spec.ports[port]);
     let data = |name: &str| node_spec.data.join(name).display().to_string();
@@ -110,7 +119,6 @@ pub(super) fn file(plan: &Plan, node: usize, programs: &Path, settings: &Setting
         "postgresql": {
             "listen": own(SERVER),
             "connect_address": address(node_spec, SERVER),
-            "bin_dir": programs.display().to_string(),
             "data_dir": data("postgresql"),
             "pgpass": data("pgpass"),
             "authentication": {
@@ -171,7 +179,7 @@ mod tests {
     use super::*;
 
     fn settings(name: &str, value: &str) -> Result<Settings, String> {
-        Settings::new(&BTreeMap::from([(name.to_owned(), value.to_owned())]))
+        Settings::new(&BTreeMap::from([(name.to_owned(), value.to_owned())]), &[])
     }
 
     #[test]

@@ -11,20 +11,16 @@
 pub mod client;
 mod configuration;
 mod guarantees;
+mod launch;
 mod observe;
 mod show;
 
-use std::ffi::OsStr;
-use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::sync::Arc;
-use std::time::Duration;
 
 use hosts::security::client::Security;
 
-use crate::store::{
-    Answer, NodeOptions, Observer, Protocol, StoreInfo, StoreKind, configured, full_path, observe_each,
-};
+use crate::store::{Answer, NodeOptions, Observer, Protocol, StoreInfo, StoreKind, configured, observe_each};
 use crate::target::{Installed, Launch, LocalError, NodeSpec, Package, Plan, Target};
 use configuration::Settings;
 use observe::PatroniObserver;
@@ -38,23 +34,16 @@ const ETCD: usize = 2;
 /// The port of etcd for its other members.
 const ETCD_PEER: usize = 3;
 
-/// Starts a program that refuses to run as root: `sh -c START start FOLDER PROGRAM ARGUMENT…`.
-const START: &str = include_str!("start.sh");
+/// The ports, each with the suffix of its links. Other nodes use all of them.
+const PORTS: &[&str] = &["", "-patroni", "-etcd", "-etcd-peer"];
+
 /// The Debian packages with all programs.
 const PACKAGES: Package = Package::Debian("postgresql patroni etcd-server python3-etcd");
-/// What to do about an etcd without its v2 interface.
-const OLDER_ETCD: Package = Package::Other(
-    "`dcs: etcd` needs the v2 interface, which 3.6 no longer has: put an older etcd first on the PATH, or use `dcs: etcd3`",
-);
-
-/// The flag of etcd that turns on its v2 interface.
-const OLD_INTERFACE: &str = "--enable-v2";
-
 /// What is known of the store before anything is started.
 pub const INFO: StoreInfo = StoreInfo {
     // Its version is that of the server. Debian keeps the server itself outside of the search path.
     program: Some(("psql", PACKAGES)),
-    peer_ports: &["", "-patroni", "-etcd", "-etcd-peer"],
+    peer_ports: PORTS,
     guarantees: guarantees::of,
     usual_name: str::to_lowercase,
     ..StoreInfo::new("postgres", |installed, options| {
@@ -65,7 +54,7 @@ pub const INFO: StoreInfo = StoreInfo {
 #[derive(Debug)]
 struct Postgres {
     installed: Installed,
-    settings: Settings,
+    target: Arc<client::Postgres>,
     extra_arguments: Vec<String>,
 }
 
@@ -73,7 +62,10 @@ impl Postgres {
     fn new(installed: Installed, options: NodeOptions) -> Result<Postgres, String> {
         Ok(Postgres {
             installed,
-            settings: Settings::new(&options.settings)?,
+            target: Arc::new(client::Postgres::with_servers(Settings::new(
+                &options.settings,
+                &[],
+            )?)),
             extra_arguments: options.arguments,
         })
     }
@@ -81,11 +73,7 @@ impl Postgres {
 
 impl StoreKind for Postgres {
     fn target(&self) -> Arc<dyn Target> {
-        Arc::new(client::Postgres::DEFAULT)
-    }
-
-    fn ports(&self) -> usize {
-        INFO.peer_ports.len()
+        self.target.clone()
     }
 
     fn shares_addresses(&self) -> bool {
@@ -96,47 +84,9 @@ impl StoreKind for Postgres {
         true
     }
 
-    fn files(&self, plan: &Plan, node: usize) -> Vec<(PathBuf, String)> {
-        // If there are no programs, `command` says so.
-        let programs = server_programs(&self.installed).unwrap_or_default();
-        let text = configuration::file(&absolute(plan), node, &programs, &self.settings);
-        vec![(configuration_path(plan, node), text)]
-    }
-
     fn command(&self, plan: &Plan, node: usize) -> Result<Command, LocalError> {
-        let find = |name| self.installed.program(name, PACKAGES);
-        server_programs(&self.installed).ok_or(LocalError::NotInstalled {
-            name: "postgres",
-            package: PACKAGES,
-        })?;
-        let plan = absolute(plan);
-        let etcd = find("etcd")?;
-        let mut member = vec![etcd.display().to_string()];
-        member.extend(etcd_arguments(&plan, node));
-        if self.settings.needs_old_interface() {
-            if !knows_flag(&etcd, OLD_INTERFACE) {
-                let name = "etcd 3.5 or earlier";
-                return Err(LocalError::NotInstalled {
-                    name,
-                    package: OLDER_ETCD,
-                });
-            }
-            member.push(OLD_INTERFACE.to_owned());
-        }
-        let mut patroni = Vec::from(["sh", "-c", START, "start"].map(str::to_owned));
-        patroni.extend([
-            plan.seats[node].data.display().to_string(),
-            find("patroni")?.display().to_string(),
-            configuration_path(&plan, node).display().to_string(),
-        ]);
-        patroni.extend(self.extra_arguments.iter().cloned());
-        let mut command = self.installed.run_group(&[member, patroni]);
-        // Patroni fails in a folder that its user cannot enter.
-        command.current_dir("/");
-        for (name, _) in std::env::vars_os().filter(|(name, _)| is_misleading(name)) {
-            command.env_remove(name);
-        }
-        Ok(command)
+        self.target
+            .process(&self.installed, plan, node, &self.extra_arguments)
     }
 
     /// The other ports respond only while there is a leader.
@@ -146,10 +96,6 @@ impl StoreKind for Postgres {
 
     fn observed_port(&self) -> usize {
         PATRONI
-    }
-
-    fn is_settled<'a>(&'a self, plan: &'a Plan, limit: Duration) -> Answer<'a, ()> {
-        Box::pin(observe::is_settled(plan, limit, self.settings.is_synchronous()))
     }
 
     fn settings_in_force<'a>(
@@ -188,68 +134,7 @@ impl StoreKind for Postgres {
     }
 }
 
-/// The same plan with absolute paths, since the nodes run in another folder.
-fn absolute(plan: &Plan) -> Plan {
-    let mut plan = plan.clone();
-    plan.folder = full_path(&plan.folder);
-    for node_spec in &mut plan.seats {
-        node_spec.data = full_path(&node_spec.data);
-    }
-    plan
-}
-
-fn configuration_path(plan: &Plan, node: usize) -> PathBuf {
-    plan.folder.join(&plan.seats[node].name).join("patroni.yml")
-}
-
-/// The folder with the programs of the server. Debian has one for each version, outside of the search path.
-fn server_programs(installed: &Installed) -> Option<PathBuf> {
-    const DEBIAN: &str = "/usr/lib/postgresql";
-    let found = installed.find(OsStr::new("initdb"));
-    if let Some(found) = found.and_then(|found| found.canonicalize().ok()) {
-        return found.parent().map(Path::to_owned);
-    }
-    let versions = std::fs::read_dir(DEBIAN).into_iter().flatten().flatten();
-    let versions = versions.filter(|version| version.path().join("bin/initdb").exists());
-    let numbers = versions.filter_map(|version| version.file_name().to_str()?.parse::<u32>().ok());
-    let newest = numbers.max()?;
-    Some(Path::new(DEBIAN).join(newest.to_string()).join("bin"))
-}
-
-/// For the member of etcd that belongs to a node.
-fn etcd_arguments(plan: &Plan, node: usize) -> Vec<String> {
-    let mut members = plan.clone();
-    for node_spec in &mut members.seats {
-        node_spec.ports = node_spec.ports.split_off(ETCD);
-        node_spec.data.push("etcd");
-    }
-    let mut arguments = crate::etcd::client::Etcd.command(&members, node).arguments;
-    // The last value counts. The Patronis of all nodes connect to this address.
-    let address = address(&plan.seats[node], ETCD);
-    arguments.extend(["--advertise-client-urls".to_owned(), format!("http://{address}")]);
-    arguments
-}
-
 /// Where other nodes reach a port of this one.
 fn address(node_spec: &NodeSpec, port: usize) -> String {
     node_spec.address_for_peers(node_spec.ports[port])
-}
-
-/// Whether an environment variable would change the settings of one of the programs.
-fn is_misleading(name: &OsStr) -> bool {
-    let name = name.to_string_lossy();
-    ["PATRONI_", "PG", "ETCD_"]
-        .iter()
-        .any(|prefix| name.starts_with(prefix))
-        && name != "ETCD_UNSUPPORTED_ARCH"
-}
-
-/// Whether the help of a program has this flag. If there is no help, its start will show what is wrong.
-fn knows_flag(program: &Path, flag: &str) -> bool {
-    let help = Command::new(program).arg("--help").output();
-    help.map_or(true, |help| {
-        [help.stdout, help.stderr]
-            .iter()
-            .any(|text| String::from_utf8_lossy(text).contains(flag))
-    })
 }

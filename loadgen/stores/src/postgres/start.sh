@@ -5,7 +5,7 @@ shift
 chown postgres: "$folder" || exit
 as_postgres="setpriv --reuid=postgres --regid=postgres --init-groups --pdeathsig=KILL"
 if ! $as_postgres test -x "$folder"; then
-    echo "error: the user postgres cannot enter $folder; choose a folder with --out that everybody may enter" >&2
+    echo "error: the user postgres cannot enter $folder; choose a directory that everybody may enter, with --out for chaos and TMPDIR for loadgen" >&2
     exit 5
 fi
 # With a namespace of their own, the system removes the shared memory of killed servers.

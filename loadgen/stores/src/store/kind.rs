@@ -3,7 +3,6 @@
 use std::collections::BTreeMap;
 use std::fmt;
 use std::path::PathBuf;
-use std::pin::Pin;
 use std::process::Command;
 use std::sync::Arc;
 use std::time::Duration;
@@ -13,7 +12,7 @@ use reports::record::NodeSample;
 
 use super::settings::yaml_switch;
 use super::{Feature, Guarantees, Protocol, QuotaGauge, Settings, Setup, StoreError};
-use crate::target::{Installed, Launch, LocalError, Package, Plan, Target};
+use crate::target::{BoxFuture, Installed, Launch, LocalError, Package, Plan, Target};
 
 /// What is known of a store before anything is started.
 pub struct StoreInfo {
@@ -119,9 +118,9 @@ pub trait StoreKind: fmt::Debug + Send + Sync {
 
     /// Responds with something once all nodes agree on who leads, and follow. Before that, a fault shows nothing about the store, and
     /// a read may go to a node that is about to give up its data. Only needed if nodes respond before. `limit` is the time for each
-    /// response of a node.
-    fn is_settled<'a>(&'a self, _plan: &'a Plan, _limit: Duration) -> Answer<'a, ()> {
-        Box::pin(std::future::ready(Some(())))
+    /// response of a node. By default, what the load generator waits for.
+    fn is_settled<'a>(&'a self, plan: &'a Plan, limit: Duration) -> Answer<'a, ()> {
+        Box::pin(async move { launch(&*self.target()).is_settled(plan, limit).await })
     }
 
     /// The settings that decide the guarantees, as far as the node with this address for clients tells them.
@@ -211,10 +210,10 @@ pub struct Introduction {
 }
 
 /// The future result of a request to a node; `None` without a response.
-pub type Answer<'a, T> = Pin<Box<dyn Future<Output = Option<T>> + Send + 'a>>;
+pub type Answer<'a, T> = BoxFuture<'a, Option<T>>;
 
 /// The future result of something that may fail, with the error as text.
-pub type Attempt<'a, T> = Pin<Box<dyn Future<Output = Result<T, String>> + Send + 'a>>;
+pub type Attempt<'a, T> = BoxFuture<'a, Result<T, String>>;
 
 /// Samples the state of one node, over a direct connection. If a request is cancelled, the next one must not return its response.
 pub trait Observer: Send {

@@ -24,8 +24,8 @@ use crate::wire::{Codec, Method, RpcStatus};
 
 pub use connection::{NodeConnection, encode};
 pub use local::{
-    Description, Exit, Installed, Launch, LocalCluster, LocalError, LocalNode, LocalOptions, NodeCommand,
-    NodeSpec, Package, Plan, Ports, Program, TemporaryFolder, node_name, stop_all,
+    BoxFuture, Description, Exit, Installed, Launch, LocalCluster, LocalError, LocalNode, LocalOptions,
+    NodeCommand, NodeSpec, Package, Plan, Ports, Program, TemporaryFolder, node_name, stop_all,
 };
 
 /// A kind of store and its protocol.

@@ -9,7 +9,7 @@
 //! * There is no index and no term: they are 0 and absent.
 //!
 //! `?user=…&database=…` say who logs in and where: by default `root` without a password, and `test`, which is created if it
-//! is missing.
+//! is missing. Any other setting is one of the servers, for a cluster that is started here: `?innodb_flush_log_at_trx_commit=2`.
 
 mod packet;
 mod session;
@@ -21,27 +21,29 @@ use std::sync::Arc;
 
 use reports::record::OutcomeKind;
 
+use super::launch::Servers;
 use crate::call::Call;
 use crate::outcome::Disposition;
 use crate::target::sql::{self, Login, Report};
-use crate::target::{Malformed, NodeStatus, Reply, Target};
+use crate::target::{Launch, Malformed, NodeStatus, Reply, Target};
 use crate::wire::{Codec, RpcStatus};
 use session::{Session, SessionOptions};
 
 /// The setting for how long statements wait.
-const SYNC_WAIT: &str = "wsrep_sync_wait";
+pub(super) const SYNC_WAIT: &str = "wsrep_sync_wait";
 /// Reads wait.
 const SYNC_WAIT_DEFAULT: u8 = 1;
 /// Everything waits.
 const SYNC_WAIT_MAX: u8 = 15;
 /// The setting for how a compare-and-swap is executed.
-const CAS: &str = "cas";
+pub(super) const CAS: &str = "cas";
 
 /// The target `galera://`.
 #[derive(Debug, Clone)]
 pub struct Galera {
     settings: BTreeMap<String, String>,
     options: SessionOptions,
+    pub(super) servers: Servers,
 }
 
 impl Galera {
@@ -52,16 +54,11 @@ impl Galera {
             sync_wait: SYNC_WAIT_DEFAULT,
             swaps_in_transactions: false,
         },
+        servers: Servers::DEFAULT,
     };
-}
 
-impl Target for Galera {
-    fn scheme(&self) -> &'static str {
-        "galera"
-    }
-
-    fn with_settings(&self, settings: &BTreeMap<String, String>) -> Result<Arc<dyn Target>, String> {
-        sql::check_names(settings, self.client_settings())?;
+    /// With these settings of clients, and those for the servers of a cluster that is started here.
+    pub(super) fn new(settings: BTreeMap<String, String>, servers: Servers) -> Result<Galera, String> {
         let sync_wait = match settings.get(SYNC_WAIT) {
             Some(given) => given.parse().ok().filter(|number| *number <= SYNC_WAIT_MAX),
             None => Some(SYNC_WAIT_DEFAULT),
@@ -74,13 +71,26 @@ impl Target for Galera {
             Some("transaction") => true,
             Some(other) => return Err(format!("`{CAS}={other}`: expected statement or transaction")),
         };
-        Ok(Arc::new(Galera {
-            settings: settings.clone(),
+        Ok(Galera {
+            settings,
             options: SessionOptions {
                 sync_wait,
                 swaps_in_transactions,
             },
-        }))
+            servers,
+        })
+    }
+}
+
+impl Target for Galera {
+    fn scheme(&self) -> &'static str {
+        "galera"
+    }
+
+    fn with_settings(&self, settings: &BTreeMap<String, String>) -> Result<Arc<dyn Target>, String> {
+        let is_of_clients = |(name, _): &(String, String)| self.client_settings().contains(&name.as_str());
+        let (of_clients, of_servers) = settings.clone().into_iter().partition(is_of_clients);
+        Ok(Arc::new(Galera::new(of_clients, Servers::new(of_servers)?)?))
     }
 
     fn client_settings(&self) -> &'static [&'static str] {
@@ -137,6 +147,10 @@ impl Target for Galera {
             software: format!("MariaDB {version}"),
         })
     }
+
+    fn launch(&self) -> Option<&dyn Launch> {
+        Some(self)
+    }
 }
 
 #[cfg(test)]
@@ -191,10 +205,14 @@ mod tests {
                 "{wrong}"
             );
         }
+        assert!(with("wsrep_on", "1").is_ok());
+        assert!(with("Bind-Address", "::1").unwrap_err().contains("cannot be set"));
+        let external = "galera://a:1?wsrep_on=1".parse::<crate::endpoints::Endpoints>();
         assert!(
-            with("wsrep_on", "1")
+            external
                 .unwrap_err()
-                .contains("no setting `wsrep_on`")
+                .to_string()
+                .contains("a setting of the servers")
         );
     }
 }

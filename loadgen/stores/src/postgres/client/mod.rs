@@ -9,7 +9,8 @@
 //! * There is no index and no term: they are 0 and absent. The timeline, which changes when a standby is promoted, names
 //!   the leader.
 //!
-//! `?user=…&database=…` say who logs in and where; both are `postgres` by default.
+//! `?user=…&database=…` say who logs in and where; both are `postgres` by default. Any other setting belongs to Patroni or to
+//! the servers, for a cluster that is started here: `?synchronous_mode=true`, `?postgresql.fsync=off`.
 
 mod message;
 mod scram;
@@ -21,10 +22,11 @@ use std::sync::Arc;
 
 use reports::record::OutcomeKind;
 
+use super::configuration::Settings;
 use crate::call::Call;
 use crate::outcome::Disposition;
 use crate::target::sql::{self, Login, Report};
-use crate::target::{Malformed, NodeStatus, Reply, Target};
+use crate::target::{Launch, Malformed, NodeStatus, Reply, Target};
 use crate::wire::{Codec, RpcStatus};
 use session::Session;
 
@@ -32,13 +34,23 @@ use session::Session;
 #[derive(Debug, Clone)]
 pub struct Postgres {
     settings: BTreeMap<String, String>,
+    pub(super) servers: Settings,
 }
 
 impl Postgres {
     /// PostgreSQL with the user and the database that its packages create.
     pub const DEFAULT: Postgres = Postgres {
         settings: BTreeMap::new(),
+        servers: Settings::DEFAULT,
     };
+
+    /// The same, with settings for the servers of a cluster that is started here.
+    pub(super) fn with_servers(servers: Settings) -> Postgres {
+        Postgres {
+            settings: BTreeMap::new(),
+            servers,
+        }
+    }
 }
 
 impl Target for Postgres {
@@ -47,9 +59,10 @@ impl Target for Postgres {
     }
 
     fn with_settings(&self, settings: &BTreeMap<String, String>) -> Result<Arc<dyn Target>, String> {
-        sql::check_names(settings, self.client_settings())?;
         Ok(Arc::new(Postgres {
             settings: settings.clone(),
+
+            servers: Settings::new(settings, self.client_settings())?,
         }))
     }
 
@@ -122,6 +135,10 @@ impl Target for Postgres {
             software: format!("PostgreSQL {version}"),
         })
     }
+
+    fn launch(&self) -> Option<&dyn Launch> {
+        Some(self)
+    }
 }
 
 #[cfg(test)]
@@ -172,6 +189,7 @@ mod tests {
             Postgres::DEFAULT.with_settings(&settings)
         };
         assert!(with("user").is_ok() && with("database").is_ok());
+        assert!(with("postgresql.fsync").is_ok());
         assert!(
             with("fsync")
                 .unwrap_err()

@@ -1,10 +1,17 @@
 //! The interface for starting nodes of a store on this machine.
 
 use std::fmt;
+use std::future::ready;
 use std::path::PathBuf;
+use std::pin::Pin;
+use std::process::Command;
+use std::time::Duration;
 
-use super::Plan;
+use super::{Installed, LocalError, Plan};
 use crate::target::NodeStatus;
+
+/// A future in the signature of a trait that is used as an object.
+pub type BoxFuture<'a, T> = Pin<Box<dyn Future<Output = T> + Send + 'a>>;
 
 /// Starts local clusters of a target.
 pub trait Launch: fmt::Debug + Send + Sync {
@@ -36,7 +43,7 @@ pub trait Launch: fmt::Debug + Send + Sync {
         Vec::new()
     }
 
-    /// The command of node number `node` of `plan`, counted from zero.
+    /// The command of node number `node` of `plan`, counted from zero. If a node consists of several programs, that of the main one.
     fn command(&self, plan: &Plan, node: usize) -> NodeCommand;
 
     /// How many arguments of that command must stay the last ones, such as a data folder.
@@ -64,6 +71,42 @@ pub trait Launch: fmt::Debug + Send + Sync {
 
     /// When an acknowledged write is on disk, as text for reports.
     fn durability(&self) -> &'static str;
+
+    /// The process of a node, with all its programs, and additional arguments for the main one. Fails if one is not installed.
+    #[doc(hidden)]
+    fn process(
+        &self,
+        installed: &Installed,
+        plan: &Plan,
+        node: usize,
+        additional: &[String],
+    ) -> Result<Command, LocalError> {
+        installed.command(&self.command_with(plan, node, additional))
+    }
+
+    /// Creates the data of all nodes before their first start. Their files are written by then. An error says what failed, and what to do.
+    #[doc(hidden)]
+    fn prepare<'a>(
+        &'a self,
+        _: &'a Installed,
+        _: &'a Plan,
+        _additional: &'a [String],
+    ) -> BoxFuture<'a, Result<(), String>> {
+        Box::pin(ready(Ok(())))
+    }
+
+    /// `Some` once all nodes have joined the cluster. Only needed if their status does not show that. `limit` is the time for each
+    /// response of a node.
+    #[doc(hidden)]
+    fn is_settled<'a>(&'a self, _: &'a Plan, _limit: Duration) -> BoxFuture<'a, Option<()>> {
+        Box::pin(ready(Some(())))
+    }
+
+    /// Time limit for a new cluster to become ready.
+    #[doc(hidden)]
+    fn ready_timeout(&self) -> Duration {
+        Duration::from_secs(30)
+    }
 }
 
 /// The command of a node.

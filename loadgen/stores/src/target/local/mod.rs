@@ -6,7 +6,8 @@
 //! - A started cluster is ready: every node answers, and all know the same leader.
 //! - Stopping or dropping a cluster leaves no process and no temporary folder behind.
 //! - If this process is killed, the system kills the nodes as well (`PR_SET_PDEATHSIG`), even suspended ones. The
-//!   temporary folder then remains until the next cluster is started.
+//!   temporary folder then remains until the next cluster is started. So do the servers of PostgreSQL, which Patroni detaches;
+//!   they stop within a minute after their data is gone.
 //! - Nodes are never restarted.
 
 mod error;
@@ -36,7 +37,7 @@ pub use folder::TemporaryFolder;
 pub use hosts::place::node_name;
 pub use hosts::process::Exit;
 pub use installed::Installed;
-pub use launch::{Launch, NodeCommand, Package, Program};
+pub use launch::{BoxFuture, Launch, NodeCommand, Package, Program};
 pub use plan::{NodeSpec, Plan};
 pub use ports::Ports;
 
@@ -66,7 +67,7 @@ pub struct LocalNode {
     pub name: String,
     /// Client address as host:port.
     pub address: String,
-    /// Process id of the store itself, not of a wrapper.
+    /// Process id of the store itself, not of a wrapper. For a node of several programs, that of their parent.
     pub pid: u32,
 }
 
@@ -128,7 +129,7 @@ impl LocalCluster {
     ///
     /// # Errors
     /// Fails if the target does not support local clusters, a program is missing, a folder cannot be created or is not
-    /// empty, a node exits, or the cluster is not ready within half a minute. Nothing is left running then.
+    /// empty, a node exits, or the cluster is not ready within half a minute (two minutes for PostgreSQL and Galera). Nothing is left running then.
     pub async fn start(target: Arc<dyn Target>, options: &LocalOptions) -> Result<LocalCluster, LocalError> {
         let mut starts = 1;
         loop {
@@ -157,15 +158,23 @@ impl LocalCluster {
         let (folder, temporary) = prepare_folder(options.dir.as_deref())?;
         let mut ports = Ports::default();
         let plan = Plan::new(&folder, count, &ports.take(count * launch.ports())?);
-        let command = |node| launch.command_with(&plan, node, &options.node_arguments);
-        let mut starts = Vec::with_capacity(count);
+        let additional = &options.node_arguments;
+        // Before anything is written, because a missing program is the most likely error.
+        let processes = (0..count).map(|node| launch.process(&installed, &plan, node, additional));
+        let processes = processes.collect::<Result<Vec<Command>, LocalError>>()?;
         for (node, node_spec) in plan.seats.iter().enumerate() {
-            // Before anything is written, because a missing program is the most likely error.
-            let process = installed.command(&command(node))?;
             plan.prepare(node, launch.files(&plan, node))?;
             if !launch.creates_data_folder() {
                 create_folder(&node_spec.data)?;
             }
+        }
+        let prepared = launch.prepare(&installed, &plan, additional).await;
+        prepared.map_err(|reason| LocalError::Spawn {
+            node: node_name(0),
+            source: std::io::Error::other(reason),
+        })?;
+        let mut starts = Vec::with_capacity(count);
+        for (node_spec, process) in plan.seats.iter().zip(processes) {
             starts.push(Start {
                 node_spec: node_spec.clone(),
                 command: redirect_output(process, node_spec)?,
@@ -182,7 +191,7 @@ impl LocalCluster {
                 scheme,
                 software: launch.software(&presence),
                 nodes: count,
-                flags: command(0).arguments,
+                flags: launch.command_with(&plan, 0, additional).arguments,
                 durability: launch.durability(),
                 filesystem,
                 in_memory,

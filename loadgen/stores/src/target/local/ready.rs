@@ -10,8 +10,6 @@ use super::{Launch, LocalError, Plan};
 use crate::target::{NodeConnection, NodeStatus, Target};
 use crate::wire::{Options, Security};
 
-/// Time limit for a cluster to become ready.
-const READY_TIMEOUT: Duration = Duration::from_secs(30);
 /// Pause between two checks.
 const POLL_INTERVAL: Duration = Duration::from_millis(25);
 /// Time limit for the answer to a probe.
@@ -32,7 +30,7 @@ impl<'a> ReadinessProbe<'a> {
     ) -> ReadinessProbe<'a> {
         let options = Options {
             connect_timeout: PROBE_TIMEOUT,
-            keep_alive: READY_TIMEOUT,
+            keep_alive: launch.ready_timeout(),
             waiting_max: 1,
         };
         let connections = plan.seats.iter();
@@ -48,7 +46,8 @@ impl<'a> ReadinessProbe<'a> {
 
     /// Waits until the cluster is ready, or until a node exits. Returns the status of the first node.
     pub(super) async fn wait(&self, supervisor: &Supervisor) -> Result<NodeStatus, LocalError> {
-        let deadline = Instant::now() + READY_TIMEOUT;
+        let waited = self.launch.ready_timeout();
+        let deadline = Instant::now() + waited;
         loop {
             supervisor.check().await?;
             let missing = match self.probe_all().await {
@@ -56,10 +55,7 @@ impl<'a> ReadinessProbe<'a> {
                 Err(missing) => missing,
             };
             if Instant::now() >= deadline {
-                return Err(LocalError::NotReady {
-                    waited: READY_TIMEOUT,
-                    missing,
-                });
+                return Err(LocalError::NotReady { waited, missing });
             }
             sleep(POLL_INTERVAL).await;
         }
@@ -91,6 +87,8 @@ impl<'a> ReadinessProbe<'a> {
             }
             first.get_or_insert(presence);
         }
+        let is_settled = self.launch.is_settled(self.plan, PROBE_TIMEOUT).await;
+        is_settled.ok_or("some nodes have not joined the others")?;
         first.ok_or_else(|| "it has no nodes".to_owned())
     }
 }

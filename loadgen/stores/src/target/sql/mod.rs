@@ -38,17 +38,6 @@ pub(crate) fn refusal(report: &Report, login_codes: &[&str], with_tls: bool) -> 
     format!("the server refuses the connection: {report}{advice}")
 }
 
-/// Checks that all settings have one of these names.
-pub(crate) fn check_names(settings: &BTreeMap<String, String>, known: &[&str]) -> Result<(), String> {
-    match settings.keys().find(|name| !known.contains(&name.as_str())) {
-        Some(name) => Err(format!(
-            "there is no setting `{name}`; the settings are {}",
-            known.join(", ")
-        )),
-        None => Ok(()),
-    }
-}
-
 /// Who logs in, and to which database.
 #[derive(Clone, PartialEq, Eq)]
 pub(crate) struct Login {
