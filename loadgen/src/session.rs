@@ -6,16 +6,15 @@ use std::io::{self, Write};
 use std::net::SocketAddr;
 use std::path::Path;
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use nix::sys::resource::{Resource, getrlimit, setrlimit};
 use reports::with_causes;
-use stores::call::Call;
-use stores::wire::{CallError, TLS_FAILED, speaks_tls};
+use stores::wire::{CallError, Refusal, speaks_tls};
+use thiserror::Error;
 use tokio::net::lookup_host;
 
-use crate::client::{Client, ClientOptions};
-use crate::outcome::Outcome;
+use crate::client::{Client, ClientOptions, ProbeError};
 use crate::sampling::Watched;
 use crate::target::{Endpoints, LocalCluster, LocalOptions, NodeStatus, Target};
 
@@ -191,14 +190,16 @@ impl Session {
     /// Asks every node for its status before the clock starts. Returns the number of those that do not answer.
     async fn check_nodes(&self, allow_unreachable: bool) -> Result<usize, SessionError> {
         let client = &self.client;
-        let answers = client.presence_of_all(STATUS_TIMEOUT).await;
+        let answers = client.probe_all(STATUS_TIMEOUT).await;
         let some_answer = answers.iter().any(Result::is_ok);
         for ((endpoint, _), answer) in client.endpoints().iter().zip(&answers) {
-            let Err(reason) = answer else {
+            let Err(failed) = answer else {
                 warn_of_unused_addresses(endpoint).await;
                 continue;
             };
-            if let Some(refusal) = self.refusal(endpoint, reason).await {
+
+            let reason = &failed.error;
+            if let Some(refusal) = self.refusal(endpoint, failed).await {
                 return Err(SessionError::environment(refusal));
             }
             if !(allow_unreachable && some_answer) {
@@ -216,7 +217,10 @@ impl Session {
                 "warning: endpoint {endpoint} does not answer ({reason}); starting without it"
             );
         }
-        self.check_credential().await?;
+
+        if let Some(answering) = answers.iter().position(Result::is_ok) {
+            self.check_credential(answering).await?;
+        }
         let presences: Vec<&NodeStatus> = answers.iter().flatten().collect();
         if let Some(warning) = missing_leader(&**self.endpoints.target(), &presences, self.dials_hints) {
             let _ = writeln!(io::stderr(), "warning: {warning}");
@@ -224,29 +228,31 @@ impl Session {
         Ok(answers.len() - presences.len())
     }
 
-    /// Reads a key, if the status of a node does not show that the token is accepted. Other errors are left to the run.
-    async fn check_credential(&self) -> Result<(), SessionError> {
+    /// Reads a key at an endpoint, if the status of a node does not show that the token is accepted. Other errors are left to the run.
+    async fn check_credential(&self, number: usize) -> Result<(), SessionError> {
         if self.endpoints.target().credential_errors().is_empty() {
             return Ok(());
         }
-        let (read, deadline) = (Call::Get { key: "k".into() }, Instant::now() + STATUS_TIMEOUT);
-        let refusal = match self.client.execute(&read, deadline).await.outcome {
-            Outcome::Failed(failure) => self.credential_refusal(&failure.place, &failure.detail),
-            Outcome::Ok(_) | Outcome::Unknown(_) => None,
-        };
+        let error = self.client.read_error(number, STATUS_TIMEOUT).await;
+        let refusal =
+            error.and_then(|error| self.credential_refusal(&self.client.endpoints()[number].0, &error));
         refusal.map_or(Ok(()), |refusal| Err(SessionError::environment(refusal)))
     }
 
     /// What to do if `error` is about a wrong or missing token.
-    fn credential_refusal(&self, endpoint: &str, error: &str) -> Option<String> {
+    fn credential_refusal(&self, endpoint: &str, error: &CallError) -> Option<String> {
+        let CallError::Status(status) = error else {
+            return None;
+        };
         let mut known = self.endpoints.target().credential_errors().iter();
-        known.any(|known| error.contains(known)).then(|| {
+        known.any(|known| status.message.contains(known)).then(|| {
             format!("endpoint {endpoint} requires a valid token ({error}); pass a new one with --token-file")
         })
     }
 
     /// The error if a node can be reached, but refuses a client with these settings. `None` if it is unreachable.
-    async fn refusal(&self, endpoint: &str, reason: &CallError) -> Option<String> {
+    async fn refusal(&self, endpoint: &str, failed: &ProbeError) -> Option<String> {
+        let reason = &failed.error;
         match reason {
             CallError::Status(status) => match status.code {
                 UNIMPLEMENTED => Some(format!(
@@ -255,24 +261,28 @@ impl Session {
                     status.name()
                 )),
                 _ => self
-                    .credential_refusal(endpoint, &reason.to_string())
+                    .credential_refusal(endpoint, reason)
                     .or_else(|| Some(format!("endpoint {endpoint} answers with an error: {reason}"))),
             },
-            CallError::Lost { reason } | CallError::NotSent { reason } if names_setting(reason) => Some(
-                format!("endpoint {endpoint} answers, but cannot be used with these settings: {reason}"),
-            ),
+            CallError::Lost { reason } | CallError::NotSent { reason }
+                if failed.refusal == Some(Refusal::Settings) =>
+            {
+                Some(format!(
+                    "endpoint {endpoint} answers, but cannot be used with these settings: {reason}"
+                ))
+            }
             CallError::Lost { reason } | CallError::NotSent { reason } => {
-                self.tls_mismatch(endpoint, reason).await
+                self.tls_mismatch(endpoint, reason, failed.refusal).await
             }
             CallError::Protocol { .. } => None,
         }
     }
 
     /// What to change if the connection failed because client and node have different TLS settings.
-    async fn tls_mismatch(&self, endpoint: &str, reason: &str) -> Option<String> {
+    async fn tls_mismatch(&self, endpoint: &str, reason: &str, refusal: Option<Refusal>) -> Option<String> {
         if self.endpoints.target().asks_for_tls() {
             // Such a store does not understand the question below.
-            return reason.contains(TLS_FAILED).then(|| tls_failed(endpoint, reason));
+            return (refusal == Some(Refusal::Tls)).then(|| tls_failed(endpoint, reason));
         }
         match (self.uses_tls, speaks_tls(endpoint, STATUS_TIMEOUT).await?) {
             (false, true) => Some(format!(
@@ -338,11 +348,6 @@ fn missing_leader(target: &dyn Target, answers: &[&NodeStatus], dials_hints: boo
                 .to_owned(),
         ),
     }
-}
-
-/// Whether an error names the option that may have to change: see [`Target::codec`].
-fn names_setting(reason: &str) -> bool {
-    reason.contains("--tls-") || reason.contains("--token-file")
 }
 
 fn tls_failed(endpoint: &str, reason: &str) -> String {

@@ -5,6 +5,7 @@ use std::sync::{Arc, PoisonError, RwLock};
 use std::time::{Duration, Instant};
 
 use reports::record::EndpointLoad;
+use stores::wire::{CallError, Options, Refusal};
 use tokio::sync::Mutex;
 use tonic::codegen::http::Uri;
 
@@ -12,7 +13,6 @@ use super::idle::{IdleConnections, Lease};
 use super::{ClientError, ClientOptions};
 use crate::clock::nanos;
 use crate::target::{NodeConnection, NodeStatus, Target};
-use crate::wire::{CallError, Options};
 
 /// Longest wait for the status of a suspect endpoint.
 const PROBE_TIMEOUT: Duration = Duration::from_millis(500);
@@ -211,15 +211,25 @@ impl Endpoint {
     }
 
     /// Asks the node for its status.
-    pub(super) async fn probe(&self, limit: Duration) -> Result<NodeStatus, CallError> {
+    pub(super) async fn probe(&self, limit: Duration) -> Result<NodeStatus, ProbeError> {
         let (connection, _lease) = self.connection();
         let presence = connection.status(limit).await;
         match &presence {
             Ok(presence) => self.answered(&presence.node, Instant::now()),
             Err(_) => self.connection_lost(),
         }
-        presence
+        presence.map_err(|error| ProbeError {
+            error,
+            refusal: connection.refusal(),
+        })
     }
+}
+
+/// Why a node has not reported its status.
+#[derive(Debug)]
+pub(crate) struct ProbeError {
+    pub(crate) error: CallError,
+    pub(crate) refusal: Option<Refusal>,
 }
 
 /// Checks that an address is `host:port` and nothing else.

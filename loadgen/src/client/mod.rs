@@ -32,6 +32,7 @@ use endpoint::Endpoint;
 use retry_loop::RetryLoop;
 
 pub(crate) use direct::{AttemptOutcome, FailedAttempt, FirstAttempt};
+pub(crate) use endpoint::ProbeError;
 pub use hosts::security::client::{Security, SecurityFiles};
 pub use stores::call::{Call, Reads};
 
@@ -234,6 +235,22 @@ impl Client {
 
     /// Asks all endpoints for their status concurrently. This also finds the leader and the identifiers of the nodes.
     pub async fn presence_of_all(&self, limit: Duration) -> Vec<Result<NodeStatus, CallError>> {
+        let answers = self.probe_all(limit).await.into_iter();
+        answers
+            .map(|answer| answer.map_err(|failed| failed.error))
+            .collect()
+    }
+
+    /// The error of a single read at endpoint number `number`, if there is one within `limit`. It is not counted.
+    pub(crate) async fn read_error(&self, number: usize, limit: Duration) -> Option<CallError> {
+        let (endpoint, read) = (self.shared.endpoint(number), Call::Get { key: "k".into() });
+        let (connection, _lease) = endpoint.connection();
+        let answer = tokio::time::timeout(limit, connection.call(&read, false, limit)).await;
+        answer.ok()?.err()
+    }
+
+    /// Like [`Client::presence_of_all`], with the reasons of nodes that refuse this client.
+    pub(crate) async fn probe_all(&self, limit: Duration) -> Vec<Result<NodeStatus, ProbeError>> {
         let probes: Vec<_> = (0..self.shared.given)
             .map(|number| {
                 let endpoint = self.shared.endpoint(number);
@@ -244,7 +261,10 @@ impl Client {
         for (number, answer) in probes.into_iter().enumerate() {
             let answer = answer.await.unwrap_or_else(|error| {
                 let reason = error.to_string();
-                Err(CallError::Lost { reason })
+                Err(ProbeError {
+                    error: CallError::Lost { reason },
+                    refusal: None,
+                })
             });
             if let Ok(presence) = &answer
                 && presence.node == presence.leader

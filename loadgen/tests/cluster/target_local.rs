@@ -214,7 +214,7 @@ async fn node_arguments_are_passed_to_the_nodes() {
     );
 }
 
-/// By the words, a local cluster knows that other ports may help. By the exit code, `chaos` tells them from crashes.
+/// By the exit code, a local cluster knows that other ports may help, and `chaos` tells such errors from crashes.
 #[test]
 fn errors_of_a_port_in_use_are_recognisable() {
     let taken = TcpListener::bind("127.0.0.1:0").unwrap();

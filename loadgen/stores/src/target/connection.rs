@@ -7,7 +7,9 @@ use tokio::time::timeout;
 
 use super::{NodeStatus, Target};
 use crate::call::Call;
-use crate::wire::{Answer, CallError, CallId, Completions, Connection, NewCodec, Options, Request, Security};
+use crate::wire::{
+    Answer, CallError, CallId, Completions, Connection, NewCodec, Options, Refusal, Request, Security,
+};
 
 /// Speaks the protocol of the target, gRPC or another one.
 #[derive(Debug)]
@@ -54,6 +56,11 @@ impl NodeConnection {
     /// Whether no call is queued or in flight.
     pub fn is_idle(&self) -> bool {
         self.wire.is_idle()
+    }
+
+    /// Why the node has refused the connection, after a call that failed.
+    pub fn refusal(&self) -> Option<Refusal> {
+        self.wire.refusal()
     }
 
     /// Starts an operation, whose completion arrives in `completions` with `token`.

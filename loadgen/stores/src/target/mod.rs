@@ -20,7 +20,7 @@ use thiserror::Error;
 
 use crate::call::Call;
 use crate::outcome::{Answer, Disposition};
-use crate::wire::{Codec, Method, RpcStatus};
+use crate::wire::{Codec, CodecError, Method, RpcStatus};
 
 pub use connection::{NodeConnection, encode};
 pub use local::{
@@ -58,9 +58,6 @@ pub trait Target: fmt::Debug + Send + Sync + 'static {
     /// The protocol of a new connection, for a store that does not speak gRPC. Requests are then encoded by the codec,
     /// and the methods below that encode gRPC requests are not called. `credential` is the value of
     /// [`Target::credential`].
-    ///
-    /// If the server refuses a connection, and another credential or other TLS settings may help, the error of the codec must
-    /// name the options, such as `--token-file` or `--tls-ca`: the node is reachable then.
     fn codec(&self, _credential: Option<&str>) -> Option<Box<dyn Codec>> {
         None
     }
@@ -166,3 +163,9 @@ pub struct NodeStatus {
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 #[error("cannot decode the response: {0}")]
 pub struct Malformed(pub String);
+
+impl From<Malformed> for CodecError {
+    fn from(malformed: Malformed) -> CodecError {
+        CodecError::Protocol(malformed.0)
+    }
+}

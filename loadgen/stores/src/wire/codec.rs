@@ -3,6 +3,8 @@
 use std::fmt;
 use std::sync::Arc;
 
+use thiserror::Error;
+
 use super::RpcStatus;
 use crate::call::Call;
 
@@ -34,6 +36,26 @@ pub enum Received {
         /// The answer or the error.
         result: Result<Vec<u8>, RpcStatus>,
     },
+}
+
+/// Why a codec gives up its connection. The text is for people.
+#[derive(Debug, Clone, PartialEq, Eq, Error)]
+pub enum CodecError {
+    /// The server refuses this client, and another credential or other TLS settings may help. The text names the options.
+    #[error("{0}")]
+    Settings(String),
+    /// The server refuses or ends the connection for another reason.
+    #[error("{0}")]
+    Closed(String),
+    /// The server does not follow the protocol.
+    #[error("{0}")]
+    Protocol(String),
+}
+
+impl CodecError {
+    pub(crate) fn protocol(what: &str) -> CodecError {
+        CodecError::Protocol(what.to_owned())
+    }
 }
 
 /// The client's side of one connection, without I/O: requests in, bytes out, and back.
@@ -92,6 +114,27 @@ pub trait Codec: fmt::Debug + Send {
     /// [`Request::Status`] follows the one of this connection, and is left out if the node does not give it.
     fn more_status(&self) -> Option<NewCodec> {
         None
+    }
+
+    /// [`Codec::start_tls`] with a typed error. Connections call this one.
+    #[doc(hidden)]
+    fn negotiate_tls(
+        &mut self,
+        received: &[u8],
+        plain: &mut Vec<u8>,
+        out: &mut Vec<u8>,
+    ) -> Result<bool, CodecError> {
+        self.start_tls(received, plain, out).map_err(CodecError::Protocol)
+    }
+
+    /// [`Codec::receive`] with a typed error. Connections call this one.
+    #[doc(hidden)]
+    fn decode(
+        &mut self,
+        received: &[u8],
+        out: &mut Vec<u8>,
+    ) -> Result<Option<(usize, Received)>, CodecError> {
+        self.receive(received, out).map_err(CodecError::Protocol)
     }
 }
 

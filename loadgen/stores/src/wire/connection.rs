@@ -15,12 +15,12 @@ use tokio::net::TcpStream;
 use tokio::sync::{Notify, oneshot};
 use tokio::time::{sleep_until, timeout};
 
-use super::codec::{NewCodec, Request};
+use super::codec::{CodecError, NewCodec, Request};
 use super::core::{Cancelled, Core};
 use super::keep_alive::{Action, KeepAlive};
 use super::machine::Machine;
 use super::pipeline::Pipeline;
-use super::socket::{Socket, closed};
+use super::socket::{Socket, TlsError, closed};
 use super::{Answer, CallError, Completion, Completions, Method, Options, Security};
 
 /// Size of the read buffer.
@@ -54,6 +54,26 @@ struct State {
     wake_sent: bool,
     /// No new calls will use this link.
     closing: bool,
+    refusal: Option<Refusal>,
+}
+
+/// Why a connection failed although its server can be reached.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Refusal {
+    /// See [`CodecError::Settings`].
+    Settings,
+    /// The server speaks TLS, but not with this client.
+    Tls,
+}
+
+impl Refusal {
+    fn of(error: &io::Error) -> Option<Refusal> {
+        let cause = error.get_ref()?;
+        match cause.downcast_ref() {
+            Some(CodecError::Settings(_)) => Some(Refusal::Settings),
+            _ => cause.is::<TlsError>().then_some(Refusal::Tls),
+        }
+    }
 }
 
 enum Reply {
@@ -127,6 +147,12 @@ impl Connection {
         current
             .as_ref()
             .is_some_and(|link| !link.state().machine.is_spent())
+    }
+
+    /// Why the server has refused the latest link, if it has. Known before the calls of that link end.
+    pub(crate) fn refusal(&self) -> Option<Refusal> {
+        let current = self.shared.current.lock().unwrap_or_else(PoisonError::into_inner);
+        current.as_ref().and_then(|link| link.state().refusal)
     }
 
     /// Starts a gRPC call, whose completion arrives in `completions` with `token`. `encode` appends the request message.
@@ -209,6 +235,7 @@ impl Connection {
                 machine: shared.machine(),
                 wake_sent: false,
                 closing: false,
+                refusal: None,
             }),
             wake: Notify::new(),
         });
@@ -355,7 +382,10 @@ async fn run_link(link: CloseOnDrop, address: String, options: Options, security
     let connecting = connect(link, &address, &security);
     let mut socket = match timeout(options.connect_timeout, connecting).await {
         Ok(Ok(socket)) => socket,
-        Ok(Err(error)) => return link.close(&format!("cannot connect to {address}: {error}")),
+        Ok(Err(error)) => {
+            link.state().refusal = Refusal::of(&error);
+            return link.close(&format!("cannot connect to {address}: {error}"));
+        }
         Err(_) => {
             let limit = options.connect_timeout;
             return link.close(&format!(
@@ -364,6 +394,7 @@ async fn run_link(link: CloseOnDrop, address: String, options: Options, security
         }
     };
     if let Err(error) = serve(link, &mut socket, options.keep_alive).await {
+        link.state().refusal = Refusal::of(&error);
         link.close(&error.to_string());
     }
 }

@@ -1,5 +1,6 @@
 //! The state machine of a connection: gRPC, or the protocol of a codec.
 
+use super::codec::CodecError;
 use super::core::{Cancelled, Core, Sink};
 use super::pipeline::Pipeline;
 
@@ -22,7 +23,7 @@ macro_rules! either {
 
 impl<R> Machine<R> {
     /// Prepares the TLS handshake: see [`super::Codec::start_tls`].
-    pub(super) fn start_tls(&mut self, received: &[u8], plain: &mut Vec<u8>) -> Result<bool, String> {
+    pub(super) fn start_tls(&mut self, received: &[u8], plain: &mut Vec<u8>) -> Result<bool, CodecError> {
         match self {
             Machine::Grpc(_) => Ok(true),
             Machine::Codec(pipeline) => pipeline.start_tls(received, plain),
@@ -70,8 +71,11 @@ impl<R> Machine<R> {
     }
 
     /// Processes received bytes. After an error the connection is unusable and must be closed.
-    pub(super) fn receive(&mut self, bytes: &[u8], sink: &mut impl Sink<R>) -> Result<(), String> {
-        either!(self, inner => inner.receive(bytes, sink))
+    pub(super) fn receive(&mut self, bytes: &[u8], sink: &mut impl Sink<R>) -> Result<(), CodecError> {
+        match self {
+            Machine::Grpc(core) => core.receive(bytes, sink).map_err(CodecError::Protocol),
+            Machine::Codec(pipeline) => pipeline.receive(bytes, sink),
+        }
     }
 
     /// Ends the connection and all its calls.

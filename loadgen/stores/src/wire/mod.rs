@@ -27,11 +27,10 @@ use std::fmt;
 use std::time::Duration;
 
 pub use self::core::{Cancelled, Core, Sink, StreamId};
-pub use codec::{Codec, NewCodec, Received, Request};
+pub use codec::{Codec, CodecError, NewCodec, Received, Request};
 pub use completions::{Completion, Completions};
-pub use connection::{CallId, Connection};
+pub use connection::{CallId, Connection, Refusal};
 pub use hosts::security::wire::{Security, WireSecurityError};
-pub use socket::TLS_FAILED;
 pub use tls_check::speaks_tls;
 
 /// An RPC method.
@@ -156,6 +155,12 @@ impl RpcStatus {
             message: message.into(),
             metadata: Vec::new(),
         }
+    }
+
+    /// The same error with a metadata field, by which a codec tells its target what the error means.
+    pub(crate) fn with_field(mut self, name: &str, value: &str) -> RpcStatus {
+        self.metadata.push((name.to_owned(), value.to_owned()));
+        self
     }
 
     /// The first non-empty metadata field with this name.

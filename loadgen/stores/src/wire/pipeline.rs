@@ -4,7 +4,7 @@
 
 use std::collections::VecDeque;
 
-use super::codec::{Codec, Received, Request};
+use super::codec::{Codec, CodecError, Received, Request};
 use super::{Answer, CallError, Cancelled, Sink};
 
 /// Unwritten bytes up to which requests are encoded. The others wait in a queue, from which they can be cancelled.
@@ -64,8 +64,8 @@ impl<R> Pipeline<R> {
         }
     }
 
-    pub(super) fn start_tls(&mut self, received: &[u8], plain: &mut Vec<u8>) -> Result<bool, String> {
-        self.codec.start_tls(received, plain, &mut self.out)
+    pub(super) fn start_tls(&mut self, received: &[u8], plain: &mut Vec<u8>) -> Result<bool, CodecError> {
+        self.codec.negotiate_tls(received, plain, &mut self.out)
     }
 
     pub(super) fn is_spent(&self) -> bool {
@@ -121,11 +121,11 @@ impl<R> Pipeline<R> {
         Cancelled::MaybeSent
     }
 
-    pub(super) fn receive(&mut self, bytes: &[u8], sink: &mut impl Sink<R>) -> Result<(), String> {
+    pub(super) fn receive(&mut self, bytes: &[u8], sink: &mut impl Sink<R>) -> Result<(), CodecError> {
         let mut received = std::mem::take(&mut self.partial);
         received.extend_from_slice(bytes);
         let mut rest = &received[..];
-        while let Some((length, meaning)) = self.codec.receive(rest, &mut self.out)? {
+        while let Some((length, meaning)) = self.codec.decode(rest, &mut self.out)? {
             rest = &rest[length..];
             match meaning {
                 Received::Nothing => {}
@@ -134,7 +134,9 @@ impl<R> Pipeline<R> {
             }
         }
         if rest.len() > MESSAGE_BYTES_MAX {
-            return Err(format!("a message is longer than {MESSAGE_BYTES_MAX} bytes"));
+            return Err(CodecError::Protocol(format!(
+                "a message is longer than {MESSAGE_BYTES_MAX} bytes"
+            )));
         }
         self.partial = rest.to_vec();
         self.encode_waiting();

@@ -13,8 +13,10 @@ use tokio::net::TcpStream;
 
 use super::Security;
 
-/// How the reason begins if the server speaks TLS, but the connection failed because of it.
-pub const TLS_FAILED: &str = "TLS: ";
+/// The server speaks TLS, but the connection failed because of it.
+#[derive(Debug, thiserror::Error)]
+#[error("TLS: {0}")]
+pub(super) struct TlsError(String);
 
 /// Size of the buffer for encrypted data: a few TLS records (RFC 8446, section 5.1).
 const TLS_BUFFER_BYTES: usize = 64 << 10;
@@ -64,9 +66,8 @@ impl Socket {
             stream.readable().await?;
             match stream.try_read(&mut tls.records) {
                 Ok(0) => {
-                    return Err(closed(&format!(
-                        "{TLS_FAILED}the server closed the connection during the handshake"
-                    )));
+                    let error = TlsError("the server closed the connection during the handshake".to_owned());
+                    return Err(io::Error::new(io::ErrorKind::UnexpectedEof, error));
                 }
                 Ok(bytes) => {
                     let taken = tls.process(bytes);
@@ -163,7 +164,7 @@ impl Tls {
         while !records.is_empty() {
             self.session.read_tls(&mut records)?;
             let processed = self.session.process_new_packets();
-            processed.map_err(|error| io::Error::other(format!("{TLS_FAILED}{error}")))?;
+            processed.map_err(|error| io::Error::other(TlsError(error.to_string())))?;
         }
         Ok(())
     }

@@ -122,7 +122,7 @@ impl Target for Galera {
 
     /// An error during the commit (1180) is not certain: the other nodes may have the write.
     fn disposition(&self, status: &RpcStatus) -> Disposition {
-        let (_, code) = Report::parse(&status.message);
+        let (_, code) = Report::severity_and_code(status);
         match code {
             // Deadlock, which also means that a write of another node came first, and a row that has changed since it was read.
             "1213" | "1020" => Disposition::Again,
@@ -162,19 +162,18 @@ mod tests {
 
     #[test]
     fn only_errors_before_the_commit_are_certain() {
-        let of = |message: &str| Galera::DEFAULT.disposition(&RpcStatus::of_store(message));
-        assert_eq!(of("ERROR 1213: Deadlock found"), Disposition::Again);
-        assert_eq!(
-            of("ERROR 1047: WSREP has not yet prepared"),
-            Disposition::Elsewhere
-        );
+        let of = |severity: &str, code: &str| {
+            let report = Report {
+                severity: severity.to_owned(),
+                ..Report::error(code, "text")
+            };
+            Galera::DEFAULT.disposition(&report.to_status())
+        };
+        assert_eq!(of("ERROR", "1213"), Disposition::Again);
+        assert_eq!(of("ERROR", "1047"), Disposition::Elsewhere);
         let unlabelled = Disposition::Ambiguous(OutcomeKind::Unlabelled);
-        for open in [
-            "ERROR 1180: Got error 5 during COMMIT",
-            "ERROR 1053: shutdown",
-            "",
-        ] {
-            assert_eq!(of(open), unlabelled, "{open}");
+        for (severity, code) in [("ERROR", "1180"), ("ERROR", "1053"), ("", "")] {
+            assert_eq!(of(severity, code), unlabelled, "{severity} {code}");
         }
     }
 

@@ -4,7 +4,7 @@ use super::packet::{self, NATIVE_PASSWORD, Packet};
 use super::statement;
 use super::transaction::{Progress, Transaction};
 use crate::target::sql::{Exchange, Login, REFUSED_BEFORE_TLS, Report, Returned, Step, refusal};
-use crate::wire::{Codec, Received, Request};
+use crate::wire::{Codec, CodecError, Received, Request};
 
 /// The code of the error for a key that exists already.
 const DUPLICATE: &str = "1062";
@@ -60,7 +60,7 @@ impl Session {
     }
 
     /// Reads a packet before the first request.
-    fn connect(&mut self, packet: &Packet<'_>, out: &mut Vec<u8>) -> Result<Received, String> {
+    fn connect(&mut self, packet: &Packet<'_>, out: &mut Vec<u8>) -> Result<Received, CodecError> {
         if let Some(error) = packet.error() {
             return Err(refusal(&error, &LOGIN_REFUSED, self.with_tls));
         }
@@ -68,7 +68,7 @@ impl Session {
         match self.stage {
             Stage::Greeting => {
                 let salt = packet.greeting();
-                let salt = salt.ok_or(OTHER_PROTOCOL)?;
+                let salt = salt.ok_or_else(|| CodecError::protocol(OTHER_PROTOCOL))?;
                 let login = packet::log_in(&self.login, &salt, self.with_tls);
                 packet::write(sequence, &login, out);
                 self.stage = Stage::LoggingIn;
@@ -78,18 +78,20 @@ impl Session {
                     packet::write(sequence, &packet::hide(&self.login.password, salt), out);
                 }
                 Some((method, _)) => {
-                    return Err(format!(
+                    return Err(CodecError::Settings(format!(
                         "the server wants the login `{method}` for the user `{}`, which is not supported; \
                          create the user with `IDENTIFIED VIA {NATIVE_PASSWORD}`, or name another one in --token-file",
                         self.login.user
-                    ));
+                    )));
                 }
                 None if packet.changed_rows().is_some() => {
                     packet::query(&statement::prepare(self.options.sync_wait), out);
                     self.stage = Stage::Preparing;
                 }
                 None => {
-                    return Err("the server continues the login in a way that is not supported".to_owned());
+                    return Err(CodecError::protocol(
+                        "the server continues the login in a way that is not supported",
+                    ));
                 }
             },
             _ => {
@@ -101,7 +103,7 @@ impl Session {
     }
 
     /// Reads a packet of an answer. Returns the result of the statement once the answer is complete.
-    fn read_answer(&mut self, packet: &Packet<'_>) -> Result<Option<Result<Returned, Report>>, String> {
+    fn read_answer(&mut self, packet: &Packet<'_>) -> Result<Option<Result<Returned, Report>>, CodecError> {
         if let Some(error) = packet.error() {
             self.row = None;
             return Ok(Some(match error.code == DUPLICATE {
@@ -118,7 +120,7 @@ impl Session {
                 return Ok(Some(self.row.take().ok_or_else(not_ready)));
             }
             Stage::Rows => {
-                let value = packet.first_column().map_err(|malformed| malformed.0)?;
+                let value = packet.first_column()?;
                 self.row = Some(Returned::Value(value.map(<[u8]>::to_vec)));
             }
             _ => match packet.changed_rows() {
@@ -135,7 +137,7 @@ impl Session {
         mut exchange: Exchange,
         result: Result<Returned, Report>,
         out: &mut Vec<u8>,
-    ) -> Result<Received, String> {
+    ) -> Result<Received, CodecError> {
         let progress = match &mut self.transaction {
             Some(transaction) => transaction.advance(result),
             None => Progress::Ended(result),
@@ -147,7 +149,9 @@ impl Session {
                 return Ok(Received::Nothing);
             }
             Progress::Stuck(error) => {
-                return Err(format!("the server did not roll a transaction back: {error}"));
+                return Err(CodecError::Protocol(format!(
+                    "the server did not roll a transaction back: {error}"
+                )));
             }
             Progress::Ended(Ok(returned)) => exchange.returned(returned),
             Progress::Ended(Err(error)) => exchange.failed(error),
@@ -174,21 +178,31 @@ impl Session {
 }
 
 impl Codec for Session {
-    /// The request for TLS comes between the greeting and the login.
     fn start_tls(&mut self, received: &[u8], plain: &mut Vec<u8>, out: &mut Vec<u8>) -> Result<bool, String> {
-        let Some((mut greeting, _)) = Packet::read(received).map_err(|malformed| malformed.0)? else {
+        self.negotiate_tls(received, plain, out)
+            .map_err(|error| error.to_string())
+    }
+
+    /// The request for TLS comes between the greeting and the login.
+    fn negotiate_tls(
+        &mut self,
+        received: &[u8],
+        plain: &mut Vec<u8>,
+        out: &mut Vec<u8>,
+    ) -> Result<bool, CodecError> {
+        let Some((mut greeting, _)) = Packet::read(received)? else {
             return Ok(false);
         };
         if greeting.error().is_some() {
-            return Err(REFUSED_BEFORE_TLS.to_owned());
+            return Err(CodecError::Closed(REFUSED_BEFORE_TLS.to_owned()));
         }
         if greeting.greeting().is_none() {
-            return Err(OTHER_PROTOCOL.to_owned());
+            return Err(CodecError::protocol(OTHER_PROTOCOL));
         }
         if !greeting.offers_tls() {
-            return Err(
+            return Err(CodecError::Settings(
                 "the server does not offer TLS; set `ssl_cert` there, or leave out --tls-ca".to_owned(),
-            );
+            ));
         }
         self.with_tls = true;
         greeting.sequence = greeting.sequence.wrapping_add(1);
@@ -211,7 +225,15 @@ impl Codec for Session {
     }
 
     fn receive(&mut self, received: &[u8], out: &mut Vec<u8>) -> Result<Option<(usize, Received)>, String> {
-        let Some((packet, length)) = Packet::read(received).map_err(|malformed| malformed.0)? else {
+        self.decode(received, out).map_err(|error| error.to_string())
+    }
+
+    fn decode(
+        &mut self,
+        received: &[u8],
+        out: &mut Vec<u8>,
+    ) -> Result<Option<(usize, Received)>, CodecError> {
+        let Some((packet, length)) = Packet::read(received)? else {
             return Ok(None);
         };
         if matches!(self.stage, Stage::Greeting | Stage::LoggingIn | Stage::Preparing) {
@@ -219,8 +241,8 @@ impl Codec for Session {
         }
         let Some(exchange) = self.running.take() else {
             return Err(match packet.error() {
-                Some(error) => format!("the server ended the connection: {error}"),
-                None => "the server sent an answer without a request".to_owned(),
+                Some(error) => CodecError::Closed(format!("the server ended the connection: {error}")),
+                None => CodecError::protocol("the server sent an answer without a request"),
             });
         };
         let Some(result) = self.read_answer(&packet)? else {
@@ -374,7 +396,9 @@ mod tests {
         session.stage = Stage::LoggingIn;
         let mut packet = Vec::new();
         packet::write(2, b"\xfeed25519\0salt\0", &mut packet);
-        let refused = session.receive(&packet, &mut Vec::new()).unwrap_err();
+        let Err(CodecError::Settings(refused)) = session.decode(&packet, &mut Vec::new()) else {
+            panic!("another user may help");
+        };
         assert!(refused.contains("`ed25519` for the user `me`"), "{refused}");
     }
 

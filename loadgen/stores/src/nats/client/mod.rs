@@ -110,13 +110,10 @@ impl Target for Nats {
     }
 
     fn disposition(&self, status: &RpcStatus) -> Disposition {
-        let begins_with = |words| status.message.starts_with(words);
-        if begins_with(codec::NOT_EXECUTED) {
-            Disposition::Elsewhere
-        } else if begins_with(codec::BUSY) {
-            Disposition::Again
-        } else {
-            Disposition::Ambiguous(OutcomeKind::Unlabelled)
+        match status.field(codec::NOT_EXECUTED) {
+            Some(codec::UNDELIVERED) => Disposition::Elsewhere,
+            Some(codec::BUSY) => Disposition::Again,
+            _ => Disposition::Ambiguous(OutcomeKind::Unlabelled),
         }
     }
 
@@ -146,12 +143,12 @@ mod tests {
 
     #[test]
     fn errors_are_ambiguous_unless_the_write_was_certainly_not_executed() {
-        let of = |message: &str| Nats::default().disposition(&RpcStatus::of_store(message));
-        let certain = format!("{}: nobody received it", codec::NOT_EXECUTED);
-        assert_eq!(of(&certain), Disposition::Elsewhere);
+        let error = || RpcStatus::of_store("no space left on device (10077)");
+        let of = |why| Nats::default().disposition(&error().with_field(codec::NOT_EXECUTED, why));
+        assert_eq!(of(codec::UNDELIVERED), Disposition::Elsewhere);
         assert_eq!(of(codec::BUSY), Disposition::Again);
-        let doubt = Disposition::Ambiguous(OutcomeKind::Unlabelled);
-        assert_eq!(of("no space left on device (10077)"), doubt);
+        let ambiguous = Disposition::Ambiguous(OutcomeKind::Unlabelled);
+        assert_eq!(Nats::default().disposition(&error()), ambiguous);
     }
 
     #[test]

@@ -96,7 +96,7 @@ impl Target for Postgres {
     /// An error rolls the transaction back. But only those are certain that PostgreSQL itself reports before it commits:
     /// other stores that speak its protocol have further ones.
     fn disposition(&self, status: &RpcStatus) -> Disposition {
-        match Report::parse(&status.message) {
+        match Report::severity_and_code(status) {
             ("WARNING", _) => Disposition::Ambiguous(OutcomeKind::Unsure),
             // Read-only transaction.
             ("ERROR", "25006") => Disposition::Redirect,
@@ -150,18 +150,21 @@ mod tests {
 
     #[test]
     fn only_errors_before_the_commit_are_certain() {
-        let of = |message: &str| Postgres::DEFAULT.disposition(&RpcStatus::of_store(message));
-        assert_eq!(
-            of("ERROR 25006: cannot execute INSERT in a read-only transaction"),
-            Disposition::Redirect
-        );
-        assert_eq!(of("ERROR 40001: could not serialize access"), Disposition::Again);
+        let of = |severity: &str, code: &str| {
+            let report = Report {
+                severity: severity.to_owned(),
+                ..Report::error(code, "text")
+            };
+            Postgres::DEFAULT.disposition(&report.to_status())
+        };
+        assert_eq!(of("ERROR", "25006"), Disposition::Redirect);
+        assert_eq!(of("ERROR", "40001"), Disposition::Again);
         let unsure = Disposition::Ambiguous(OutcomeKind::Unsure);
-        assert_eq!(of("WARNING 01000: canceling wait for replication"), unsure);
+        assert_eq!(of("WARNING", "01000"), unsure);
         // A code says nothing if the severity is another one.
         let unlabelled = Disposition::Ambiguous(OutcomeKind::Unlabelled);
-        for open in ["FATAL 25006: x", "ERROR 40003: completion unknown", "", "?"] {
-            assert_eq!(of(open), unlabelled, "{open}");
+        for (severity, code) in [("FATAL", "25006"), ("ERROR", "40003"), ("", ""), ("?", "")] {
+            assert_eq!(of(severity, code), unlabelled, "{severity} {code}");
         }
     }
 

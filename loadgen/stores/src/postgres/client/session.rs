@@ -9,7 +9,7 @@ use super::message::{self, Message};
 use super::scram::{self, Scram};
 use super::statement::Statement;
 use crate::target::sql::{Exchange, Login, REFUSED_BEFORE_TLS, Report, Returned, refusal};
-use crate::wire::{Codec, Received, Request};
+use crate::wire::{Codec, CodecError, Received, Request};
 
 /// The codes with which a server refuses a login: for its user, its host or its encryption, and for its password.
 const LOGIN_REFUSED: [&str; 2] = ["28000", "28P01"];
@@ -43,15 +43,15 @@ impl Session {
     }
 
     /// Answers a step of the login.
-    fn log_in(&mut self, step: u32, data: &[u8], out: &mut Vec<u8>) -> Result<(), String> {
+    fn log_in(&mut self, step: u32, data: &[u8], out: &mut Vec<u8>) -> Result<(), CodecError> {
         let Stage::LoggingIn(scram) = &mut self.stage else {
-            return Err("the server repeats the login".to_owned());
+            return Err(CodecError::protocol("the server repeats the login"));
         };
         let Login { user, password, .. } = &self.login;
         if password.is_empty() && matches!(step, 5 | 10) {
-            return Err(format!(
+            return Err(CodecError::Settings(format!(
                 "the server wants a password for the user `{user}`; put `user:password` into a file for --token-file"
-            ));
+            )));
         }
         match (step, scram.take()) {
             (0, None) => {}
@@ -61,21 +61,25 @@ impl Session {
                     .split(|byte| *byte == 0)
                     .any(|name| name == scram::MECHANISM.as_bytes()) =>
             {
-                let begun = Scram::new(password)?;
+                let begun = Scram::new(password).map_err(CodecError::Protocol)?;
                 message::login_with(scram::MECHANISM, &begun.first(), out);
                 *scram = Some(begun);
             }
             (11, Some(mut begun)) => {
-                message::login(begun.prove(data)?.as_bytes(), out);
+                message::login(begun.prove(data).map_err(CodecError::Protocol)?.as_bytes(), out);
                 *scram = Some(begun);
             }
-            (12, Some(begun)) => begun.check(data)?,
-            (0, Some(_)) => return Err("the server does not prove that it knows the password".to_owned()),
+            (12, Some(begun)) => begun.check(data).map_err(CodecError::Protocol)?,
+            (0, Some(_)) => {
+                return Err(CodecError::protocol(
+                    "the server does not prove that it knows the password",
+                ));
+            }
             _ => {
-                return Err(format!(
+                return Err(CodecError::Settings(format!(
                     "the server wants a login that is not supported (number {step}); \
                      allow scram-sha-256, md5 or trust in its pg_hba.conf, or name another user in --token-file"
-                ));
+                )));
             }
         }
         Ok(())
@@ -112,9 +116,10 @@ impl Session {
     }
 
     /// The transaction has ended: reports the result, or sends the next statement.
-    fn finish(&mut self, out: &mut Vec<u8>) -> Result<Received, String> {
+    fn finish(&mut self, out: &mut Vec<u8>) -> Result<Received, CodecError> {
         let exchange = self.running.take();
-        let mut exchange = exchange.ok_or("the server sent an answer without a request")?;
+        let mut exchange =
+            exchange.ok_or_else(|| CodecError::protocol("the server sent an answer without a request"))?;
         Ok(exchange.ended().unwrap_or_else(|| {
             self.run(exchange, out);
             Received::Nothing
@@ -123,12 +128,17 @@ impl Session {
 }
 
 impl Codec for Session {
-    fn start_tls(
+    fn start_tls(&mut self, received: &[u8], plain: &mut Vec<u8>, out: &mut Vec<u8>) -> Result<bool, String> {
+        self.negotiate_tls(received, plain, out)
+            .map_err(|error| error.to_string())
+    }
+
+    fn negotiate_tls(
         &mut self,
         received: &[u8],
         plain: &mut Vec<u8>,
         _out: &mut Vec<u8>,
-    ) -> Result<bool, String> {
+    ) -> Result<bool, CodecError> {
         match received {
             b"" => {
                 message::ask_for_tls(plain);
@@ -138,12 +148,14 @@ impl Codec for Session {
                 self.with_tls = true;
                 Ok(true)
             }
-            b"N" => {
-                Err("the server does not offer TLS; set `ssl = on` there, or leave out --tls-ca".to_owned())
-            }
+            b"N" => Err(CodecError::Settings(
+                "the server does not offer TLS; set `ssl = on` there, or leave out --tls-ca".to_owned(),
+            )),
             // Such as a server that cannot start another process.
-            [b'E', ..] => Err(REFUSED_BEFORE_TLS.to_owned()),
-            _ => Err("the server does not answer the request for TLS as PostgreSQL does".to_owned()),
+            [b'E', ..] => Err(CodecError::Closed(REFUSED_BEFORE_TLS.to_owned())),
+            _ => Err(CodecError::protocol(
+                "the server does not answer the request for TLS as PostgreSQL does",
+            )),
         }
     }
 
@@ -169,9 +181,16 @@ impl Codec for Session {
     }
 
     fn receive(&mut self, received: &[u8], out: &mut Vec<u8>) -> Result<Option<(usize, Received)>, String> {
+        self.decode(received, out).map_err(|error| error.to_string())
+    }
+
+    fn decode(
+        &mut self,
+        received: &[u8],
+        out: &mut Vec<u8>,
+    ) -> Result<Option<(usize, Received)>, CodecError> {
         let logged_in = !matches!(self.stage, Stage::LoggingIn(_));
-        let Some((message, length)) = Message::read(received, logged_in).map_err(|malformed| malformed.0)?
-        else {
+        let Some((message, length)) = Message::read(received, logged_in)? else {
             return Ok(None);
         };
         let meaning = match (message, &self.stage) {
@@ -183,7 +202,9 @@ impl Codec for Session {
                 return Err(refusal(&report, &LOGIN_REFUSED, self.with_tls));
             }
             (Message::Error(report), _) if report.severity != "ERROR" => {
-                return Err(format!("the server ended the connection: {report}"));
+                return Err(CodecError::Closed(format!(
+                    "the server ended the connection: {report}"
+                )));
             }
             (Message::Ready, Stage::LoggingIn(_)) => {
                 self.stage = Stage::Open;
@@ -339,16 +360,23 @@ mod tests {
 
     #[test]
     fn a_refused_login_names_the_options_for_tls() {
-        let refused = |session: &mut Session, code: &str| {
-            let refused = session.receive(&report(b'E', "FATAL", code), &mut Vec::new());
-            refused.unwrap_err()
+        let refused = |session: &mut Session, code: &str| match session
+            .decode(&report(b'E', "FATAL", code), &mut Vec::new())
+            .unwrap_err()
+        {
+            CodecError::Settings(advice) => Some(advice),
+            CodecError::Closed(_) | CodecError::Protocol(_) => None,
         };
-        assert!(refused(&mut session(), "28000").contains("--tls-ca"));
-        assert!(!refused(&mut session(), "57P03").contains("--tls"));
+        assert!(refused(&mut session(), "28000").unwrap().contains("--tls-ca"));
+        assert_eq!(refused(&mut session(), "57P03"), None);
         let mut encrypted = session();
         let agreed = encrypted.start_tls(b"S", &mut Vec::new(), &mut Vec::new());
         assert_eq!(agreed, Ok(true));
-        assert!(refused(&mut encrypted, "28000").contains("--tls-cert and --tls-key"));
+        assert!(
+            refused(&mut encrypted, "28000")
+                .unwrap()
+                .contains("--tls-cert and --tls-key")
+        );
     }
 
     #[test]

@@ -132,7 +132,8 @@ impl Target for Redis {
             "LOADING" | "MASTERDOWN" | "NOREPLICAS" | "MISCONF" | "CLUSTERDOWN" => Disposition::Elsewhere,
             "OOM" | "TRYAGAIN" | "BUSY" => Disposition::Again,
             "NOAUTH" | "WRONGPASS" | "NOPERM" | "WRONGTYPE" | "MOVED" => Disposition::Rejected,
-            resp::NOT_REPLICATED | "UNBLOCKED" => Disposition::Ambiguous(OutcomeKind::Unsure),
+            "UNBLOCKED" => Disposition::Ambiguous(OutcomeKind::Unsure),
+            _ if status.field(resp::NOT_REPLICATED).is_some() => Disposition::Ambiguous(OutcomeKind::Unsure),
             _ => Disposition::Ambiguous(OutcomeKind::Unlabelled),
         }
     }
@@ -260,6 +261,9 @@ mod tests {
         let of = |message: &str| Redis::REDIS.disposition(&RpcStatus::of_store(message));
         let replica = "READONLY You can't write against a read only replica.";
         assert_eq!(of(replica), Disposition::Redirect);
+        let unconfirmed =
+            Redis::REDIS.disposition(&resp::not_replicated("only 0 of 1 replica confirmed the write"));
+        assert_eq!(unconfirmed, Disposition::Ambiguous(OutcomeKind::Unsure));
         assert_eq!(
             of("NOREPLICAS Not enough good replicas to write."),
             Disposition::Elsewhere

@@ -7,10 +7,10 @@ use std::collections::VecDeque;
 
 use crate::call::Call;
 use crate::target::Malformed;
-use crate::wire::{Codec, Received, Request, RpcStatus};
+use crate::wire::{Codec, CodecError, Received, Request, RpcStatus};
 
-/// The beginning of the error for a write that `WAIT` does not confirm. Redis itself has no error for this.
-pub(super) const NOT_REPLICATED: &str = "NOTREPLICATED";
+/// The metadata field of the error for a write that `WAIT` does not confirm. Redis itself has no error for this.
+pub(super) const NOT_REPLICATED: &str = "not-replicated";
 
 /// How long `WAIT` waits for replicas.
 const WAIT_MILLISECONDS: &str = "1000";
@@ -88,36 +88,42 @@ impl Codec for Resp {
         });
     }
 
-    fn receive(&mut self, received: &[u8], _out: &mut Vec<u8>) -> Result<Option<(usize, Received)>, String> {
-        let Some((value, length)) = Value::read(received, 0).map_err(|malformed| malformed.0)? else {
+    fn receive(&mut self, received: &[u8], out: &mut Vec<u8>) -> Result<Option<(usize, Received)>, String> {
+        self.decode(received, out).map_err(|error| error.to_string())
+    }
+
+    fn decode(
+        &mut self,
+        received: &[u8],
+        _out: &mut Vec<u8>,
+    ) -> Result<Option<(usize, Received)>, CodecError> {
+        let Some((value, length)) = Value::read(received, 0)? else {
             return Ok(None);
         };
         if std::mem::take(&mut self.authenticating) {
             return match value {
-                Value::Error(reason) => Err(format!(
+                Value::Error(reason) => Err(CodecError::Settings(format!(
                     "the server refuses the password: {}; check --token-file",
                     String::from_utf8_lossy(reason)
-                )),
+                ))),
                 _ => Ok(Some((length, Received::Ready))),
             };
         }
         let pending = self.pending.front_mut();
-        let pending = pending.ok_or("the server sent an answer without a request")?;
+        let pending =
+            pending.ok_or_else(|| CodecError::protocol("the server sent an answer without a request"))?;
         let result = match (pending.written.take(), &value) {
             // Of two answers, the one to WAIT only says whether the first counts.
             (Some(Ok(written)), Value::Integer(replicas)) => match self.wait.map(i64::from) {
-                Some(wanted) if *replicas < wanted => Err(RpcStatus::of_store(format!(
-                    "{NOT_REPLICATED} only {replicas} of {} confirmed the write",
+                Some(wanted) if *replicas < wanted => Err(not_replicated(&format!(
+                    "only {replicas} of {} confirmed the write",
                     reports::count(wanted, "replica")
                 ))),
                 _ => Ok(written),
             },
             (Some(Err(refused)), _) => Err(refused),
             // The write was executed, whatever is wrong with WAIT.
-            (Some(Ok(_)), Value::Error(message)) => Err(RpcStatus::of_store(format!(
-                "{NOT_REPLICATED} {}",
-                String::from_utf8_lossy(message)
-            ))),
+            (Some(Ok(_)), Value::Error(message)) => Err(not_replicated(&String::from_utf8_lossy(message))),
             (_, Value::Error(message)) => Err(RpcStatus::of_store(String::from_utf8_lossy(message))),
             (_, _) => Ok(received[..length].to_vec()),
         };
@@ -134,6 +140,10 @@ impl Codec for Resp {
         };
         Ok(Some((length, received)))
     }
+}
+
+pub(super) fn not_replicated(why: &str) -> RpcStatus {
+    RpcStatus::of_store(format!("NOTREPLICATED {why}")).with_field(NOT_REPLICATED, "true")
 }
 
 fn write_call(call: &Call, serializable: bool, out: &mut Vec<u8>) {

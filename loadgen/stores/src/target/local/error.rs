@@ -6,10 +6,10 @@ use std::time::Duration;
 
 use thiserror::Error;
 
-use super::{Package, Ports};
+use super::{Exit, Package, Ports};
 
-/// How the log of a node says that one of its ports is in use: in the words of the system, and of the reference store.
-const PORT_TAKEN: [&str; 2] = ["address already in use", "is in use; stop that process"];
+/// How the system says that a port is in use. Installed stores pass that on to their log, and have no exit code for it.
+const PORT_TAKEN: &str = "address already in use";
 
 /// Why a local cluster could not be started, or failed.
 #[derive(Debug, Error)]
@@ -99,14 +99,24 @@ pub enum LocalError {
     KeeperGone,
 }
 
-impl LocalError {
-    /// Whether a node ended because one of its ports was in use.
-    pub(super) fn is_port_taken(&self) -> bool {
-        let LocalError::Ended { tail, .. } = self else {
-            return false;
-        };
-        let tail = tail.to_lowercase();
-        PORT_TAKEN.iter().any(|words| tail.contains(words))
+/// An error, with the exit status of the node if it is about one.
+#[derive(Debug)]
+pub(super) struct ClusterError {
+    pub(super) error: LocalError,
+    pub(super) exit: Option<Exit>,
+}
+
+impl From<LocalError> for ClusterError {
+    fn from(error: LocalError) -> ClusterError {
+        ClusterError { error, exit: None }
+    }
+}
+
+impl ClusterError {
+    /// Whether a node may have ended because one of its ports was in use.
+    pub(super) fn may_be_port_conflict(&self) -> bool {
+        self.exit.is_some_and(Exit::blames_surroundings)
+            || matches!(&self.error, LocalError::Ended { tail, .. } if tail.to_lowercase().contains(PORT_TAKEN))
     }
 }
 
@@ -128,6 +138,20 @@ mod tests {
         let other = Package::Other("download it from https://a.example");
         assert!(message(other).ends_with("; download it from https://a.example"));
         assert!(message(Package::Debian("b c")).ends_with("apt-get install b c)"));
+    }
+
+    #[test]
+    fn a_port_conflict_shows_in_the_exit_code_or_in_the_error_of_the_system() {
+        let ended = |code: i32, tail: &str| {
+            let (node, how, tail) = (String::new(), String::new(), tail.to_owned());
+            ClusterError {
+                error: LocalError::Ended { node, how, tail },
+                exit: Some(Exit::from_raw(code << 8)),
+            }
+        };
+        assert!(ended(5, "in any words").may_be_port_conflict());
+        assert!(ended(1, "bind: Address already in use").may_be_port_conflict());
+        assert!(!ended(1, "no such flag").may_be_port_conflict());
     }
 
     #[test]

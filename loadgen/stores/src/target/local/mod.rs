@@ -27,6 +27,7 @@ use std::process::{Command, Stdio};
 use std::sync::Arc;
 
 use super::Target;
+use error::ClusterError;
 use folder::{create_folder, prepare_folder, remove_node_folders};
 use ready::ReadinessProbe;
 pub use supervisor::stop_all;
@@ -134,8 +135,8 @@ impl LocalCluster {
         let mut starts = 1;
         loop {
             match LocalCluster::start_once(&target, options).await {
-                Err(error) if error.is_port_taken() && starts < STARTS_MAX => starts += 1,
-                ended => return ended,
+                Err(failed) if failed.may_be_port_conflict() && starts < STARTS_MAX => starts += 1,
+                ended => return ended.map_err(|failed| failed.error),
             }
             if let Some(folder) = &options.dir {
                 remove_node_folders(folder);
@@ -146,7 +147,7 @@ impl LocalCluster {
     async fn start_once(
         target: &Arc<dyn Target>,
         options: &LocalOptions,
-    ) -> Result<LocalCluster, LocalError> {
+    ) -> Result<LocalCluster, ClusterError> {
         let scheme = target.scheme();
         let launch = target.launch().ok_or(LocalError::NotLocal { scheme })?;
         let count = count(launch, options.nodes)?;
@@ -240,7 +241,7 @@ impl LocalCluster {
     /// # Errors
     /// Names a node that has exited, and how it ended.
     pub async fn check(&self) -> Result<(), LocalError> {
-        self.supervisor.check().await
+        self.supervisor.check().await.map_err(|failed| failed.error)
     }
 
     /// Kills the nodes without a graceful shutdown, and removes the temporary folder.

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use tokio::time::{Instant, sleep};
 
+use super::error::ClusterError;
 use super::supervisor::Supervisor;
 use super::{Launch, LocalError, Plan};
 use crate::target::{NodeConnection, NodeStatus, Target};
@@ -45,7 +46,7 @@ impl<'a> ReadinessProbe<'a> {
     }
 
     /// Waits until the cluster is ready, or until a node exits. Returns the status of the first node.
-    pub(super) async fn wait(&self, supervisor: &Supervisor) -> Result<NodeStatus, LocalError> {
+    pub(super) async fn wait(&self, supervisor: &Supervisor) -> Result<NodeStatus, ClusterError> {
         let waited = self.launch.ready_timeout();
         let deadline = Instant::now() + waited;
         loop {
@@ -55,7 +56,7 @@ impl<'a> ReadinessProbe<'a> {
                 Err(missing) => missing,
             };
             if Instant::now() >= deadline {
-                return Err(LocalError::NotReady { waited, missing });
+                return Err(LocalError::NotReady { waited, missing }.into());
             }
             sleep(POLL_INTERVAL).await;
         }

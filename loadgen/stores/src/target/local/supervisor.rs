@@ -18,6 +18,7 @@ use tokio::runtime::{Builder, Runtime};
 use tokio::sync::oneshot;
 use tokio::sync::oneshot::error::TryRecvError;
 
+use super::error::ClusterError;
 use super::folder::TemporaryFolder;
 use super::{LocalError, NodeSpec};
 
@@ -31,7 +32,7 @@ pub(super) struct Start {
 }
 
 /// Where to report that all is well, or a process that has exited by itself.
-type Reply = oneshot::Sender<Result<(), LocalError>>;
+type Reply = oneshot::Sender<Result<(), ClusterError>>;
 
 enum Request {
     Check(Reply),
@@ -113,20 +114,20 @@ impl Supervisor {
     }
 
     /// Fails if a process has exited by itself.
-    pub(super) async fn check(&self) -> Result<(), LocalError> {
+    pub(super) async fn check(&self) -> Result<(), ClusterError> {
         self.request(Request::Check).await
     }
 
     /// Kills all processes and removes the temporary folder. Fails if a process had exited before.
     pub(super) async fn stop(self) -> Result<(), LocalError> {
-        self.request(Request::Stop).await
+        self.request(Request::Stop).await.map_err(|failed| failed.error)
     }
 
-    async fn request(&self, request: fn(Reply) -> Request) -> Result<(), LocalError> {
+    async fn request(&self, request: fn(Reply) -> Request) -> Result<(), ClusterError> {
         let (reply, answer) = oneshot::channel();
         // If the thread is gone, the request is dropped, and the reply with it.
         let _ = self.requests.send(request(reply));
-        answer.await.unwrap_or(Err(LocalError::KeeperGone))
+        answer.await.unwrap_or(Err(LocalError::KeeperGone.into()))
     }
 }
 
@@ -162,7 +163,7 @@ fn supervise(
                 let checked = children.check();
                 children.end();
                 let removed = temporary.take().map_or(Ok(()), TemporaryFolder::close);
-                let removed = removed.map_err(|source| LocalError::NotRemoved { source });
+                let removed = removed.map_err(|source| LocalError::NotRemoved { source }.into());
                 let _ = reply.send(checked.and(removed));
                 return;
             }
@@ -198,13 +199,17 @@ impl Children {
     }
 
     /// Fails if one of them has exited.
-    fn check(&mut self) -> Result<(), LocalError> {
+    fn check(&mut self) -> Result<(), ClusterError> {
         for (node_spec, child) in &mut self.nodes {
             if let Some(exit) = child.try_wait() {
-                return Err(LocalError::Ended {
+                let error = LocalError::Ended {
                     node: node_spec.name.clone(),
                     how: exit.to_string(),
                     tail: node_spec.log_tail(),
+                };
+                return Err(ClusterError {
+                    error,
+                    exit: Some(exit),
                 });
             }
         }

@@ -9,6 +9,10 @@ use crate::wire::{Received, Request, RpcStatus};
 /// The codes for a missing table, of PostgreSQL and of MariaDB. For a database without codes, report the first one.
 pub(crate) const MISSING: [&str; 2] = ["42P01", "1146"];
 
+/// The metadata fields of an error.
+const SEVERITY: &str = "severity";
+const CODE: &str = "code";
+
 /// What a request needs from the server.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Step {
@@ -44,10 +48,18 @@ impl Report {
         }
     }
 
-    /// Severity and code of an error that was shown.
-    pub(crate) fn parse(shown: &str) -> (&str, &str) {
-        let (severity, rest) = shown.split_once(' ').unwrap_or_default();
-        (severity, rest.split(':').next().unwrap_or_default())
+    /// The error of a request, with severity and code as its metadata.
+    pub(crate) fn to_status(&self) -> RpcStatus {
+        let status = RpcStatus::of_store(self.to_string());
+        status
+            .with_field(SEVERITY, &self.severity)
+            .with_field(CODE, &self.code)
+    }
+
+    /// Severity and code of such an error; empty for any other.
+    pub(crate) fn severity_and_code(status: &RpcStatus) -> (&str, &str) {
+        let field = |name| status.field(name).unwrap_or_default();
+        (field(SEVERITY), field(CODE))
     }
 }
 
@@ -136,17 +148,17 @@ impl Exchange {
     }
 
     fn result(&mut self) -> Result<Vec<u8>, RpcStatus> {
-        let error = match (&self.trouble, &self.not_created) {
-            (Some(error), Some(cause)) if MISSING.contains(&&*error.code) => {
-                format!("{error}; it could not be created: {cause}")
+        match (&self.trouble, &self.not_created) {
+            (Some(error), Some(cause)) if MISSING.contains(&&*error.code) => Err(RpcStatus {
+                message: format!("{error}; it could not be created: {cause}"),
+                ..error.to_status()
+            }),
+            (Some(error), _) => Err(error.to_status()),
+            (None, _) => {
+                let returned = self.returned.take().map(Returned::into_body);
+                returned.ok_or_else(|| RpcStatus::of_store("the server returned nothing"))
             }
-            (Some(error), _) => error.to_string(),
-            (None, _) => match self.returned.take() {
-                Some(returned) => return Ok(returned.into_body()),
-                None => "the server returned nothing".to_owned(),
-            },
-        };
-        Err(RpcStatus::of_store(error))
+        }
     }
 }
 
@@ -237,7 +249,13 @@ mod tests {
 
     #[test]
     fn severity_and_code_are_found_again() {
-        assert_eq!(Report::parse(&error("42P01").to_string()), ("ERROR", "42P01"));
-        assert_eq!(Report::parse(""), ("", ""));
+        assert_eq!(
+            Report::severity_and_code(&error("42P01").to_status()),
+            ("ERROR", "42P01")
+        );
+        assert_eq!(
+            Report::severity_and_code(&RpcStatus::of_store("ERROR 1: a")),
+            ("", "")
+        );
     }
 }

@@ -11,6 +11,7 @@ use std::collections::BTreeMap;
 use super::{Malformed, Reply};
 use crate::call::Call;
 use crate::outcome::Answer;
+use crate::wire::CodecError;
 
 pub(crate) use exchange::{Exchange, MISSING, Report, Step};
 
@@ -25,17 +26,19 @@ pub(crate) const REFUSED_BEFORE_TLS: &str = "the server refused the connection b
 
 /// The error if the server refuses the connection. With one of `login_codes`, it refuses the login: it may then demand TLS
 /// or a certificate, but only says so in its own language, or not at all.
-pub(crate) fn refusal(report: &Report, login_codes: &[&str], with_tls: bool) -> String {
-    let advice = match (login_codes.contains(&&*report.code), with_tls) {
-        (false, _) => "",
-        (true, false) => {
-            "; check user and password (--token-file), and pass --tls-ca if the server demands TLS"
-        }
-        (true, true) => {
-            "; check user and password (--token-file), and pass --tls-cert and --tls-key if the server demands a certificate"
-        }
+pub(crate) fn refusal(report: &Report, login_codes: &[&str], with_tls: bool) -> CodecError {
+    let refused = format!("the server refuses the connection: {report}");
+    if !login_codes.contains(&&*report.code) {
+        return CodecError::Closed(refused);
+    }
+    let tls = if with_tls {
+        "--tls-cert and --tls-key if the server demands a certificate"
+    } else {
+        "--tls-ca if the server demands TLS"
     };
-    format!("the server refuses the connection: {report}{advice}")
+    CodecError::Settings(format!(
+        "{refused}; check user and password (--token-file), and pass {tls}"
+    ))
 }
 
 /// Who logs in, and to which database.

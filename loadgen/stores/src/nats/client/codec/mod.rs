@@ -15,12 +15,14 @@ use super::jetstream::{
 };
 use super::message::{Message, publish};
 use crate::call::Call;
-use crate::wire::{Codec, Received, Request, RpcStatus};
+use crate::wire::{Codec, CodecError, Received, Request, RpcStatus};
 
-/// The beginning of an error after which a write was certainly not executed.
-pub(super) const NOT_EXECUTED: &str = "not executed";
-/// The error of a conditional write that was not executed, because it came too early.
-pub(super) const BUSY: &str = "another write to the same key is in progress";
+/// The metadata field of an error after which a write was certainly not executed. Its value says why.
+pub(super) const NOT_EXECUTED: &str = "not-executed";
+/// A conditional write came too early.
+pub(super) const BUSY: &str = "busy";
+/// Nobody received the write, or it was not sent.
+pub(super) const UNDELIVERED: &str = "undelivered";
 
 /// Replicas of a bucket, unless the settings say otherwise. Only a single server has fewer.
 const REPLICAS: u8 = 3;
@@ -106,7 +108,15 @@ impl Codec for Nats {
     }
 
     fn receive(&mut self, received: &[u8], out: &mut Vec<u8>) -> Result<Option<(usize, Received)>, String> {
-        let Some((message, length)) = Message::read(received)? else {
+        self.decode(received, out).map_err(|error| error.to_string())
+    }
+
+    fn decode(
+        &mut self,
+        received: &[u8],
+        out: &mut Vec<u8>,
+    ) -> Result<Option<(usize, Received)>, CodecError> {
+        let Some((message, length)) = Message::read(received).map_err(CodecError::Protocol)? else {
             return Ok(None);
         };
         let meaning = match message {
@@ -121,13 +131,13 @@ impl Codec for Nats {
             }
             Message::Pong => Received::Ready,
             Message::Error(reason) => {
+                let refused = format!("the server refuses the connection: {reason}");
                 // Such as `'Authorization Violation'`.
-                let advice = if reason.contains("Auth") {
-                    "; check --token-file"
+                return Err(if reason.contains("Auth") {
+                    CodecError::Settings(format!("{refused}; check --token-file"))
                 } else {
-                    ""
-                };
-                return Err(format!("the server refuses the connection: {reason}{advice}"));
+                    CodecError::Closed(refused)
+                });
             }
             Message::Delivery {
                 subject,
@@ -170,9 +180,12 @@ fn subject(key: &str) -> String {
 
 impl Nats {
     /// Introduces the client, and subscribes to its answers.
-    fn greet(&mut self, about: &str, out: &mut Vec<u8>) -> Result<(), String> {
-        self.server = serde_json::from_str(about)
-            .map_err(|error| format!("cannot decode what the server says about itself: {error}"))?;
+    fn greet(&mut self, about: &str, out: &mut Vec<u8>) -> Result<(), CodecError> {
+        self.server = serde_json::from_str(about).map_err(|error| {
+            CodecError::Protocol(format!(
+                "cannot decode what the server says about itself: {error}"
+            ))
+        })?;
         self.inbox = format!("_INBOX.{}.{}", self.server.server_id, self.server.client_id);
         let mut options = json!({
             "name": "whitewater", "lang": "rust", "version": env!("CARGO_PKG_VERSION"),
@@ -357,14 +370,16 @@ impl Nats {
             }
         }
         let is_written = matches!(step, Step::Write | Step::Replace(..));
-        RpcStatus::of_store(match code {
-            NO_RESPONDERS => {
-                format!("{NOT_EXECUTED}: the bucket has no leader, or JetStream is not enabled ({code})")
-            }
-            WRITE_IN_PROGRESS => format!("{BUSY} ({code})"),
-            _ if is_written => format!("{reason} ({code})"),
-            _ => format!("{NOT_EXECUTED}: {reason} ({code})"),
-        })
+        let (why, text) = match code {
+            NO_RESPONDERS => (
+                UNDELIVERED,
+                "not executed: the bucket has no leader, or JetStream is not enabled".to_owned(),
+            ),
+            WRITE_IN_PROGRESS => (BUSY, "another write to the same key is in progress".to_owned()),
+            _ if is_written => return RpcStatus::of_store(format!("{reason} ({code})")),
+            _ => (UNDELIVERED, format!("not executed: {reason}")),
+        };
+        RpcStatus::of_store(format!("{text} ({code})")).with_field(NOT_EXECUTED, why)
     }
 }
 

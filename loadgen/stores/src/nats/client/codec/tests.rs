@@ -35,26 +35,26 @@ impl Peer {
     }
 
     /// The result of a request after this answer; `None` if there is none yet.
-    fn answer(&mut self, number: u64, json: &str) -> Option<Result<Vec<u8>, String>> {
+    fn answer(&mut self, number: u64, json: &str) -> Option<Result<Vec<u8>, RpcStatus>> {
         self.receive(&format!(
             "MSG _INBOX.ID.5.{number} 1 {}\r\n{json}\r\n",
             json.len()
         ))
     }
 
-    fn receive(&mut self, message: &str) -> Option<Result<Vec<u8>, String>> {
+    fn receive(&mut self, message: &str) -> Option<Result<Vec<u8>, RpcStatus>> {
         let received = self.codec.receive(message.as_bytes(), &mut self.out);
         match received.unwrap().unwrap() {
             (length, Received::Result { result, .. }) => {
                 assert_eq!(length, message.len());
-                Some(result.map_err(|status| status.message))
+                Some(result)
             }
             _ => None,
         }
     }
 }
 
-fn entry(written: bool, sequence: u64, value: Option<&str>) -> Option<Result<Vec<u8>, String>> {
+fn entry(written: bool, sequence: u64, value: Option<&str>) -> Option<Result<Vec<u8>, RpcStatus>> {
     let value = value.map(|value| value.as_bytes().to_vec());
     Some(Ok(Entry {
         written,
@@ -171,9 +171,8 @@ fn only_a_write_that_nobody_received_is_certainly_not_executed() {
         key: "k".into(),
         value: "v".into(),
     };
-    let is_certain = |result: Option<Result<Vec<u8>, String>>| {
-        let message = result.unwrap().unwrap_err();
-        message.starts_with(NOT_EXECUTED)
+    let is_certain = |result: Option<Result<Vec<u8>, RpcStatus>>| {
+        result.unwrap().unwrap_err().field(NOT_EXECUTED) == Some(UNDELIVERED)
     };
     let full = r#"{"error":{"err_code":10077,"description":"no space"}}"#;
     peer.request(0, put.clone());
@@ -186,7 +185,7 @@ fn only_a_write_that_nobody_received_is_certainly_not_executed() {
     peer.request(2, cas("old"));
     assert_eq!(peer.answer(2, r#"{"message":{"seq":1,"data":"b2xk"}}"#), None);
     let busy = peer.answer(2, r#"{"error":{"err_code":10164}}"#);
-    assert!(busy.unwrap().unwrap_err().starts_with(BUSY));
+    assert_eq!(busy.unwrap().unwrap_err().field(NOT_EXECUTED), Some(BUSY));
     peer.sent();
     // During an outage, the bucket is looked for less and less often.
     let mut looked = Vec::new();
@@ -222,13 +221,13 @@ fn the_status_creates_a_missing_bucket() {
     let mut peer = Peer::new(None);
     ask(&mut peer);
     let starting = r#"{"error":{"err_code":10005,"description":"no suitable peers for placement"}}"#;
-    let refused = peer.answer(0, starting).unwrap().unwrap_err();
+    let refused = peer.answer(0, starting).unwrap().unwrap_err().message;
     assert!(refused.contains("no suitable peers"), "{refused}");
 
     // A number that was asked for is not changed in silence.
     let mut peer = Peer::new(Some(2));
     assert!(ask(&mut peer).contains("\"num_replicas\":2"));
-    let refused = peer.answer(0, ALONE).unwrap().unwrap_err();
+    let refused = peer.answer(0, ALONE).unwrap().unwrap_err().message;
     assert!(
         refused.contains("non-clustered") && refused.contains("`replicas`"),
         "{refused}"

@@ -9,7 +9,7 @@ use super::message::{self, Answer, Message, PARENT};
 use super::operation::{NO_VERSION, Next, Operation};
 use super::srvr::Srvr;
 use crate::target::Malformed;
-use crate::wire::{Codec, NewCodec, Received, Request, RpcStatus};
+use crate::wire::{Codec, CodecError, NewCodec, Received, Request, RpcStatus};
 
 /// The state of a session.
 #[derive(Debug)]
@@ -107,10 +107,10 @@ impl Session {
         Ok(Received::Nothing)
     }
 
-    fn authenticated(&mut self, answer: &Answer<'_>) -> Result<Received, Malformed> {
+    fn authenticated(&mut self, answer: &Answer<'_>) -> Result<Received, CodecError> {
         if answer.error != OK {
             let reason = errors::message(answer.error);
-            return Err(Malformed(format!(
+            return Err(CodecError::Settings(format!(
                 "the server refuses the password: {reason}; check --token-file"
             )));
         }
@@ -181,15 +181,22 @@ impl Codec for Session {
     }
 
     fn receive(&mut self, received: &[u8], out: &mut Vec<u8>) -> Result<Option<(usize, Received)>, String> {
-        let Some((message, length)) = message::frame(received).map_err(|malformed| malformed.0)? else {
+        self.decode(received, out).map_err(|error| error.to_string())
+    }
+
+    fn decode(
+        &mut self,
+        received: &[u8],
+        out: &mut Vec<u8>,
+    ) -> Result<Option<(usize, Received)>, CodecError> {
+        let Some((message, length)) = message::frame(received)? else {
             return Ok(None);
         };
         let meaning = match self.phase {
-            Phase::Connecting => self.connected(message, out),
-            Phase::Authenticating => Answer::read(message).and_then(|answer| self.authenticated(&answer)),
-            Phase::Open => self.answered(message, out),
+            Phase::Connecting => self.connected(message, out)?,
+            Phase::Authenticating => self.authenticated(&Answer::read(message)?)?,
+            Phase::Open => self.answered(message, out)?,
         };
-        let meaning = meaning.map_err(|malformed| malformed.0)?;
         Ok(Some((length, meaning)))
     }
 
