@@ -10,7 +10,6 @@
 //!   one that starts first, which this suite does not do: the cluster stays down.
 
 pub mod client;
-mod connection;
 mod data;
 mod guarantees;
 mod launch;
@@ -28,8 +27,8 @@ use crate::store::{
     observe_each, settings,
 };
 use crate::target::{Installed, Launch, LocalError, Package, Plan, Target};
+use client::connection::Connection;
 use client::{CAS, SYNC_WAIT};
-use connection::Connection;
 use launch::Servers;
 use observe::NodeObserver;
 
@@ -134,7 +133,7 @@ impl StoreKind for Galera {
             let mut settings = Settings::new();
             for name in [FLUSH, FLUSH_INTERVAL, SNAPSHOT_ISOLATION] {
                 let query = format!(
-                    "SELECT variable_value FROM information_schema.global_variables WHERE variable_name = '{name}'"
+                    "SELECT (SELECT variable_value FROM information_schema.global_variables WHERE variable_name = '{name}')"
                 );
                 settings.extend(
                     connection

@@ -3,7 +3,7 @@
 use reports::record::{NodeSample, Role};
 use tokio::time::timeout;
 
-use super::connection::Connection;
+use super::client::connection::Connection;
 use crate::store::{Answer, Observer, SAMPLE_TIMEOUT};
 
 /// Samples the position and the data of one node.

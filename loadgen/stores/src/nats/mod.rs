@@ -7,7 +7,6 @@
 //! of the messages stand for it.
 
 pub mod client;
-mod connection;
 mod guarantees;
 mod launch;
 mod observe;
@@ -27,7 +26,7 @@ use crate::store::{
     Answer, NodeOptions, Observer, Protocol, Settings, StoreInfo, StoreKind, configured, observe_each,
 };
 use crate::target::{Installed, LocalError, Package, Plan, Target};
-use connection::Connection;
+use client::connection::Connection;
 use observe::ServerObserver;
 use status::{Status, page_address};
 

@@ -13,7 +13,6 @@ mod configuration;
 mod guarantees;
 mod launch;
 mod observe;
-mod show;
 
 use std::process::Command;
 use std::sync::Arc;
@@ -103,7 +102,11 @@ impl StoreKind for Postgres {
         address: &'a str,
         _: &'a Security,
     ) -> Answer<'a, crate::store::Settings> {
-        Box::pin(async move { show::settings(address, &guarantees::DURABILITY).await.ok() })
+        Box::pin(async move {
+            client::connection::settings(address, &guarantees::DURABILITY)
+                .await
+                .ok()
+        })
     }
 
     fn observers(&self, nodes: &[(String, String)]) -> Vec<Box<dyn Observer>> {

@@ -7,7 +7,6 @@
 //! is an offset in the replication stream, and says nothing across a failover.
 
 pub mod client;
-mod connection;
 mod guarantees;
 mod launch;
 mod observe;
@@ -27,7 +26,7 @@ use crate::store::{
     configured, observe_each, settings,
 };
 use crate::target::{Installed, LocalError, Package, Plan, Target};
-use connection::Connection;
+use client::connection::Connection;
 use launch::{announcement, file_names, quoted};
 use observe::ServerObserver;
 

@@ -2,7 +2,7 @@
 
 use reports::record::{NodeSample, Role};
 
-use super::connection::Connection;
+use super::client::connection::Connection;
 use crate::redis::client::resp::Value;
 use crate::store::terms::ObservedTerm;
 use crate::store::{Answer, Observer};

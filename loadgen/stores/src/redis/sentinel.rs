@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use tokio::time::timeout;
 
-use super::connection::Connection;
+use super::client::connection::Connection;
 use super::launch::quoted;
 use super::observe::text;
 use crate::redis::client::resp::Value;

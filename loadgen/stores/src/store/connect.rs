@@ -1,8 +1,13 @@
-//! Direct connections to nodes, for stores whose protocol has no client here.
+//! Direct connections to nodes, for probes and observers. Unlike those of the load, they never connect again by themselves.
 
 use std::fmt::Display;
 
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
+
+use crate::wire::{Codec, Received};
+
+const READ_BYTES: usize = 16 << 10;
 
 pub(crate) async fn connect(address: &str) -> Result<TcpStream, String> {
     let stream = TcpStream::connect(address).await.map_err(failed)?;
@@ -13,4 +18,80 @@ pub(crate) async fn connect(address: &str) -> Result<TcpStream, String> {
 /// An error as text.
 pub(crate) fn failed(error: impl Display) -> String {
     error.to_string()
+}
+
+/// A connection with the codec of a store, for one request at a time. After a cancelled request, it must be dropped.
+pub(crate) struct DirectConnection<C> {
+    codec: C,
+    transport: Transport,
+}
+
+struct Transport {
+    stream: TcpStream,
+    received: Vec<u8>,
+    out: Vec<u8>,
+}
+
+impl<C: Codec> DirectConnection<C> {
+    /// Connects, and logs in.
+    pub(crate) async fn open(address: &str, mut codec: C) -> Result<DirectConnection<C>, String> {
+        let mut transport = Transport {
+            stream: connect(address).await?,
+            received: Vec::new(),
+            out: Vec::new(),
+        };
+        if codec.open(&mut transport.out) {
+            transport.run(&mut codec).await?;
+        }
+        Ok(DirectConnection { codec, transport })
+    }
+
+    /// Sends the request that `write` appends, and returns its result.
+    pub(crate) async fn ask(&mut self, write: impl FnOnce(&mut C, &mut Vec<u8>)) -> Result<Vec<u8>, String> {
+        write(&mut self.codec, &mut self.transport.out);
+        self.transport.run(&mut self.codec).await
+    }
+}
+
+impl Transport {
+    /// Writes and reads until the server is ready, or has answered a request.
+    async fn run(&mut self, codec: &mut dyn Codec) -> Result<Vec<u8>, String> {
+        loop {
+            self.stream.write_all(&self.out).await.map_err(failed)?;
+            self.out.clear();
+            let Some((length, meaning)) = codec.decode(&self.received, &mut self.out).map_err(failed)? else {
+                self.received.reserve(READ_BYTES);
+                if self.stream.read_buf(&mut self.received).await.map_err(failed)? == 0 {
+                    return Err("the server closed the connection".to_owned());
+                }
+                continue;
+            };
+            self.received.drain(..length);
+            match meaning {
+                Received::Nothing => {}
+                Received::Ready => return Ok(Vec::new()),
+                Received::Result { result, .. } => return result.map_err(|status| status.message),
+            }
+        }
+    }
+}
+
+/// A server for one connection that sends each second text after it has received the first one. Returns its address.
+#[cfg(test)]
+#[allow(clippy::unwrap_used)]
+pub(crate) async fn scripted_server(script: &'static [(&'static str, &'static str)]) -> String {
+    let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let address = listener.local_addr().unwrap().to_string();
+    tokio::spawn(async move {
+        let (mut stream, _) = listener.accept().await.unwrap();
+        let mut received = Vec::new();
+        for (awaited, answer) in script {
+            while !String::from_utf8_lossy(&received).contains(awaited) {
+                assert_ne!(stream.read_buf(&mut received).await.unwrap(), 0, "{awaited}");
+            }
+            received.clear();
+            stream.write_all(answer.as_bytes()).await.unwrap();
+        }
+    });
+    address
 }

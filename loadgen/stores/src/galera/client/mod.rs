@@ -11,6 +11,7 @@
 //! `?user=…&database=…` say who logs in and where: by default `root` without a password, and `test`, which is created if it
 //! is missing. Any other setting is one of the servers, for a cluster that is started here: `?innodb_flush_log_at_trx_commit=2`.
 
+pub(super) mod connection;
 mod packet;
 mod session;
 mod statement;
@@ -82,6 +83,15 @@ impl Galera {
     }
 }
 
+/// That of a new server.
+fn default_login() -> Login {
+    Login {
+        user: "root".to_owned(),
+        password: String::new(),
+        database: "test".to_owned(),
+    }
+}
+
 impl Target for Galera {
     fn scheme(&self) -> &'static str {
         "galera"
@@ -98,12 +108,7 @@ impl Target for Galera {
     }
 
     fn codec(&self, credential: Option<&str>) -> Option<Box<dyn Codec>> {
-        let default = Login {
-            user: "root".to_owned(),
-            password: String::new(),
-            database: "test".to_owned(),
-        };
-        let login = Login::new(credential, &self.settings, default);
+        let login = Login::new(credential, &self.settings, default_login());
         Some(Box::new(Session::new(login, self.options)))
     }
 

@@ -1,8 +1,8 @@
 //! One connection: the login, its settings, and then one request after the other.
 
 use super::packet::{self, NATIVE_PASSWORD, Packet};
-use super::statement;
 use super::transaction::{Progress, Transaction};
+use super::{Galera, statement};
 use crate::target::sql::{Exchange, Login, REFUSED_BEFORE_TLS, Report, Returned, Step, refusal};
 use crate::wire::{Codec, CodecError, Received, Request};
 
@@ -19,6 +19,8 @@ pub(super) struct Session {
     login: Login,
     options: SessionOptions,
     with_tls: bool,
+    /// Whether the login is followed by the settings of the session.
+    prepares: bool,
     stage: Stage,
     running: Option<Exchange>,
     /// The transaction that executes the current step of `running`, if one statement does not.
@@ -52,11 +54,26 @@ impl Session {
             login,
             options,
             with_tls: false,
+            prepares: true,
             stage: Stage::Greeting,
             running: None,
             transaction: None,
             row: None,
         }
+    }
+
+    /// A session for [`Session::query`], with the settings of the server. It needs one round trip less, which counts on a slow link.
+    pub(super) fn for_queries(login: Login) -> Session {
+        Session {
+            prepares: false,
+            ..Session::new(login, Galera::DEFAULT.options)
+        }
+    }
+
+    /// Sends any statement. Its result is that of a request for the status: nothing follows it, not even if the table is missing.
+    pub(super) fn query(&mut self, sql: &str, out: &mut Vec<u8>) {
+        packet::query(sql, out);
+        (self.running, self.transaction) = (Some(Exchange::new(0, &Request::Status)), None);
     }
 
     /// Reads a packet before the first request.
@@ -83,6 +100,10 @@ impl Session {
                          create the user with `IDENTIFIED VIA {NATIVE_PASSWORD}`, or name another one in --token-file",
                         self.login.user
                     )));
+                }
+                None if packet.changed_rows().is_some() && !self.prepares => {
+                    self.stage = Stage::Open;
+                    return Ok(Received::Ready);
                 }
                 None if packet.changed_rows().is_some() => {
                     packet::query(&statement::prepare(self.options.sync_wait), out);
@@ -351,6 +372,19 @@ mod tests {
         );
         session.request(1, &delete(), &mut Vec::new());
         assert_eq!(receive(&mut session, &[OK]).0, Some(Ok(b"+".to_vec())));
+    }
+
+    #[test]
+    fn the_query_of_an_observer_creates_no_table() {
+        let mut session = Session::for_queries(login());
+        let greeting = [&b"\x0a10.11\0"[..], &[1; 60]].concat();
+        assert!(!receive(&mut session, &[&greeting, OK]).1.contains("SET"));
+        session.query("SELECT v FROM test.whitewater", &mut Vec::new());
+        let (result, sql) = receive(&mut session, &[b"\xff\x7a\x04no such table"]);
+        assert_eq!(
+            (result, &*sql),
+            (Some(Err("ERROR 1146: no such table".to_owned())), "")
+        );
     }
 
     #[test]

@@ -15,6 +15,7 @@
 //! `?sync_interval=always`.
 
 mod codec;
+pub(super) mod connection;
 mod entry;
 mod jetstream;
 mod message;

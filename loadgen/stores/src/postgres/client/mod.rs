@@ -12,6 +12,7 @@
 //! `?user=…&database=…` say who logs in and where; both are `postgres` by default. Any other setting belongs to Patroni or to
 //! the servers, for a cluster that is started here: `?synchronous_mode=true`, `?postgresql.fsync=off`.
 
+pub(super) mod connection;
 mod message;
 mod scram;
 mod session;
@@ -53,6 +54,15 @@ impl Postgres {
     }
 }
 
+/// That which the packages of PostgreSQL create.
+fn default_login() -> Login {
+    Login {
+        user: "postgres".to_owned(),
+        password: String::new(),
+        database: "postgres".to_owned(),
+    }
+}
+
 impl Target for Postgres {
     fn scheme(&self) -> &'static str {
         "postgres"
@@ -71,12 +81,7 @@ impl Target for Postgres {
     }
 
     fn codec(&self, credential: Option<&str>) -> Option<Box<dyn Codec>> {
-        let default = Login {
-            user: "postgres".to_owned(),
-            password: String::new(),
-            database: "postgres".to_owned(),
-        };
-        let login = Login::new(credential, &self.settings, default);
+        let login = Login::new(credential, &self.settings, default_login());
         Some(Box::new(Session::new(login)))
     }
 

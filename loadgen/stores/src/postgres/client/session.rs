@@ -22,6 +22,8 @@ pub(super) struct Session {
     stage: Stage,
     /// The statements that the server knows.
     prepared: Vec<Statement>,
+    /// The one that it is about to know.
+    preparing: Option<Statement>,
     running: Option<Exchange>,
 }
 
@@ -38,6 +40,7 @@ impl Session {
             with_tls: false,
             stage: Stage::LoggingIn(None),
             prepared: Vec::new(),
+            preparing: None,
             running: None,
         }
     }
@@ -88,21 +91,26 @@ impl Session {
     /// Sends the statement for the next step of a request.
     fn run(&mut self, exchange: Exchange, out: &mut Vec<u8>) {
         let statement = Statement::of(exchange.step, &exchange.request);
-        if !self.prepared.contains(&statement) {
+        self.preparing = (!self.prepared.contains(&statement)).then_some(statement);
+        if self.preparing.is_some() {
             message::prepare(statement.name(), statement.sql(), out);
         }
         message::execute(statement.name(), &statement.parameters(&exchange.request), out);
         self.running = Some(exchange);
     }
 
+    /// Asks for the value of a setting, as `SHOW` does.
+    pub(super) fn show(&mut self, name: &str, out: &mut Vec<u8>) {
+        message::prepare("", "SELECT current_setting($1)", out);
+        message::execute("", &[name.as_bytes()], out);
+        (self.running, self.preparing) = (Some(Exchange::new(0, &Request::Status)), None);
+    }
+
     /// Keeps what a message says about the current request.
     fn note(&mut self, message: Message<'_>) {
         let Some(exchange) = &mut self.running else { return };
         match message {
-            Message::Prepared => {
-                let statement = Statement::of(exchange.step, &exchange.request);
-                self.prepared.push(statement);
-            }
+            Message::Prepared => self.prepared.extend(self.preparing.take()),
             Message::Row(value) => exchange.returned(Returned::Value(value.map(<[u8]>::to_vec))),
             Message::Complete(tag) if tag.starts_with(b"SELECT") => exchange.needs_row(standby()),
             // Such as `INSERT 0 1`.

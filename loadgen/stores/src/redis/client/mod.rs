@@ -9,6 +9,7 @@
 //!
 //! Any other setting is one of the server's configuration file, for a cluster that is started here: `?appendonly=yes`.
 
+pub(super) mod connection;
 pub mod resp;
 
 use std::collections::BTreeMap;

@@ -54,6 +54,16 @@ impl Resp {
             pending: VecDeque::new(),
         }
     }
+
+    /// Sends any command. Its result is the answer as it arrives.
+    pub(super) fn send(&mut self, words: &[&str], out: &mut Vec<u8>) {
+        command(words, out);
+        self.pending.push_back(Pending {
+            number: 0,
+            waits: false,
+            written: None,
+        });
+    }
 }
 
 impl Codec for Resp {

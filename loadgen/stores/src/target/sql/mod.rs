@@ -160,6 +160,11 @@ pub(crate) fn status(body: &[u8]) -> Result<String, Malformed> {
     }
 }
 
+/// The value that a statement returned; `None` for NULL, and for a statement without rows.
+pub(crate) fn value(body: &[u8]) -> Option<String> {
+    status(body).ok()
+}
+
 fn text(value: Vec<u8>) -> String {
     String::from_utf8(value).unwrap_or_else(|error| String::from_utf8_lossy(error.as_bytes()).into_owned())
 }

@@ -1,0 +1,32 @@
+//! A connection for the statements of probes and observers, as `root` without a password.
+
+use super::default_login;
+use super::session::Session;
+use crate::store::connect::DirectConnection;
+use crate::store::{Attempt, Ping};
+use crate::target::sql;
+
+pub(crate) struct Connection(DirectConnection<Session>);
+
+impl Connection {
+    pub(crate) async fn open(address: &str) -> Result<Connection, String> {
+        let session = Session::for_queries(default_login());
+        Ok(Connection(DirectConnection::open(address, session).await?))
+    }
+
+    /// Runs a statement, and returns the first column of its row; `None` for NULL. It is an error if a query has no row.
+    pub(crate) async fn ask(&mut self, statement: &str) -> Result<Option<String>, String> {
+        let body = self.0.ask(|session, out| session.query(statement, out)).await?;
+        Ok(sql::value(&body))
+    }
+}
+
+impl Ping for Connection {
+    fn ping(&mut self, bytes: usize) -> Attempt<'_, ()> {
+        Box::pin(async move {
+            // Allowed even without a majority. The comment makes it long enough.
+            let statement = format!("SET @probe = 1 /* {} */", "x".repeat(bytes));
+            self.ask(&statement).await.map(drop)
+        })
+    }
+}

@@ -1,0 +1,20 @@
+//! Asks a server for the values of settings, as the user `postgres` without a password.
+
+use super::default_login;
+use super::session::Session;
+use crate::postgres::configuration::SERVER_PREFIX;
+use crate::store::Settings;
+use crate::store::connect::DirectConnection;
+use crate::target::sql;
+
+/// `names` are those of a scenario.
+pub(crate) async fn settings(address: &str, names: &[&str]) -> Result<Settings, String> {
+    let mut connection = DirectConnection::open(address, Session::new(default_login())).await?;
+    let mut settings = Settings::new();
+    for name in names {
+        let own = name.trim_start_matches(SERVER_PREFIX);
+        let body = connection.ask(|session, out| session.show(own, out)).await?;
+        settings.extend(sql::value(&body).map(|value| ((*name).to_owned(), value)));
+    }
+    Ok(settings)
+}

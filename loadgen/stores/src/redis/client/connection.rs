@@ -1,0 +1,67 @@
+//! A connection for the commands of probes and observers, to a server or a Sentinel.
+
+use super::resp::{Resp, Value};
+use crate::store::connect::{DirectConnection, failed};
+use crate::store::{Attempt, Ping};
+
+pub(crate) struct Connection(DirectConnection<Resp>);
+
+impl Connection {
+    pub(crate) async fn open(address: &str) -> Result<Connection, String> {
+        Ok(Connection(
+            DirectConnection::open(address, Resp::new(None, None)).await?,
+        ))
+    }
+
+    /// Sends a command, and reads the answer with `read`.
+    pub(crate) async fn ask<T>(
+        &mut self,
+        words: &[&str],
+        read: impl FnOnce(Value<'_>) -> T,
+    ) -> Result<T, String> {
+        let body = self.0.ask(|codec, out| codec.send(words, out)).await?;
+        Value::parse(&body).map(read).map_err(failed)
+    }
+}
+
+impl Ping for Connection {
+    fn ping(&mut self, bytes: usize) -> Attempt<'_, ()> {
+        Box::pin(async move {
+            // The server returns the text.
+            let text = "x".repeat(bytes);
+            let words = ["PING", &text];
+            let words = if bytes == 0 { &words[..1] } else { &words };
+            self.ask(words, |_| ()).await
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used)]
+
+    use super::*;
+    use crate::store::connect::scripted_server;
+
+    #[tokio::test]
+    async fn each_command_gets_its_answer_or_its_error() {
+        let script = &[
+            ("PING", "+PONG\r\n"),
+            ("DEBUG", "-ERR not allowed\r\n"),
+            ("DBSIZE", ":7\r\n"),
+        ];
+        let mut connection = Connection::open(&scripted_server(script).await).await.unwrap();
+        assert_eq!(connection.ping(0).await, Ok(()));
+        assert_eq!(
+            connection.ask(&["DEBUG"], |_| ()).await.unwrap_err(),
+            "ERR not allowed"
+        );
+        assert_eq!(
+            connection
+                .ask(&["DBSIZE"], |size| size == Value::Integer(7))
+                .await,
+            Ok(true)
+        );
+        assert!(connection.ping(0).await.is_err());
+    }
+}
