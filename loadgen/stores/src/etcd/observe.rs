@@ -10,7 +10,7 @@ use serde::Deserialize;
 use serde::de::IgnoredAny;
 
 use super::compactions::Compactions;
-use super::messages::{HASH_KV, HashKvResponse, RevisionRequest, STATUS, StatusResponse};
+use super::messages::{HASH_KV, HashKvRequest, HashKvResponse, STATUS, StatusResponse};
 use crate::store::connect::failed;
 use crate::store::http::Http;
 use crate::store::{Answer, Introduction, Observer, SAMPLE_TIMEOUT};
@@ -46,8 +46,8 @@ impl Observer for MemberObserver {
     fn sample(&mut self) -> Answer<'_, NodeSample> {
         Box::pin(async {
             let raft = self.raft().await?;
-            let status: StatusResponse = self.call(STATUS, &RevisionRequest::default()).await?;
-            Some(self.to_sample(&raft, status.header?.revision))
+            let status: StatusResponse = self.call(STATUS, &()).await?;
+            Some(self.to_sample(&raft, status.revision()?))
         })
     }
 
@@ -58,8 +58,10 @@ impl Observer for MemberObserver {
             (index > 0 && began >= self.next_hash).then_some(())?;
             // Even if nobody waits for the answer any more.
             self.next_hash = end_of_rest(self.start, began, SAMPLE_TIMEOUT);
-            let request = RevisionRequest { revision: index };
-            let answer = self.call::<HashKvResponse>(HASH_KV, &request).await;
+            let request = HashKvRequest {
+                revision: index.cast_signed(),
+            };
+            let answer: Option<HashKvResponse> = self.call(HASH_KV, &request).await;
             self.next_hash = end_of_rest(self.start, began, began.elapsed());
             let answer = answer?;
             let is_comparable = self.compactions.are_equal(index, answer.compact_revision);
@@ -99,7 +101,7 @@ impl MemberObserver {
         Some(status)
     }
 
-    async fn call<T: Message + Default>(&self, method: Method, request: &RevisionRequest) -> Option<T> {
+    async fn call<T: Message + Default>(&self, method: Method, request: &impl Message) -> Option<T> {
         let write = |body: &mut Vec<u8>| request.encode(body).expect("a vector can grow");
         let answer = self.grpc.call(method, Some(SAMPLE_TIMEOUT), write).await;
         T::decode(answer.ok()?.body()).ok()

@@ -9,7 +9,7 @@ use std::time::Duration;
 use prost::Message;
 use tokio::time::timeout;
 
-use super::messages::{ResponseHeader, STATUS};
+use super::messages::{STATUS, StatusResponse};
 use crate::store::connect::failed;
 use crate::store::http::Http;
 use crate::store::{Attempt, QuotaGauge, QuotaUsage};
@@ -59,7 +59,7 @@ impl QuotaGauge for MemberGauge {
         Box::pin(async {
             let answer = self.grpc.call(STATUS, Some(ANSWER_TIMEOUT), |_| {});
             let answer = timeout(ANSWER_TIMEOUT, answer).await.map_err(failed)?;
-            let status = Status::decode(answer.map_err(failed)?.body()).map_err(failed)?;
+            let status = StatusResponse::decode(answer.map_err(failed)?.body()).map_err(failed)?;
             if self.quota.is_none() {
                 self.quota = Some(self.read_quota().await?);
             }
@@ -75,23 +75,11 @@ fn quota(metrics: &str) -> Option<u64> {
     (bytes > 0.0).then_some(bytes as u64)
 }
 
-/// The relevant part of `StatusResponse`.
-#[derive(Clone, PartialEq, Message)]
-struct Status {
-    #[prost(message, optional, tag = "1")]
-    header: Option<ResponseHeader>,
-    #[prost(uint64, tag = "3")]
-    db_size: u64,
-    /// The alarms of all members, and "etcdserver: no leader".
-    #[prost(string, repeated, tag = "8")]
-    errors: Vec<String>,
-}
-
-impl Status {
+impl StatusResponse {
     fn usage(self, quota: Option<u64>) -> QuotaUsage {
         let alarms = self.errors.iter().filter(|error| error.contains("alarm:"));
         let alarms: Vec<String> = alarms.map(|alarm| alarm.trim().to_owned()).collect();
-        let revision = self.header.map_or(0, |header| header.revision);
+        let revision = self.revision().unwrap_or_default();
         let make_room = format!(
             "`etcdctl compact {revision}`, which discards the earlier revisions of all keys, then `etcdctl defrag --cluster`"
         );
@@ -103,7 +91,7 @@ impl Status {
             "repair the member that `etcdctl alarm list` names, and run `etcdctl alarm disarm`".to_owned()
         };
         QuotaUsage {
-            size: self.db_size,
+            size: self.db_size.cast_unsigned(),
             quota,
             alarms,
             remedy,
@@ -114,12 +102,17 @@ impl Status {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::etcd::messages::ResponseHeader;
 
     fn usage(errors: &[&str]) -> QuotaUsage {
-        let status = Status {
-            header: Some(ResponseHeader { revision: 77 }),
+        let status = StatusResponse {
+            header: Some(ResponseHeader {
+                revision: 77,
+                ..ResponseHeader::default()
+            }),
             db_size: 4096,
             errors: errors.iter().map(ToString::to_string).collect(),
+            ..StatusResponse::default()
         };
         status.usage(None)
     }

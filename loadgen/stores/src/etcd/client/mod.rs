@@ -13,8 +13,10 @@
 //! [`disposition`] classifies errors, based on those that etcd 3.4 to 3.6 returns (`api/v3rpc/rpctypes/error.go`) and
 //! the places in its code that return them. An unlisted error is ambiguous.
 
+use prost::Message;
 use reports::record::{Operation, OutcomeKind};
 
+use super::messages::{STATUS, StatusResponse};
 use crate::call::Call;
 use crate::outcome::{Answer, Disposition};
 use crate::target::protobuf::{Fields, put_bytes, put_message, put_number, put_number_always, put_text};
@@ -32,7 +34,6 @@ const PUT: Method = Method::new("/etcdserverpb.KV/Put");
 const RANGE: Method = Method::new("/etcdserverpb.KV/Range");
 const TXN: Method = Method::new("/etcdserverpb.KV/Txn");
 const DELETE_RANGE: Method = Method::new("/etcdserverpb.KV/DeleteRange");
-const STATUS: Method = Method::new("/etcdserverpb.Maintenance/Status");
 
 /// `Compare.CompareTarget.VALUE`. `VERSION` and the result `EQUAL` are 0, the default, and so are not encoded.
 const TARGET_VALUE: u64 = 3;
@@ -143,17 +144,16 @@ impl Target for Etcd {
     fn encode_probe(&self, _body: &mut Vec<u8>) {}
 
     fn probed(&self, body: &[u8]) -> Result<NodeStatus, Malformed> {
-        let mut presence = NodeStatus::default();
-        let mut fields = Fields::of(body);
-        while let Some((field, value)) = fields.next()? {
-            match field {
-                1 => presence.node = member_name(Header::read(value.bytes())?.member),
-                2 => presence.software = format!("etcd {}", value.text()?),
-                4 => presence.leader = member_name(value.number()),
-                _ => {}
-            }
-        }
-        Ok(presence)
+        let status = StatusResponse::decode(body).map_err(|error| Malformed(error.to_string()))?;
+        Ok(NodeStatus {
+            node: member_name(status.header.map_or(0, |header| header.member_id)),
+            leader: member_name(status.leader),
+            software: if status.version.is_empty() {
+                String::new()
+            } else {
+                format!("etcd {}", status.version)
+            },
+        })
     }
 
     fn launch(&self) -> Option<&dyn Launch> {
@@ -211,7 +211,6 @@ fn pair_in_transaction(message: &[u8]) -> Result<Option<KeyValue<'_>>, Malformed
 /// A `ResponseHeader`.
 #[derive(Default)]
 struct Header {
-    member: u64,
     revision: u64,
     term: u64,
 }
@@ -222,7 +221,6 @@ impl Header {
         let mut fields = Fields::of(message);
         while let Some((field, value)) = fields.next()? {
             match field {
-                2 => header.member = value.number(),
                 3 => header.revision = value.number(),
                 4 => header.term = value.number(),
                 _ => {}

@@ -6,155 +6,7 @@ use proptest::prelude::*;
 use prost::Message;
 
 use super::*;
-
-/// The messages as numbered in etcd's own `.proto` files, encoded and decoded by prost.
-mod pb {
-    #[derive(Clone, PartialEq, prost::Message)]
-    pub(super) struct Header {
-        #[prost(uint64, tag = "1")]
-        pub(super) cluster_id: u64,
-        #[prost(uint64, tag = "2")]
-        pub(super) member_id: u64,
-        #[prost(int64, tag = "3")]
-        pub(super) revision: i64,
-        #[prost(uint64, tag = "4")]
-        pub(super) raft_term: u64,
-    }
-
-    #[derive(Clone, PartialEq, prost::Message)]
-    pub(super) struct KeyValue {
-        #[prost(bytes = "vec", tag = "1")]
-        pub(super) key: Vec<u8>,
-        #[prost(int64, tag = "2")]
-        pub(super) create_revision: i64,
-        #[prost(int64, tag = "3")]
-        pub(super) mod_revision: i64,
-        #[prost(int64, tag = "4")]
-        pub(super) version: i64,
-        #[prost(bytes = "vec", tag = "5")]
-        pub(super) value: Vec<u8>,
-        #[prost(int64, tag = "6")]
-        pub(super) lease: i64,
-    }
-
-    #[derive(Clone, PartialEq, prost::Message)]
-    pub(super) struct RangeRequest {
-        #[prost(bytes = "vec", tag = "1")]
-        pub(super) key: Vec<u8>,
-        #[prost(bytes = "vec", tag = "2")]
-        pub(super) range_end: Vec<u8>,
-        #[prost(int64, tag = "3")]
-        pub(super) limit: i64,
-        #[prost(bool, tag = "7")]
-        pub(super) serializable: bool,
-    }
-
-    #[derive(Clone, PartialEq, prost::Message)]
-    pub(super) struct RangeResponse {
-        #[prost(message, optional, tag = "1")]
-        pub(super) header: Option<Header>,
-        #[prost(message, repeated, tag = "2")]
-        pub(super) kvs: Vec<KeyValue>,
-        #[prost(bool, tag = "3")]
-        pub(super) more: bool,
-        #[prost(int64, tag = "4")]
-        pub(super) count: i64,
-    }
-
-    #[derive(Clone, PartialEq, prost::Message)]
-    pub(super) struct PutRequest {
-        #[prost(bytes = "vec", tag = "1")]
-        pub(super) key: Vec<u8>,
-        #[prost(bytes = "vec", tag = "2")]
-        pub(super) value: Vec<u8>,
-        #[prost(int64, tag = "3")]
-        pub(super) lease: i64,
-    }
-
-    #[derive(Clone, PartialEq, prost::Message)]
-    pub(super) struct PutResponse {
-        #[prost(message, optional, tag = "1")]
-        pub(super) header: Option<Header>,
-    }
-
-    #[derive(Clone, PartialEq, prost::Message)]
-    pub(super) struct DeleteRangeResponse {
-        #[prost(message, optional, tag = "1")]
-        pub(super) header: Option<Header>,
-        #[prost(int64, tag = "2")]
-        pub(super) deleted: i64,
-    }
-
-    #[derive(Clone, PartialEq, prost::Message)]
-    pub(super) struct Compare {
-        #[prost(int32, tag = "1")]
-        pub(super) result: i32,
-        #[prost(int32, tag = "2")]
-        pub(super) target: i32,
-        #[prost(bytes = "vec", tag = "3")]
-        pub(super) key: Vec<u8>,
-        #[prost(oneof = "Union", tags = "4, 7")]
-        pub(super) union: Option<Union>,
-    }
-
-    #[derive(Clone, PartialEq, prost::Oneof)]
-    pub(super) enum Union {
-        #[prost(int64, tag = "4")]
-        Version(i64),
-        #[prost(bytes = "vec", tag = "7")]
-        Value(Vec<u8>),
-    }
-
-    #[derive(Clone, PartialEq, prost::Message)]
-    pub(super) struct RequestOp {
-        #[prost(message, optional, tag = "1")]
-        pub(super) range: Option<RangeRequest>,
-        #[prost(message, optional, tag = "2")]
-        pub(super) put: Option<PutRequest>,
-    }
-
-    #[derive(Clone, PartialEq, prost::Message)]
-    pub(super) struct TxnRequest {
-        #[prost(message, repeated, tag = "1")]
-        pub(super) compare: Vec<Compare>,
-        #[prost(message, repeated, tag = "2")]
-        pub(super) success: Vec<RequestOp>,
-        #[prost(message, repeated, tag = "3")]
-        pub(super) failure: Vec<RequestOp>,
-    }
-
-    #[derive(Clone, PartialEq, prost::Message)]
-    pub(super) struct ResponseOp {
-        #[prost(message, optional, tag = "1")]
-        pub(super) range: Option<RangeResponse>,
-        #[prost(message, optional, tag = "2")]
-        pub(super) put: Option<PutResponse>,
-    }
-
-    #[derive(Clone, PartialEq, prost::Message)]
-    pub(super) struct TxnResponse {
-        #[prost(message, optional, tag = "1")]
-        pub(super) header: Option<Header>,
-        #[prost(bool, tag = "2")]
-        pub(super) succeeded: bool,
-        #[prost(message, repeated, tag = "3")]
-        pub(super) responses: Vec<ResponseOp>,
-    }
-
-    #[derive(Clone, PartialEq, prost::Message)]
-    pub(super) struct StatusResponse {
-        #[prost(message, optional, tag = "1")]
-        pub(super) header: Option<Header>,
-        #[prost(string, tag = "2")]
-        pub(super) version: String,
-        #[prost(int64, tag = "3")]
-        pub(super) db_size: i64,
-        #[prost(uint64, tag = "4")]
-        pub(super) leader: u64,
-        #[prost(uint64, tag = "5")]
-        pub(super) raft_index: u64,
-    }
-}
+use crate::etcd::messages as pb;
 
 fn encoded(call: &Call) -> Vec<u8> {
     let mut body = b"before".to_vec();
@@ -218,7 +70,7 @@ proptest! {
     fn answers_of_etcd_are_decoded(
         member: u64, revision in 1..i64::MAX, modified in 1..i64::MAX, term: u64, value: Option<String>, keys in 0..5_usize,
     ) {
-        let header = Some(pb::Header { cluster_id: 7, member_id: member, revision, raft_term: term });
+        let header = Some(pb::ResponseHeader { cluster_id: 7, member_id: member, revision, raft_term: term });
         let (index, of_key) = (revision as u64, modified as u64);
         let key: Arc<str> = "k".into();
         let pair = value.clone().map(|value| pb::KeyValue {
@@ -297,7 +149,7 @@ fn a_scan_is_bounded_and_may_start_at_the_first_key() {
 #[test]
 fn the_probe_reports_node_leader_and_version() {
     let mut status = pb::StatusResponse {
-        header: Some(pb::Header {
+        header: Some(pb::ResponseHeader {
             member_id: 0xbf97_1f4b,
             ..Default::default()
         }),
@@ -305,6 +157,7 @@ fn the_probe_reports_node_leader_and_version() {
         db_size: 20480,
         leader: 0x8e9e_05c5_2164_694d,
         raft_index: 4,
+        errors: Vec::new(),
     };
     let presence = Etcd.probed(&status.encode_to_vec()).unwrap();
     let expected = NodeStatus {

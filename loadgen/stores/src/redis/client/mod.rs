@@ -19,6 +19,7 @@ use reports::record::OutcomeKind;
 
 use crate::call::Call;
 use crate::outcome::{Answer, Disposition};
+use crate::store::settings::yaml_switch;
 use crate::target::{Launch, Malformed, NodeStatus, Package, Reply, Target};
 use crate::wire::{Codec, RpcStatus};
 use resp::{Resp, Value};
@@ -186,11 +187,10 @@ impl Redis {
     pub fn configured(&self, settings: &BTreeMap<String, String>) -> Result<Redis, String> {
         // YAML and other tools write `true` or `on` where the server wants `yes`.
         let directive = |(name, value): (&String, &String)| {
-            let value = match value.to_lowercase().as_str() {
-                _ if TEXTS.contains(&name.as_str()) => value.as_str(),
-                "true" | "on" | "y" => "yes",
-                "false" | "off" | "n" => "no",
-                _ => value,
+            let value = match yaml_switch(value).filter(|_| !TEXTS.contains(&name.as_str())) {
+                Some(true) => "yes",
+                Some(false) => "no",
+                None => value,
             };
             (name.clone(), value.to_owned())
         };
