@@ -1,92 +1,61 @@
-//! The messages of PostgreSQL's protocol, version 3: <https://www.postgresql.org/docs/current/protocol-message-formats.html>.
+//! Reads and writes the messages of PostgreSQL's protocol with `postgres-protocol`:
+//! <https://www.postgresql.org/docs/current/protocol-message-formats.html>.
+
+use std::io;
+
+use bytes::BytesMut;
+use fallible_iterator::FallibleIterator;
+use postgres_protocol::IsNull;
+use postgres_protocol::message::backend::{DataRowBody, ErrorFields, Header, Message};
+use postgres_protocol::message::frontend;
 
 use crate::target::Malformed;
 use crate::target::sql::Report;
 
 /// Longest message before the login is complete. A longer one is a different protocol.
 const LOGIN_BYTES_MAX: usize = 30_000;
+/// The format of parameters and results.
+const BINARY: i16 = 1;
+/// Room for the messages of most requests.
+const REQUEST_BYTES: usize = 512;
 
-/// What the request for TLS has in place of a version of the protocol.
-const TLS: u32 = 80_877_103;
-
-/// A message from the server.
-#[derive(Debug, PartialEq, Eq)]
-pub(super) enum Message<'a> {
-    /// A step of the login, with its data.
-    Login(u32, &'a [u8]),
-    /// A statement was prepared.
-    Prepared,
-    /// The first column of a row; `None` for NULL.
-    Row(Option<&'a [u8]>),
-    /// A statement is complete, such as `UPDATE 1`.
-    Complete(&'a [u8]),
-    /// A statement or the connection failed.
-    Error(Report),
-    /// A statement succeeded, but something is wrong.
-    Warning(Report),
-    /// The transaction has ended, and the server accepts the next statement.
-    Ready,
-    /// Nothing of interest.
-    Other,
+/// Reads the message at the beginning, with its length; `None` if it is incomplete.
+pub(super) fn read(bytes: &[u8], logged_in: bool) -> Result<Option<(Message, usize)>, Malformed> {
+    let foreign = || Malformed("the server does not speak the protocol of PostgreSQL".into());
+    let Some(header) = Header::parse(bytes).map_err(|_| foreign())? else {
+        return Ok(None);
+    };
+    // The length in the header leaves out the tag.
+    let length = header.len() as usize + 1;
+    if !logged_in && length > LOGIN_BYTES_MAX {
+        return Err(foreign());
+    }
+    let Some(message) = bytes.get(..length) else {
+        return Ok(None);
+    };
+    let invalid = |error| {
+        Malformed(format!(
+            "a message `{}` is invalid: {error}",
+            char::from(header.tag())
+        ))
+    };
+    let message = Message::parse(&mut message.into()).map_err(invalid)?;
+    Ok(message.map(|message| (message, length)))
 }
 
-impl<'a> Message<'a> {
-    /// Reads the message at the beginning, with its length; `None` if it is incomplete.
-    pub(super) fn read(bytes: &'a [u8], logged_in: bool) -> Result<Option<(Message<'a>, usize)>, Malformed> {
-        let Some((&[kind, a, b, c, d], rest)) = bytes.split_first_chunk() else {
-            return Ok(None);
-        };
-        let length = u32::from_be_bytes([a, b, c, d]) as usize;
-        if length < 4 || (!logged_in && length > LOGIN_BYTES_MAX) {
-            return Err(Malformed(
-                "the server does not speak the protocol of PostgreSQL".into(),
-            ));
-        }
-        let Some(body) = rest.get(..length - 4) else {
-            return Ok(None);
-        };
-        let message = Message::parse(kind, body);
-        let message = message.ok_or_else(|| Malformed(format!("a message `{}` is cut off", kind as char)))?;
-        Ok(Some((message, length + 1)))
-    }
-
-    fn parse(kind: u8, body: &'a [u8]) -> Option<Message<'a>> {
-        Some(match kind {
-            b'R' => {
-                let (step, data) = body.split_first_chunk()?;
-                Message::Login(u32::from_be_bytes(*step), data)
-            }
-            b'1' => Message::Prepared,
-            b'D' => Message::Row(first_column(body)?),
-            b'C' => Message::Complete(body.strip_suffix(&[0])?),
-            b'E' => Message::Error(report(body)),
-            b'N' => match report(body) {
-                warning if warning.severity == "WARNING" => Message::Warning(warning),
-                _ => Message::Other,
-            },
-            b'Z' => Message::Ready,
-            _ => Message::Other,
-        })
-    }
+/// The first column of a row; `None` for NULL.
+pub(super) fn first_column(row: &DataRowBody) -> Result<Option<Vec<u8>>, Malformed> {
+    let range = row.ranges().next().ok().flatten();
+    let range = range.ok_or_else(|| Malformed("a row is cut off".into()))?;
+    Ok(range.map(|range| row.buffer()[range].to_vec()))
 }
 
-fn first_column(row: &[u8]) -> Option<Option<&[u8]>> {
-    let (_columns, rest) = row.split_first_chunk::<2>()?;
-    let (length, rest) = rest.split_first_chunk()?;
-    match u32::from_be_bytes(*length) {
-        u32::MAX => Some(None),
-        length => rest.get(..length as usize).map(Some),
-    }
-}
-
-fn report(body: &[u8]) -> Report {
+/// An `ErrorResponse` or a `NoticeResponse`.
+pub(super) fn report(mut fields: ErrorFields<'_>) -> Report {
     let mut report = Report::default();
-    for field in body.split(|byte| *byte == 0) {
-        let Some((kind, text)) = field.split_first() else {
-            continue;
-        };
-        let text = String::from_utf8_lossy(text);
-        match kind {
+    while let Ok(Some(field)) = fields.next() {
+        let text = String::from_utf8_lossy(field.value_bytes());
+        match field.type_() {
             // The first may be translated, and the second replaces it.
             b'S' | b'V' => report.severity = text.into(),
             b'C' => report.code = text.into(),
@@ -98,84 +67,47 @@ fn report(body: &[u8]) -> Report {
     report
 }
 
-/// Appends the request for TLS.
-pub(super) fn ask_for_tls(out: &mut Vec<u8>) {
-    with_length(out, |out| out.extend_from_slice(&TLS.to_be_bytes()));
+/// Appends the messages that `write` encodes.
+pub(super) fn append(out: &mut Vec<u8>, write: impl FnOnce(&mut BytesMut) -> io::Result<()>) {
+    let mut buffer = BytesMut::with_capacity(REQUEST_BYTES);
+    write(&mut buffer).expect("texts have no zero byte, and messages less than 2 GiB");
+    out.extend_from_slice(&buffer);
 }
 
-/// Appends the first message of a connection, or the second one with TLS.
-pub(super) fn start(parameters: &[(&str, &str)], out: &mut Vec<u8>) {
-    with_length(out, |out| {
-        out.extend_from_slice(&[0, 3, 0, 0]);
-        for (name, value) in parameters {
-            text(name, out);
-            text(value, out);
-        }
-        out.push(0);
+/// Appends an `SSLRequest`.
+pub(super) fn ssl_request(out: &mut Vec<u8>) {
+    append(out, |buffer| {
+        frontend::ssl_request(buffer);
+        Ok(())
     });
 }
 
-/// Appends a message of the login.
-pub(super) fn login(data: &[u8], out: &mut Vec<u8>) {
-    message(b'p', out, |out| out.extend_from_slice(data));
+/// Appends a `StartupMessage`. A text ends with a zero, so a value ends early if it contains one.
+pub(super) fn startup(parameters: &[(&str, &str)], out: &mut Vec<u8>) {
+    let parameters = parameters
+        .iter()
+        .map(|(name, value)| (*name, value.split('\0').next().unwrap_or_default()));
+    append(out, |buffer| frontend::startup_message(parameters, buffer));
 }
 
-/// Appends the beginning of a login with SCRAM.
-pub(super) fn login_with(mechanism: &str, first: &str, out: &mut Vec<u8>) {
-    message(b'p', out, |out| {
-        text(mechanism, out);
-        with_count(first.as_bytes(), out);
-    });
+/// Appends a `Parse`, which prepares a statement.
+pub(super) fn parse(name: &str, sql: &str, out: &mut Vec<u8>) {
+    append(out, |buffer| frontend::parse(name, sql, [], buffer));
 }
 
-/// Appends the preparation of a statement.
-pub(super) fn prepare(name: &str, sql: &str, out: &mut Vec<u8>) {
-    message(b'P', out, |out| {
-        text(name, out);
-        text(sql, out);
-        out.extend_from_slice(&[0, 0]);
-    });
-}
-
-/// Appends the execution of a prepared statement as one transaction. Parameters and results are in binary form.
+/// Appends `Bind`, `Execute` and `Sync`, which run a prepared statement as one transaction.
 pub(super) fn execute(name: &str, parameters: &[&[u8]], out: &mut Vec<u8>) {
-    message(b'B', out, |out| {
-        text("", out);
-        text(name, out);
-        out.extend_from_slice(&[0, 1, 0, 1]);
-        out.extend_from_slice(&(parameters.len() as u16).to_be_bytes());
-        for parameter in parameters {
-            with_count(parameter, out);
-        }
-        out.extend_from_slice(&[0, 1, 0, 1]);
+    let write = |parameter: &&[u8], buffer: &mut BytesMut| {
+        buffer.extend_from_slice(parameter);
+        Ok(IsNull::No)
+    };
+    append(out, |buffer| {
+        let bound = frontend::bind("", name, [BINARY], parameters, write, [BINARY], buffer);
+        bound.map_err(|_| io::ErrorKind::InvalidInput)?;
+        frontend::execute("", 0, buffer)?;
+        frontend::sync(buffer);
+        Ok(())
     });
-    message(b'E', out, |out| out.extend_from_slice(&[0; 5]));
-    message(b'S', out, |_| {});
-}
-
-fn message(kind: u8, out: &mut Vec<u8>, write: impl FnOnce(&mut Vec<u8>)) {
-    out.push(kind);
-    with_length(out, write);
-}
-
-/// Appends a length, which includes itself, and what `write` appends.
-fn with_length(out: &mut Vec<u8>, write: impl FnOnce(&mut Vec<u8>)) {
-    let start = out.len();
-    out.extend_from_slice(&[0; 4]);
-    write(out);
-    let length = (out.len() - start) as u32;
-    out[start..start + 4].copy_from_slice(&length.to_be_bytes());
-}
-
-fn with_count(bytes: &[u8], out: &mut Vec<u8>) {
-    out.extend_from_slice(&(bytes.len() as u32).to_be_bytes());
-    out.extend_from_slice(bytes);
-}
-
-/// A text ends with a zero, so it ends early if it contains one.
-fn text(text: &str, out: &mut Vec<u8>) {
-    out.extend(text.bytes().take_while(|byte| *byte != 0));
-    out.push(0);
 }
 
 #[cfg(test)]
@@ -188,19 +120,19 @@ mod tests {
 
     #[test]
     fn messages_are_read_once_they_are_complete() {
+        let column = |bytes: &[u8]| match read(bytes, true).unwrap()? {
+            (Message::DataRow(row), length) => Some((first_column(&row).unwrap(), length)),
+            _ => panic!("it is a row"),
+        };
         let row = b"D\0\0\0\x0c\0\x01\0\0\0\x02hirest";
-        assert_eq!(
-            Message::read(row, true).unwrap(),
-            Some((Message::Row(Some(b"hi")), 13))
-        );
-        assert_eq!(Message::read(&row[..12], true).unwrap(), None);
-        let null = b"D\0\0\0\x0a\0\x01\xff\xff\xff\xff";
-        assert_eq!(Message::read(null, true).unwrap(), Some((Message::Row(None), 11)));
+        assert_eq!(column(row), Some((Some(b"hi".to_vec()), 13)));
+        assert_eq!(column(&row[..12]), None);
+        assert_eq!(column(b"D\0\0\0\x0a\0\x01\xff\xff\xff\xff"), Some((None, 11)));
         let error = b"E\0\0\0\x27SERREUR\0VERROR\0C25006\0Mno\0Dwhy\0Fx\0\0";
-        let Some((Message::Error(report), _)) = Message::read(error, true).unwrap() else {
+        let Some((Message::ErrorResponse(error), _)) = read(error, true).unwrap() else {
             panic!("it is an error");
         };
-        assert_eq!(report.to_string(), "ERROR 25006: no (why)");
+        assert_eq!(report(error.fields()).to_string(), "ERROR 25006: no (why)");
     }
 
     #[test]
@@ -210,7 +142,7 @@ mod tests {
             b"HTTP/1.1 400 Bad Request",
             b"R\0\0\0\x03",
         ] {
-            assert!(Message::read(bytes, false).is_err());
+            assert!(read(bytes, false).is_err());
         }
     }
 
@@ -220,9 +152,9 @@ mod tests {
         #[test]
         fn any_bytes_are_read_or_refused(kind in prop::sample::select(&b"R1DCENZSK"[..]), length in 0..40u8, bytes in prop::collection::vec(prop_oneof![Just(0), any::<u8>()], 0..40)) {
             let bytes = [&[kind, 0, 0, 0, length][..], &bytes].concat();
-            if let Ok(Some((_, read))) = Message::read(&bytes, true) {
-                prop_assert_eq!(read, usize::from(length) + 1);
-                prop_assert_eq!(Message::read(&bytes[..read - 1], true).unwrap(), None);
+            if let Ok(Some((_, taken))) = read(&bytes, true) {
+                prop_assert_eq!(taken, usize::from(length) + 1);
+                prop_assert!(read(&bytes[..taken - 1], true).unwrap().is_none());
             }
         }
     }

@@ -12,9 +12,9 @@
 //! `?user=…&database=…` say who logs in and where; both are `postgres` by default. Any other setting belongs to Patroni or to
 //! the servers, for a cluster that is started here: `?synchronous_mode=true`, `?postgresql.fsync=off`.
 
+mod authentication;
 pub(super) mod connection;
 mod message;
-mod scram;
 mod session;
 mod statement;
 

@@ -3,10 +3,10 @@
 //! A transaction is committed only after its statement is complete, so a result counts once the server is ready for the
 //! next one.
 
-use md5::{Digest, Md5};
+use postgres_protocol::message::backend::Message;
 
-use super::message::{self, Message};
-use super::scram::{self, Scram};
+use super::authentication::Authentication;
+use super::message;
 use super::statement::Statement;
 use crate::target::sql::{Exchange, Login, REFUSED_BEFORE_TLS, Report, Returned, refusal};
 use crate::wire::{Codec, CodecError, Received, Request};
@@ -29,7 +29,7 @@ pub(super) struct Session {
 
 #[derive(Debug)]
 enum Stage {
-    LoggingIn(Option<Scram>),
+    LoggingIn(Authentication),
     Open,
 }
 
@@ -38,54 +38,11 @@ impl Session {
         Session {
             login,
             with_tls: false,
-            stage: Stage::LoggingIn(None),
+            stage: Stage::LoggingIn(Authentication::default()),
             prepared: Vec::new(),
             preparing: None,
             running: None,
         }
-    }
-
-    /// Answers a step of the login.
-    fn log_in(&mut self, step: u32, data: &[u8], out: &mut Vec<u8>) -> Result<(), CodecError> {
-        let Stage::LoggingIn(scram) = &mut self.stage else {
-            return Err(CodecError::protocol("the server repeats the login"));
-        };
-        let Login { user, password, .. } = &self.login;
-        if password.is_empty() && matches!(step, 5 | 10) {
-            return Err(CodecError::Settings(format!(
-                "the server wants a password for the user `{user}`; put `user:password` into a file for --token-file"
-            )));
-        }
-        match (step, scram.take()) {
-            (0, None) => {}
-            (5, None) => message::login(md5_answer(user, password, data).as_bytes(), out),
-            (10, None)
-                if data
-                    .split(|byte| *byte == 0)
-                    .any(|name| name == scram::MECHANISM.as_bytes()) =>
-            {
-                let begun = Scram::new(password).map_err(CodecError::Protocol)?;
-                message::login_with(scram::MECHANISM, &begun.first(), out);
-                *scram = Some(begun);
-            }
-            (11, Some(mut begun)) => {
-                message::login(begun.prove(data).map_err(CodecError::Protocol)?.as_bytes(), out);
-                *scram = Some(begun);
-            }
-            (12, Some(begun)) => begun.check(data).map_err(CodecError::Protocol)?,
-            (0, Some(_)) => {
-                return Err(CodecError::protocol(
-                    "the server does not prove that it knows the password",
-                ));
-            }
-            _ => {
-                return Err(CodecError::Settings(format!(
-                    "the server wants a login that is not supported (number {step}); \
-                     allow scram-sha-256, md5 or trust in its pg_hba.conf, or name another user in --token-file"
-                )));
-            }
-        }
-        Ok(())
     }
 
     /// Sends the statement for the next step of a request.
@@ -93,7 +50,7 @@ impl Session {
         let statement = Statement::of(exchange.step, &exchange.request);
         self.preparing = (!self.prepared.contains(&statement)).then_some(statement);
         if self.preparing.is_some() {
-            message::prepare(statement.name(), statement.sql(), out);
+            message::parse(statement.name(), statement.sql(), out);
         }
         message::execute(statement.name(), &statement.parameters(&exchange.request), out);
         self.running = Some(exchange);
@@ -101,26 +58,35 @@ impl Session {
 
     /// Asks for the value of a setting, as `SHOW` does.
     pub(super) fn show(&mut self, name: &str, out: &mut Vec<u8>) {
-        message::prepare("", "SELECT current_setting($1)", out);
+        message::parse("", "SELECT current_setting($1)", out);
         message::execute("", &[name.as_bytes()], out);
         (self.running, self.preparing) = (Some(Exchange::new(0, &Request::Status)), None);
     }
 
     /// Keeps what a message says about the current request.
-    fn note(&mut self, message: Message<'_>) {
-        let Some(exchange) = &mut self.running else { return };
+    fn note(&mut self, message: &Message) -> Result<(), CodecError> {
+        let Some(exchange) = &mut self.running else {
+            return Ok(());
+        };
         match message {
-            Message::Prepared => self.prepared.extend(self.preparing.take()),
-            Message::Row(value) => exchange.returned(Returned::Value(value.map(<[u8]>::to_vec))),
-            Message::Complete(tag) if tag.starts_with(b"SELECT") => exchange.needs_row(standby()),
-            // Such as `INSERT 0 1`.
-            Message::Complete(tag) => {
-                exchange.returned(Returned::Changed(!tag.ends_with(b" 0")));
+            Message::ParseComplete => self.prepared.extend(self.preparing.take()),
+            Message::DataRow(row) => exchange.returned(Returned::Value(message::first_column(row)?)),
+            Message::CommandComplete(complete) => match complete.tag() {
+                Ok(tag) if tag.starts_with("SELECT") => exchange.needs_row(standby()),
+                // Such as `INSERT 0 1`.
+                Ok(tag) => exchange.returned(Returned::Changed(!tag.ends_with(" 0"))),
+                Err(_) => return Err(CodecError::protocol("the tag of a command is no text")),
+            },
+            Message::ErrorResponse(error) => exchange.failed(message::report(error.fields())),
+            Message::NoticeResponse(notice) => {
+                let notice = message::report(notice.fields());
+                if notice.severity == "WARNING" {
+                    exchange.warned(notice);
+                }
             }
-            Message::Error(error) => exchange.failed(error),
-            Message::Warning(warning) => exchange.warned(warning),
             _ => {}
         }
+        Ok(())
     }
 
     /// The transaction has ended: reports the result, or sends the next statement.
@@ -149,7 +115,7 @@ impl Codec for Session {
     ) -> Result<bool, CodecError> {
         match received {
             b"" => {
-                message::ask_for_tls(plain);
+                message::ssl_request(plain);
                 Ok(false)
             }
             b"S" => {
@@ -176,7 +142,7 @@ impl Codec for Session {
             // A write with a warning may be lost.
             ("client_min_messages", "warning"),
         ];
-        message::start(&parameters, out);
+        message::startup(&parameters, out);
         true
     }
 
@@ -198,29 +164,34 @@ impl Codec for Session {
         out: &mut Vec<u8>,
     ) -> Result<Option<(usize, Received)>, CodecError> {
         let logged_in = !matches!(self.stage, Stage::LoggingIn(_));
-        let Some((message, length)) = Message::read(received, logged_in)? else {
+        let Some((message, length)) = message::read(received, logged_in)? else {
             return Ok(None);
         };
-        let meaning = match (message, &self.stage) {
-            (Message::Login(step, data), _) => {
-                self.log_in(step, data, out)?;
-                Received::Nothing
-            }
-            (Message::Error(report), Stage::LoggingIn(_)) => {
+        if let Message::ErrorResponse(error) = &message {
+            let report = message::report(error.fields());
+            if !logged_in {
                 return Err(refusal(&report, &LOGIN_REFUSED, self.with_tls));
             }
-            (Message::Error(report), _) if report.severity != "ERROR" => {
+            if report.severity != "ERROR" {
                 return Err(CodecError::Closed(format!(
                     "the server ended the connection: {report}"
                 )));
             }
-            (Message::Ready, Stage::LoggingIn(_)) => {
-                self.stage = Stage::Open;
-                Received::Ready
+        }
+        let is_ready = matches!(message, Message::ReadyForQuery(_));
+        let meaning = match &mut self.stage {
+            Stage::LoggingIn(authentication) => {
+                authentication.answer(&message, &self.login, out)?;
+                if is_ready {
+                    self.stage = Stage::Open;
+                    Received::Ready
+                } else {
+                    Received::Nothing
+                }
             }
-            (Message::Ready, Stage::Open) => self.finish(out)?,
-            (message, _) => {
-                self.note(message);
+            Stage::Open if is_ready => self.finish(out)?,
+            Stage::Open => {
+                self.note(&message)?;
                 Received::Nothing
             }
         };
@@ -234,19 +205,6 @@ fn standby() -> Report {
         "25006",
         "this node is a standby or read-only, so its answer may be out of date",
     )
-}
-
-/// The answer to a request for an MD5 hash of the password, with `salt`.
-fn md5_answer(user: &str, password: &str, salt: &[u8]) -> String {
-    let hash = |parts: [&[u8]; 2]| {
-        let digest = Md5::digest(parts.concat());
-        digest
-            .iter()
-            .map(|byte| format!("{byte:02x}"))
-            .collect::<String>()
-    };
-    let stored = hash([password.as_bytes(), user.as_bytes()]);
-    format!("md5{}\0", hash([stored.as_bytes(), salt]))
 }
 
 #[cfg(test)]
@@ -385,12 +343,6 @@ mod tests {
                 .unwrap()
                 .contains("--tls-cert and --tls-key")
         );
-    }
-
-    #[test]
-    fn an_md5_login_hides_the_password() {
-        let answer = md5_answer("me", "secret", &[1, 2, 3, 4]);
-        assert_eq!(answer, "md58322d584bf59f0253d58346307bb6ba3\0");
     }
 
     proptest! {
