@@ -221,11 +221,11 @@ impl Session {
         if let Some(answering) = answers.iter().position(Result::is_ok) {
             self.check_credential(answering).await?;
         }
-        let presences: Vec<&NodeStatus> = answers.iter().flatten().collect();
-        if let Some(warning) = missing_leader(&**self.endpoints.target(), &presences, self.dials_hints) {
+        let statuses: Vec<&NodeStatus> = answers.iter().flatten().collect();
+        if let Some(warning) = missing_leader(&**self.endpoints.target(), &statuses, self.dials_hints) {
             let _ = writeln!(io::stderr(), "warning: {warning}");
         }
-        Ok(answers.len() - presences.len())
+        Ok(answers.len() - statuses.len())
     }
 
     /// Reads a key at an endpoint, if the status of a node does not show that the token is accepted. Other errors are left to the run.
@@ -405,12 +405,12 @@ mod tests {
 
     #[test]
     fn the_advice_for_a_missing_leader_helps_with_the_store() {
-        let presence = |node: &str| NodeStatus {
+        let node_status = |node: &str| NodeStatus {
             node: node.to_owned(),
             leader: "n1".to_owned(),
             software: String::new(),
         };
-        let (leader, follower) = (presence("n1"), presence("n2"));
+        let (leader, follower) = (node_status("n1"), node_status("n2"));
         let (hints, primary) = (Some("pass --dial-hints"), Some("add its address to --target"));
         for (url, advice, with_hints) in [
             ("raft://a:1", hints, None),

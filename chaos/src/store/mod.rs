@@ -1,4 +1,4 @@
-//! The store that a scenario names. The package `stores` has a folder for each, which says how it is started and observed.
+//! The store that a scenario names. The package `stores` has a directory for each, which says how it is started and observed.
 
 #[cfg(test)]
 mod example;
@@ -77,7 +77,7 @@ impl Store {
         Store::NAMED.iter().map(|store| store.info().name).collect()
     }
 
-    /// The names of the stores whose clusters can be tested even if somebody else has started them.
+    /// The names of the stores whose external clusters can be tested.
     pub(crate) fn testable_if_running() -> Vec<&'static str> {
         let all = Store::NAMED.iter().map(Store::info);
         let testable = all.filter(|info| !info.usual_ports.is_empty());
@@ -186,7 +186,7 @@ impl Store {
         }
     }
 
-    /// The program of its nodes, if it is given by a path that starts at the working folder.
+    /// The program of its nodes, if it is given by a path that starts at the working directory.
     pub(crate) fn relative_program(&self) -> Option<&str> {
         let Store::Command(arguments) = self else {
             return None;
@@ -279,7 +279,7 @@ mod tests {
     }
 
     #[test]
-    fn each_port_of_a_node_that_may_run_already_has_a_usual_one() {
+    fn each_port_of_an_external_node_has_a_usual_one() {
         let names = Store::testable_if_running();
         assert_eq!(names, ["raft", "etcd"]);
         for name in names {
@@ -297,7 +297,7 @@ mod tests {
     }
 
     #[test]
-    fn a_path_that_starts_at_the_working_folder_is_relative() {
+    fn a_path_that_starts_at_the_working_directory_is_relative() {
         let relative = |program: &str| {
             let store = Store::Command(vec![program.to_owned()]);
             store.relative_program().is_some()

@@ -6,7 +6,7 @@
 //! |---|---|
 //! | `{id}` | the node's name: `n1`, `n2` and so on |
 //! | `{port}` | the port on 127.0.0.1 for clients and for the other nodes |
-//! | `{data}` | a path for the node's data, a folder or a file: missing at first, and kept over restarts |
+//! | `{data}` | a path for the node's data, a directory or a file: missing at first, and kept over restarts |
 //! | `{peers}` | the other nodes, as `n2=127.0.0.1:1234,n3=127.0.0.1:1235`, with addresses for this node only; empty for a single node |
 //! | `{members}` | all nodes in the same form, with addresses that are the same for all nodes |
 //!

@@ -166,7 +166,7 @@ fn parse_settings(given: &str) -> Result<BTreeMap<String, String>, InvalidEndpoi
 fn apply_settings(
     target: Arc<dyn Target>,
     settings: &BTreeMap<String, String>,
-    is_running: bool,
+    is_external: bool,
 ) -> Result<Arc<dyn Target>, InvalidEndpoints> {
     if settings.is_empty() {
         return Ok(target);
@@ -181,9 +181,9 @@ fn apply_settings(
         invalid(&names.join(", "), reason)
     })?;
     match settings.keys().find(|name| !of_clients.contains(&name.as_str())) {
-        Some(name) if is_running => Err(invalid(
+        Some(name) if is_external => Err(invalid(
             name,
-            "this is a setting of the servers, and only applies to a cluster that is started here".to_owned(),
+            "this is a setting of the servers, and only applies to a local cluster".to_owned(),
         )),
         _ => Ok(configured),
     }

@@ -1,7 +1,7 @@
 //! Internal: the stores that `loadgen` and `chaos` know. Other programs use the paths that these two re-export; everything else here may
 //! change with any release.
 //!
-//! Each store has a folder:
+//! Each store has a module:
 //!
 //! | file | what it holds |
 //! |---|---|

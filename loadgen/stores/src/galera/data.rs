@@ -28,10 +28,10 @@ pub(super) async fn prepare(plan: &Plan, first: std::process::Command) -> Result
     let node_spec = &plan.seats[0];
     let data = full_path(&node_spec.data);
     check_access(&data)?;
-    // The script splits a path at its blanks, and would change the owner of other folders.
+    // The script splits a path at its blanks, and would change the owner of other directories.
     let failed = |error| {
         format!(
-            "cannot link to {} from a temporary folder: {error}",
+            "cannot link to {} from a temporary directory: {error}",
             data.display()
         )
     };
@@ -61,7 +61,7 @@ pub(super) async fn prepare(plan: &Plan, first: std::process::Command) -> Result
     Ok(())
 }
 
-/// The servers of root run as another user, who must be able to enter all folders above the data.
+/// The servers of root run as another user, who must be able to enter all directories above the data.
 fn check_access(data: &Path) -> Result<(), String> {
     const OTHERS_ENTER: u32 = 0o1;
     let is_closed = |folder: &&Path| fs::metadata(folder).is_ok_and(|about| about.mode() & OTHERS_ENTER == 0);

@@ -128,7 +128,7 @@ pub(super) fn file(plan: &Plan, node: usize, settings: &Settings) -> String {
             "parameters": {
                 // The path of a socket may be too long for the system.
                 "unix_socket_directories": "",
-                // In the data folder: servers that are killed would leave it in /dev/shm.
+                // In the data directory: servers that are killed would leave it in /dev/shm.
                 "dynamic_shared_memory_type": "mmap",
             },
             "pg_hba": ["host all all 127.0.0.1/32 trust", "host replication all 127.0.0.1/32 trust"],

@@ -105,7 +105,7 @@ impl Launch for Postgres {
     }
 }
 
-/// The same plan with absolute paths, since the nodes run in another folder.
+/// The same plan with absolute paths, since the nodes run in another directory.
 fn absolute(plan: &Plan) -> Plan {
     let mut plan = plan.clone();
     plan.folder = full_path(&plan.folder);
@@ -119,7 +119,7 @@ fn configuration_path(plan: &Plan, node: usize) -> PathBuf {
     plan.folder.join(&plan.seats[node].name).join("patroni.yml")
 }
 
-/// The folder with the programs of the server. Debian has one for each version, outside of the search path.
+/// The directory with the programs of the server. Debian has one for each version, outside of the search path.
 fn server_programs(installed: &Installed) -> Option<PathBuf> {
     const DEBIAN: &str = "/usr/lib/postgresql";
     let found = installed.find(OsStr::new("initdb"));

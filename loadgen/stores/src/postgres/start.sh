@@ -1,4 +1,4 @@
-# PostgreSQL refuses to run as root. Then it runs as the user that its Debian package creates, who gets the folder for the data.
+# PostgreSQL refuses to run as root. Then it runs as the user that its Debian package creates, who gets the directory for the data.
 folder=$1
 shift
 [ "$(id -u)" -ne 0 ] && exec "$@"

@@ -148,16 +148,16 @@ impl Target for Raft {
     fn encode_probe(&self, _body: &mut Vec<u8>) {}
 
     fn probed(&self, body: &[u8]) -> Result<NodeStatus, Malformed> {
-        let mut presence = NodeStatus::default();
+        let mut node_status = NodeStatus::default();
         let mut fields = Fields::of(body);
         while let Some((field, value)) = fields.next()? {
             match field {
-                1 => presence.node = header(value.bytes())?.0.to_owned(),
-                3 => presence.leader = value.text()?.to_owned(),
+                1 => node_status.node = header(value.bytes())?.0.to_owned(),
+                3 => node_status.leader = value.text()?.to_owned(),
                 _ => {}
             }
         }
-        Ok(presence)
+        Ok(node_status)
     }
 
     fn launch(&self) -> Option<&dyn Launch> {
@@ -318,8 +318,11 @@ mod tests {
             leader_id: "n2".into(),
             ..Default::default()
         };
-        let presence = Raft.probed(&status.encode_to_vec()).unwrap();
-        assert_eq!((presence.node.as_str(), presence.leader.as_str()), ("n1", "n2"));
+        let node_status = Raft.probed(&status.encode_to_vec()).unwrap();
+        assert_eq!(
+            (node_status.node.as_str(), node_status.leader.as_str()),
+            ("n1", "n2")
+        );
     }
 
     fn status(code: u32, metadata: &[(&'static str, &str)]) -> RpcStatus {

@@ -38,8 +38,7 @@ pub struct StoreInfo {
     pub peer_ports: &'static [&'static str],
     /// Why all nodes have to run on this machine, if they have to: completes "`galera` is not possible here: …".
     pub needs_this_machine: Option<&'static str>,
-    /// The ports of a node as it is usually installed, in the order of the node's ports. Empty if clusters that somebody else has started
-    /// cannot be tested.
+    /// The ports of a node as it is usually installed, in the order of the node's ports. Empty if external clusters cannot be tested.
     pub usual_ports: &'static [u16],
     /// Whether they can be tested if their clients need TLS.
     pub takes_tls: bool,
@@ -104,7 +103,7 @@ pub trait StoreKind: fmt::Debug + Send + Sync {
         false
     }
 
-    /// Files to write before a node is started for the first time. If there are any, its data folder is created as well. By default, they
+    /// Files to write before a node is started for the first time. If there are any, its data directory is created as well. By default, they
     /// are those that the load generator writes.
     fn files(&self, plan: &Plan, node: usize) -> Vec<(PathBuf, String)> {
         launch(&*self.target()).files(plan, node)
@@ -165,13 +164,13 @@ pub trait StoreKind: fmt::Debug + Send + Sync {
         false
     }
 
-    /// Asks a node of a cluster that somebody else has started, before anything happens to it. `None` if it says nothing about its cluster.
+    /// Asks a node of an external cluster, before anything happens to it. `None` if it says nothing about its cluster.
     /// An error says why it cannot be tested.
     fn introduction<'a>(&'a self, _address: &'a str, _: &'a Security) -> Attempt<'a, Option<Introduction>> {
         Box::pin(std::future::ready(Ok(None)))
     }
 
-    /// A gauge for the quota of a node that somebody else has started, if the store has one.
+    /// A gauge for the quota of an external node, if the store has one.
     fn quota_gauge(&self, _address: &str, _: &Security) -> Option<Box<dyn QuotaGauge>> {
         None
     }
@@ -179,7 +178,7 @@ pub trait StoreKind: fmt::Debug + Send + Sync {
     /// An observer for each of `nodes`, which are given by name and address; see [`StoreKind::observed_port`].
     fn observers(&self, nodes: &[(String, String)]) -> Vec<Box<dyn Observer>>;
 
-    /// The same for nodes that somebody else has started, and that may accept only TLS.
+    /// The same for external nodes, which may accept only TLS.
     fn secured_observers(&self, nodes: &[(String, String)], _: &Security) -> Vec<Box<dyn Observer>> {
         self.observers(nodes)
     }

@@ -30,7 +30,7 @@ pub use tls::ShownCertificate;
 /// A node on the same machine that does not respond within this time is unreachable.
 pub const SAMPLE_TIMEOUT: Duration = Duration::from_millis(500);
 
-/// An absolute path, for programs that change their working folder.
+/// An absolute path, for programs that change their working directory.
 pub(crate) fn full_path(path: &Path) -> PathBuf {
     std::path::absolute(path).unwrap_or_else(|_| path.to_owned())
 }

@@ -101,7 +101,7 @@ pub(crate) fn refuse_reserved(settings: &Settings, reserved: &[&str]) -> Result<
     let is_reserved = |name: &&String| reserved.iter().any(|one| one.eq_ignore_ascii_case(name));
     match settings.keys().find(is_reserved) {
         Some(name) => Err(format!(
-            "`{name}` cannot be set: the run chooses the addresses, folders and logins of its nodes; leave it out"
+            "`{name}` cannot be set: the run chooses the addresses, directories and logins of its nodes; leave it out"
         )),
         None => Ok(()),
     }

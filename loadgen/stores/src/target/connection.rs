@@ -121,8 +121,8 @@ impl NodeConnection {
                 reason: format!("no answer within {limit:?}"),
             })
         })?;
-        let presence = self.target.probed(&status);
-        presence.map_err(|malformed| CallError::Protocol {
+        let node_status = self.target.probed(&status);
+        node_status.map_err(|malformed| CallError::Protocol {
             reason: malformed.to_string(),
         })
     }

@@ -44,7 +44,7 @@ pub trait Target: fmt::Debug + Send + Sync + 'static {
         ))
     }
 
-    /// The settings that belong to clients. All others belong to the servers of a cluster that is started here.
+    /// The settings that belong to clients. All others belong to the servers of a local cluster.
     fn client_settings(&self) -> &'static [&'static str] {
         &[]
     }

@@ -10,7 +10,7 @@ use crate::target::{Launch, NodeCommand, NodeSpec, NodeStatus, Package, Plan, Pr
 /// Debian's ZooKeeper, and what it needs to write its log.
 const CLASS_PATH: &str =
     "/usr/share/java/zookeeper.jar:/usr/share/java/slf4j-log4j12.jar:/usr/share/java/log4j-1.2.jar";
-/// The environment variable for the folder of an unpacked release, which is used instead.
+/// The environment variable for the directory of an unpacked release, which is used instead.
 const HOME_VARIABLE: &str = "ZOOKEEPER_HOME";
 const MAIN_CLASS: &str = "org.apache.zookeeper.server.quorum.QuorumPeerMain";
 /// Environment variables that add options or classes.
@@ -64,7 +64,7 @@ impl Launch for Zookeeper {
     fn command(&self, plan: &Plan, node: usize) -> NodeCommand {
         let node_spec = &plan.seats[node];
         let arguments = [
-            // Otherwise a killed node leaves a file in the system's temporary folder.
+            // Otherwise a killed node leaves a file in the system's temporary directory.
             "-XX:-UsePerfData",
             &format!("-Dlog4j.configuration=file:{}", logging(node_spec).display()),
             "-cp",

@@ -7,11 +7,11 @@
 //! higher number connect to that address, whatever their own configuration says.
 
 pub mod client;
+mod four_letter_words;
 mod guarantees;
 mod launch;
 mod names;
 mod observe;
-mod words;
 
 use std::future::ready;
 use std::process::Command;
@@ -98,7 +98,7 @@ impl StoreKind for Zookeeper {
 
     fn protocol(&self, _port: usize) -> Option<Protocol> {
         Some(Protocol::Own(|address| {
-            pingable(ready(Ok(words::Address(address.to_owned()))))
+            pingable(ready(Ok(four_letter_words::Address(address.to_owned()))))
         }))
     }
 
@@ -111,7 +111,7 @@ impl StoreKind for Zookeeper {
             let mut nodes = Vec::new();
             for node_spec in &plan.seats {
                 let address = node_spec.address();
-                let answer = timeout(limit, words::ask(&address, "srvr")).await;
+                let answer = timeout(limit, four_letter_words::ask(&address, "srvr")).await;
                 nodes.push(Status::read(&answer.ok()?.ok()?)?);
             }
             agree(&nodes).then_some(())

@@ -2,7 +2,7 @@
 
 use reports::record::{NodeSample, Role};
 
-use super::words;
+use super::four_letter_words;
 use crate::store::{Answer, Observer};
 
 /// Samples the role, the last change and the digest of one node.
@@ -13,8 +13,8 @@ pub(super) struct NodeObserver {
 impl Observer for NodeObserver {
     fn sample(&mut self) -> Answer<'_, NodeSample> {
         Box::pin(async {
-            let status = Status::read(&words::ask(&self.address, "srvr").await.ok()?)?;
-            let digests = words::ask(&self.address, "hash").await.ok()?;
+            let status = Status::read(&four_letter_words::ask(&self.address, "srvr").await.ok()?)?;
+            let digests = four_letter_words::ask(&self.address, "hash").await.ok()?;
             Some(status.to_sample(&digests))
         })
     }

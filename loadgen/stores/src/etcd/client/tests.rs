@@ -159,13 +159,13 @@ fn the_probe_reports_node_leader_and_version() {
         raft_index: 4,
         errors: Vec::new(),
     };
-    let presence = Etcd.probed(&status.encode_to_vec()).unwrap();
+    let node_status = Etcd.probed(&status.encode_to_vec()).unwrap();
     let expected = NodeStatus {
         node: "bf971f4b".into(),
         leader: "8e9e05c52164694d".into(),
         software: "etcd 3.5.16".into(),
     };
-    assert_eq!(presence, expected);
+    assert_eq!(node_status, expected);
     status.leader = 0;
     assert_eq!(Etcd.probed(&status.encode_to_vec()).unwrap().leader, "");
 }

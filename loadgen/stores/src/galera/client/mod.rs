@@ -9,7 +9,7 @@
 //! * There is no index and no term: they are 0 and absent.
 //!
 //! `?user=…&database=…` say who logs in and where: by default `root` without a password, and `test`, which is created if it
-//! is missing. Any other setting is one of the servers, for a cluster that is started here: `?innodb_flush_log_at_trx_commit=2`.
+//! is missing. Any other setting is one of the servers, for a local cluster: `?innodb_flush_log_at_trx_commit=2`.
 
 pub(super) mod connection;
 mod packet;
@@ -58,7 +58,7 @@ impl Galera {
         servers: Servers::DEFAULT,
     };
 
-    /// With these settings of clients, and those for the servers of a cluster that is started here.
+    /// With these settings of clients, and those for the servers of a local cluster.
     pub(super) fn new(settings: BTreeMap<String, String>, servers: Servers) -> Result<Galera, String> {
         let sync_wait = match settings.get(SYNC_WAIT) {
             Some(given) => given.parse().ok().filter(|number| *number <= SYNC_WAIT_MAX),

@@ -11,7 +11,7 @@
 //! * A TLS server must have `handshake_first`.
 //!
 //! `?replicas=N` sets the replicas of a new bucket: three by default, or one if the server has no cluster. Any other
-//! setting belongs to the block `jetstream` of the servers' configuration, for a cluster that is started here:
+//! setting belongs to the block `jetstream` of the servers' configuration, for a local cluster:
 //! `?sync_interval=always`.
 
 mod codec;
@@ -33,7 +33,7 @@ use entry::Entry;
 
 /// The setting that belongs to clients.
 const REPLICAS: &str = "replicas";
-/// The setting for the folder of the data, which is chosen here.
+/// The setting for the directory of the data, which is chosen here.
 pub(super) const STORE_DIR: &str = "store_dir";
 /// Most replicas that a stream can have.
 const REPLICAS_MAX: u8 = 5;
@@ -62,7 +62,7 @@ impl Target for Nats {
         });
         if directives.contains_key(STORE_DIR) {
             return Err(format!(
-                "`{STORE_DIR}` cannot be set: each node has a folder of its own"
+                "`{STORE_DIR}` cannot be set: each node has a directory of its own"
             ));
         }
         Ok(Arc::new(Nats {
@@ -192,7 +192,7 @@ mod tests {
         for (name, value, expected) in [
             ("replicas", "0", "from 1 to 5"),
             ("replicas", "many", "from 1 to 5"),
-            ("store_dir", "/", "a folder of its own"),
+            ("store_dir", "/", "a directory of its own"),
         ] {
             let error = with(name, value).unwrap_err();
             assert!(error.contains(expected), "{name}={value}: {error}");

@@ -10,7 +10,7 @@
 //!   the leader.
 //!
 //! `?user=…&database=…` say who logs in and where; both are `postgres` by default. Any other setting belongs to Patroni or to
-//! the servers, for a cluster that is started here: `?synchronous_mode=true`, `?postgresql.fsync=off`.
+//! the servers, for a local cluster: `?synchronous_mode=true`, `?postgresql.fsync=off`.
 
 mod authentication;
 pub(super) mod connection;
@@ -45,7 +45,7 @@ impl Postgres {
         servers: Settings::DEFAULT,
     };
 
-    /// The same, with settings for the servers of a cluster that is started here.
+    /// The same, with settings for the servers of a local cluster.
     pub(super) fn with_servers(servers: Settings) -> Postgres {
         Postgres {
             settings: BTreeMap::new(),

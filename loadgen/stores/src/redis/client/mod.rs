@@ -7,7 +7,7 @@
 //! * With `?wait=N`, a write counts as acknowledged only if `WAIT` then says that N replicas have it. Otherwise its outcome
 //!   is unknown, because it is not taken back.
 //!
-//! Any other setting is one of the server's configuration file, for a cluster that is started here: `?appendonly=yes`.
+//! Any other setting is one of the server's configuration file, for a local cluster: `?appendonly=yes`.
 
 pub(super) mod connection;
 pub mod resp;

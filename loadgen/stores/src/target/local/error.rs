@@ -42,7 +42,7 @@ pub enum LocalError {
         /// The system's error.
         source: io::Error,
     },
-    /// A folder or file cannot be created.
+    /// A directory or file cannot be created.
     #[error("cannot prepare {}: {source}", path.display())]
     Folder {
         /// Its path.
@@ -50,8 +50,8 @@ pub enum LocalError {
         /// The system's error.
         source: io::Error,
     },
-    /// The data folder is not empty.
-    #[error("{} is not empty; name a new or empty folder", path.display())]
+    /// The data directory is not empty.
+    #[error("{} is not empty; name a new or empty directory", path.display())]
     NotEmpty {
         /// Its path.
         path: PathBuf,
@@ -88,8 +88,8 @@ pub enum LocalError {
         /// What was missing at the last check.
         missing: String,
     },
-    /// The temporary folder cannot be removed.
-    #[error("the cluster is stopped, but its temporary folder cannot be removed")]
+    /// The temporary directory cannot be removed.
+    #[error("the cluster is stopped, but its temporary directory cannot be removed")]
     NotRemoved {
         /// The system's error.
         source: io::Error,

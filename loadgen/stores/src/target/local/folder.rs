@@ -1,7 +1,7 @@
-//! The data folder of a cluster: a given one, or a temporary one.
+//! The data directory of a cluster: a given one, or a temporary one.
 //!
-//! A killed process cannot remove its temporary folder. So each such folder contains a file that its process keeps
-//! locked, and the next cluster removes folders whose file is not locked.
+//! A killed process cannot remove its temporary directory. So each such directory contains a file that its process keeps
+//! locked, and the next cluster removes directories whose file is not locked.
 
 use std::fs::{self, File, TryLockError};
 use std::io;
@@ -11,16 +11,16 @@ use tempfile::TempDir;
 
 use super::LocalError;
 
-/// Prefix of temporary folder names.
+/// Prefix of temporary directory names.
 const PREFIX: &str = "whitewater-";
 /// Name of the lock file.
 const LOCK_FILE: &str = "in-use";
 
-/// A temporary folder, removed on drop. If the process is killed, the next one removes it.
+/// A temporary directory, removed on drop. If the process is killed, the next one removes it.
 #[derive(Debug)]
 pub struct TemporaryFolder {
     dir: TempDir,
-    // Declared after the folder, so that the lock is released last.
+    // Declared after the directory, so that the lock is released last.
     _lock: File,
 }
 
@@ -33,7 +33,7 @@ impl TemporaryFolder {
         TemporaryFolder::within(&std::env::temp_dir())
     }
 
-    /// Creates one in this folder.
+    /// Creates one in this directory.
     ///
     /// # Errors
     /// If it cannot be created.
@@ -52,7 +52,7 @@ impl TemporaryFolder {
     fn create(within: &Path) -> io::Result<TemporaryFolder> {
         remove_abandoned(within);
         let dir = tempfile::Builder::new().prefix(PREFIX).tempdir_in(within)?;
-        // The lock file gets its final name only when locked, because an unlocked one marks an abandoned folder.
+        // The lock file gets its final name only when locked, because an unlocked one marks an abandoned directory.
         let unlocked = dir.path().join("new");
         let lock = File::create(&unlocked)?;
         lock.lock()?;
@@ -60,13 +60,13 @@ impl TemporaryFolder {
         Ok(TemporaryFolder { dir, _lock: lock })
     }
 
-    /// Removes the folder now.
+    /// Removes the directory now.
     pub(super) fn close(self) -> io::Result<()> {
         self.dir.close()
     }
 }
 
-/// Removes the folders of killed processes. Errors are ignored: the folder may belong to another user.
+/// Removes the directories of killed processes. Errors are ignored: the directory may belong to another user.
 fn remove_abandoned(within: &Path) {
     for entry in fs::read_dir(within).into_iter().flatten().flatten() {
         let is_ours = entry.file_name().to_string_lossy().starts_with(PREFIX);
@@ -85,7 +85,7 @@ fn remove_abandoned(within: &Path) {
     }
 }
 
-/// Creates a folder and its parents.
+/// Creates a directory and its parents.
 pub(super) fn create_folder(path: &Path) -> Result<(), LocalError> {
     fs::create_dir_all(path).map_err(|source| LocalError::Folder {
         path: path.to_owned(),
@@ -93,7 +93,7 @@ pub(super) fn create_folder(path: &Path) -> Result<(), LocalError> {
     })
 }
 
-/// Prepares the folder of a cluster. Also returns the guard of a temporary one.
+/// Prepares the directory of a cluster. Also returns the guard of a temporary one.
 pub(super) fn prepare_folder(given: Option<&Path>) -> Result<(PathBuf, Option<TemporaryFolder>), LocalError> {
     let Some(given) = given else {
         let made = TemporaryFolder::new()?;
@@ -112,7 +112,7 @@ pub(super) fn prepare_folder(given: Option<&Path>) -> Result<(PathBuf, Option<Te
     Ok((given.canonicalize().map_err(failed)?, None))
 }
 
-/// Empties a given folder after a failed start. If something remains, the next start says so.
+/// Empties a given directory after a failed start. If something remains, the next start says so.
 pub(super) fn remove_node_folders(given: &Path) {
     for entry in fs::read_dir(given).into_iter().flatten().flatten() {
         let _ = fs::remove_dir_all(entry.path());

@@ -38,7 +38,7 @@ pub trait Launch: fmt::Debug + Send + Sync {
     }
 
     /// Files that a node needs, such as its configuration: path and content. They are written before it starts, when its
-    /// data folder exists.
+    /// data directory exists.
     fn files(&self, _plan: &Plan, _node: usize) -> Vec<(PathBuf, String)> {
         Vec::new()
     }
@@ -46,7 +46,7 @@ pub trait Launch: fmt::Debug + Send + Sync {
     /// The command of node number `node` of `plan`, counted from zero. If a node consists of several programs, that of the main one.
     fn command(&self, plan: &Plan, node: usize) -> NodeCommand;
 
-    /// How many arguments of that command must stay the last ones, such as a data folder.
+    /// How many arguments of that command must stay the last ones, such as a data directory.
     fn last_arguments(&self) -> usize {
         0
     }
@@ -59,7 +59,7 @@ pub trait Launch: fmt::Debug + Send + Sync {
         command
     }
 
-    /// Whether a node without [files](Launch::files) creates its data folder by itself.
+    /// Whether a node without [files](Launch::files) creates its data directory by itself.
     fn creates_data_folder(&self) -> bool {
         true
     }

@@ -1,12 +1,12 @@
 //! Starts temporary clusters on this machine, for targets without endpoints.
 //!
 //! The reference store and the echo server are this executable, started as a node (`loadgen node`, `loadgen
-//! node-echo`); other stores must be installed. Nodes listen only on 127.0.0.1, on free ports, with empty data folders.
+//! node-echo`); other stores must be installed. Nodes listen only on 127.0.0.1, on free ports, with empty data directories.
 //!
 //! - A started cluster is ready: every node answers, and all know the same leader.
-//! - Stopping or dropping a cluster leaves no process and no temporary folder behind.
+//! - Stopping or dropping a cluster leaves no process and no temporary directory behind.
 //! - If this process is killed, the system kills the nodes as well (`PR_SET_PDEATHSIG`), even suspended ones. The
-//!   temporary folder then remains until the next cluster is started. So do the servers of PostgreSQL, which Patroni detaches;
+//!   temporary directory then remains until the next cluster is started. So do the servers of PostgreSQL, which Patroni detaches;
 //!   they stop within a minute after their data is gone.
 //! - Nodes are never restarted.
 
@@ -50,8 +50,8 @@ const STARTS_MAX: u32 = 4;
 pub struct LocalOptions {
     /// Number of nodes; by default three, or one for the echo server.
     pub nodes: Option<usize>,
-    /// Folder for data and logs, with a subfolder for each node. It must be new or empty, and is kept. By default a
-    /// temporary folder is used and removed with the cluster.
+    /// Directory for data and logs, with a subdirectory for each node. It must be new or empty, and is kept. By default a
+    /// temporary directory is used and removed with the cluster.
     pub dir: Option<PathBuf>,
     /// Executable that acts as a node; by default this one. Needed by tests, which are other executables.
     pub executable: Option<PathBuf>,
@@ -129,7 +129,7 @@ impl LocalCluster {
     /// tries again with other ports. Must be called within a tokio runtime.
     ///
     /// # Errors
-    /// Fails if the target does not support local clusters, a program is missing, a folder cannot be created or is not
+    /// Fails if the target does not support local clusters, a program is missing, a directory cannot be created or is not
     /// empty, a node exits, or the cluster is not ready within half a minute (two minutes for PostgreSQL and Galera). Nothing is left running then.
     pub async fn start(target: Arc<dyn Target>, options: &LocalOptions) -> Result<LocalCluster, LocalError> {
         let mut starts = 1;
@@ -183,14 +183,14 @@ impl LocalCluster {
         }
         let (supervisor, pids) = Supervisor::start(starts, temporary).await?;
         let probe = ReadinessProbe::new(target, launch, &plan);
-        let presence = probe.wait(&supervisor).await?;
+        let status = probe.wait(&supervisor).await?;
         let (filesystem, in_memory) = filesystem(&folder);
         Ok(LocalCluster {
             target: Arc::clone(target),
             nodes: nodes(&plan, &pids),
             description: Description {
                 scheme,
-                software: launch.software(&presence),
+                software: launch.software(&status),
                 nodes: count,
                 flags: launch.command_with(&plan, 0, additional).arguments,
                 durability: launch.durability(),
@@ -231,7 +231,7 @@ impl LocalCluster {
         &self.description
     }
 
-    /// Folder of the nodes' data and logs.
+    /// Directory of the nodes' data and logs.
     pub fn folder(&self) -> &Path {
         &self.folder
     }
@@ -244,10 +244,10 @@ impl LocalCluster {
         self.supervisor.check().await.map_err(|failed| failed.error)
     }
 
-    /// Kills the nodes without a graceful shutdown, and removes the temporary folder.
+    /// Kills the nodes without a graceful shutdown, and removes the temporary directory.
     ///
     /// # Errors
-    /// Fails if a node had exited before, or if the folder cannot be removed. The nodes are stopped in any case.
+    /// Fails if a node had exited before, or if the directory cannot be removed. The nodes are stopped in any case.
     pub async fn stop(self) -> Result<(), LocalError> {
         self.supervisor.stop().await
     }
@@ -262,8 +262,8 @@ fn count(launch: &dyn Launch, wanted: Option<usize>) -> Result<usize, LocalError
 }
 
 fn nodes(plan: &Plan, pids: &[u32]) -> Vec<LocalNode> {
-    let seats = plan.seats.iter().zip(pids);
-    seats
+    let nodes = plan.seats.iter().zip(pids);
+    nodes
         .map(|(node_spec, pid)| LocalNode {
             name: node_spec.name.clone(),
             address: node_spec.address(),
@@ -286,7 +286,7 @@ fn redirect_output(mut command: Command, node_spec: &NodeSpec) -> Result<Command
     Ok(command)
 }
 
-/// File system of a folder, and whether it is in memory.
+/// File system of a directory, and whether it is in memory.
 fn filesystem(folder: &Path) -> (String, bool) {
     use nix::sys::statfs;
     let Ok(about) = statfs::statfs(folder) else {

@@ -1,4 +1,4 @@
-//! The layout of a cluster on this machine: names, ports, folders and files of its nodes.
+//! The layout of a cluster on this machine: names, ports, directories and files of its nodes.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -19,7 +19,7 @@ const LOG_LINE_CHARS_MAX: usize = 300;
 pub struct Plan {
     /// Random identifier of the cluster, for stores that need one.
     pub token: String,
-    /// Parent of the nodes' folders.
+    /// Parent of the nodes' directories.
     pub folder: PathBuf,
     /// The nodes.
     pub seats: Vec<NodeSpec>,
@@ -28,21 +28,21 @@ pub struct Plan {
 impl Plan {
     /// A cluster of `nodes` below `folder`, among which `ports` are distributed.
     pub fn new(folder: &Path, nodes: usize, ports: &[u16]) -> Plan {
-        let seats = ports.chunks(ports.len() / nodes).enumerate();
+        let nodes = ports.chunks(ports.len() / nodes).enumerate();
         Plan {
             token: format!("whitewater-{:016x}", hosts::random() as u64),
             folder: folder.to_owned(),
-            seats: seats
+            seats: nodes
                 .map(|(node, ports)| NodeSpec::new(folder, node_name(node), ports))
                 .collect(),
         }
     }
 
-    /// Creates the folder of node number `node` and writes its files, given by path and content. If there are any, its
-    /// data folder is created as well.
+    /// Creates the directory of node number `node` and writes its files, given by path and content. If there are any, its
+    /// data directory is created as well.
     ///
     /// # Errors
-    /// If a folder or file cannot be created.
+    /// If a directory or file cannot be created.
     pub fn prepare(&self, node: usize, files: Vec<(PathBuf, String)>) -> Result<(), LocalError> {
         let node_spec = &self.seats[node];
         match files.is_empty() {
@@ -57,10 +57,10 @@ impl Plan {
 
     /// Peer addresses of all nodes except number `without`: `n1=127.0.0.1:1234,n2=127.0.0.1:1235`.
     pub fn addresses(&self, without: Option<usize>) -> String {
-        let seats = self.seats.iter().enumerate();
-        let seats = seats.filter(|(number, _)| Some(*number) != without);
+        let nodes = self.seats.iter().enumerate();
+        let nodes = nodes.filter(|(number, _)| Some(*number) != without);
         let addresses =
-            seats.map(|(_, node_spec)| format!("{}={}", node_spec.name, node_spec.peer_address()));
+            nodes.map(|(_, node_spec)| format!("{}={}", node_spec.name, node_spec.peer_address()));
         addresses.collect::<Vec<_>>().join(",")
     }
 }
@@ -75,14 +75,14 @@ pub struct NodeSpec {
     pub ports: Vec<u16>,
     /// Addresses (host:port) of the proxies in front of its ports for peers, if there are any, by port.
     pub proxies: BTreeMap<u16, String>,
-    /// Data folder, which may not exist before the first start: see [`Plan::prepare`].
+    /// Data directory, which may not exist before the first start: see [`Plan::prepare`].
     pub data: PathBuf,
     /// File for its standard error.
     pub log: PathBuf,
 }
 
 impl NodeSpec {
-    /// A node with these ports and a folder of its own below `folder`.
+    /// A node with these ports and a directory of its own below `folder`.
     pub fn new(folder: &Path, name: String, ports: &[u16]) -> NodeSpec {
         let folder = folder.join(&name);
         NodeSpec {

@@ -52,7 +52,7 @@ impl<'a> ReadinessProbe<'a> {
         loop {
             supervisor.check().await?;
             let missing = match self.probe_all().await {
-                Ok(presence) => return Ok(presence),
+                Ok(status) => return Ok(status),
                 Err(missing) => missing,
             };
             if Instant::now() >= deadline {
@@ -66,7 +66,7 @@ impl<'a> ReadinessProbe<'a> {
     async fn probe_all(&self) -> Result<NodeStatus, String> {
         let mut first: Option<NodeStatus> = None;
         for (node_spec, connection) in self.plan.seats.iter().zip(&self.connections) {
-            let presence = connection.status(PROBE_TIMEOUT).await.map_err(|why| {
+            let status = connection.status(PROBE_TIMEOUT).await.map_err(|why| {
                 format!(
                     "{} at {} does not answer: {why}",
                     node_spec.name,
@@ -74,11 +74,11 @@ impl<'a> ReadinessProbe<'a> {
                 )
             })?;
             if self.launch.has_leader() {
-                if presence.leader.is_empty() {
+                if status.leader.is_empty() {
                     return Err(format!("{} knows no leader", node_spec.name));
                 }
                 if let Some(first) = &first
-                    && first.leader != presence.leader
+                    && first.leader != status.leader
                 {
                     return Err(format!(
                         "{} and {} know different leaders",
@@ -86,7 +86,7 @@ impl<'a> ReadinessProbe<'a> {
                     ));
                 }
             }
-            first.get_or_insert(presence);
+            first.get_or_insert(status);
         }
         let is_settled = self.launch.is_settled(self.plan, PROBE_TIMEOUT).await;
         is_settled.ok_or("some nodes have not joined the others")?;

@@ -4,7 +4,7 @@
 //! `loadgen node-exec`). So their parent must live exactly as long as the cluster, whichever thread the caller is on.
 //! It also allows dropping a cluster without a runtime.
 //!
-//! After it was stopped or dropped, all its processes are gone and reaped, and a temporary folder is removed. It never
+//! After it was stopped or dropped, all its processes are gone and reaped, and a temporary directory is removed. It never
 //! restarts a process.
 
 use std::fmt;
@@ -56,7 +56,7 @@ impl fmt::Debug for Supervisor {
 /// Channels to all supervisors that were started in this process.
 static SUPERVISORS: Mutex<Vec<mpsc::Sender<Request>>> = Mutex::new(Vec::new());
 
-/// Stops all clusters of this process and removes their temporary folders, for exits that bypass destructors. Blocks
+/// Stops all clusters of this process and removes their temporary directories, for exits that bypass destructors. Blocks
 /// for some milliseconds.
 pub fn stop_all() {
     let supervisors = std::mem::take(&mut *SUPERVISORS.lock().unwrap_or_else(PoisonError::into_inner));
@@ -118,7 +118,7 @@ impl Supervisor {
         self.request(Request::Check).await
     }
 
-    /// Kills all processes and removes the temporary folder. Fails if a process had exited before.
+    /// Kills all processes and removes the temporary directory. Fails if a process had exited before.
     pub(super) async fn stop(self) -> Result<(), LocalError> {
         self.request(Request::Stop).await.map_err(|failed| failed.error)
     }

@@ -14,7 +14,7 @@
 //! * All nodes accept all operations. A value may have almost 1 MiB (`jute.maxbuffer`); a node closes the connection on
 //!   which it receives a longer one.
 //!
-//! Any other setting is one of the server's configuration file, for a cluster that is started here: `?forceSync=no`.
+//! Any other setting is one of the server's configuration file, for a local cluster: `?forceSync=no`.
 
 mod errors;
 mod message;
@@ -141,17 +141,17 @@ mod tests {
             let body = [&[3], text.as_bytes()].concat();
             Zookeeper::default().probed(&body).unwrap()
         };
-        let presence = |leader: &str, software: &str| NodeStatus {
+        let node_status = |leader: &str, software: &str| NodeStatus {
             node: "3".into(),
             leader: leader.into(),
             software: software.into(),
         };
         let about = |mode: &str| format!("Zookeeper version: 3.8.0-5a02, built on 2022\nMode: {mode}\n");
-        assert_eq!(status(&about("leader")), presence("3", "ZooKeeper 3.8.0"));
-        assert_eq!(status(&about("follower")), presence("", "ZooKeeper 3.8.0"));
+        assert_eq!(status(&about("leader")), node_status("3", "ZooKeeper 3.8.0"));
+        assert_eq!(status(&about("follower")), node_status("", "ZooKeeper 3.8.0"));
         let refused = "srvr is not executed because it is not in the whitelist.\n";
-        assert_eq!(status(refused), presence("", "ZooKeeper"));
-        assert_eq!(status(""), presence("", "ZooKeeper"));
+        assert_eq!(status(refused), node_status("", "ZooKeeper"));
+        assert_eq!(status(""), node_status("", "ZooKeeper"));
         assert!(Zookeeper::default().probed(b"").is_err());
     }
 
