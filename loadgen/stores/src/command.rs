@@ -30,7 +30,7 @@ use std::sync::Arc;
 
 use proto::raft::key_value_service_client::KeyValueServiceClient;
 use proto::raft::{GetClusterStatusRequest, GetClusterStatusResponse};
-use reports::record::NodeSample;
+use record::NodeSample;
 use tonic::transport::Channel;
 
 use crate::raft::observe::{hex, non_empty, role};

@@ -4,7 +4,7 @@
 //! results. There is no state: reads find no value, every compare-and-swap succeeds, and all indexes are 0. Its
 //! histories are therefore not linearizable.
 
-use reports::record::Operation;
+use record::Operation;
 
 use crate::call::Call;
 use crate::outcome::Answer;

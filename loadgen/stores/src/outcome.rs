@@ -8,7 +8,7 @@ use std::fmt;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use reports::record::OutcomeKind;
+use record::OutcomeKind;
 
 /// A successful answer of the store.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -13,7 +13,7 @@
 
 pub mod server;
 
-use reports::record::{Operation, OutcomeKind};
+use record::{Operation, OutcomeKind};
 
 use crate::call::Call;
 use crate::outcome::{Answer, Disposition};

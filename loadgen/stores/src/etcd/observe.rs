@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
 use prost::Message;
-use reports::record::{NodeSample, Role};
+use record::{NodeSample, Role};
 use serde::Deserialize;
 use serde::de::IgnoredAny;
 

@@ -11,7 +11,7 @@
 //!
 //! To get `--target lines://`, add `Lines` to [`crate::targets`].
 
-use reports::record::Operation;
+use record::Operation;
 
 use crate::call::Call;
 use crate::outcome::Answer;

@@ -6,7 +6,7 @@ pub mod client;
 use std::process::Command;
 use std::sync::Arc;
 
-use reports::record::{NodeSample, Role};
+use record::{NodeSample, Role};
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
 use tokio::net::TcpStream;
 

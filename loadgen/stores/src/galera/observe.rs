@@ -1,6 +1,6 @@
 //! Samples the position and the data of a node.
 
-use reports::record::{NodeSample, Role};
+use record::{NodeSample, Role};
 use tokio::time::timeout;
 
 use super::client::connection::Connection;

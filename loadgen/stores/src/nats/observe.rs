@@ -1,6 +1,6 @@
 //! Samples the bucket on a server, through its monitoring page.
 
-use reports::record::{NodeSample, Role};
+use record::{NodeSample, Role};
 
 use super::status::Status;
 use crate::store::http::Http;

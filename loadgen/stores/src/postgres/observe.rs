@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use reports::record::{NodeSample, Role};
+use record::{NodeSample, Role};
 use serde::Deserialize;
 use tokio::time::timeout;
 

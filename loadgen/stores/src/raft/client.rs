@@ -4,7 +4,7 @@
 //! code.
 
 use proto::metadata;
-use reports::record::{Operation, OutcomeKind};
+use record::{Operation, OutcomeKind};
 
 use crate::call::Call;
 use crate::outcome::{Answer, Disposition};

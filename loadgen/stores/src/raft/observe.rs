@@ -2,7 +2,7 @@
 
 use proto::raft::state_service_client::StateServiceClient;
 use proto::raft::{DumpStateRequest, DumpStateResponse};
-use reports::record::{NodeLog, NodeSample, Role};
+use record::{NodeLog, NodeSample, Role};
 use tonic::transport::Channel;
 
 use crate::store::{Answer, Observer};

@@ -73,7 +73,7 @@ struct SentinelCluster {
 impl SentinelCluster {
     fn size_error(settings: &Settings, nodes: u32) -> Option<String> {
         let wait: u32 = settings.get("wait")?.parse().ok()?;
-        let replicas = reports::count(nodes.saturating_sub(1), "replica");
+        let replicas = record::format::count(nodes.saturating_sub(1), "replica");
         (wait >= nodes)
             .then(|| format!("`wait: {wait}` can never be met by {replicas}; lower it, or add nodes"))
     }

@@ -1,6 +1,6 @@
 //! Samples a server, through `INFO replication` and `DEBUG DIGEST`.
 
-use reports::record::{NodeSample, Role};
+use record::{NodeSample, Role};
 
 use super::client::connection::Connection;
 use crate::redis::client::resp::Value;

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use hosts::security::client::Security;
-use reports::record::NodeSample;
+use record::NodeSample;
 
 use super::settings::yaml_switch;
 use super::{Feature, Guarantees, Protocol, QuotaGauge, Settings, Setup, StoreError};

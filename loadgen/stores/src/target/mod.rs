@@ -15,7 +15,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
 
-use reports::record::{Operation, OutcomeKind};
+use record::{Operation, OutcomeKind};
 use thiserror::Error;
 
 use crate::call::Call;

@@ -1,6 +1,6 @@
 //! Samples a node, through the commands `srvr` and `hash`.
 
-use reports::record::{NodeSample, Role};
+use record::{NodeSample, Role};
 
 use super::four_letter_words;
 use crate::store::{Answer, Observer};

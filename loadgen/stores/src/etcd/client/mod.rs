@@ -14,7 +14,7 @@
 //! the places in its code that return them. An unlisted error is ambiguous.
 
 use prost::Message;
-use reports::record::{Operation, OutcomeKind};
+use record::{Operation, OutcomeKind};
 
 use super::messages::{STATUS, StatusResponse};
 use crate::call::Call;

@@ -20,7 +20,7 @@ mod transaction;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use reports::record::OutcomeKind;
+use record::OutcomeKind;
 
 use super::launch::Servers;
 use crate::call::Call;

@@ -23,7 +23,7 @@ mod message;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use reports::record::OutcomeKind;
+use record::OutcomeKind;
 
 use crate::call::Call;
 use crate::outcome::{Answer, Disposition};

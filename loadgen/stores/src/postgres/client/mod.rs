@@ -21,7 +21,7 @@ mod statement;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use reports::record::OutcomeKind;
+use record::OutcomeKind;
 
 use super::configuration::Settings;
 use crate::call::Call;

@@ -15,7 +15,7 @@ pub mod resp;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use reports::record::OutcomeKind;
+use record::OutcomeKind;
 
 use crate::call::Call;
 use crate::outcome::{Answer, Disposition};

@@ -127,7 +127,7 @@ impl Codec for Resp {
             (Some(Ok(written)), Value::Integer(replicas)) => match self.wait.map(i64::from) {
                 Some(wanted) if *replicas < wanted => Err(not_replicated(&format!(
                     "only {replicas} of {} confirmed the write",
-                    reports::count(wanted, "replica")
+                    record::format::count(wanted, "replica")
                 ))),
                 _ => Ok(written),
             },

@@ -100,7 +100,7 @@ impl fmt::Display for Description {
             filesystem,
             ..
         } = self;
-        let nodes = reports::count(nodes, "node");
+        let nodes = record::format::count(nodes, "node");
         write!(
             f,
             "{software}, {nodes} on this machine, {durability}; data on {filesystem}"

@@ -1,6 +1,6 @@
 //! The errors of ZooKeeper (`KeeperException.Code` in its source).
 
-use reports::record::OutcomeKind;
+use record::OutcomeKind;
 
 use crate::outcome::Disposition;
 
