@@ -13,8 +13,8 @@ use super::selection::{Conditions, SelectedScenario, select_scenarios};
 use super::session::print_warnings;
 use super::{exit_code, print_stdout, usage_error};
 use crate::fault::{PlannedFault, Process};
-use crate::place::{self, Place, WriteVolume};
-use crate::runner::{QUOTA_PERCENT_MAX, hazards};
+use crate::place::{self, Place};
+use crate::runner::{QUOTA_PERCENT_MAX, WriteVolume, hazards, needs_trial_restarts};
 use crate::scenario::{Scenario, Store, Target};
 
 #[derive(Debug, Args)]
@@ -184,7 +184,7 @@ fn steps_if_running(scenario: &Scenario, ports: &[u16]) -> Vec<String> {
         "lead the connections between the members through proxies with `nft`, which resets them at the start and at the end"
             .to_owned(),
     ];
-    if place::needs_trial_restarts(scenario) {
+    if needs_trial_restarts(scenario) {
         steps.push(
             "stop and restart each member once before the load, since the faults end a majority at once"
                 .to_owned(),

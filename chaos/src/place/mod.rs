@@ -3,7 +3,6 @@
 //! The file given with `--on` says which they are, and [`loadgen::place`] prepares them. On each, an agent runs one node, or joins one
 //! that somebody else has started.
 
-mod footprint;
 mod new_nodes;
 mod running_nodes;
 
@@ -13,7 +12,6 @@ use loadgen::place::AgentProgram;
 
 use crate::scenario::Scenario;
 
-pub(crate) use footprint::{WriteVolume, needs_trial_restarts};
 pub use loadgen::place::{Place, PlaceError};
 
 /// This program as the agent of a host.

@@ -14,7 +14,7 @@ use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
 
 use super::abort::Abort;
-use crate::place::WriteVolume;
+use super::footprint::WriteVolume;
 use crate::store::{QuotaGauge, QuotaUsage};
 
 /// The percentage of a quota up to which a run may fill a database. The rest is for the other users of the cluster.
