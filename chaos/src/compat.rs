@@ -101,7 +101,7 @@ pub(crate) mod fault {
     use crate::fault::{PlannedFault, injector};
     use crate::monitor::Monitor;
     use crate::syntax::Condition;
-    use crate::testbed::Local;
+    use crate::testbed::Processes;
 
     /// The source of all random choices of an [`Injector`].
     #[deprecated(since = "0.2.0", note = "use `runner::run`, whose options have the seed")]
@@ -128,7 +128,7 @@ pub(crate) mod fault {
         monitor: Monitor,
         clock: RunClock,
         /// What has to be undone. `None` during a [`Loan`].
-        testbed: Option<Local<()>>,
+        testbed: Option<Processes<()>>,
     }
 
     impl Injector {
@@ -137,7 +137,11 @@ pub(crate) mod fault {
             let (_, never_interrupted) = watch::channel(false);
             Injector {
                 injector: injector::Injector::new(dice.seed),
-                testbed: Some(Local::without_cluster(monitor.clone(), clock, never_interrupted)),
+                testbed: Some(Processes::without_cluster(
+                    monitor.clone(),
+                    clock,
+                    never_interrupted,
+                )),
                 monitor,
                 clock,
             }
@@ -203,17 +207,17 @@ pub(crate) mod fault {
 
     /// Joins a testbed with the caller's cluster for one call, and puts it back even if the call is cancelled.
     struct Loan<'a> {
-        testbed: Option<Local<&'a mut Cluster>>,
-        home: &'a mut Option<Local<()>>,
+        testbed: Option<Processes<&'a mut Cluster>>,
+        home: &'a mut Option<Processes<()>>,
     }
 
     impl<'a> Loan<'a> {
-        fn new(home: &'a mut Option<Local<()>>, cluster: &'a mut Cluster) -> Loan<'a> {
+        fn new(home: &'a mut Option<Processes<()>>, cluster: &'a mut Cluster) -> Loan<'a> {
             let testbed = home.take().map(|testbed| testbed.with_cluster(cluster));
             Loan { testbed, home }
         }
 
-        fn testbed(&mut self) -> &mut Local<&'a mut Cluster> {
+        fn testbed(&mut self) -> &mut Processes<&'a mut Cluster> {
             self.testbed.as_mut().expect("the previous loan has put it back")
         }
     }
@@ -237,19 +241,19 @@ impl Fault {
     /// Whether it makes processes unavailable.
     #[deprecated(since = "0.2.0", note = "use `PlannedFault::is_outage`")]
     pub fn is_outage(&self) -> bool {
-        self.action().nature().is_outage()
+        self.action().node_effects().is_outage()
     }
 
     /// Whether a process ends because of it, and another one takes its place.
     #[deprecated(since = "0.2.0", note = "match on the `Fault`")]
     pub fn ends_processes(&self) -> bool {
-        self.action().nature().process == Process::Ends
+        self.action().node_effects().process == Process::Ends
     }
 
     /// Whether nodes inject it into themselves.
     #[deprecated(since = "0.2.0", note = "match on the `Fault`")]
     pub fn is_obeyed(&self) -> bool {
-        self.nature().is_self_inflicted
+        self.node_effects().needs_fault_injection
     }
 
     /// Whether it has no effect on a node that is not running.

@@ -100,7 +100,7 @@ fn validate_says_what_a_run_would_do_to_which_host_and_touches_none() {
     desk.write("lab.yaml", RUNNING);
     let validate = "validate kills.yaml --target etcd --on lab.yaml";
     let texts = [
-        "3 nodes of etcd that already run",
+        "an external cluster, 3 nodes of etcd",
         "n2: db2",
         "`ssh -F 'my lab.conf' HOST`",
         "`systemctl start etcd`",

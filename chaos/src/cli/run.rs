@@ -85,7 +85,7 @@ pub(super) struct RunArgs {
     /// Continue after a safety violation.
     ///
     /// By default the load stops at once, and the nodes are paused and then killed, so that their data stays as it was.
-    /// Only nodes that ran before go on.
+    /// Only an external cluster keeps running.
     #[arg(long, help_heading = "Failures")]
     pub(super) keep_going: bool,
 
@@ -99,7 +99,7 @@ pub(super) struct RunArgs {
     /// there. `containers: { image: debian:12 }` starts containers with Podman or Docker, and
     /// `kubernetes: { context: …, namespace: …, image: … }` starts pods. Scenarios of a folder that are not possible
     /// there are skipped. With `ssh: { hosts: […], running: {} }`, `containers: { running: [etcd1, etcd2, etcd3] }` or
-    /// `kubernetes: { …, running: app=etcd }`, the cluster that runs there already is tested, if it is one of etcd or of the
+    /// `kubernetes: { …, running: app=etcd }`, the external cluster there is tested, if it is one of etcd or of the
     /// reference store.
     #[arg(
         long,

@@ -47,7 +47,7 @@ struct Preview {
     kind: &'static str,
     name: String,
     store: String,
-    /// Whether somebody else has started the nodes.
+    /// Whether the cluster is external.
     running: bool,
     /// That of each node.
     hosts: Vec<String>,
@@ -115,11 +115,11 @@ impl Preview {
         };
         steps.extend(hazards(&scenario, &[], None));
         steps.extend(match place.and_then(Place::running) {
-            Some(running) => steps_if_running(
+            Some(running) => steps_if_external(
                 &scenario,
                 &running.ports(scenario.cluster.target.info().usual_ports),
             ),
-            None => steps_if_new(&scenario),
+            None => steps_if_managed(&scenario),
         });
         let faults = scenario.expand();
         Preview {
@@ -143,7 +143,7 @@ impl Preview {
     fn describe(&self) -> String {
         let nodes = format!("{} of {}", count(self.hosts.len(), "node"), self.store);
         let cluster = match self.running {
-            true => format!("{nodes} that already run; all their users would feel the faults"),
+            true => format!("an external cluster, {nodes}; all its users would feel the faults"),
             false => format!("{nodes} that the run starts"),
         };
         let mut lines = vec![format!("{}: {} s on {cluster}", self.name, self.seconds)];
@@ -167,7 +167,7 @@ impl Preview {
     }
 }
 
-fn steps_if_new(scenario: &Scenario) -> Vec<String> {
+fn steps_if_managed(scenario: &Scenario) -> Vec<String> {
     let disks = scenario.needs_disks();
     let disks = disks.then(|| "mount a file system on a loop device for each node, as root".to_owned());
     let others = [
@@ -177,7 +177,7 @@ fn steps_if_new(scenario: &Scenario) -> Vec<String> {
     disks.into_iter().chain(others).collect()
 }
 
-fn steps_if_running(scenario: &Scenario, ports: &[u16]) -> Vec<String> {
+fn steps_if_external(scenario: &Scenario, ports: &[u16]) -> Vec<String> {
     let ports: Vec<String> = ports.iter().map(u16::to_string).collect();
     let mut steps = vec![
         format!("look for the store on each host (ports: {}), and lock it against other runs", ports.join(", ")),
@@ -206,7 +206,7 @@ fn steps_if_running(scenario: &Scenario, ports: &[u16]) -> Vec<String> {
 impl FaultPreview {
     /// `hosts` are those of all nodes.
     fn new(fault: &PlannedFault, hosts: &[String]) -> FaultPreview {
-        let afterwards = match fault.action.nature().process {
+        let afterwards = match fault.action.node_effects().process {
             Process::Ends => ", and restart",
             Process::Paused | Process::Runs => "",
         };

@@ -45,7 +45,7 @@ impl FaultKind for Clock {
 
     fn node_effects(&self) -> NodeEffects {
         NodeEffects {
-            is_self_inflicted: true,
+            needs_fault_injection: true,
             skews_clocks: true,
             ..NodeEffects::default()
         }

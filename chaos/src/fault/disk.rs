@@ -102,7 +102,7 @@ impl FaultKind for Disk {
                 false => Process::Runs,
             },
             data: if corrupts { Data::Damaged } else { Data::Kept },
-            is_self_inflicted: true,
+            needs_fault_injection: true,
             ..NodeEffects::default()
         }
     }

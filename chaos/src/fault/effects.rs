@@ -7,8 +7,8 @@ use crate::syntax::Links;
 pub(crate) struct NodeEffects {
     pub(crate) process: Process,
     pub(crate) data: Data,
-    /// The node injects the fault into itself, so it must be started with fault control.
-    pub(crate) is_self_inflicted: bool,
+    /// The node injects the fault into itself, so it must be started with fault injection.
+    pub(crate) needs_fault_injection: bool,
     pub(crate) skews_clocks: bool,
     /// What the node has written but not synced is lost.
     pub(crate) cuts_power: bool,

@@ -69,7 +69,7 @@ impl Injector {
         let injecting = testbed.now();
         let running = testbed.running();
         let mut nodes = self.target_picker.pick(fault, &running, testbed.monitor());
-        let names: Vec<String> = match fault.action.nature().adds_member {
+        let names: Vec<String> = match fault.action.node_effects().adds_member {
             true => vec![testbed.next_name()],
             false => nodes.iter().map(|node| testbed.name(*node)).collect(),
         };
@@ -266,7 +266,7 @@ impl Injector {
 impl Fault {
     /// Whether it has no effect on a node that is not running.
     pub(crate) fn needs_running_node(&self) -> bool {
-        self.on_links().is_none() && !self.nature().adds_member
+        self.on_links().is_none() && !self.node_effects().adds_member
     }
 }
 
@@ -282,7 +282,7 @@ fn label(fault: &PlannedFault, names: &[String]) -> String {
     let asked = fault.target.to_string();
     match asked == targets || names.is_empty() {
         true => fault.action.describe(&asked),
-        false if fault.action.nature().adds_member => fault.action.describe(&targets),
+        false if fault.action.node_effects().adds_member => fault.action.describe(&targets),
         false => fault.action.describe(&format!("{asked} {targets}")),
     }
 }

@@ -320,7 +320,7 @@ impl Fault {
         each!(self, fault => needs(fault))
     }
 
-    pub(crate) fn nature(&self) -> NodeEffects {
+    pub(crate) fn node_effects(&self) -> NodeEffects {
         each!(self, fault => fault.node_effects())
     }
 

@@ -35,7 +35,7 @@ impl PlannedFault {
 
     /// Whether it makes the target's process unavailable.
     pub fn is_outage(&self) -> bool {
-        self.action.nature().is_outage()
+        self.action.node_effects().is_outage()
     }
 }
 

@@ -32,7 +32,7 @@ impl FaultKind for PowerLoss {
     fn node_effects(&self) -> NodeEffects {
         NodeEffects {
             process: Process::Ends,
-            is_self_inflicted: true,
+            needs_fault_injection: true,
             cuts_power: true,
             ..NodeEffects::default()
         }

@@ -11,7 +11,7 @@ use crate::testbed::{Result, Testbed};
 
 pub(crate) struct FaultRunner {
     pub(crate) injector: Injector,
-    /// Whether the first error aborts the run: see [`FaultRunner::for_shared_cluster`].
+    /// Whether the first error aborts the run: see [`FaultRunner::for_external_cluster`].
     aborts: bool,
 }
 
@@ -48,9 +48,9 @@ impl FaultRunner {
         }
     }
 
-    /// The same for a cluster that others use. It injects nothing more after the first fault that cannot be injected or healed, nor once a
+    /// The same for an external cluster. It injects nothing more after the first fault that cannot be injected or healed, nor once a
     /// node is down unexpectedly, and [aborts](crate::testbed::RunErrors::abort) the run: the next fault might take the majority for good.
-    pub(crate) fn for_shared_cluster(seed: u64) -> FaultRunner {
+    pub(crate) fn for_external_cluster(seed: u64) -> FaultRunner {
         FaultRunner {
             aborts: true,
             ..FaultRunner::new(seed)
@@ -192,7 +192,7 @@ impl FaultRunner {
                         .errors()
                         .abort(format!("{fault} could not be {done}: {error}")),
                     // Its targets are excused until it is undone, like those of a complete fault, and not for longer.
-                    FaultAction::Inject => testbed.errors().add_harmless(&error, &doing),
+                    FaultAction::Inject => testbed.errors().add_tool_error(&error, &doing),
                     _ => testbed.errors().add(&error, &doing),
                 }
                 (FaultStep::Failed, format!("{doing}: {error}"))
@@ -324,14 +324,14 @@ mod tests {
     }
 
     #[test]
-    fn the_first_fault_that_fails_on_a_shared_cluster_is_the_last_and_no_finding() {
+    fn the_first_fault_that_fails_on_an_external_cluster_is_the_last_and_no_finding() {
         for (fault, failing, expected) in [
             ("kill: {", "restart", &["kill", "restart", "restart"][..]),
             ("pause: {", "resume", &["pause", "resume", "resume"]),
             ("partition: { shape: isolate,", "join", &["cut", "join", "join"]),
             ("stop: {", "stop", &["stop", "restart"]),
         ] {
-            let Faulty { done, errors, .. } = run(FaultRunner::for_shared_cluster(1), fault, failing);
+            let Faulty { done, errors, .. } = run(FaultRunner::for_external_cluster(1), fault, failing);
             assert_eq!(done, expected);
             let why = errors.abort_reason().unwrap_or_default();
             assert!(why.ends_with(&format!("on db1: no {failing}")), "{why}");
@@ -340,8 +340,8 @@ mod tests {
     }
 
     #[test]
-    fn a_crash_in_a_shared_cluster_ends_the_faults_and_stays_a_finding() {
-        let Faulty { done, errors, .. } = run(FaultRunner::for_shared_cluster(1), "pause: {", "wait");
+    fn a_crash_in_an_external_cluster_ends_the_faults_and_stays_a_finding() {
+        let Faulty { done, errors, .. } = run(FaultRunner::for_external_cluster(1), "pause: {", "wait");
         assert_eq!(done, ["pause", "resume"]);
         assert!(
             errors.abort_reason().is_some() && !errors.crashes.is_empty(),
@@ -350,7 +350,7 @@ mod tests {
     }
 
     #[test]
-    fn a_cluster_that_was_started_for_the_run_gets_all_faults() {
+    fn a_managed_cluster_gets_all_faults() {
         let Faulty { done, errors, .. } = run(FaultRunner::new(1), "pause: {", "resume");
         assert!(
             done.contains(&"kill") && errors.abort_reason().is_none(),

@@ -1,4 +1,4 @@
-//! Ends a run early, so that a cluster which others use comes to no further harm.
+//! Ends a run early, so that an external cluster comes to no further harm.
 //!
 //! Such a run is an error, and says nothing about liveness. Safety is checked as far as the history goes.
 
@@ -46,9 +46,9 @@ pub(super) fn record(folder: &RunFolder, errors: &mut RunErrors) {
         return;
     }
     if let Err(error) = folder.write_file(FILE, (lines.join("\n") + "\n").as_bytes()) {
-        errors.harmless.push(error.to_string());
+        errors.tool_errors.push(error.to_string());
     }
-    errors.infrastructure.splice(0..0, lines);
+    errors.outage_errors.splice(0..0, lines);
 }
 
 /// Why the run in this folder was aborted, and which members it has left down, one per line. No further run may follow it then.

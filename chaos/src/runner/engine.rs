@@ -14,7 +14,7 @@ use super::{Run, RunError, RunEvent, RunOptions, RunResult, live, run_on};
 use crate::place::Place;
 use crate::scenario::{Demands, Scenario};
 use crate::sim::SimulatedCluster;
-use crate::testbed::{Capability, LiveTestbed, Local, Testbed};
+use crate::testbed::{Capability, LiveTestbed, Processes, Testbed};
 use crate::verdict::RunRecord;
 
 /// A testbed on which whole scenarios run. Every [`LiveTestbed`] is one; only a testbed that brings its own time and load implements this
@@ -85,7 +85,7 @@ macro_rules! engines {
 engines! {
     /// Real processes, disks and sockets.
     #[default]
-    Process on Local,
+    Process on Processes,
     /// The server's core, log and state machine in one thread, on a simulated network, disk and clock.
     Sim on SimulatedCluster,
 }

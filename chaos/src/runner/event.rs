@@ -53,8 +53,8 @@ pub enum RunEvent {
         /// Description.
         what: String,
     },
-    /// A response or a sample showed a safety violation: the load has stopped, and all nodes are paused, unless somebody else has
-    /// started them.
+    /// A response or a sample showed a safety violation: the load has stopped, and all nodes are paused, unless the cluster is
+    /// external.
     Violation {
         /// Time of the run.
         at: Nanos,

@@ -1,4 +1,4 @@
-//! What a run demands of a cluster that others use, as far as its scenario tells.
+//! What a run demands of an external cluster, as far as its scenario tells.
 
 use std::fmt;
 
@@ -66,7 +66,7 @@ impl fmt::Display for WriteVolume {
 pub(crate) fn needs_trial_restarts(scenario: &Scenario) -> bool {
     let nodes = scenario.cluster.nodes.value as usize;
     let mut plan = scenario.expand();
-    plan.retain(|fault| fault.action.nature().process == Process::Ends);
+    plan.retain(|fault| fault.action.node_effects().process == Process::Ends);
     // One that waits for a condition may begin at any time from then on.
     let may_last_at =
         |fault: &PlannedFault, time| fault.at <= time && (fault.when.is_some() || time < fault.end());

@@ -44,7 +44,7 @@ pub(super) async fn open(run: &Run<'_>, place: &Place) -> Result<Arc<Hosts>, Fai
     Ok(Arc::new(hosts))
 }
 
-/// How to find the nodes that run there already, if somebody else has started them.
+/// How to find the nodes of an external cluster; `None` for a managed one.
 fn running_store(run: &Run<'_>, place: &Place) -> Option<ExternalStore> {
     let running = place.running()?;
     let usual = run.scenario.cluster.target.info().usual_ports;

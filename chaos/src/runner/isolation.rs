@@ -1,6 +1,6 @@
 //! Finds partitions that were none.
 //!
-//! Members that somebody else has started only use the proxies as far as the packet filter leads them there. Dropped bytes show that some
+//! Members of an external cluster only use the proxies as far as the packet filter leads them there. Dropped bytes show that some
 //! of their connections do, but not that all do. A member that is really cut off from the majority cannot commit a write.
 
 use std::collections::HashSet;

@@ -1,6 +1,6 @@
 //! The names of the keys that a run writes.
 //!
-//! In a cluster that somebody else has started, others may have data. So the keys of a run begin with something there that no other key
+//! In an external cluster, others may have data. So the keys of a run begin with something there that no other key
 //! begins with, and the run deletes them at its end.
 
 use std::sync::Arc;
@@ -31,7 +31,7 @@ pub(super) struct Keys {
     sessions: u32,
     /// Key of the first and the last write.
     probe: String,
-    /// What all of them begin with, in a cluster of somebody else.
+    /// What all of them begin with, in an external cluster.
     own_prefix: Option<String>,
 }
 
@@ -41,7 +41,7 @@ impl Keys {
             let random = hosts::random() as u32;
             format!("whitewater-{random:08x}-")
         };
-        let own_prefix = run.nodes_run_already().then(new_prefix);
+        let own_prefix = run.is_external().then(new_prefix);
         let workload = &run.scenario.workload;
         Keys::new((workload.keys.value, workload.sessions.value), own_prefix)
     }
@@ -231,7 +231,7 @@ mod tests {
 
     /// Otherwise, recorded runs could not be compared with others.
     #[tokio::test]
-    async fn keys_keep_their_names_in_a_cluster_that_was_started_for_the_run() {
+    async fn keys_keep_their_names_in_a_managed_cluster() {
         let keys = keys(None);
         assert_eq!((names(&keys)[1].as_str(), keys.probe()), ("k1", PROBE_KEY));
         let store = Arc::new(Store {

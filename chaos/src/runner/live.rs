@@ -30,7 +30,7 @@ pub(super) async fn run<T: LiveTestbed>(
         Some(place) => {
             let hosts = hosts::open(run, place).await?;
             manifest.machine.hosts = hosts::record(place, &hosts);
-            if run.nodes_run_already() {
+            if run.is_external() {
                 manifest.set_external();
             }
             Some(hosts)
@@ -67,7 +67,7 @@ async fn leave(
 fn add_problems(result: Result<RunRecord, Failure>, problems: Vec<String>) -> Result<RunRecord, Failure> {
     match result {
         Ok(mut record) => {
-            record.errors.harmless.extend(problems);
+            record.errors.tool_errors.extend(problems);
             Ok(record)
         }
         Err(failure) => Err(failure.with_others(problems)),
@@ -126,16 +126,16 @@ async fn start_and_drive<T: LiveTestbed>(
     abort::record(run.folder, &mut errors);
     match result {
         Ok(record) => Ok(RunRecord { errors, ..record }),
-        // Crashes too: a node that did not come back may be somebody else's.
+        // Crashes too: a node that did not come back may belong to an external cluster.
         Err(failure) => {
-            let outages = [errors.infrastructure, errors.crashes, errors.late_starts].concat();
-            Err(failure.with_others([outages, errors.harmless, errors.notes].concat()))
+            let outages = [errors.outage_errors, errors.crashes, errors.late_starts].concat();
+            Err(failure.with_others([outages, errors.tool_errors, errors.notes].concat()))
         }
     }
 }
 
-/// If somebody else has started the nodes: says what the run will write, checks that they have room for it, and only then puts the proxies
-/// between them.
+/// If the cluster is external: says what the run will write, checks that there is room for it, and only then puts the proxies between
+/// its nodes.
 async fn take_over(
     run: &Run<'_>,
     testbed: &mut impl LiveTestbed,
@@ -185,7 +185,7 @@ fn cluster_spec(run: &Run<'_>, hosts: Option<Arc<Hosts>>) -> ClusterSpec {
         store: scenario.cluster.target.value.clone(),
         command: options.node_command.clone(),
         node_arguments: options.node_arguments.clone(),
-        obedient: faults.any(|fault| fault.nature().is_self_inflicted),
+        obedient: faults.any(|fault| fault.node_effects().needs_fault_injection),
         own_disks: scenario.needs_disks(),
         link_prefix: match options.toxiproxy {
             // Keeps the proxies of different runs on one server apart.

@@ -4,8 +4,8 @@
 //! faults, ends every process it started, and writes its record. Raw data is on disk before anything is checked.
 //!
 //! A response or a sample that shows a safety violation stops the run at once, and the state of the nodes is kept
-//! (`online`). Nodes that somebody else has started go on, whatever happens, and the run deletes its `keys` there. To spare
-//! them, it may `abort`: after a fault that cannot be healed, or before their `quota` is full.
+//! (`online`). An external cluster keeps running, whatever happens, and the run deletes its `keys` there. To spare
+//! that cluster, the run may `abort`: after a fault that cannot be healed, or before their `quota` is full.
 //!
 //! Where the nodes run is a matter of the `engine`, and of a [`Place`] if they are not on this machine. On
 //! testbeds of real nodes, `live` does everything else.
@@ -115,8 +115,8 @@ pub(crate) struct Run<'a> {
 }
 
 impl Run<'_> {
-    /// Whether the nodes run already, because somebody else has started them. They go on after the run.
-    fn nodes_run_already(&self) -> bool {
+    /// Whether the cluster is external: it was running before the run, and keeps running afterwards.
+    fn is_external(&self) -> bool {
         self.place.is_some_and(|place| place.running().is_some())
     }
 }

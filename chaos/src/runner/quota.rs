@@ -1,4 +1,4 @@
-//! Keeps a run from filling the quota of a cluster that others use.
+//! Keeps a run from filling the quota of an external cluster.
 //!
 //! A run that is known not to fit is refused. Any other one is aborted before a database reaches the share of its quota that runs may use:
 //! others write too, and the volume of a closed loop is unknown. The sizes that members report lag behind, so the latest writes of the load

@@ -119,7 +119,7 @@ impl Demands {
         loss.or_else(|| self.source(CheckName::Linearizable))
     }
 
-    /// A promise without the allowances that are forbidden.
+    /// The guarantees without the allowances that are forbidden.
     pub(crate) fn tighten(&self, promise: &Guarantees) -> Guarantees {
         let mut promise = promise.clone();
         promise

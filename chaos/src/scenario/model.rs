@@ -146,7 +146,7 @@ impl Scenario {
         !name.is_empty() && name.chars().all(allowed)
     }
 
-    /// What the store promises with the settings in force.
+    /// What the store guarantees with the settings in force.
     pub(crate) fn guarantees(&self, settings: &Settings) -> Guarantees {
         self.cluster.target.guarantees(&Setup {
             settings,
@@ -180,7 +180,7 @@ impl Scenario {
                 .find(|kind| kind.cuts_power())
                 .map(|kind| kind.name());
         }
-        let listed = self.faults.iter().find(|fault| fault.nature().cuts_power);
+        let listed = self.faults.iter().find(|fault| fault.node_effects().cuts_power);
         listed.map(|fault| fault.name())
     }
 

@@ -223,7 +223,7 @@ impl Run {
         let monitor = Monitor::of(names.len(), Box::new(|_| {}));
         let index_order = scenario.wants_fresh_answers().then(IndexOrder::default);
         let plan = scenario.expand();
-        let clocks_are_right = !plan.iter().any(|fault| fault.action.nature().skews_clocks);
+        let clocks_are_right = !plan.iter().any(|fault| fault.action.node_effects().skews_clocks);
         let world = World::new(
             names.len(),
             clients,

@@ -12,7 +12,7 @@ mod tests {
     use super::program;
     use crate::runner::{RunOptions, run_on};
     use crate::scenario::Scenario;
-    use crate::testbed::Local;
+    use crate::testbed::Processes;
 
     /// Runs a whole scenario with these settings, as `chaos run` does.
     async fn run(launcher: String, settings: &str) -> Verdict {
@@ -34,7 +34,7 @@ mod tests {
         };
         let (_sender, interrupt) = watch::channel(false);
         let demands = Default::default();
-        let result = run_on::<Local>(None, (&scenario, &demands), &options, interrupt, &|_| {}).await;
+        let result = run_on::<Processes>(None, (&scenario, &demands), &options, interrupt, &|_| {}).await;
         result.unwrap().verdict
     }
 

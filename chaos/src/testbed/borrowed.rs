@@ -12,7 +12,7 @@ pub(crate) type Pausable = Borrowed<true, false>;
 /// Nodes that no signal reaches.
 pub(crate) type OutOfReach = Borrowed<false, false>;
 
-/// Only says what is possible; [`Local`](super::Local) does it. The constants tell whether the nodes can be suspended, and whether they can be
+/// Only says what is possible; [`Processes`](super::Processes) does it. The constants tell whether the nodes can be suspended, and whether they can be
 /// started again.
 pub(crate) enum Borrowed<const PAUSES: bool, const RESTARTS: bool> {}
 

@@ -18,12 +18,12 @@ pub(crate) struct RunErrors {
     /// Nodes that were started but did not respond in time, which may be due to a busy machine.
     pub(crate) late_starts: Vec<String>,
     /// Errors of this tool or of its environment that may have kept nodes from serving.
-    pub(crate) infrastructure: Vec<String>,
-    /// Those that did not, such as a fault that could not be injected, or what the run did not clean up.
-    pub(crate) harmless: Vec<String>,
+    pub(crate) outage_errors: Vec<String>,
+    /// Those that did not, such as a fault that could not be injected, or what the run did not clean up. They turn a pass into an error.
+    pub(crate) tool_errors: Vec<String>,
     /// What does not even change the verdict, such as files that were not copied.
     pub(crate) notes: Vec<String>,
-    /// Why the run was ended early, to spare a cluster that others use.
+    /// Why the run was ended early, to spare an external cluster.
     abort_reason: Option<String>,
     /// What the owner of that cluster has to do after the run.
     pub(crate) repairs: Vec<String>,
@@ -44,7 +44,7 @@ impl RunErrors {
         self.crashes
             .iter()
             .chain(&self.late_starts)
-            .chain(&self.infrastructure)
+            .chain(&self.outage_errors)
             .next()
     }
 
@@ -65,7 +65,7 @@ impl RunErrors {
     fn check_disk(&mut self, disk: String, free: u64, advice: &str) {
         if free < FREE_BYTES_MIN && !self.full_disks.contains(&disk) {
             let (free, needed) = (free >> 20, FREE_BYTES_MIN >> 20);
-            self.infrastructure.push(format!(
+            self.outage_errors.push(format!(
                 "{disk} is full: {free} MB are free, and a node needs {needed}; {advice}"
             ));
             self.full_disks.insert(disk);
@@ -75,14 +75,14 @@ impl RunErrors {
     /// Records an error, and what was being done. `doing` is empty if the error says it all.
     pub(crate) fn add(&mut self, error: &ClusterError, doing: &str) {
         if !self.add_outage(error) {
-            self.infrastructure.push(sentence(error, doing));
+            self.outage_errors.push(sentence(error, doing));
         }
     }
 
     /// Like [`add`](RunErrors::add), for an error that kept no node from serving, unless the node has crashed.
-    pub(crate) fn add_harmless(&mut self, error: &ClusterError, doing: &str) {
+    pub(crate) fn add_tool_error(&mut self, error: &ClusterError, doing: &str) {
         if !self.add_outage(error) {
-            self.harmless.push(sentence(error, doing));
+            self.tool_errors.push(sentence(error, doing));
         }
     }
 
@@ -105,8 +105,8 @@ impl RunErrors {
         let errors = [
             &self.crashes,
             &self.late_starts,
-            &self.infrastructure,
-            &self.harmless,
+            &self.outage_errors,
+            &self.tool_errors,
         ];
         let mut errors = errors.into_iter();
         errors.all(Vec::is_empty)
@@ -115,7 +115,7 @@ impl RunErrors {
     /// Whether the store cannot be blamed if it did not serve.
     pub(crate) fn explain_outage(&self) -> bool {
         let is_blameless = self.crashes.is_empty() && self.late_starts.is_empty();
-        !self.infrastructure.is_empty() && (is_blameless || !self.full_disks.is_empty())
+        !self.outage_errors.is_empty() && (is_blameless || !self.full_disks.is_empty())
     }
 }
 
@@ -142,7 +142,7 @@ mod tests {
             errors.check_free_space_on(host, 3 << 20);
         }
         assert!(errors.explain_outage());
-        let [first, _] = &errors.infrastructure[..] else {
+        let [first, _] = &errors.outage_errors[..] else {
             panic!("each disk is reported once: {errors:?}");
         };
         assert!(

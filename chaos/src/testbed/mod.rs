@@ -1,6 +1,6 @@
 //! Where nodes run, and the operations that faults use there.
 //!
-//! A fault is written once, against [`Testbed`]. [`Local`] runs nodes as processes on this machine; the simulator is the other
+//! A fault is written once, against [`Testbed`]. [`Processes`] runs nodes as processes on this machine; the simulator is the other
 //! testbed. Operations return evidence of what was observed, not of what was requested: this is what proves a fault.
 //!
 //! To write another one, begin with `example.rs`. It only has to implement what it can do, and to say so in [`Testbed::supports`]:
@@ -37,7 +37,7 @@ pub(crate) use capability::Capability;
 pub(crate) use errors::RunErrors;
 pub(crate) use links::{LinkFault, Route, Symptom, directions};
 pub(crate) use live::{Freeze, LiveTestbed, Service};
-pub(crate) use local::{Local, wait_for_interrupt};
+pub(crate) use local::{Processes, wait_for_interrupt};
 pub(crate) use power::PowerCut;
 pub(crate) use traffic::Traffic;
 

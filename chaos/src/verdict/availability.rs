@@ -38,7 +38,8 @@ impl Availability {
         samples: &[NodeSample],
         writes: &Writes,
     ) -> Availability {
-        let joins = |window: &FaultWindow, fault: &PlannedFault| match fault.action.nature().adds_member {
+        let joins = |window: &FaultWindow, fault: &PlannedFault| match fault.action.node_effects().adds_member
+        {
             true => window.targets.len(),
             false => 0,
         };
@@ -144,7 +145,7 @@ impl Availability {
 /// When the effect of a fault ends. A node that lost part of its log does not count until a leader has restored it.
 fn ends(window: &FaultWindow, fault: &PlannedFault, writes: &Writes) -> Nanos {
     match window.healed {
-        Some(healed) if fault.action.nature().data != Data::Kept => {
+        Some(healed) if fault.action.node_effects().data != Data::Kept => {
             writes.first_ack_from(healed).unwrap_or(Nanos::MAX)
         }
         healed => healed.unwrap_or(Nanos::MAX),
@@ -214,7 +215,7 @@ fn may_have_led(targets: &BTreeSet<&str>, window: &FaultWindow, samples: &[NodeS
 /// fault that fails halfway. A node whose data is being copied serves until the copy is restored. `None` if the fault
 /// had no targets.
 fn begins(window: &FaultWindow, fault: &PlannedFault) -> Option<Nanos> {
-    let from = match fault.action.nature().data {
+    let from = match fault.action.node_effects().data {
         Data::Restored => window.healing?,
         _ => window.injecting,
     };

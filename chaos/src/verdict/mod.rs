@@ -229,8 +229,8 @@ pub(crate) fn verdict(
     let mut judgement = Judgement::new(checks, anomalies, coverage);
     judgement.explain_reads(scenario.workload.reads);
     let errors = &record.errors;
-    judgement.report_errors(&errors.infrastructure, errors.explain_outage());
-    judgement.report_errors(&errors.harmless, false);
+    judgement.report_errors(&errors.outage_errors, errors.explain_outage());
+    judgement.report_errors(&errors.tool_errors, false);
     let verdict = &mut judgement.verdict;
     if verdict.outcome < Outcome::Error && record.interrupted {
         verdict.outcome = Outcome::Interrupted;
@@ -438,7 +438,7 @@ pub(crate) fn convergence_check(is_external: bool) -> fn(&[NodeSample], &[String
 
 /// Whether every node that read corrupted data reported it. Otherwise it may serve that data, or vote based on it.
 fn damage_noticed(record: &RunRecord) -> Option<Check> {
-    let causes_damage = |fault: &&PlannedFault| fault.action.nature().data == Data::Damaged;
+    let causes_damage = |fault: &&PlannedFault| fault.action.node_effects().data == Data::Damaged;
     let count = record.plan.iter().filter(causes_damage).count();
     let (status, detail) = match &record.unreported_damage[..] {
         [] => (
@@ -455,7 +455,7 @@ fn leaders_replaced(windows: &mut [FaultWindow], plan: &[PlannedFault], samples:
     let leaders = Leaders::from_samples(samples);
     let begins: Vec<Nanos> = windows.iter().map(|window| window.injecting).collect();
     for (window, fault) in windows.iter_mut().zip(plan) {
-        if fault.target != Target::Leader || fault.action.nature().process != Process::Ends {
+        if fault.target != Target::Leader || fault.action.node_effects().process != Process::Ends {
             continue;
         }
         let Some(injected) = window.injected else { continue };

@@ -83,7 +83,7 @@ fn errors_replace_only_an_outage_that_they_may_explain() {
 
     let not_injected = judged(|errors| {
         let error = ClusterError::Unsupported("kill processes".to_owned());
-        errors.add_harmless(&error, "could not be injected: kill n1");
+        errors.add_tool_error(&error, "could not be injected: kill n1");
     });
     let also = "also: could not be injected: kill n1: this testbed cannot kill processes";
     assert_eq!(not_injected, (Outcome::Liveness, format!("{outage}\n{also}")));

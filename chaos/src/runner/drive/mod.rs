@@ -154,7 +154,7 @@ impl Driver<'_> {
         record.stalls.extend(testbed.stalls().await);
         drop(clients);
         (record.events, record.observations) = self.recorder.finish()?;
-        if self.run.nodes_run_already() {
+        if self.run.is_external() {
             isolation::check(
                 &mut record.windows,
                 &record.plan,
@@ -287,8 +287,8 @@ impl Driver<'_> {
             }
             load
         };
-        let mut faults = match self.run.nodes_run_already() {
-            true => FaultRunner::for_shared_cluster(seed),
+        let mut faults = match self.run.is_external() {
+            true => FaultRunner::for_external_cluster(seed),
             false => FaultRunner::new(seed),
         };
         let plan = scenario.expand();
@@ -313,8 +313,8 @@ impl Driver<'_> {
         };
         let (load, ()) = tokio::join!(load, inject_faults);
         self.share_abort(testbed);
-        // Paused nodes stay as they are, but those of somebody else go on.
-        if self.online.halt().is_none() || self.run.nodes_run_already() {
+        // Paused nodes stay as they are, but an external cluster keeps running.
+        if self.online.halt().is_none() || self.run.is_external() {
             faults.heal_all(testbed).await;
             testbed.reset_links().await;
             self.share_abort(testbed);
@@ -369,7 +369,7 @@ impl Driver<'_> {
     /// says when the answer came.
     async fn preserve_nodes(&self, testbed: &mut impl LiveTestbed) -> Result<Vec<NodeSample>, Failure> {
         if let Err(error) = testbed.pause_all().await {
-            testbed.errors().add_harmless(&error, "");
+            testbed.errors().add_tool_error(&error, "");
         }
         // A late answer may still have arrived. `state.json` and the timeline must agree.
         let samples = self.monitor.samples();
@@ -385,7 +385,7 @@ impl Driver<'_> {
     }
 }
 
-/// Waits until the cluster serves. If somebody else has started it, and the faults would end a majority at once, first finds out whether
+/// Waits until the cluster serves. If it is external, and the faults would end a majority at once, first finds out whether
 /// its members can be started again.
 async fn prepare(
     run: &Run<'_>,
@@ -393,11 +393,11 @@ async fn prepare(
     client: &Client,
     key: &str,
 ) -> Result<(), Failure> {
-    let not_ready = |limit| match run.nodes_run_already() {
+    let not_ready = |limit| match run.is_external() {
         true => Failure::NotServing(limit),
         false => Failure::NotReady(limit),
     };
-    if run.nodes_run_already() && needs_trial_restarts(run.scenario) {
+    if run.is_external() && needs_trial_restarts(run.scenario) {
         let what =
             "the faults end a majority at once, so each member is restarted once before, to try `restart`"
                 .to_owned();
@@ -437,7 +437,10 @@ fn connect_with(
     let options = ClientOptions {
         timeout: scenario.workload.timeout.0,
         // A joining node may become leader, but is not among the endpoints.
-        dial_hints: scenario.faults.iter().any(|fault| fault.nature().adds_member),
+        dial_hints: scenario
+            .faults
+            .iter()
+            .any(|fault| fault.node_effects().adds_member),
         route: match service.serves_anywhere {
             true => Route::RoundRobin,
             false => Route::Leader,

@@ -1,4 +1,4 @@
-//! The settings that are in force, which decide what the store promises.
+//! The settings that are in force, which decide what the store guarantees.
 
 use super::Failure;
 use crate::runner::Run;

@@ -38,7 +38,7 @@ pub(super) fn check_damage(scenario: &Scenario, plan: &[PlannedFault], problems:
     let (mut damaged_nodes, mut damaged_by_role) = (BTreeSet::new(), 0);
     for fault in plan {
         match fault.target {
-            _ if fault.action.nature().data == Data::Kept => continue,
+            _ if fault.action.node_effects().data == Data::Kept => continue,
             Target::Node(number) => drop(damaged_nodes.insert(number)),
             // A role may select another node each time.
             target => damaged_by_role += target.count(nodes),
@@ -73,7 +73,11 @@ fn conflict(
                 .note("let the data be restored before that begins, or after it has ended"),
         );
     }
-    if earlier.action.nature().is_self_inflicted && !earlier.is_outage() && later.is_outage() && intersect {
+    if earlier.action.node_effects().needs_fault_injection
+        && !earlier.is_outage()
+        && later.is_outage()
+        && intersect
+    {
         let message = format!("`{later}` ends the process while `{earlier}` acts on it");
         return Some(Problem::error(place, message).note("let one end before the other begins"));
     }
@@ -103,8 +107,8 @@ fn conflict(
 /// Whether data is restored while another fault acts on the node's process.
 fn ends_within(restored: &PlannedFault, other: &PlannedFault) -> bool {
     let in_force = other.at..=other.end();
-    restored.action.nature().data == Data::Restored
-        && (other.is_outage() || other.action.nature().is_self_inflicted)
+    restored.action.node_effects().data == Data::Restored
+        && (other.is_outage() || other.action.node_effects().needs_fault_injection)
         && in_force.contains(&restored.end())
 }
 

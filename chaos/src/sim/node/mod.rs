@@ -1,6 +1,6 @@
 //! A simulated node: the server's own replica, log and snapshots, driven by events instead of a task.
 //!
-//! Like `server::node`, it passes inputs to the [`Replica`] and carries out its effects. It has no time of its own: the simulator sets
+//! Like `server::node`, it passes inputs to the [`Replica`] and executes its effects. It has no time of its own: the simulator sets
 //! its clocks and tells it when a disk write is done.
 
 use std::collections::{BTreeMap, VecDeque};

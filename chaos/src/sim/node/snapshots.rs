@@ -68,7 +68,7 @@ impl Node {
         Ok(installed)
     }
 
-    /// Carries out the snapshot effects of the replica.
+    /// Executes the snapshot effects of the replica.
     pub(super) fn handle_snapshot_effects(&mut self, effects: &mut Effects<Tickets>, actions: &mut Actions) {
         // Transfers in progress are not aborted.
         effects.stop_snapshot.clear();

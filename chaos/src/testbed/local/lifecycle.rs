@@ -7,19 +7,19 @@ use loadgen::RunClock;
 use reports::record::NodeInfo;
 use tokio::sync::watch;
 
-use super::{HostMonitor, Local, wait_for_interrupt};
+use super::{HostMonitor, Processes, wait_for_interrupt};
 use crate::cluster::{Cluster, ClusterSpec, still_open};
 use crate::monitor::{Monitor, OnSample};
 use crate::proxy::FaultProxy;
 use crate::store::QuotaGauge;
 use crate::testbed::{Freeze, LiveTestbed, Result, RunErrors, Service, Stall};
 
-impl LiveTestbed for Local {
+impl LiveTestbed for Processes {
     async fn start(
         spec: &ClusterSpec,
         proxy: FaultProxy,
         interrupt: &mut watch::Receiver<bool>,
-    ) -> Result<Option<Local>> {
+    ) -> Result<Option<Processes>> {
         let is_on_server = spec.hosts.is_none() && !matches!(proxy, FaultProxy::Embedded(_));
         let mut start = Box::pin(Cluster::start(spec, proxy));
         let started = tokio::select! {
@@ -33,7 +33,7 @@ impl LiveTestbed for Local {
         {
             cluster.shutdown().await;
         }
-        Ok(started.map(|cluster| Local::new(cluster, interrupt.clone())))
+        Ok(started.map(|cluster| Processes::new(cluster, interrupt.clone())))
     }
 
     fn service(&self) -> Service {
@@ -117,7 +117,7 @@ impl LiveTestbed for Local {
                 self.errors
                     .abort(format!("a member could not be healed: {error}"));
             }
-            self.errors.add_harmless(&error, "");
+            self.errors.add_tool_error(&error, "");
             self.errors.repairs.extend(repair);
         }
     }
@@ -133,12 +133,12 @@ impl LiveTestbed for Local {
         }
         let ports = self.cluster.proxy_ports();
         for error in self.cluster.shutdown().await {
-            self.errors.add_harmless(&error, "");
+            self.errors.add_tool_error(&error, "");
         }
         let open = still_open(&ports);
         if !open.is_empty() {
             let what = format!("internal error: ports {open:?} are still open");
-            self.errors.harmless.push(what);
+            self.errors.tool_errors.push(what);
         }
         self.errors
     }

@@ -2,11 +2,11 @@
 
 use std::ops::DerefMut;
 
-use super::Local;
+use super::Processes;
 use crate::cluster::{Cluster, NodeProcess};
 use crate::testbed::Result;
 
-impl<C: DerefMut<Target = Cluster>> Local<C> {
+impl<C: DerefMut<Target = Cluster>> Processes<C> {
     /// Before a member is ended: waits until those that were restarted have joined the cluster, unless a fault may keep them from that.
     pub(super) async fn confirm_restarts(&mut self) -> Result {
         let is_undisturbed = self.links.is_empty() && self.cluster.nodes().iter().all(NodeProcess::runs);

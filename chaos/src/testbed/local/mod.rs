@@ -41,7 +41,7 @@ use membership::JoiningNode;
 const CRASH_CHECK_INTERVAL: Duration = Duration::from_millis(100);
 
 /// A running cluster and the faults that are in force on it. `C` owns or borrows the cluster.
-pub(crate) struct Local<C = Box<Cluster>> {
+pub(crate) struct Processes<C = Box<Cluster>> {
     cluster: C,
     /// Without samples until the load begins.
     monitor: Monitor,
@@ -74,25 +74,26 @@ struct ActiveLinkFault {
     proof: probe::Proof,
 }
 
-impl Local {
+impl Processes {
     /// A testbed for a cluster that was just started. The run ends early when `interrupt` becomes true.
-    fn new(cluster: Cluster, interrupt: watch::Receiver<bool>) -> Local {
+    fn new(cluster: Cluster, interrupt: watch::Receiver<bool>) -> Processes {
         let monitor = Monitor::of(cluster.nodes().len(), Box::new(|_| {}));
-        Local {
+        Processes {
             notices_crashes: true,
-            ..Local::without_cluster(monitor, RunClock::start(), interrupt).with_cluster(Box::new(cluster))
+            ..Processes::without_cluster(monitor, RunClock::start(), interrupt)
+                .with_cluster(Box::new(cluster))
         }
     }
 }
 
-impl Local<()> {
-    /// A testbed without faults that still needs [a cluster](Local::with_cluster).
+impl Processes<()> {
+    /// A testbed without faults that still needs [a cluster](Processes::with_cluster).
     pub(crate) fn without_cluster(
         monitor: Monitor,
         clock: RunClock,
         interrupt: watch::Receiver<bool>,
-    ) -> Local<()> {
-        Local {
+    ) -> Processes<()> {
+        Processes {
             cluster: (),
             monitor,
             _guard: None,
@@ -112,10 +113,10 @@ impl Local<()> {
     }
 }
 
-impl<C> Local<C> {
+impl<C> Processes<C> {
     /// Replaces the handle of the cluster, and keeps the faults that are in force.
-    pub(crate) fn with_cluster<D>(self, cluster: D) -> Local<D> {
-        Local {
+    pub(crate) fn with_cluster<D>(self, cluster: D) -> Processes<D> {
+        Processes {
             cluster,
             monitor: self.monitor,
             _guard: self._guard,
@@ -135,7 +136,7 @@ impl<C> Local<C> {
     }
 }
 
-impl<C: DerefMut<Target = Cluster>> Local<C> {
+impl<C: DerefMut<Target = Cluster>> Processes<C> {
     /// Records full disks that hold data of nodes.
     fn check_free_space(&mut self) {
         if self.cluster.hosts().is_none() {
@@ -187,7 +188,7 @@ pub(crate) async fn wait_for_interrupt(interrupt: &mut watch::Receiver<bool>) {
     }
 }
 
-impl<C: DerefMut<Target = Cluster>> Testbed for Local<C> {
+impl<C: DerefMut<Target = Cluster>> Testbed for Processes<C> {
     /// What only some stores can do is checked with the scenario.
     fn supports(capability: Capability) -> bool {
         capability != Capability::ManySeeds
