@@ -49,7 +49,7 @@ impl FaultRunner {
     }
 
     /// The same for an external cluster. It injects nothing more after the first fault that cannot be injected or healed, nor once a
-    /// node is down unexpectedly, and [aborts](crate::testbed::RunErrors::abort) the run: the next fault might take the majority for good.
+    /// node is down unexpectedly, and [aborts](crate::testbed::RunErrors::abort_after) the run: the next fault might take the majority for good.
     pub(crate) fn for_external_cluster(seed: u64) -> FaultRunner {
         FaultRunner {
             aborts: true,
@@ -117,12 +117,10 @@ impl FaultRunner {
             return false;
         }
         let errors = testbed.errors();
-        if let Some(outage) = errors.first_outage() {
-            errors.abort(format!(
-                "a further fault could cost the majority, after this: {outage}"
-            ));
+        if let Some(outage) = errors.first_outage().cloned() {
+            errors.abort_after("a further fault could cost the majority, after this", &outage);
         }
-        errors.abort_reason().is_some()
+        errors.abort.reason().is_some()
     }
 
     /// Heals all faults that are still in force.
@@ -130,7 +128,7 @@ impl FaultRunner {
         for error in self.injector.heal_all(testbed).await {
             let doing = "not all faults could be healed";
             if self.aborts {
-                testbed.errors().abort(format!("{doing}: {error}"));
+                testbed.errors().abort_after(doing, &error);
             }
             testbed.errors().add(&error, doing);
         }
@@ -190,7 +188,7 @@ impl FaultRunner {
                     }
                     _ if self.aborts => testbed
                         .errors()
-                        .abort(format!("{fault} could not be {done}: {error}")),
+                        .abort_after(&format!("{fault} could not be {done}"), &error),
                     // Its targets are excused until it is undone, like those of a complete fault, and not for longer.
                     FaultAction::Inject => testbed.errors().add_tool_error(&error, &doing),
                     _ => testbed.errors().add(&error, &doing),
@@ -333,7 +331,7 @@ mod tests {
         ] {
             let Faulty { done, errors, .. } = run(FaultRunner::for_external_cluster(1), fault, failing);
             assert_eq!(done, expected);
-            let why = errors.abort_reason().unwrap_or_default();
+            let why = errors.abort.reason().unwrap_or_default();
             assert!(why.ends_with(&format!("on db1: no {failing}")), "{why}");
             assert!(errors.is_empty(), "{errors:?}");
         }
@@ -344,7 +342,7 @@ mod tests {
         let Faulty { done, errors, .. } = run(FaultRunner::for_external_cluster(1), "pause: {", "wait");
         assert_eq!(done, ["pause", "resume"]);
         assert!(
-            errors.abort_reason().is_some() && !errors.crashes.is_empty(),
+            errors.abort.reason().is_some() && !errors.crashes.is_empty(),
             "{errors:?}"
         );
     }
@@ -353,7 +351,7 @@ mod tests {
     fn a_managed_cluster_gets_all_faults() {
         let Faulty { done, errors, .. } = run(FaultRunner::new(1), "pause: {", "resume");
         assert!(
-            done.contains(&"kill") && errors.abort_reason().is_none(),
+            done.contains(&"kill") && errors.abort.reason().is_none(),
             "{done:?}"
         );
         assert!(!errors.crashes.is_empty());

@@ -6,40 +6,17 @@ use std::fs;
 use std::path::Path;
 
 use reports::record::RunFolder;
-use tokio::sync::watch;
 
 use crate::testbed::RunErrors;
 
 /// In the folder of a run that was aborted or has left a member down: why, and what the owner of the cluster has to do.
 const FILE: &str = "aborted.txt";
 
-/// The reason to abort a run, once there is one. Clones share it.
-#[derive(Debug, Clone, Default)]
-pub(super) struct Abort(watch::Sender<Option<String>>);
-
-impl Abort {
-    /// Only the first reason counts.
-    pub(super) fn request(&self, why: String) {
-        if self.reason().is_none() {
-            self.0.send_replace(Some(why));
-        }
-    }
-
-    pub(super) fn reason(&self) -> Option<String> {
-        self.0.borrow().clone()
-    }
-
-    /// Waits until there is a reason, which may never happen.
-    pub(super) async fn requested(&self) {
-        // This has the sender, so the channel stays open.
-        let _ = self.0.subscribe().wait_for(Option::is_some).await;
-    }
-}
-
 /// Makes an abort, and members that are left down, errors of the run, and writes them into its folder.
 pub(super) fn record(folder: &RunFolder, errors: &mut RunErrors) {
     let abort = errors
-        .abort_reason()
+        .abort
+        .reason()
         .map(|why| format!("the run was aborted: {why}"));
     let lines: Vec<String> = abort.into_iter().chain(errors.repairs.drain(..)).collect();
     if lines.is_empty() {

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use reports::record::Manifest;
 use tokio::net::TcpListener;
 
-use super::abort::{self, Abort};
+use super::abort;
 use super::cleanup::clean_up;
 use super::drive::{connect, drive};
 use super::failure::Failure;
@@ -105,12 +105,13 @@ async fn start_and_drive<T: LiveTestbed>(
     let mut testbed = started.ok_or(Failure::Interrupted)?;
     let service = testbed.service();
     manifest.nodes.clone_from(&service.nodes);
-    let (keys, abort) = (Keys::of(run), Abort::default());
+    let keys = Keys::of(run);
     let tell = |what| (run.on_event)(RunEvent::Host { what });
-    let (result, left) = match take_over(run, &mut testbed, &keys, &abort).await {
+    let (result, left) = match take_over(run, &mut testbed, &keys).await {
         Ok(quota) => {
             let meter = quota.as_ref().map(QuotaGuard::meter);
-            let result = drive(run, &mut testbed, &keys, proxy_api, (&abort, meter)).await;
+            let result = drive(run, &mut testbed, &keys, proxy_api, meter).await;
+            quota.iter().for_each(QuotaGuard::disarm);
             // First, because a fault that was cut short may have left too few nodes to delete anything.
             testbed.release_nodes().await;
             let left = delete_keys(run, &keys, &service).await;
@@ -140,14 +141,13 @@ async fn take_over(
     run: &Run<'_>,
     testbed: &mut impl LiveTestbed,
     keys: &Keys,
-    abort: &Abort,
 ) -> Result<Option<QuotaGuard>, Failure> {
     let Some(prefix) = keys.own_prefix() else {
         return Ok(None);
     };
     let tell = |what| (run.on_event)(RunEvent::Host { what });
     let volume = WriteVolume::of(run.scenario);
-    let quota = QuotaGuard::start(testbed.quota_gauges(), volume, abort).await;
+    let quota = QuotaGuard::start(testbed.quota_gauges(), volume, &testbed.errors().abort).await;
     let quota = quota.map_err(Failure::Quota)?;
     quota.iter().map(QuotaGuard::describe_start).for_each(tell);
     tell(format!(

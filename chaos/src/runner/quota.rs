@@ -13,9 +13,9 @@ use reports::record::{Event, EventKind, Function};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
 
-use super::abort::Abort;
 use super::footprint::WriteVolume;
 use crate::store::{QuotaGauge, QuotaUsage};
+use crate::testbed::Abort;
 
 /// The percentage of a quota up to which a run may fill a database. The rest is for the other users of the cluster.
 pub(crate) const QUOTA_PERCENT_MAX: u64 = 90;
@@ -24,7 +24,6 @@ const POLL_INTERVAL: Duration = Duration::from_millis(200);
 const SIZE_LAG: Duration = Duration::from_millis(600);
 /// Pages may be half empty, so a write may take so many times its size.
 const AMPLIFICATION: u64 = 2;
-const ALARM: &str = "the cluster refuses writes, because it has an alarm";
 /// How often a member is asked before the run until it is an error that it does not respond.
 const ATTEMPTS_MAX: usize = 3;
 
@@ -51,8 +50,17 @@ struct State {
     writes: (u64, u64),
     /// That of the latest report.
     remedy: String,
-    /// An alarm that came when the run had been aborted for another reason.
-    late_alarm: Option<String>,
+    /// Whether there is still something to abort.
+    is_armed: bool,
+    alarm: Option<Alarm>,
+}
+
+/// An alarm that a member has reported during the run.
+enum Alarm {
+    /// The run was aborted because of it.
+    Aborted,
+    /// It came when the run was over, or had been aborted for another reason. With its remedy.
+    Late(String),
 }
 
 impl QuotaGuard {
@@ -91,7 +99,8 @@ impl QuotaGuard {
             bytes_each: volume.bytes_each,
             writes: (0, 0),
             remedy: usage.remedy.clone(),
-            late_alarm: None,
+            is_armed: true,
+            alarm: None,
         };
         let meter = QuotaMeter {
             state: Arc::new(Mutex::new(state)),
@@ -116,7 +125,15 @@ impl QuotaGuard {
 
     /// An alarm that is not the reason for which the run was aborted, with its remedy.
     pub(super) fn late_alarm(&self) -> Option<String> {
-        self.meter.lock().late_alarm.clone()
+        match &self.meter.lock().alarm {
+            Some(Alarm::Late(alarm)) => Some(alarm.clone()),
+            Some(Alarm::Aborted) | None => None,
+        }
+    }
+
+    /// The load and the final checks are over: from now on, it only watches.
+    pub(super) fn disarm(&self) {
+        self.meter.lock().is_armed = false;
     }
 
     /// What the run has left in the databases.
@@ -152,10 +169,14 @@ impl QuotaMeter {
             // A fault may keep it from responding.
             let Ok(usage) = gauge.read().await else { continue };
             let mut state = self.lock();
-            match (describe_alarms(&usage), self.abort.reason()) {
-                (Some(alarm), None) => self.abort.request(alarm),
-                (Some(alarm), Some(why)) if !why.starts_with(ALARM) => state.late_alarm = Some(alarm),
-                _ => {}
+            if let Some(alarm) = describe_alarms(&usage)
+                && !matches!(state.alarm, Some(Alarm::Aborted))
+            {
+                state.alarm = Some(if state.is_armed && self.abort.request(alarm.clone()) {
+                    Alarm::Aborted
+                } else {
+                    Alarm::Late(alarm)
+                });
             }
             state.growth = state.growth.max(usage.size.saturating_sub(size_before));
             state.writes.1 = state.writes.1.max(included);
@@ -167,9 +188,13 @@ impl QuotaMeter {
     /// Aborts the run unless there is room for all writes so far. Returns whether there is.
     fn check(&self, state: &State) -> bool {
         let (name, usage) = &state.tightest;
+        debug_assert!(
+            state.writes.1 <= state.writes.0,
+            "more writes are included than have begun"
+        );
         let latest = (state.writes.0 - state.writes.1).saturating_mul(state.bytes_each * AMPLIFICATION);
         let has_room = state.growth.saturating_add(latest) < room(usage);
-        if !has_room {
+        if !has_room && state.is_armed {
             self.abort.request(format!(
                 "the database of {name} was about to fill {QUOTA_PERCENT_MAX} % of its quota of {}; {}",
                 format::bytes(usage.quota.unwrap_or_default()),
@@ -210,7 +235,12 @@ fn describe(name: &str, usage: &QuotaUsage) -> String {
 
 fn describe_alarms(usage: &QuotaUsage) -> Option<String> {
     let alarms = reports::printable(&usage.alarms.join(", "));
-    (!alarms.is_empty()).then(|| format!("{ALARM} ({alarms}); {}", usage.remedy))
+    (!alarms.is_empty()).then(|| {
+        format!(
+            "the cluster refuses writes, because it has an alarm ({alarms}); {}",
+            usage.remedy
+        )
+    })
 }
 
 #[cfg(test)]
@@ -302,6 +332,20 @@ mod tests {
         let admitted = (0..1000).take_while(|_| meter.count(&invocation(Function::Cas)));
         assert_eq!(admitted.count(), 449);
         assert!(abort.reason().unwrap().contains("90 % of its quota of 9.54 MiB"));
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn an_alarm_after_the_run_is_reported_and_aborts_nothing() {
+        let (members, abort) = ([Member::new(0, 10 * MB)], Abort::default());
+        let guard = start(&members, Some(1), &abort).await.unwrap();
+        guard.disarm();
+        members[0].change(|usage| {
+            usage.size = 10 * MB;
+            usage.alarms.push("alarm:NOSPACE".to_owned());
+        });
+        sleep(2 * POLL_INTERVAL).await;
+        assert_eq!(abort.reason(), None);
+        assert!(guard.late_alarm().unwrap().contains("NOSPACE"));
     }
 
     /// The member with the small quota is cut off, and will catch up.

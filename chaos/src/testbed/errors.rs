@@ -1,12 +1,40 @@
 //! Errors in a run that are not the effect of an injected fault.
 
 use std::collections::BTreeSet;
+use std::fmt::Display;
 use std::path::Path;
+
+use tokio::sync::watch;
 
 use crate::cluster::{ClusterError, free_bytes};
 
 /// With less free space than this, a node of the reference store cannot start a new log segment.
 const FREE_BYTES_MIN: u64 = 40 << 20;
+
+/// The reason to abort a run, once there is one. Clones share it.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct Abort(watch::Sender<Option<String>>);
+
+impl Abort {
+    /// Only the first reason counts. Returns whether this is it.
+    pub(crate) fn request(&self, why: String) -> bool {
+        self.0.send_if_modified(|reason| {
+            let is_first = reason.is_none();
+            reason.get_or_insert(why);
+            is_first
+        })
+    }
+
+    pub(crate) fn reason(&self) -> Option<String> {
+        self.0.borrow().clone()
+    }
+
+    /// Waits until there is a reason, which may never happen.
+    pub(crate) async fn requested(&self) {
+        // This has the sender, so the channel stays open.
+        let _ = self.0.subscribe().wait_for(Option::is_some).await;
+    }
+}
 
 /// The errors, grouped by cause.
 #[derive(Debug, Default)]
@@ -24,19 +52,19 @@ pub(crate) struct RunErrors {
     /// What does not even change the verdict, such as files that were not copied.
     pub(crate) notes: Vec<String>,
     /// Why the run was ended early, to spare an external cluster.
-    abort_reason: Option<String>,
+    pub(crate) abort: Abort,
+    /// The error that is part of that reason, so that it is not reported twice.
+    abort_cause: Option<String>,
     /// What the owner of that cluster has to do after the run.
     pub(crate) repairs: Vec<String>,
 }
 
 impl RunErrors {
-    /// Records the first reason to end the run early. The store is not blamed for errors that follow.
-    pub(crate) fn abort(&mut self, why: String) {
-        self.abort_reason.get_or_insert(why);
-    }
-
-    pub(crate) fn abort_reason(&self) -> Option<&str> {
-        self.abort_reason.as_deref()
+    /// Aborts the run because of an error, unless it has been aborted before. The store is not blamed for errors that follow.
+    pub(crate) fn abort_after(&mut self, what: &str, cause: &dyn Display) {
+        if self.abort.request(format!("{what}: {cause}")) {
+            self.abort_cause = Some(cause.to_string());
+        }
     }
 
     /// The first error that may keep a node from serving, although no fault is to do so.
@@ -88,8 +116,8 @@ impl RunErrors {
 
     /// Records the error if it says that a node has crashed or not come back. Returns whether it is on record now.
     fn add_outage(&mut self, error: &ClusterError) -> bool {
-        if let Some(why) = &self.abort_reason {
-            return why.contains(&error.to_string());
+        if self.abort.reason().is_some() {
+            return self.abort_cause == Some(error.to_string());
         }
         let outages = match error {
             ClusterError::NotReady { .. } => &mut self.late_starts,
@@ -129,6 +157,19 @@ fn sentence(error: &ClusterError, doing: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_first_reason_to_abort_counts_and_its_cause_is_reported_once() {
+        let mut errors = RunErrors::default();
+        let shared = errors.abort.clone();
+        let [cause, other] = ["kill", "stop"].map(|what| ClusterError::Unsupported(what.to_owned()));
+        errors.abort_after("healing has failed", &cause);
+        assert!(!shared.request("the quota is full".to_owned()));
+        assert_eq!(shared.reason(), Some(format!("healing has failed: {cause}")));
+        errors.add(&cause, "");
+        errors.add(&other, "");
+        assert_eq!(errors.outage_errors, [other.to_string()]);
+    }
 
     #[test]
     fn a_store_is_not_blamed_for_a_full_disk_of_a_host() {

@@ -34,7 +34,7 @@ use crate::syntax::{Drift, Jump};
 pub(crate) use crate::stalls::{Stall, StallMonitor, stalled};
 pub(crate) use borrowed::{OutOfReach, Pausable, Restartable};
 pub(crate) use capability::Capability;
-pub(crate) use errors::RunErrors;
+pub(crate) use errors::{Abort, RunErrors};
 pub(crate) use links::{LinkFault, Route, Symptom, directions};
 pub(crate) use live::{Freeze, LiveTestbed, Service};
 pub(crate) use local::{Processes, wait_for_interrupt};

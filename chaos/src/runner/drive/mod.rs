@@ -19,7 +19,6 @@ use tokio::sync::Notify;
 use tokio::time::{Instant, sleep, timeout};
 
 use self::settle::FinalReadInput;
-use super::abort::Abort;
 use super::failure::Failure;
 use super::footprint::needs_trial_restarts;
 use super::keys::Keys;
@@ -33,7 +32,7 @@ use crate::fault::{FaultProgress, FaultRunner};
 use crate::monitor::{Monitor, SAMPLE_INTERVAL};
 use crate::scenario::{Reads, Scenario};
 use crate::store::{Guarantees, Settings};
-use crate::testbed::{LiveTestbed, RunErrors, Service, StallMonitor, wait_for_interrupt};
+use crate::testbed::{Abort, LiveTestbed, RunErrors, Service, StallMonitor, wait_for_interrupt};
 use crate::verdict::{LoadPeriod, RunRecord, invariants};
 
 /// Time for a new cluster to accept its first write. If it takes longer, something is wrong with the environment.
@@ -55,7 +54,7 @@ struct Driver<'a> {
     online: OnlineChecker,
     settings_in_force: Settings,
     promise: Guarantees,
-    abort: &'a Abort,
+    abort: Abort,
     /// Set if the nodes have a quota that others need too.
     quota: Option<QuotaMeter>,
 }
@@ -67,7 +66,7 @@ pub(super) async fn drive(
     testbed: &mut impl LiveTestbed,
     keys: &Keys,
     proxy_api: Option<SocketAddr>,
-    (abort, quota): (&Abort, Option<QuotaMeter>),
+    quota: Option<QuotaMeter>,
 ) -> Result<RunRecord, Failure> {
     let (scenario, service) = (run.scenario, testbed.service());
     let client = connect(scenario, &service, Reads::Linearizable)?;
@@ -104,7 +103,7 @@ pub(super) async fn drive(
         online,
         settings_in_force,
         promise,
-        abort,
+        abort: testbed.errors().abort.clone(),
         quota,
     };
     driver.drive(testbed).await
@@ -136,7 +135,6 @@ impl Driver<'_> {
                 record.final_reads_from = None;
             }
         }
-        self.share_abort(testbed);
         if self.online.halt().is_none() {
             // A last sample, so that the final events of the run are checked too.
             self.monitor.sample_now().await;
@@ -309,15 +307,12 @@ impl Driver<'_> {
                 () = failed.notified() => {}
                 () = self.abort.requested() => {}
             }
-            self.share_abort(testbed);
         };
         let (load, ()) = tokio::join!(load, inject_faults);
-        self.share_abort(testbed);
         // Paused nodes stay as they are, but an external cluster keeps running.
         if self.online.halt().is_none() || self.run.is_external() {
             faults.heal_all(testbed).await;
             testbed.reset_links().await;
-            self.share_abort(testbed);
         }
         let overlooked = faults.injector.take_unreported_damage();
         let (numbers, windows): (Vec<usize>, Vec<FaultWindow>) =
@@ -351,15 +346,6 @@ impl Driver<'_> {
             settings_in_force: self.settings_in_force.clone(),
         };
         Ok((record, final_read_input))
-    }
-
-    /// Faults note a reason to abort with the errors of the testbed, and the guard of the quota elsewhere. Afterwards, both know it.
-    fn share_abort(&self, testbed: &mut impl LiveTestbed) {
-        if let Some(why) = testbed.errors().abort_reason() {
-            self.abort.request(why.to_owned());
-        } else if let Some(why) = self.abort.reason() {
-            testbed.errors().abort(why);
-        }
     }
 
     /// Waits until all nodes are paused, and saves the last sample of each beside its data. Returns all samples.
@@ -403,9 +389,7 @@ async fn prepare(
                 .to_owned();
         (run.on_event)(RunEvent::Host { what });
         if let Err(error) = testbed.try_restarts().await {
-            testbed
-                .errors()
-                .abort(format!("a trial restart has failed: {error}"));
+            testbed.errors().abort_after("a trial restart has failed", &error);
             return Err(Failure::Aborted);
         }
     }

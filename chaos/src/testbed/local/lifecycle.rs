@@ -114,8 +114,7 @@ impl LiveTestbed for Processes {
         self.check_for_crashes();
         for (error, repair) in self.cluster.release_nodes().await {
             if repair.is_some() {
-                self.errors
-                    .abort(format!("a member could not be healed: {error}"));
+                self.errors.abort_after("a member could not be healed", &error);
             }
             self.errors.add_tool_error(&error, "");
             self.errors.repairs.extend(repair);
