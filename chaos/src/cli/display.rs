@@ -106,7 +106,9 @@ impl DisplayKind {
                 "  cluster is up; list its proxies with: toxiproxy-cli -h {address} list"
             )),
             RunEvent::Ready { proxy_api: None } => self.line("  cluster is up".to_owned()),
-            RunEvent::Fault { at, what, .. } => self.line(format!("  {:6.2} s  {what}", at as f64 / 1e9)),
+            RunEvent::Fault { at, step, what, .. } => {
+                self.line(format!("  {:6.2} s  {}", at as f64 / 1e9, step.describe(&what)))
+            }
             // Too frequent for lines: the observer takes twenty samples a second of every node.
             RunEvent::Role { .. } => {}
             RunEvent::Violation { at, what } => self.line(format!(

@@ -28,6 +28,17 @@ pub enum FaultStep {
     Failed,
 }
 
+impl FaultStep {
+    /// The line for the user about this step of a fault. `what` is its label, or why it has failed.
+    pub(crate) fn describe(self, what: &str) -> String {
+        match self {
+            FaultStep::Began | FaultStep::Happened => format!("injected: {what}"),
+            FaultStep::Ended => format!("healed: {what}"),
+            FaultStep::Failed => what.to_owned(),
+        }
+    }
+}
+
 /// A progress report for the user.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct FaultProgress {
@@ -35,7 +46,7 @@ pub(crate) struct FaultProgress {
     /// The fault's index in the plan.
     pub(crate) number: usize,
     pub(crate) step: FaultStep,
-    /// The fault and what was done, as text.
+    /// The label of the fault; after [`FaultStep::Failed`], what has failed.
     pub(crate) what: String,
 }
 
@@ -177,7 +188,8 @@ impl FaultRunner {
         let (step, what) = match result {
             // A fault without a duration was already reported at its injection.
             Ok(Some(_)) if step == FaultStep::Ended && fault.length.is_zero() => return,
-            Ok(Some(label)) => (step, format!("{done}: {label}")),
+            Ok(Some(label)) if step == FaultStep::Failed => (step, format!("{done}: {label}")),
+            Ok(Some(label)) => (step, label),
             Ok(None) => return,
             Err(error) => {
                 let doing = format!("could not be {done}: {fault}");

@@ -50,7 +50,7 @@ pub enum RunEvent {
         number: usize,
         /// Stage of the fault.
         step: FaultStep,
-        /// Description.
+        /// The fault with its target, such as `kill leader n1`; after [`FaultStep::Failed`], what has failed.
         what: String,
     },
     /// A response or a sample showed a safety violation: the load has stopped, and all nodes are paused, unless the cluster is

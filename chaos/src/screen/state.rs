@@ -101,7 +101,7 @@ impl State {
                 step,
                 what,
             } => {
-                self.add_event_line(*at, what);
+                self.add_event_line(*at, &step.describe(what));
                 self.update_fault(*at, *number, *step, what);
             }
             RunEvent::Violation { at, what } => {
@@ -145,7 +145,7 @@ impl State {
         match step {
             FaultStep::Began | FaultStep::Happened => self.faults.push(Fault {
                 number,
-                label: what.strip_prefix("injected: ").unwrap_or(what).to_owned(),
+                label: what.to_owned(),
                 from: at,
                 until: (step == FaultStep::Happened).then_some(at),
             }),

@@ -67,10 +67,22 @@ fn check_basics(scenario: &Scenario, problems: &mut Vec<Problem>) {
 fn check_settings(scenario: &Scenario, problems: &mut Vec<Problem>) {
     let (cluster, settings) = (&scenario.cluster, scenario.cluster.settings());
     let (store, nodes) = (&cluster.target, &cluster.nodes);
-    let error = store.settings_error(&settings);
-    if let Some(message) = error.or_else(|| store.size_error(&settings, nodes.value)) {
-        let is_named = |(name, _): &(&String, _)| message.contains(&format!("`{name}"));
-        let setting = cluster.with.iter().find(is_named).or(cluster.with.iter().next());
+    let error_of = |settings: &_| {
+        let error = store.settings_error(settings);
+        error.or_else(|| store.size_error(settings, nodes.value))
+    };
+    if let Some(message) = error_of(&settings) {
+        // Without the setting that is to blame, the error is gone or another one.
+        let is_to_blame = |(name, _): &(&String, _)| {
+            let mut others = settings.clone();
+            others.remove(*name);
+            error_of(&others).as_ref() != Some(&message)
+        };
+        let setting = cluster
+            .with
+            .iter()
+            .find(is_to_blame)
+            .or(cluster.with.iter().next());
         let place = setting.map_or(nodes.place(), |(_, value)| value.place());
         return problems.push(Problem::error(place, message));
     }

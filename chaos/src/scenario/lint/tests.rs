@@ -66,3 +66,10 @@ fn what_cannot_be_in_force_is_refused() {
     let ineffective = parse("target: zookeeper, with: { forceSync: false }").unwrap();
     assert_eq!(ineffective.warnings().len(), 1);
 }
+
+#[test]
+fn the_setting_that_is_to_blame_is_marked() {
+    let text = "name: a\nduration: 5s\ncluster:\n  target: redis\n  with:\n    appendonly: yes\n    port: 1\n    save: ''\n";
+    let error = Scenario::parse("a.yaml", text).unwrap_err().to_string();
+    assert!(error.contains("a.yaml:7:"), "{error}");
+}

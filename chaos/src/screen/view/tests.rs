@@ -24,14 +24,11 @@ fn role(at: Nanos, node: &str, role: Role, term: u64) -> RunEvent {
     }
 }
 
-fn fault(at: Nanos, number: usize, what: &str) -> RunEvent {
+fn fault(at: Nanos, number: usize, step: FaultStep, what: &str) -> RunEvent {
     RunEvent::Fault {
         at: at * MS,
         number,
-        step: match what.starts_with("injected") {
-            true => FaultStep::Began,
-            false => FaultStep::Ended,
-        },
+        step,
         what: what.into(),
     }
 }
@@ -44,14 +41,14 @@ fn healing() -> State {
         role(0, "n1", Role::Leader, 1),
         role(0, "n3", Role::Follower, 1),
         role(0, "n2", Role::Follower, 1),
-        fault(5000, 0, "injected: kill leader n1"),
+        fault(5000, 0, FaultStep::Began, "kill leader n1"),
         role(5020, "n1", Role::Down, 1),
         role(5600, "n2", Role::Candidate, 2),
         role(5700, "n2", Role::Leader, 2),
         role(5750, "n3", Role::Follower, 2),
-        fault(7000, 0, "healed: kill leader n1"),
+        fault(7000, 0, FaultStep::Ended, "kill leader n1"),
         role(7300, "n1", Role::Follower, 2),
-        fault(12_000, 1, "injected: isolate leader n2 (drop)"),
+        fault(12_000, 1, FaultStep::Began, "isolate leader n2 (drop)"),
         role(13_000, "n3", Role::Leader, 13),
         role(13_100, "n1", Role::Follower, 13),
     ];
@@ -150,7 +147,7 @@ fn any_size_and_any_name_can_be_drawn() {
     let mut hostile = healing();
     let name = "\u{1b}[2J\u{1b}]0;owned\u{7}\u{202e}\r\n漢字🦀".repeat(50);
     hostile.take_in(&role(100, &name, Role::Leader, u64::MAX));
-    hostile.take_in(&fault(19_999, 7, &format!("injected: {name}")));
+    hostile.take_in(&fault(19_999, 7, FaultStep::Began, &name));
     hostile.title = name;
     for state in [&State::default(), &healing(), &hostile] {
         for height in 0..=26 {
