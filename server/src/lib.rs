@@ -42,6 +42,8 @@ mod compat;
 pub mod config;
 mod counters;
 mod ctl;
+#[doc(hidden)]
+pub mod damage_report;
 pub mod disk;
 mod evidence;
 #[cfg(feature = "faults")]

@@ -13,6 +13,7 @@ use crate::runs::{Scratch, block_on, built_in, chaos, signal, text, wait_for_lin
 use chaos::proxy::Embedded;
 use nix::sys::signal::Signal;
 use reports::record::{CheckStatus, NodeSample, Outcome, RunFolder, Timeline, Verdict};
+use server::damage_report::DamageReport;
 
 #[test]
 fn a_correct_store_survives_repeated_leader_kills() {
@@ -445,7 +446,8 @@ fn a_node_with_a_corrupted_log_recovers_it_from_its_peers() {
     let log: String = logs
         .map(|entry| fs::read_to_string(entry.path()).unwrap_or_default())
         .collect();
-    assert!(log.contains("acknowledged entries are damaged and lost"), "{log}");
+    let mut reports = log.lines().filter_map(DamageReport::in_line);
+    assert!(reports.any(|report| report == DamageReport::EntriesLost), "{log}");
     scratch.wait_until_gone();
 }
 

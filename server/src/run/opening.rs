@@ -7,6 +7,7 @@ use super::remains::{check_nothing_is_lost, check_restore_finished};
 use crate::causes::causes;
 use crate::clock::TICK;
 use crate::config::{Args, PeerAddress};
+use crate::damage_report::{self, DamageReport};
 use crate::evidence;
 use crate::identity::{Identity, IdentityError};
 use crate::kv::{Store, cluster_id_of, first_unknown};
@@ -92,12 +93,14 @@ pub(super) fn open_state(args: &Args, home: &DataDir, own_address: &str) -> Resu
     if found.mended > 0 {
         tracing::warn!(
             places = found.mended,
+            { damage_report::FIELD } = %DamageReport::Repaired,
             "repaired damaged bytes in the log from their second copy; nothing is lost, but check the disk"
         );
     }
     if let Some(damage) = &found.damage {
         tracing::error!(
             file = %damage.path.display(), byte = damage.offset_bytes, frame = damage.frame,
+            { damage_report::FIELD } = %DamageReport::EntriesLost,
             first_index = damage.index_first, last_index = damage.index_last.unwrap_or_default(),
             "acknowledged entries are damaged and lost: {}; until this node has them back from the others, it votes only for \
              candidates that have them. The damaged files are kept", damage.what

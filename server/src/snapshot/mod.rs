@@ -21,6 +21,7 @@ pub(crate) use format::encode;
 pub use format::{BadSnapshot, Loaded};
 pub use incoming::{Incoming, IncomingError};
 
+use crate::damage_report::{self, DamageReport};
 use crate::disk::{Disk, DiskFile, read_up_to};
 use crate::kv::Frozen;
 use crate::raft::{Index, Position, SnapshotMeta};
@@ -264,7 +265,11 @@ impl SnapshotDir {
         let aside = self.dir.join(format!("{DAMAGED}{name}"));
         match self.disk.rename(path, &aside) {
             Ok(()) => {
-                tracing::error!(file = %aside.display(), "renamed a damaged snapshot; look at the disk")
+                tracing::error!(
+                    file = %aside.display(),
+                    { damage_report::FIELD } = %DamageReport::SnapshotSetAside,
+                    "renamed a damaged snapshot; look at the disk"
+                )
             }
             Err(error) if error.kind() == io::ErrorKind::NotFound => {}
             Err(error) => return Err(SnapshotError::disk("set aside", path)(error)),

@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 use crate::common::{Cluster, channel, eventually, timed};
 use proto::raft::TakeSnapshotRequest;
 use proto::raft::admin_service_client::AdminServiceClient;
+use server::damage_report::DamageReport;
 
 /// Asks a node for a snapshot; returns where it ends.
 async fn take_snapshot(cluster: &Cluster, at: usize) -> u64 {
@@ -108,6 +109,7 @@ async fn a_snapshot_that_is_asked_for_is_written_again_if_the_file_is_damaged() 
     );
     assert!(fs::read(&path).unwrap() == intact);
     assert_eq!(snapshots(&data_dir, "damaged-").len(), 1);
+    assert_eq!(damage_reports(&mut cluster), [DamageReport::SnapshotSetAside]);
     let written = fs::metadata(&path).unwrap().modified().unwrap();
     assert_eq!(take_snapshot(&cluster, 0).await, index);
     assert_eq!(
@@ -116,4 +118,28 @@ async fn a_snapshot_that_is_asked_for_is_written_again_if_the_file_is_damaged() 
         "an intact one stays"
     );
     cluster.node(0).kill();
+}
+
+/// What the process of the first node has reported in its log.
+fn damage_reports(cluster: &mut Cluster) -> Vec<DamageReport> {
+    let log = cluster.node(0).log();
+    log.lines().filter_map(DamageReport::in_line).collect()
+}
+
+#[tokio::test]
+async fn a_repair_is_reported_by_a_field_in_each_format_of_the_log() {
+    for format in ["text", "json"] {
+        let mut cluster = Cluster::start(1).await;
+        cluster.everybody().put("key", "value").await;
+        assert_eq!(damage_reports(&mut cluster), []);
+        cluster.kill(0);
+        // The header of a segment has a second copy.
+        let segment = cluster.data_dir(0).join("wal/wal-000000000001.seg");
+        let mut bytes = fs::read(&segment).unwrap();
+        bytes[0] ^= 1;
+        fs::write(&segment, bytes).unwrap();
+        cluster.launch_with(0, &format!("--log-format {format}"));
+        cluster.everybody().put("key", "again").await;
+        assert_eq!(damage_reports(&mut cluster), [DamageReport::Repaired], "{format}");
+    }
 }

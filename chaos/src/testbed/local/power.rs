@@ -1,19 +1,13 @@
 //! Faults that end a process and change the data that its successor finds on disk.
 
 use reports::record::Evidence;
+use server::damage_report::DamageReport;
 use server::faults::{Command, DamageKind, Damaged};
 
 use super::process;
 use crate::cluster::{Cluster, NodeProcess};
 use crate::monitor::Monitor;
 use crate::testbed::{Injection, PowerCut, Result, evidence_of, unreported_damage};
-
-/// Log messages of a node that detected damage: entries were lost, or recovered, or a snapshot is unusable.
-const DAMAGE_NOTICES: [&str; 3] = [
-    "acknowledged entries are damaged and lost",
-    "repaired damaged bytes in the log",
-    "renamed a damaged snapshot",
-];
 
 /// Cuts the power of all nodes at the same moment. With `torn`, some unsynced data survives.
 pub(super) async fn cut(
@@ -109,9 +103,7 @@ pub(super) async fn restart_damaged(
         let process = cluster.node_mut(node);
         let log = process.log().await?;
         let log = log.get(before..).unwrap_or_default();
-        let noticed = log
-            .lines()
-            .find(|line| DAMAGE_NOTICES.iter().any(|notice| line.contains(notice)));
+        let noticed = log.lines().find(|line| DamageReport::in_line(line).is_some());
         // Neutral: the data on disk proves the fault; this shows how the store handles it.
         let what = noticed.map_or_else(
             || unreported_damage(process.name()),
