@@ -15,6 +15,12 @@ pub(crate) mod root {
     pub mod watch {
         pub use crate::monitor::*;
     }
+
+    #[deprecated(since = "0.2.0", note = "use `loadgen::place`")]
+    #[doc(hidden)]
+    pub mod place {
+        pub use loadgen::place::{Place, PlaceError};
+    }
 }
 
 pub(crate) mod clients {

@@ -9,14 +9,15 @@
 //!                        └─► checker   history and samples ──► checks ──► verdict
 //! ```
 //!
-//! * [`scenario`]: the contents of a YAML file and their meaning; [`syntax`] has the types of its values.
+//! * [`scenario`]: the contents of a YAML file and their meaning, and `admit`, which says whether a store, a place and an engine can
+//!   run it; [`syntax`] has the types of its values.
 //! * [`fault`]: everything that can be done to a cluster, and how to add a kind of fault.
 //! * `testbed`: what faults can use, on processes and in the simulator. [`cluster`] starts and stops processes, with
 //!   a [`proxy`] on every link (embedded, or on a running toxiproxy-server); [`monitor`] samples the state of the
 //!   nodes.
 //! * `node`: the trait `Node`, with all operations on one node: a child process, an external one, or either behind an agent.
-//! * [`place`]: other machines and containers for nodes, which [`loadgen::place`] prepares. `agent` is the program that runs the
-//!   nodes on each, with its protocol and its client; [`remote`] has its errors. `stalls` detects stalls of a machine.
+//! * `agent`: the program that runs the nodes on other machines and in containers, which [`loadgen::place`] prepares,
+//!   with its protocol and its client; [`remote`] has its errors. `stalls` detects stalls of a machine.
 //! * [`store`]: the supported stores and their features, and how each of them is started and observed.
 //! * [`clients`]: watches, scans and sessions that run beside the load.
 //! * [`history`]: reads and writes histories in several formats.
@@ -46,7 +47,6 @@ mod gallery;
 pub mod monitor;
 pub mod mutants;
 mod node;
-pub mod place;
 pub mod proxy;
 pub mod remote;
 pub mod runner;

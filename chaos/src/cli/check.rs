@@ -9,8 +9,8 @@ use indicatif::{ProgressBar, ProgressStyle};
 use record::CheckName;
 use reports::cli::run_path;
 use reports::record::{
-    Anomaly, Check, CheckStatus, Event, Nanos, Observation, Outcome, RecordError, Run, RunFolder, RunKind,
-    Timeline, Verdict,
+    Anomaly, Check, CheckStatus, Event, Manifest, Nanos, Observation, Outcome, RecordError, Run, RunFolder,
+    RunKind, Timeline, Verdict,
 };
 use reports::{JudgedRun, with_causes};
 
@@ -99,8 +99,11 @@ pub(super) fn main(arguments: CheckArgs) -> ExitCode {
         Err(error) => return load_failed(&error),
     };
     let read = started.elapsed();
-    let strict = Demands::default().or_strict(arguments.strict);
-    let scenario = recorded_scenario(&arguments.history).map(|scenario| strict.applied_to(scenario));
+    let folder = RunFolder::open(&arguments.history).ok();
+    let manifest = folder.and_then(|folder| folder.read_manifest().ok().flatten());
+    let demands = manifest.as_ref().map(Demands::recorded).unwrap_or_default();
+    let demands = demands.or_strict(arguments.strict);
+    let scenario = recorded_scenario(&arguments.history).map(|scenario| demands.applied_to(scenario));
     let timeline = recorded_timeline(&arguments.history).unwrap_or_default();
     let final_reads_from = final_reads_flag(arguments).or(timeline.final_reads_from);
     let options = match check_options(arguments, &history, scenario.as_ref(), final_reads_from) {
@@ -111,7 +114,13 @@ pub(super) fn main(arguments: CheckArgs) -> ExitCode {
         mut checks,
         anomalies,
     } = match &scenario {
-        Some(scenario) => judge_run(arguments, scenario, &timeline, &history, &options),
+        Some(scenario) => judge_run(
+            (scenario, &demands),
+            manifest.as_ref(),
+            &timeline,
+            &history,
+            &options,
+        ),
         None => Judged {
             checks: checker::check(&history, &options),
             anomalies: Vec::new(),
@@ -173,21 +182,18 @@ pub(super) fn main(arguments: CheckArgs) -> ExitCode {
 
 /// Checks the history of a run, with the excuses and the demands in its record.
 fn judge_run(
-    arguments: &CheckArgs,
-    scenario: &Scenario,
+    (scenario, demands): (&Scenario, &Demands),
+    manifest: Option<&Manifest>,
     timeline: &Timeline,
     history: &History,
     options: &Options,
 ) -> Judged {
-    let folder = RunFolder::open(&arguments.history).ok();
-    let manifest = folder.and_then(|folder| folder.read_manifest().ok().flatten());
-    let promise = &scenario.guarantees(&recorded_settings(scenario, manifest.as_ref()));
+    let promise = &scenario.guarantees(&recorded_settings(scenario, manifest));
     let nodes = manifest.iter().flat_map(|manifest| &manifest.nodes);
     let nodes: Vec<String> = nodes.map(|node| node.id.clone()).collect();
-    let demands = manifest.as_ref().map(Demands::recorded).unwrap_or_default();
     let terms = Terms {
         promise,
-        demands: &demands.or_strict(arguments.strict),
+        demands,
         events: Events {
             faults: &timeline.faults,
             samples: &timeline.samples,
@@ -402,7 +408,7 @@ fn recorded_scenario(folder: &Path) -> Option<Scenario> {
         return None;
     }
     let note = "note: the scenario of this run cannot be read, so all checks apply, even if the run left them out or the store \
-                does not promise to pass them";
+                does not guarantee to pass them";
     // The version that ran it may have taken settings that are refused now.
     let unchecked = || Scenario::unchecked(&reports::text_file::read(&path).ok()?).ok();
     let scenario = Scenario::load(&path).or_else(|error| unchecked().ok_or(error));

@@ -16,6 +16,7 @@ use super::parallel::ParallelRuns;
 use super::selection::{Conditions, checkout_folder, select_scenarios};
 use super::{print_stderr, print_stdout, usage_error};
 use crate::mutants::{Bench, Card, Ended, Task, cards, summary, table};
+use crate::runner::Engine;
 use crate::scenario::INCLUDED;
 
 /// The scenario that is not aimed at any particular bug.
@@ -84,7 +85,11 @@ pub(super) fn main(arguments: &MutantArgs) -> ExitCode {
         Some(folder) => vec![folder],
         None => INCLUDED.iter().map(|one| PathBuf::from(one.name)).collect(),
     };
-    let (selected, errors) = select_scenarios(&paths, &Conditions::default());
+    let conditions = Conditions {
+        engine: Engine::Sim,
+        ..Conditions::default()
+    };
+    let (selected, errors) = select_scenarios(&paths, &conditions);
     let scenarios: Vec<_> = selected.into_iter().map(|selected| selected.scenario).collect();
     if !errors.is_empty()
         || !scenarios

@@ -1,24 +1,25 @@
 //! `--on`: where the nodes run.
 
-use super::run::RunArgs;
-use crate::place::{self, Place};
-use crate::runner::Engine;
+use loadgen::place::Place;
 
-/// Reads the file given with `--on`, if any. Returns an error message if that is not possible.
+use super::run::RunArgs;
+use crate::scenario::{RunOption, admit_options};
+
+/// Reads the file given with `--on`, if any. Returns an error message if that fails, or if an option is not possible there or on the engine.
 pub(super) fn load_place(arguments: &RunArgs) -> Result<Option<Place>, String> {
-    let Some(file) = &arguments.on else {
-        return Ok(None);
-    };
-    if arguments.engine != Engine::Process {
-        return Err(format!(
-            "error: --on is not possible with --engine {}, which starts no processes; leave out --on",
-            arguments.engine
-        ));
-    }
-    let place = Place::load(file).map_err(|error| error.to_string())?;
-    match place::refused_arguments(&place, &arguments.node_arguments) {
+    let place = arguments.on.as_deref().map(Place::load).transpose();
+    let place = place.map_err(|error| error.to_string())?;
+    let given = [
+        arguments.on.as_ref().map(|_| RunOption::On),
+        arguments.seeds.map(|_| RunOption::Seeds),
+        arguments.toxiproxy.as_ref().map(|_| RunOption::Toxiproxy),
+        arguments.proxy_api.map(|_| RunOption::ProxyApi),
+        arguments.node_arguments.first().map(|_| RunOption::NodeArguments),
+    ];
+    let given: Vec<RunOption> = given.into_iter().flatten().collect();
+    match admit_options(&given, place.as_ref(), arguments.engine).first() {
         Some(refusal) => Err(format!("error: {refusal}")),
-        None => Ok(Some(place)),
+        None => Ok(place),
     }
 }
 
@@ -59,7 +60,7 @@ mod tests {
     }
 
     #[test]
-    fn nodes_that_run_already_get_no_arguments() {
+    fn an_external_cluster_gets_no_arguments() {
         let folder = tempfile::tempdir().unwrap();
         let file = folder.path().join("lab.yaml");
         std::fs::write(&file, "ssh: { hosts: [db1], running: {} }").unwrap();

@@ -7,6 +7,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use clap::Parser;
+use loadgen::place::Place;
 use reports::cli::run_path;
 use reports::record::{Manifest, RunFolder, RunKind, SUITE_FILE, Verdict, own_sha256};
 
@@ -14,9 +15,8 @@ use super::place::load_place;
 use super::run::RunArgs;
 use super::selection::{ScenarioSource, SelectedScenario, refusal_errors};
 use super::{Cli, Command, print_stderr};
-use crate::place::{Place, refusals};
 use crate::runner::{PLACE_FILE, SCENARIO_FILE};
-use crate::scenario::{Demands, Scenario};
+use crate::scenario::{Demands, Scenario, admit};
 use crate::symptom::Symptom;
 
 pub(super) struct RecordedRun {
@@ -66,8 +66,12 @@ impl RecordedRun {
             source: ScenarioSource::File(scenario_path.clone()),
             scenario,
         };
-        let refusals = place.as_ref().map(|place| refusals(place, &scenario.scenario));
-        if let Some(refusals) = refusals.filter(|refusals| !refusals.is_empty()) {
+        let refusals = admit(
+            &scenario.scenario.with_clients_of(arguments.engine),
+            place.as_ref(),
+            arguments.engine,
+        );
+        if !refusals.is_empty() {
             return Err(refusal_errors(&scenario.source, &refusals));
         }
         warn_about_other_build(&manifest);

@@ -4,7 +4,7 @@ use std::fmt::Display;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
-use clap::{Args, ValueEnum};
+use clap::Args;
 use reports::record::drawn_seed;
 
 use super::display::DisplayArgs;
@@ -16,7 +16,6 @@ use super::session::{self, PlannedRuns};
 use super::{sweep, usage_error};
 use crate::runner::{Engine, RunOptions};
 use crate::scenario::Store;
-use crate::testbed::Capability;
 
 const EXAMPLES: &str = "\
 Examples:
@@ -164,12 +163,9 @@ pub(super) fn main(arguments: RunArgs) -> ExitCode {
         store: arguments.target.as_ref(),
         engine: arguments.engine,
         place: place.as_ref(),
+        is_strict: arguments.strict,
     };
-    let (mut selected, mut errors) = select_scenarios(&arguments.scenarios, &conditions);
-    for one in &mut selected {
-        one.demands = one.demands.clone().or_strict(arguments.strict);
-        one.scenario = one.demands.applied_to(one.scenario.clone());
-    }
+    let (selected, mut errors) = select_scenarios(&arguments.scenarios, &conditions);
     errors.extend(arguments.out.as_deref().and_then(non_empty_folder_error));
     if errors.is_empty() {
         errors.extend(arguments.results.check_writable().err());
@@ -177,8 +173,8 @@ pub(super) fn main(arguments: RunArgs) -> ExitCode {
     if !errors.is_empty() {
         return usage_error(errors.join("\n"));
     }
-    if let Some(error) = unsupported_option(&arguments) {
-        return usage_error(error);
+    if arguments.seeds.is_some() && arguments.results.is_set() {
+        return usage_error("error: --junit and --summary do not support --seeds; use --repeat instead");
     }
     if arguments.gallery {
         return super::exit_code(gallery::run(&arguments));
@@ -201,35 +197,6 @@ fn target_help() -> String {
          installed.",
         names.join(", ")
     )
-}
-
-/// Describes options that the engine does not support.
-fn unsupported_option(arguments: &RunArgs) -> Option<String> {
-    let engine = arguments.engine;
-    let given = [
-        ("--seeds", arguments.seeds.is_some(), Capability::ManySeeds),
-        ("--toxiproxy", arguments.toxiproxy.is_some(), Capability::Proxies),
-        ("--proxy-api", arguments.proxy_api.is_some(), Capability::Proxies),
-        (
-            "--node-arg",
-            !arguments.node_arguments.is_empty(),
-            Capability::Arguments,
-        ),
-    ];
-    for (option, is_given, capability) in given {
-        if is_given && !engine.supports(capability) {
-            let others = Engine::value_variants()
-                .iter()
-                .filter(|other| other.supports(capability));
-            let others: Vec<String> = others.map(|other| format!("--engine {other}")).collect();
-            return Some(format!(
-                "error: {option} is not possible with --engine {engine}: this testbed cannot {capability}; use {}, or leave it out",
-                others.join(" or ")
-            ));
-        }
-    }
-    let message = "error: --junit and --summary do not support --seeds; use --repeat instead";
-    (arguments.seeds.is_some() && arguments.results.is_set()).then(|| message.to_owned())
 }
 
 /// An error message if the folder for a new run is not empty.

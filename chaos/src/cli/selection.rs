@@ -6,14 +6,14 @@ use std::fmt;
 use std::io;
 use std::path::{Path, PathBuf};
 
+use loadgen::place::Place;
 use loadgen::yaml::nearest;
 
 use super::print_stderr;
 use crate::cluster::disks::check_rights;
 use crate::gallery;
-use crate::place::{self, Place, Refusal};
 use crate::runner::Engine;
-use crate::scenario::{Demands, INCLUDED, Included, Scenario, ScenarioError, Store};
+use crate::scenario::{Demands, INCLUDED, Included, Refusal, Scenario, ScenarioError, Store, admit};
 
 /// A scenario to run.
 pub(super) struct SelectedScenario {
@@ -21,7 +21,7 @@ pub(super) struct SelectedScenario {
     pub(super) label: String,
     pub(super) source: ScenarioSource,
     pub(super) scenario: Scenario,
-    /// The checks that it names.
+    /// The checks that it names, or all with `--strict`. A run turns them on.
     pub(super) demands: Demands,
 }
 
@@ -39,6 +39,8 @@ pub(super) struct Conditions<'a> {
     pub(super) engine: Engine,
     /// Where the nodes run, if not on this machine.
     pub(super) place: Option<&'a Place>,
+    /// Whether all checks are demanded.
+    pub(super) is_strict: bool,
 }
 
 /// Loads scenario files, all scenarios in folders, and built-in scenarios by their names. Those in folders that are not
@@ -60,7 +62,7 @@ pub(super) fn select_scenarios(
                     let label = label(&scenario.name, &selected);
                     selected.push(SelectedScenario {
                         label,
-                        demands: source.demands(),
+                        demands: source.demands().or_strict(conditions.is_strict),
                         source,
                         scenario,
                     });
@@ -92,22 +94,15 @@ impl Conditions<'_> {
             Some(lack) if in_folder && self.store.is_some() => Obstacle::Skip(lack.to_owned()),
             _ => Obstacle::Error(error.to_string()),
         })?;
-        let mut refusals = self
-            .place
-            .map(|place| place::refusals(place, &scenario))
-            .unwrap_or_default();
-        if in_folder && !refusals.is_empty() {
-            let reasons: Vec<&str> = refusals.iter().map(|refusal| refusal.why.as_str()).collect();
+        let refusals = admit(&scenario, self.place, self.engine);
+        if in_folder && refusals.iter().any(|refusal| !refusal.is_of_engine()) {
+            let reasons: Vec<String> = refusals.iter().map(Refusal::why).collect();
             return Err(Obstacle::Skip(reasons.join("; ")));
         }
         if in_folder && self.lacks_disks(&scenario) {
             let why = "power losses of this store need root and loop devices";
             return Err(Obstacle::Skip(why.to_owned()));
         }
-        refusals.extend(self.engine.refusals(&scenario).into_iter().map(|why| Refusal {
-            why,
-            advice: format!("run it with --engine {}", Engine::default()),
-        }));
         match refusals.is_empty() {
             true => Ok(scenario),
             false => Err(Obstacle::Error(refusal_errors(source, &refusals))),

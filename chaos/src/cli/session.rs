@@ -7,9 +7,10 @@ use std::error::Error;
 use std::path::{Path, PathBuf};
 use std::time::Instant;
 
+use loadgen::place::Place;
 use reports::record::{
-    DEFAULT_RUNS_ROOT, Outcome, REPORT_FILE, Run, RunFolder, SUITE_FILE, Suite, Verdict, default_run_path,
-    rfc3339, unix_time_ms,
+    DEFAULT_RUNS_ROOT, Outcome, RunFolder, SUITE_FILE, Suite, Verdict, default_run_path, rfc3339,
+    unix_time_ms,
 };
 use reports::{JudgedRun, with_causes};
 use tokio::sync::watch;
@@ -18,10 +19,12 @@ use super::display::RunDisplay;
 use super::run::{RunArgs, options};
 use super::selection::SelectedScenario;
 use super::{next_steps, print_stderr, print_stdout};
-use crate::place::Place;
-use crate::runner::{SCENARIO_FILE, abort_notice, run_demanding};
-use crate::scenario::Scenario;
+use crate::runner::{self, Finished};
 use crate::suite::{Collection, Ended};
+
+/// After a run on an external cluster whose results could not be written: it may have been aborted.
+const UNKNOWN_STATE: &str =
+    "no further run follows, because the state of the external cluster is unknown; check that it is healthy";
 
 /// A scenario and the seeds of its runs.
 pub(super) struct PlannedRuns {
@@ -172,25 +175,33 @@ impl<'a> Session<'a> {
         let name = format!("{}{}", selected.label, self.suite_position());
         print_stderr(&format!("{name}: {} (seed {seed})", folder.display()));
         let started = Instant::now();
-        let (command, verdict) = self.execute(selected, &folder, seed, name).await;
-        self.abort_notice = abort_notice(&folder);
-        let mut verdict = verdict.unwrap_or_else(|error| error_verdict(&*error));
-        let record = self.print_result(&folder, &verdict).unwrap_or_else(|error| {
+        let (command, finished) = self.execute(selected, &folder, seed, name).await;
+        let (mut verdict, printed) = match &finished {
+            Ok(finished) => (finished.verdict().clone(), self.print_result(finished)),
+            Err(error) => {
+                let verdict = error_verdict(&**error);
+                print_stderr(&format!("error: {}", verdict.reason));
+                (verdict, Ok(()))
+            }
+        };
+        if let Err(error) = printed {
             print_stderr(&format!("error: {}: {error}", selected.label));
             if verdict.outcome < Outcome::Error {
                 verdict = error_verdict(&*error);
             }
-            None
-        });
+        }
+        let finished = finished.as_ref().ok();
+        self.abort_notice = match finished {
+            Some(finished) => finished.abort_notice.clone(),
+            None => self
+                .place
+                .and_then(Place::running)
+                .map(|_| UNKNOWN_STATE.to_owned()),
+        };
         // A run that was stopped early has no complete recovery times.
-        let complete = record
-            .as_ref()
-            .filter(|run| run.manifest.as_ref().is_some_and(|manifest| !manifest.partial));
-        let timeline = complete.and_then(|run| run.timeline.as_ref());
-        let timeline = timeline.filter(|timeline| timeline.halt.is_none());
-        // From the record, because the seed may have chosen the faults.
-        let plan =
-            Scenario::load(&folder.join(SCENARIO_FILE)).map_or_else(|_| Vec::new(), |made| made.expand());
+        let complete = finished.filter(|finished| !finished.manifest().partial && finished.halt().is_none());
+        let timeline = complete.and_then(|finished| finished.run.timeline.as_ref());
+        let plan = finished.map_or(&[][..], |finished| &finished.plan);
         self.collection.add(Ended {
             scenario,
             folder: subfolder,
@@ -217,14 +228,14 @@ impl<'a> Session<'a> {
         }
     }
 
-    /// Returns the command that repeats the run, and its verdict.
+    /// Returns the command that repeats the run, and its results.
     async fn execute(
         &self,
         selected: &SelectedScenario,
         folder: &Path,
         seed: u64,
         name: String,
-    ) -> (Vec<String>, Result<Verdict, Box<dyn Error>>) {
+    ) -> (Vec<String>, Result<Finished, Box<dyn Error>>) {
         let options = match options(self.arguments, &selected.source, folder.to_owned(), seed) {
             Ok(options) => options,
             Err(error) => return (Vec::new(), Err(error.into())),
@@ -240,7 +251,7 @@ impl<'a> Session<'a> {
         );
         let on_event = |event| display.event(event);
         let interrupt = self.interrupt.clone();
-        let result = run_demanding(
+        let result = runner::execute(
             self.place,
             (&selected.scenario, &selected.demands),
             &options,
@@ -249,33 +260,19 @@ impl<'a> Session<'a> {
         )
         .await;
         display.finish();
-        (
-            options.command,
-            result.map(|result| result.verdict).map_err(Into::into),
-        )
+        (options.command, result.map_err(Into::into))
     }
 
-    /// Prints the result; passes in a suite take only one line, unless all details are wanted. Returns the record.
-    fn print_result(&self, folder: &Path, verdict: &Verdict) -> Result<Option<Run>, Box<dyn Error>> {
-        let folder = match RunFolder::open(folder) {
-            Ok(folder) => folder,
-            // The run never started, and the verdict says why.
-            Err(_) if verdict.checks.is_empty() => {
-                print_stderr(&format!("error: {}", verdict.reason));
-                return Ok(None);
-            }
-            Err(error) => return Err(error.into()),
-        };
-        let run = Run::read(&folder)?;
-        let report = folder.file(REPORT_FILE);
-        let report = match report.exists() {
-            true => report.display().to_string(),
-            false => "none (it could not be written)".to_owned(),
-        };
+    /// Prints the result; passes in a suite take only one line, unless all details are wanted.
+    fn print_result(&self, finished: &Finished) -> Result<(), Box<dyn Error>> {
         if self.arguments.gallery {
-            return Ok(Some(run));
+            return Ok(());
         }
-        let judged = JudgedRun::read(&folder, &run);
+        let report = match &finished.report {
+            Some(report) => report.display().to_string(),
+            None => "none (it could not be written)".to_owned(),
+        };
+        let (judged, verdict) = (finished.judged(), finished.verdict());
         let is_one_of_many = self.collection.suite().planned > 1 && !self.arguments.show.verbose;
         print_stdout(&match verdict.outcome {
             _ if self.arguments.json => format!("{}\n", serde_json::to_string(&judged.summary_json())?),
@@ -283,9 +280,12 @@ impl<'a> Session<'a> {
                 let headline = verdict.reason.lines().next().unwrap_or_default();
                 format!("pass  {headline}  report: {report}\n")
             }
-            _ => self.run_summary(&judged, &report) + &next_steps::describe(&folder, verdict),
+            _ => {
+                self.run_summary(&judged, &report)
+                    + &next_steps::describe(finished, self.arguments.on.as_deref())
+            }
         })?;
-        Ok(Some(run))
+        Ok(())
     }
 
     /// The summary of a run, and where its report is.

@@ -20,7 +20,7 @@ use super::run::{RunArgs, options};
 use super::selection::SelectedScenario;
 use super::{print_stderr, print_stdout};
 use crate::runner;
-use crate::sim::{Coverage, Simulated, simulate};
+use crate::sim::{Coverage, Simulated, simulate_demanding};
 
 /// Number of seeds listed for each outcome; the rest are only counted.
 const SEEDS_SHOWN_MAX: usize = 5;
@@ -133,7 +133,14 @@ fn try_seeds(
     };
     let work = |number| {
         let seed = first.wrapping_add(number);
-        (seed, simulate(&selected.scenario, seed, arguments.keep_going))
+        (
+            seed,
+            simulate_demanding(
+                (&selected.scenario, &selected.demands),
+                seed,
+                arguments.keep_going,
+            ),
+        )
     };
     runs.run(work, |one| {
         let mut stops = is_interrupted();

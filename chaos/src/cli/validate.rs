@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 
 use clap::Args;
+use loadgen::place::Place;
 use reports::record::{Outcome, drawn_seed};
 use reports::{count, printable};
 use serde::Serialize;
@@ -13,7 +14,6 @@ use super::selection::{Conditions, SelectedScenario, select_scenarios};
 use super::session::print_warnings;
 use super::{exit_code, print_stdout, usage_error};
 use crate::fault::{PlannedFault, Process};
-use crate::place::{self, Place};
 use crate::runner::{QUOTA_PERCENT_MAX, WriteVolume, hazards, needs_trial_restarts};
 use crate::scenario::{Scenario, Store, Target};
 
@@ -106,8 +106,7 @@ impl Preview {
     fn new(selected: &SelectedScenario, place: Option<&Place>, seed: Option<u64>) -> Preview {
         let given = &selected.scenario;
         let seed = seed.or(given.seed).unwrap_or_else(drawn_seed);
-        let possible = place.map(|place| place::adapt(place, given));
-        let scenario = possible.as_ref().unwrap_or(given).drawn(seed);
+        let scenario = given.for_run(&selected.demands, place, seed);
         let nodes = scenario.cluster.nodes.value as usize;
         let (hosts, mut steps) = match place.map(|place| place.preview(nodes)) {
             Some(preview) => (preview.hosts, preview.steps),

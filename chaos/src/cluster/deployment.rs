@@ -31,7 +31,7 @@ impl Deployment {
         let Some(hosts) = &spec.hosts else {
             return Ok(None);
         };
-        // `place::refusals` says so before a run, with the reason and what to do.
+        // `scenario::admit` says so before a run, with the reason and what to do.
         if spec.own_disks
             || spec.store.info().needs_this_machine.is_some()
             || hosts.agents().len() < spec.nodes

@@ -4,6 +4,7 @@
 use super::fields::fields;
 use super::random::lasting;
 use super::{ClusterContext, Data, FaultKind, NodeEffects, RandomParams};
+use crate::store::Capability;
 use crate::syntax::{Placed, Problem, Target};
 use crate::testbed::{Injection, Result, Testbed};
 
@@ -17,6 +18,7 @@ fields! {
 
 impl FaultKind for BackupRestore {
     const NAME: &'static str = "backup-restore";
+    const NEEDS: &'static [Capability] = &[Capability::Copies];
 
     fn node_effects(&self) -> NodeEffects {
         NodeEffects {
@@ -25,14 +27,10 @@ impl FaultKind for BackupRestore {
         }
     }
 
-    fn check(&self, cluster: ClusterContext<'_>, found: &mut Vec<Problem>) {
-        cluster.check_known_data(found);
-    }
-
-    fn check_random(cluster: ClusterContext<'_>, found: &mut Vec<Problem>) {
-        if cluster.nodes < 3 || !cluster.store.has_known_data() {
+    fn check_random(cluster: ClusterContext, found: &mut Vec<Problem>) {
+        if cluster.nodes < 3 {
             let message = "no node of this cluster can be restored from a backup";
-            let note = "`backup-restore` needs three nodes and a store with a known data directory";
+            let note = "`backup-restore` needs three nodes";
             found.push(Problem::error(cluster.place, message).note(note));
         }
     }

@@ -9,6 +9,7 @@ use super::limits::RateBounds;
 use super::random::lasting;
 use super::{ClusterContext, ExclusionGroup, FaultKind, Impact, RandomParams};
 use crate::proxy::ToxicKind;
+use crate::store::Capability;
 use crate::syntax::{ByteRate, Links, Placed, Problem, Target};
 use crate::testbed::{LinkFault, Route, Symptom};
 
@@ -27,6 +28,7 @@ fields! {
 
 impl FaultKind for Bandwidth {
     const NAME: &'static str = "bandwidth";
+    const NEEDS: &'static [Capability] = &[Capability::ClientLinks, Capability::PeerLinks];
     const GROUP: ExclusionGroup = ExclusionGroup::Traffic;
 
     fn impact(&self) -> Impact {
@@ -55,7 +57,7 @@ impl FaultKind for Bandwidth {
         format!("{} {target} {rate}{links}", Self::NAME)
     }
 
-    fn check(&self, _: ClusterContext<'_>, found: &mut Vec<Problem>) {
+    fn check(&self, _: ClusterContext, found: &mut Vec<Problem>) {
         let bounds = RateBounds {
             stopped: "a cut",
             unlimited: "a whole link",

@@ -7,7 +7,7 @@ use rand::RngExt;
 use super::fields::fields;
 use super::random::lasting;
 use super::{ClusterContext, FaultKind, Impact, NodeEffects, RandomParams};
-use crate::store::Feature;
+use crate::store::Capability;
 use crate::syntax::{Drift, Jump, Placed, Problem, Target};
 use crate::testbed::{Injection, Result, Testbed};
 
@@ -41,7 +41,7 @@ impl Clock {
 
 impl FaultKind for Clock {
     const NAME: &'static str = "clock";
-    const NEEDS: Option<Feature> = Some(Feature::Machines);
+    const NEEDS: &'static [Capability] = &[Capability::Clocks];
 
     fn node_effects(&self) -> NodeEffects {
         NodeEffects {
@@ -68,7 +68,7 @@ impl FaultKind for Clock {
         }
     }
 
-    fn check(&self, _: ClusterContext<'_>, found: &mut Vec<Problem>) {
+    fn check(&self, _: ClusterContext, found: &mut Vec<Problem>) {
         let is_out_of_range = |jump: &&Placed<Jump>| !JUMP_MS_RANGE.contains(&jump.ms.unsigned_abs());
         if let Some(jump) = self.jump.as_ref().filter(is_out_of_range) {
             let note = "allowed: 100ms to 24h, forward or back; what is shorter cannot be shown";

@@ -13,7 +13,7 @@ use super::fields::fields;
 use super::limits::{DELAY_MIN, RateBounds, check_min};
 use super::random::lasting;
 use super::{ClusterContext, Data, FaultKind, NodeEffects, Process, RandomParams};
-use crate::store::Feature;
+use crate::store::Capability;
 use crate::syntax::{ByteRate, Placed, Problem, Span, Target};
 use crate::testbed::{Injection, Result, Testbed};
 
@@ -92,7 +92,14 @@ impl Disk {
 
 impl FaultKind for Disk {
     const NAME: &'static str = "disk";
-    const NEEDS: Option<Feature> = Some(Feature::Machines);
+    const NEEDS: &'static [Capability] = &[Capability::Disks, Capability::Corruption];
+
+    fn needs(&self) -> Vec<Capability> {
+        match self.effect.corruption() {
+            Some(_) => vec![Capability::Corruption],
+            None => vec![Capability::Disks],
+        }
+    }
 
     fn node_effects(&self) -> NodeEffects {
         let corrupts = self.effect.corruption().is_some();
@@ -114,7 +121,7 @@ impl FaultKind for Disk {
         format!("{} {target} ({}{delay}{rate})", Self::NAME, self.effect.value)
     }
 
-    fn check(&self, _: ClusterContext<'_>, found: &mut Vec<Problem>) {
+    fn check(&self, _: ClusterContext, found: &mut Vec<Problem>) {
         let (delay, rate) = (self.delay.as_ref(), self.rate.as_ref());
         let places = [delay.map(Placed::place), rate.map(Placed::place)];
         match (self.effect.value, places.into_iter().flatten().next()) {

@@ -9,6 +9,7 @@ use rand::RngExt;
 use super::fields::fields;
 use super::random::lasting;
 use super::{ClusterContext, FaultKind, NodeEffects, Process, RandomParams};
+use crate::store::Capability;
 use crate::syntax::{Placed, Problem, Target};
 use crate::testbed::{Injection, Result, Testbed};
 
@@ -26,6 +27,8 @@ fields! {
 
 impl FaultKind for CrashLoop {
     const NAME: &'static str = "crash-loop";
+    /// For the operations in `inject` and `heal`. Where one is missing, the scenario is refused before anything starts.
+    const NEEDS: &'static [Capability] = &[Capability::Kill, Capability::Restart];
 
     fn node_effects(&self) -> NodeEffects {
         NodeEffects {
@@ -39,7 +42,7 @@ impl FaultKind for CrashLoop {
     }
 
     /// What makes no sense.
-    fn check(&self, _: ClusterContext<'_>, found: &mut Vec<Problem>) {
+    fn check(&self, _: ClusterContext, found: &mut Vec<Problem>) {
         if self.crashes.value < 2 {
             let message = format!("a crash loop with `crashes: {}`", self.crashes.value);
             let note = "allowed: 2 and more; for a single crash, use `kill`";
@@ -81,7 +84,7 @@ mod tests {
     use super::*;
     use crate::store::Store;
     use crate::syntax::{Links, Span};
-    use crate::testbed::example::InMemory;
+    use crate::testbed::fake::Fake;
 
     fn parse(text: &str) -> CrashLoop {
         serde_saphyr::from_str(text).unwrap()
@@ -90,7 +93,6 @@ mod tests {
     fn problems(fault: &CrashLoop) -> Vec<Problem> {
         let cluster = ClusterContext {
             nodes: 3,
-            store: &Store::Raft,
             place: None,
         };
         let mut found = Vec::new();
@@ -102,7 +104,7 @@ mod tests {
     async fn a_node_crashes_several_times_and_is_up_in_the_end() {
         let fault = parse("{ target: n2, crashes: 3, at: 5s, for: 2s }");
         assert_eq!(fault.describe("n2"), "crash-loop n2 (3 crashes)");
-        let (mut testbed, mut rng) = (InMemory::new(3), ChaCha8Rng::seed_from_u64(1));
+        let (mut testbed, mut rng) = (Fake::new(3), ChaCha8Rng::seed_from_u64(1));
         let mut injection = Injection::new(0, &[1], fault.length.0, &mut rng);
         fault.inject(&mut testbed, &mut injection).await.unwrap();
         assert_eq!(testbed.running(), [true, false, true]);

@@ -69,6 +69,11 @@ impl Injector {
         let injecting = testbed.now();
         let running = testbed.running();
         let mut nodes = self.target_picker.pick(fault, &running, testbed.monitor());
+        assert!(
+            nodes.iter().all(|node| *node < running.len()),
+            "`{fault}` is aimed at {nodes:?} of {} nodes",
+            running.len()
+        );
         let names: Vec<String> = match fault.action.node_effects().adds_member {
             true => vec![testbed.next_name()],
             false => nodes.iter().map(|node| testbed.name(*node)).collect(),
@@ -189,7 +194,8 @@ impl Injector {
             self.active.insert(at, active);
             return healed.map(|_| None);
         }
-        self.windows[window].1.healed = Some(testbed.now());
+        let earlier = self.windows[window].1.healed.replace(testbed.now());
+        debug_assert!(earlier.is_none(), "fault {plan_index} was healed twice");
         Ok(Some(self.windows[window].1.label.clone()))
     }
 
@@ -295,7 +301,7 @@ mod tests {
 
     use super::*;
     use crate::scenario::Scenario;
-    use crate::testbed::example::InMemory;
+    use crate::testbed::fake::Fake;
     use crate::testbed::run_now;
 
     #[test]
@@ -303,7 +309,7 @@ mod tests {
         let text = "name: kills\nduration: 20s\nfaults:\n\
                     - kill: { target: leader, at: 5s, for: 4s }\n- kill: { target: n2, at: 6s, for: 1s }\n";
         let scenario = Scenario::parse("kills.yaml", text).unwrap_or_else(|error| panic!("{error}"));
-        let mut testbed = InMemory::new(3);
+        let mut testbed = Fake::new(3);
         testbed.monitor().note(1, NodeSample::bare("n2", 0, Role::Leader));
         let mut injector = Injector::new(1);
         for (number, fault) in scenario.expand().iter().enumerate() {

@@ -9,6 +9,7 @@ use super::limits::{DELAY_MIN, check_min};
 use super::random::lasting;
 use super::{ClusterContext, ExclusionGroup, FaultKind, Impact, RandomParams};
 use crate::proxy::ToxicKind;
+use crate::store::Capability;
 use crate::syntax::{Links, Placed, Problem, Span, Target};
 use crate::testbed::{LinkFault, Route, Symptom};
 
@@ -33,6 +34,7 @@ fields! {
 
 impl FaultKind for Latency {
     const NAME: &'static str = "latency";
+    const NEEDS: &'static [Capability] = &[Capability::ClientLinks, Capability::PeerLinks];
     const GROUP: ExclusionGroup = ExclusionGroup::Traffic;
 
     fn impact(&self) -> Impact {
@@ -68,7 +70,7 @@ impl FaultKind for Latency {
         format!("{} {target} {delay}{jitter}{links}", Self::NAME)
     }
 
-    fn check(&self, _: ClusterContext<'_>, found: &mut Vec<Problem>) {
+    fn check(&self, _: ClusterContext, found: &mut Vec<Problem>) {
         check_min(&self.delay, DELAY_MIN, "a delay", found);
         if !self.length.0.is_zero() && self.delay.0 >= self.length.0 {
             let message = format!(

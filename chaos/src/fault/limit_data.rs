@@ -6,6 +6,7 @@ use super::fields::fields;
 use super::random::lasting;
 use super::{ClusterContext, ExclusionGroup, FaultKind, Impact, RandomParams};
 use crate::proxy::ToxicKind;
+use crate::store::Capability;
 use crate::syntax::{Links, Placed, Problem, Target};
 use crate::testbed::{LinkFault, Route, Symptom};
 
@@ -24,6 +25,7 @@ fields! {
 
 impl FaultKind for LimitData {
     const NAME: &'static str = "limit-data";
+    const NEEDS: &'static [Capability] = &[Capability::ClientLinks, Capability::PeerLinks];
     const GROUP: ExclusionGroup = ExclusionGroup::Traffic;
 
     fn impact(&self) -> Impact {
@@ -44,7 +46,7 @@ impl FaultKind for LimitData {
         format!("{} {target} {bytes}{links}", Self::NAME)
     }
 
-    fn check(&self, _: ClusterContext<'_>, found: &mut Vec<Problem>) {
+    fn check(&self, _: ClusterContext, found: &mut Vec<Problem>) {
         if self.bytes.value == 0 {
             let note = "allowed: 1 and more; to let nothing through, use `partition`";
             found.push(Problem::error(self.bytes.place(), "a limit of 0 bytes").note(note));

@@ -3,7 +3,7 @@
 use super::fields::fields;
 use super::random::lasting;
 use super::{ExclusionGroup, FaultKind, Impact, NodeEffects, RandomParams};
-use crate::store::Feature;
+use crate::store::Capability;
 use crate::syntax::Target;
 use crate::testbed::{Injection, Result, Testbed};
 
@@ -15,7 +15,7 @@ fields! {
 
 impl FaultKind for Membership {
     const NAME: &'static str = "membership";
-    const NEEDS: Option<Feature> = Some(Feature::Membership);
+    const NEEDS: &'static [Capability] = &[Capability::Membership];
     const GROUP: ExclusionGroup = ExclusionGroup::Members;
 
     fn node_effects(&self) -> NodeEffects {

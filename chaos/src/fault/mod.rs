@@ -1,8 +1,8 @@
 //! The faults: one file for each kind.
 //!
-//! To add one, write a file like `example.rs` with its scenario fields, its properties, and the `Testbed` calls that inject and heal it.
-//! Declare the file below, and add a line at the end of a list in `faults!`. The parser, the schema, random schedules that name it, both
-//! engines and the verdict pick it up from there.
+//! To add one, write a file like `example.rs` with its scenario fields, what it needs, its properties, and the `Testbed` calls that
+//! inject and heal it. Declare the file below, and add a line at the end of a list in `faults!`. The parser, the schema, random
+//! schedules that name it, admission, both engines and the verdict pick it up from there.
 
 mod backup_restore;
 mod bandwidth;
@@ -32,15 +32,16 @@ pub(crate) mod injector;
 mod limits;
 mod planned;
 mod random;
-mod rehearsal;
 mod runner;
 mod schedule;
 mod target;
+#[cfg(test)]
+pub(crate) mod tests;
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::store::{Feature, Store};
+use crate::store::{Capability, Feature};
 use crate::syntax::{Place, Placed, Problem, Target};
 use crate::testbed::{Injection, LinkFault, Result, Route, Testbed};
 use fields::Fields;
@@ -53,7 +54,6 @@ pub use fields::Timing;
 pub(crate) use planned::INJECTIONS_MAX;
 pub use planned::PlannedFault;
 pub(crate) use random::{ExclusionGroup, FaultProfile, RandomParams, WARM_UP};
-pub(crate) use rehearsal::unsupported_faults;
 pub use runner::FaultStep;
 pub(crate) use runner::{FaultProgress, FaultRunner};
 pub(crate) use target::needs_leader;
@@ -62,10 +62,16 @@ pub(crate) use target::needs_leader;
 pub(crate) trait FaultKind: Fields + Sized {
     /// Its name in records and reports.
     const NAME: &'static str;
-    /// The feature that a store must support, if any.
-    const NEEDS: Option<Feature> = None;
-    /// The feature without which a plain `random` does not draw this kind, if any.
-    const DEFAULT_MIX_NEEDS: Option<Feature> = Self::NEEDS;
+    /// All that a [`random`](FaultKind::random) fault of this kind may need. A refusal names the first one that is missing.
+    const NEEDS: &'static [Capability];
+    /// What a store has to offer besides, for a plain `random` to draw this kind.
+    const DEFAULT_MIX_NEEDS: &'static [Capability] = &[];
+
+    /// What this very fault needs to be injected and healed. A fault of links only needs those that it affects.
+    fn needs(&self) -> Vec<Capability> {
+        self.on_links()
+            .map_or_else(|| Self::NEEDS.to_vec(), |fault| fault.route.needs())
+    }
 
     /// What it does to nodes; the linter and the verdict use this.
     fn node_effects(&self) -> NodeEffects {
@@ -96,10 +102,10 @@ pub(crate) trait FaultKind: Fields + Sized {
     }
 
     /// Reports mistakes that are specific to this kind.
-    fn check(&self, _cluster: ClusterContext<'_>, _found: &mut Vec<Problem>) {}
+    fn check(&self, _cluster: ClusterContext, _found: &mut Vec<Problem>) {}
 
     /// Reports why random faults of this kind are impossible in a cluster, whatever their parameters.
-    fn check_random(_cluster: ClusterContext<'_>, _found: &mut Vec<Problem>) {}
+    fn check_random(_cluster: ClusterContext, _found: &mut Vec<Problem>) {}
 
     /// The faults that it stands for, if it is planned as several. Only their own fields count: copy `for`, `every`, `times`, `when` and
     /// `until` from this one if they should apply. Each resolves its own target, so `leader` may be another node each time.
@@ -134,22 +140,10 @@ pub(crate) trait FaultKind: Fields + Sized {
 
 /// The cluster that a fault is checked against.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct ClusterContext<'a> {
+pub(crate) struct ClusterContext {
     pub(crate) nodes: u32,
-    pub(crate) store: &'a Store,
     /// Where the fault is in the scenario file.
     pub(crate) place: Option<Place>,
-}
-
-impl ClusterContext<'_> {
-    /// Reports a store whose data the fault could not find.
-    fn check_known_data(self, found: &mut Vec<Problem>) {
-        if !self.store.has_known_data() {
-            let message = "the data directory of this command is unknown";
-            let note = "give it `{data}` in one of the arguments, or leave the fault out";
-            found.push(Problem::error(self.place, message).note(note));
-        }
-    }
 }
 
 /// Defines [`Fault`] and everything else that depends on the list of kinds.
@@ -188,21 +182,21 @@ macro_rules! faults {
                 }
             }
 
-            /// The feature that a store must support, if any.
-            pub(crate) fn needs(self) -> Option<Feature> {
+            /// All that a random fault of this kind may need.
+            pub(crate) fn needs(self) -> &'static [Capability] {
                 match self {
                     $(RandomKind::$random => $random::NEEDS,)*
                 }
             }
 
-            fn default_mix_needs(self) -> Option<Feature> {
+            fn default_mix_needs(self) -> &'static [Capability] {
                 match self {
                     $(RandomKind::$random => $random::DEFAULT_MIX_NEEDS,)*
                 }
             }
 
             /// Reports why random faults of this kind are impossible in a cluster.
-            pub(crate) fn check_random(self, cluster: ClusterContext<'_>, found: &mut Vec<Problem>) {
+            pub(crate) fn check_random(self, cluster: ClusterContext, found: &mut Vec<Problem>) {
                 match self {
                     $(RandomKind::$random => $random::check_random(cluster, found),)*
                 }
@@ -312,12 +306,18 @@ impl Fault {
         each!(self, fault => fault.steps(nodes))
     }
 
-    /// The feature that a store must support, if any.
+    /// The feature that a store must support for this kind of fault, if any.
     pub fn needs(&self) -> Option<Feature> {
-        fn needs<K: FaultKind>(_: &K) -> Option<Feature> {
+        fn needs<K: FaultKind>(_: &K) -> &'static [Capability] {
             K::NEEDS
         }
-        each!(self, fault => needs(fault))
+        let needs = each!(self, fault => needs(fault));
+        needs.iter().find_map(|capability| capability.feature())
+    }
+
+    /// What it needs to be injected and healed, whatever its target.
+    pub(crate) fn capabilities(&self) -> Vec<Capability> {
+        each!(self, fault => fault.needs())
     }
 
     pub(crate) fn node_effects(&self) -> NodeEffects {
@@ -333,7 +333,7 @@ impl Fault {
     }
 
     /// Reports mistakes that are specific to this kind.
-    pub(crate) fn check(&self, cluster: ClusterContext<'_>, found: &mut Vec<Problem>) {
+    pub(crate) fn check(&self, cluster: ClusterContext, found: &mut Vec<Problem>) {
         each!(self, fault => fault.check(cluster, found));
     }
 

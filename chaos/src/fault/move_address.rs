@@ -3,7 +3,7 @@
 use super::fields::fields;
 use super::random::lasting;
 use super::{FaultKind, NodeEffects, Process, RandomParams};
-use crate::store::Feature;
+use crate::store::Capability;
 use crate::syntax::{Placed, Target};
 use crate::testbed::{Injection, Result, Testbed};
 
@@ -17,7 +17,7 @@ fields! {
 
 impl FaultKind for Move {
     const NAME: &'static str = "move";
-    const NEEDS: Option<Feature> = Some(Feature::Relocation);
+    const NEEDS: &'static [Capability] = &[Capability::Relocation, Capability::Stop];
 
     fn node_effects(&self) -> NodeEffects {
         NodeEffects {

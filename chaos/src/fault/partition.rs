@@ -6,6 +6,7 @@ use super::fields::fields;
 use super::random::lasting;
 use super::{ClusterContext, ExclusionGroup, FaultKind, Impact, RandomParams};
 use crate::proxy::CutMode;
+use crate::store::Capability;
 use crate::syntax::{Mode, Placed, Problem, Shape, Target};
 use crate::testbed::{LinkFault, Route, Symptom};
 
@@ -25,6 +26,7 @@ fields! {
 
 impl FaultKind for Partition {
     const NAME: &'static str = "partition";
+    const NEEDS: &'static [Capability] = &[Capability::ClientLinks, Capability::PeerLinks];
     const GROUP: ExclusionGroup = ExclusionGroup::Partitions;
 
     fn impact(&self) -> Impact {
@@ -55,7 +57,7 @@ impl FaultKind for Partition {
         format!("{} {target} ({})", self.shape.value, self.mode.value)
     }
 
-    fn check(&self, cluster: ClusterContext<'_>, found: &mut Vec<Problem>) {
+    fn check(&self, cluster: ClusterContext, found: &mut Vec<Problem>) {
         let (shape, mode, target) = (&self.shape, &self.mode, &self.target);
         if shape.value.involves_all() {
             return check_whole_cluster(cluster, shape, target, found);
@@ -125,7 +127,7 @@ impl FaultKind for Partition {
 
 /// Checks a shape that involves all nodes.
 fn check_whole_cluster(
-    cluster: ClusterContext<'_>,
+    cluster: ClusterContext,
     shape: &Placed<Shape>,
     target: &Placed<Target>,
     found: &mut Vec<Problem>,

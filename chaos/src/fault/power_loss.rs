@@ -7,9 +7,9 @@ use rand::RngExt;
 
 use super::fields::fields;
 use super::random::lasting;
-use super::{ClusterContext, FaultKind, NodeEffects, Process, RandomParams};
-use crate::store::Feature;
-use crate::syntax::{Placed, Problem, Target};
+use super::{FaultKind, NodeEffects, Process, RandomParams};
+use crate::store::Capability;
+use crate::syntax::{Placed, Target};
 use crate::testbed::{Injection, Result, Testbed};
 
 fields! {
@@ -26,8 +26,14 @@ fields! {
 
 impl FaultKind for PowerLoss {
     const NAME: &'static str = "power-loss";
+    const NEEDS: &'static [Capability] = &[Capability::PowerLoss, Capability::Restart];
     /// For other stores, the rights to mount disks may be missing, and a schedule must not depend on that.
-    const DEFAULT_MIX_NEEDS: Option<Feature> = Some(Feature::PowerLoss);
+    const DEFAULT_MIX_NEEDS: &'static [Capability] = &[Capability::TornWrites];
+
+    fn needs(&self) -> Vec<Capability> {
+        let torn = self.torn.then_some(Capability::TornWrites);
+        Self::NEEDS.iter().copied().chain(torn).collect()
+    }
 
     fn node_effects(&self) -> NodeEffects {
         NodeEffects {
@@ -43,27 +49,8 @@ impl FaultKind for PowerLoss {
         format!("{} {target}{torn}", Self::NAME)
     }
 
-    fn check(&self, cluster: ClusterContext<'_>, found: &mut Vec<Problem>) {
-        cluster.check_known_data(found);
-        if self.torn && !cluster.store.supports(Feature::PowerLoss) {
-            let message = format!(
-                "{} are for `target: raft` only, not for {}",
-                Feature::PowerLoss,
-                cluster.store
-            );
-            found.push(Problem {
-                is_lack: true,
-                ..Problem::error(cluster.place, message).note("leave out `torn`")
-            });
-        }
-    }
-
-    fn check_random(cluster: ClusterContext<'_>, found: &mut Vec<Problem>) {
-        cluster.check_known_data(found);
-    }
-
     fn random(params: &mut RandomParams<'_>) -> PowerLoss {
-        let torn = params.rng.random::<bool>() && params.store.supports(Feature::PowerLoss);
+        let torn = params.rng.random::<bool>() && params.store.offers(Capability::TornWrites);
         lasting!(params => PowerLoss { target: params.target, torn: torn })
     }
 

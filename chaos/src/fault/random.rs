@@ -14,7 +14,7 @@ use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::SeedableRng;
 
 use super::{Fault, RandomKind};
-use crate::store::Store;
+use crate::store::{Capability, Store};
 use crate::syntax::{Links, Placed, Span, Target};
 
 /// Time before the first fault, as a baseline.
@@ -95,16 +95,10 @@ impl RandomKind {
         self == RandomKind::PowerLoss
     }
 
-    /// Whether it may affect links between nodes.
-    pub(crate) fn affects_links(self) -> bool {
-        matches!(self.group(), ExclusionGroup::Partitions | ExclusionGroup::Traffic)
-    }
-
     /// Whether a plain `random` may draw it for this store.
-    fn is_default_for(self, store: &Store) -> bool {
-        self.default_mix_needs()
-            .is_none_or(|feature| store.supports(feature))
-            && (!self.affects_links() || store.has_peer_links())
+    pub(crate) fn is_default_for(self, store: &Store) -> bool {
+        let mut needs = self.needs().iter().chain(self.default_mix_needs());
+        needs.all(|capability| store.offers(*capability))
     }
 }
 
@@ -193,7 +187,7 @@ impl<'a> FaultProfile<'a> {
     }
 
     fn target(&mut self) -> Target {
-        let has_leader = self.store.info().has_leader;
+        let has_leader = self.store.offers(Capability::Leader);
         let several = [Target::Minority, Target::Majority, Target::All];
         let single = match self.nodes {
             _ if !has_leader => &[Target::Random][..],

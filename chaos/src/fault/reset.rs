@@ -4,6 +4,7 @@ use super::fields::fields;
 use super::random::lasting;
 use super::{ExclusionGroup, FaultKind, Impact, RandomParams};
 use crate::proxy::ToxicKind;
+use crate::store::Capability;
 use crate::syntax::{Links, Placed, Target};
 use crate::testbed::{LinkFault, Route, Symptom};
 
@@ -20,6 +21,7 @@ fields! {
 
 impl FaultKind for Reset {
     const NAME: &'static str = "reset";
+    const NEEDS: &'static [Capability] = &[Capability::ClientLinks, Capability::PeerLinks];
     const GROUP: ExclusionGroup = ExclusionGroup::Traffic;
 
     fn impact(&self) -> Impact {

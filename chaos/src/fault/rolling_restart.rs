@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use super::fields::Fields;
 use super::{Fault, FaultKind, Stop, Timing};
+use crate::store::Capability;
 use crate::syntax::{Placed, Span, Target};
 
 /// Restarts all nodes, one after the other.
@@ -41,6 +42,7 @@ impl Fields for RollingRestart {
 
 impl FaultKind for RollingRestart {
     const NAME: &'static str = "rolling-restart";
+    const NEEDS: &'static [Capability] = &[Capability::Stop, Capability::Restart];
 
     fn steps(&self, nodes: u8) -> Option<Vec<Fault>> {
         let step = self.length.0 + self.between.0;

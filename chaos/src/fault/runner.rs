@@ -225,108 +225,19 @@ fn elapsed(testbed: &impl Testbed, begin: Nanos) -> Duration {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::cluster::ClusterError;
-    use crate::monitor::Monitor;
     use crate::scenario::Scenario;
-    use crate::testbed::{Capability, Injection, LinkFault, RunErrors, run_now};
-
-    /// Three nodes in virtual time. One operation fails as if the node were to blame.
-    struct Faulty {
-        failing: &'static str,
-        done: Vec<&'static str>,
-        now: Nanos,
-        monitor: Monitor,
-        errors: RunErrors,
-    }
-
-    impl Faulty {
-        fn attempt(&mut self, operation: &'static str) -> Result {
-            self.done.push(operation);
-            match operation == self.failing {
-                true => Err(ClusterError::OnHost {
-                    host: "db1".to_owned(),
-                    what: format!("no {operation}"),
-                    is_crash: operation != "stop",
-                }),
-                false => Ok(()),
-            }
-        }
-    }
-
-    impl Testbed for Faulty {
-        fn supports(_: Capability) -> bool {
-            true
-        }
-
-        fn monitor(&self) -> &Monitor {
-            &self.monitor
-        }
-
-        fn now(&self) -> Nanos {
-            self.now
-        }
-
-        async fn wait_until(&mut self, time: Nanos) -> bool {
-            if self.failing == "wait" && !self.done.is_empty() {
-                self.errors.crashes.push("n3 exited unexpectedly".to_owned());
-            }
-            self.now = time;
-            true
-        }
-
-        fn errors(&mut self) -> &mut RunErrors {
-            &mut self.errors
-        }
-
-        fn name(&self, node: usize) -> String {
-            format!("n{}", node + 1)
-        }
-
-        fn running(&self) -> Vec<bool> {
-            vec![true; 3]
-        }
-
-        async fn kill(&mut self, _: &mut Injection<'_>) -> Result {
-            self.attempt("kill")
-        }
-
-        async fn stop(&mut self, _: &mut Injection<'_>) -> Result {
-            self.attempt("stop")
-        }
-
-        async fn restart(&mut self, _: &mut Injection<'_>) -> Result {
-            self.attempt("restart")
-        }
-
-        async fn pause(&mut self, _: &mut Injection<'_>) -> Result {
-            self.attempt("pause")
-        }
-
-        async fn resume(&mut self, _: &mut Injection<'_>) -> Result {
-            self.attempt("resume")
-        }
-
-        async fn inject_link_fault(&mut self, _: &LinkFault, _: &mut Injection<'_>) -> Result {
-            self.attempt("cut")
-        }
-
-        async fn heal_link_fault(&mut self, _: &LinkFault, _: &mut Injection<'_>) -> Result {
-            self.attempt("join")
-        }
-    }
+    use crate::testbed::fake::Fake;
+    use crate::testbed::run_now;
 
     /// Runs a fault for n1, and later kills n2.
-    fn run(mut runner: FaultRunner, fault: &str, failing: &'static str) -> Faulty {
+    fn run(mut runner: FaultRunner, fault: &str, failing: &'static str) -> Fake {
         let text = format!(
             "name: two\nduration: 20s\nfaults:\n- {fault} target: n1, at: 2s, for: 1s }}\n- kill: {{ target: n2, at: 8s, for: 1s }}\n"
         );
         let scenario = Scenario::parse("two.yaml", &text).unwrap_or_else(|error| panic!("{error}"));
-        let mut testbed = Faulty {
+        let mut testbed = Fake {
             failing,
-            done: Vec::new(),
-            now: 0,
-            monitor: Monitor::of(3, Box::new(|_| {})),
-            errors: RunErrors::default(),
+            ..Fake::new(3)
         };
         run_now(runner.run(&mut testbed, &scenario.expand(), (0, scenario.duration.0), |_| {}));
         run_now(runner.heal_all(&mut testbed));
@@ -338,10 +249,14 @@ mod tests {
         for (fault, failing, expected) in [
             ("kill: {", "restart", &["kill", "restart", "restart"][..]),
             ("pause: {", "resume", &["pause", "resume", "resume"]),
-            ("partition: { shape: isolate,", "join", &["cut", "join", "join"]),
+            (
+                "partition: { shape: isolate,",
+                "heal_link_fault",
+                &["inject_link_fault", "heal_link_fault", "heal_link_fault"],
+            ),
             ("stop: {", "stop", &["stop", "restart"]),
         ] {
-            let Faulty { done, errors, .. } = run(FaultRunner::for_external_cluster(1), fault, failing);
+            let Fake { done, errors, .. } = run(FaultRunner::for_external_cluster(1), fault, failing);
             assert_eq!(done, expected);
             let why = errors.abort.reason().unwrap_or_default();
             assert!(why.ends_with(&format!("on db1: no {failing}")), "{why}");
@@ -351,7 +266,7 @@ mod tests {
 
     #[test]
     fn a_crash_in_an_external_cluster_ends_the_faults_and_stays_a_finding() {
-        let Faulty { done, errors, .. } = run(FaultRunner::for_external_cluster(1), "pause: {", "wait");
+        let Fake { done, errors, .. } = run(FaultRunner::for_external_cluster(1), "pause: {", "wait");
         assert_eq!(done, ["pause", "resume"]);
         assert!(
             errors.abort.reason().is_some() && !errors.crashes.is_empty(),
@@ -361,7 +276,7 @@ mod tests {
 
     #[test]
     fn a_managed_cluster_gets_all_faults() {
-        let Faulty { done, errors, .. } = run(FaultRunner::new(1), "pause: {", "resume");
+        let Fake { done, errors, .. } = run(FaultRunner::new(1), "pause: {", "resume");
         assert!(
             done.contains(&"kill") && errors.abort.reason().is_none(),
             "{done:?}"

@@ -109,7 +109,8 @@ impl<'a> Schedule<'a> {
     pub(crate) fn schedule_heal(&mut self, number: usize, injected: Duration) {
         let fault = &self.plan[number];
         let end = (injected + fault.length).max(fault.end());
-        self.steps.insert((end, StepKind::Heal, number));
+        let is_new = self.steps.insert((end, StepKind::Heal, number));
+        assert!(is_new, "fault {number} was injected twice");
     }
 
     /// Retries a fault that has no target yet. Returns false once [`TARGET_TIMEOUT`] has passed.

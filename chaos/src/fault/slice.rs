@@ -10,6 +10,7 @@ use super::limits::check_min;
 use super::random::lasting;
 use super::{ClusterContext, ExclusionGroup, FaultKind, Impact, RandomParams};
 use crate::proxy::ToxicKind;
+use crate::store::Capability;
 use crate::syntax::{Links, Placed, Problem, Span, Target};
 use crate::testbed::{LinkFault, Route, Symptom};
 
@@ -36,6 +37,7 @@ fields! {
 
 impl FaultKind for Slice {
     const NAME: &'static str = "slice";
+    const NEEDS: &'static [Capability] = &[Capability::ClientLinks, Capability::PeerLinks];
     const GROUP: ExclusionGroup = ExclusionGroup::Traffic;
 
     fn impact(&self) -> Impact {
@@ -66,7 +68,7 @@ impl FaultKind for Slice {
         format!("{} {target} {size} every {pause}{links}", Self::NAME)
     }
 
-    fn check(&self, _: ClusterContext<'_>, found: &mut Vec<Problem>) {
+    fn check(&self, _: ClusterContext, found: &mut Vec<Problem>) {
         if !SLICE_BYTES_RANGE.contains(&self.size.value) {
             let message = format!("pieces of {} bytes", self.size.value);
             let note = format!(

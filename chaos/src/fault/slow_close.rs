@@ -9,6 +9,7 @@ use super::limits::check_min;
 use super::random::lasting;
 use super::{ClusterContext, ExclusionGroup, FaultKind, Impact, RandomParams};
 use crate::proxy::ToxicKind;
+use crate::store::Capability;
 use crate::syntax::{Links, Placed, Problem, Span, Target};
 use crate::testbed::{LinkFault, Route, Symptom};
 
@@ -29,6 +30,7 @@ fields! {
 
 impl FaultKind for SlowClose {
     const NAME: &'static str = "slow-close";
+    const NEEDS: &'static [Capability] = &[Capability::ClientLinks, Capability::PeerLinks];
     const GROUP: ExclusionGroup = ExclusionGroup::Traffic;
 
     fn impact(&self) -> Impact {
@@ -50,7 +52,7 @@ impl FaultKind for SlowClose {
         format!("{} {target} {delay}{links}", Self::NAME)
     }
 
-    fn check(&self, _: ClusterContext<'_>, found: &mut Vec<Problem>) {
+    fn check(&self, _: ClusterContext, found: &mut Vec<Problem>) {
         check_min(&self.delay, DELAY_MIN, "a delay", found);
     }
 

@@ -3,7 +3,7 @@
 use super::fields::fields;
 use super::random::immediate;
 use super::{FaultKind, Impact, RandomParams};
-use crate::store::Feature;
+use crate::store::Capability;
 use crate::syntax::{Placed, Target};
 use crate::testbed::{Injection, Result, Testbed};
 
@@ -17,7 +17,7 @@ fields! {
 
 impl FaultKind for Snapshot {
     const NAME: &'static str = "snapshot";
-    const NEEDS: Option<Feature> = Some(Feature::Snapshots);
+    const NEEDS: &'static [Capability] = &[Capability::Snapshots];
 
     fn impact(&self) -> Impact {
         Impact::None

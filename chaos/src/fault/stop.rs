@@ -3,6 +3,7 @@
 use super::fields::fields;
 use super::random::lasting;
 use super::{FaultKind, NodeEffects, Process, RandomParams};
+use crate::store::Capability;
 use crate::syntax::{Placed, Target};
 use crate::testbed::{Injection, Result, Testbed};
 
@@ -16,6 +17,7 @@ fields! {
 
 impl FaultKind for Stop {
     const NAME: &'static str = "stop";
+    const NEEDS: &'static [Capability] = &[Capability::Stop, Capability::Restart];
 
     fn node_effects(&self) -> NodeEffects {
         NodeEffects {

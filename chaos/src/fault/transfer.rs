@@ -3,7 +3,7 @@
 use super::fields::fields;
 use super::random::immediate;
 use super::{ClusterContext, FaultKind, Impact, RandomParams};
-use crate::store::Feature;
+use crate::store::Capability;
 use crate::syntax::{Placed, Problem, Target};
 use crate::testbed::{Injection, Result, Testbed};
 
@@ -17,7 +17,7 @@ fields! {
 
 impl FaultKind for Transfer {
     const NAME: &'static str = "transfer";
-    const NEEDS: Option<Feature> = Some(Feature::Transfers);
+    const NEEDS: &'static [Capability] = &[Capability::Transfers];
 
     fn impact(&self) -> Impact {
         Impact::None
@@ -31,7 +31,7 @@ impl FaultKind for Transfer {
         }
     }
 
-    fn check(&self, _: ClusterContext<'_>, found: &mut Vec<Problem>) {
+    fn check(&self, _: ClusterContext, found: &mut Vec<Problem>) {
         if matches!(self.target.value, Target::All | Target::Majority) {
             let message = format!("leadership cannot be transferred to {}", self.target.value);
             let note = "allowed: follower, most-up-to-date, most-behind, random, or a node by name";

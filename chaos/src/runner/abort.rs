@@ -2,9 +2,6 @@
 //!
 //! Such a run is an error, and says nothing about liveness. Safety is checked as far as the history goes.
 
-use std::fs;
-use std::path::Path;
-
 use reports::record::RunFolder;
 
 use crate::testbed::RunErrors;
@@ -12,24 +9,20 @@ use crate::testbed::RunErrors;
 /// In the folder of a run that was aborted or has left a member down: why, and what the owner of the cluster has to do.
 const FILE: &str = "aborted.txt";
 
-/// Makes an abort, and members that are left down, errors of the run, and writes them into its folder.
-pub(super) fn record(folder: &RunFolder, errors: &mut RunErrors) {
+/// Makes an abort, and members that are left down, errors of the run, and writes them into its folder. Returns them, one per line.
+pub(super) fn record(folder: &RunFolder, errors: &mut RunErrors) -> Option<String> {
     let abort = errors
         .abort
         .reason()
         .map(|why| format!("the run was aborted: {why}"));
     let lines: Vec<String> = abort.into_iter().chain(errors.repairs.drain(..)).collect();
     if lines.is_empty() {
-        return;
+        return None;
     }
-    if let Err(error) = folder.write_file(FILE, (lines.join("\n") + "\n").as_bytes()) {
+    let notice = lines.join("\n");
+    if let Err(error) = folder.write_file(FILE, format!("{notice}\n").as_bytes()) {
         errors.tool_errors.push(error.to_string());
     }
     errors.outage_errors.splice(0..0, lines);
-}
-
-/// Why the run in this folder was aborted, and which members it has left down, one per line. No further run may follow it then.
-pub(crate) fn abort_notice(run: &Path) -> Option<String> {
-    let notice = fs::read_to_string(run.join(FILE)).ok()?;
-    Some(notice.trim_end().to_owned())
+    Some(notice)
 }

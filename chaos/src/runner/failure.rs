@@ -3,15 +3,18 @@
 use std::net::SocketAddr;
 use std::time::Duration;
 
+use loadgen::place::PlaceError;
 use reports::record::RecordError;
 
 use crate::cluster::ClusterError;
-use crate::place::PlaceError;
 use crate::proxy::ProxyError;
+use crate::scenario::Refusal;
 
 /// The tool, its environment or the start of the store failed.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum Failure {
+    #[error("{0}")]
+    Refused(Refusal),
     #[error(transparent)]
     Cluster(#[from] ClusterError),
     #[error(transparent)]

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use loadgen::place::{HostSystem, Restart};
+use loadgen::place::{AgentProgram, HostSystem, Place, Restart};
 use reports::record::{HostInfo, Nanos};
 
 use super::cleanup::outlived;
@@ -11,22 +11,23 @@ use super::leftovers::HealError;
 use super::{NODES, Run, RunEvent};
 use crate::cluster::{Distance, HostTiming, Hosts};
 use crate::node::ExternalStore;
-use crate::place::{self, Place, PlaceError};
 use crate::testbed::wait_for_interrupt;
+
+/// This program as the agent of a host.
+const AGENT: AgentProgram = AgentProgram {
+    name: "chaos",
+    arguments: &["agent"],
+    takes_folder: true,
+    consent: Some("--allowed"),
+};
 
 /// Starts an agent on the host of each node, and reports how far away they are, from here and from each other.
 pub(super) async fn open(run: &Run<'_>, place: &Place) -> Result<Arc<Hosts>, Failure> {
-    // The command line has asked before the first run, but not everybody comes from there.
-    let mut refusals = place::refusals(place, run.scenario);
-    refusals.extend(place::refused_arguments(place, &run.options.node_arguments));
-    if let Some(refusal) = refusals.first() {
-        return Err(PlaceError::Refused(refusal.to_string()).into());
-    }
     let nodes = run.scenario.cluster.nodes.value as usize;
     let on_event = run.on_event;
     let tell = move |what| on_event(RunEvent::Host { what });
     let open = async {
-        let pipes = place.prepare(place::AGENT, nodes, &tell).await?;
+        let pipes = place.prepare(AGENT, nodes, &tell).await?;
         let hosts = Hosts::open(pipes, run.options.seed).await?;
         Ok::<Hosts, Failure>(match running_store(run, place) {
             Some(store) => hosts.find_stores(store, place.tls().cloned()).await?,

@@ -18,14 +18,11 @@ use super::{NODES, Run, RunEvent, hosts};
 use crate::cluster::{ClusterSpec, Hosts};
 use crate::proxy::FaultProxy;
 use crate::scenario::Reads;
-use crate::testbed::{LiveTestbed, Service};
+use crate::testbed::{Processes, Service, Testbed};
 use crate::verdict::RunRecord;
 
-/// Runs a scenario on a testbed, and leaves nothing running.
-pub(super) async fn run<T: LiveTestbed>(
-    run: &Run<'_>,
-    manifest: &mut Manifest,
-) -> Result<RunRecord, Failure> {
+/// Runs a scenario on real processes, and leaves nothing running.
+pub(super) async fn run(run: &Run<'_>, manifest: &mut Manifest) -> Result<RunRecord, Failure> {
     let hosts = match run.place {
         Some(place) => {
             let hosts = hosts::open(run, place).await?;
@@ -37,7 +34,7 @@ pub(super) async fn run<T: LiveTestbed>(
         }
         None => None,
     };
-    let mut result = start_and_drive::<T>(run, hosts.clone(), manifest).await;
+    let mut result = start_and_drive(run, hosts.clone(), manifest).await;
     if let Some(hosts) = hosts {
         result = leave(run, &hosts, result).await;
     }
@@ -87,7 +84,7 @@ fn needs_data(result: &Result<RunRecord, Failure>) -> bool {
     }
 }
 
-async fn start_and_drive<T: LiveTestbed>(
+async fn start_and_drive(
     run: &Run<'_>,
     hosts: Option<Arc<Hosts>>,
     manifest: &mut Manifest,
@@ -101,7 +98,7 @@ async fn start_and_drive<T: LiveTestbed>(
     let proxy_api = serve_api(&proxy, options.proxy_api).await?;
     let spec = cluster_spec(run, hosts);
     Leftovers::write(run.folder, options.toxiproxy.as_ref(), &spec)?;
-    let started = T::start(&spec, proxy, &mut run.interrupt.clone()).await?;
+    let started = Processes::start(&spec, proxy, &mut run.interrupt.clone()).await?;
     let mut testbed = started.ok_or(Failure::Interrupted)?;
     let service = testbed.service();
     manifest.nodes.clone_from(&service.nodes);
@@ -124,7 +121,11 @@ async fn start_and_drive<T: LiveTestbed>(
     };
     let mut errors = testbed.shut_down().await;
     errors.notes.extend(left);
-    abort::record(run.folder, &mut errors);
+    if let Some(notice) = abort::record(run.folder, &mut errors) {
+        run.abort_notice
+            .set(notice)
+            .expect("a run shuts its cluster down once");
+    }
     match result {
         Ok(record) => Ok(RunRecord { errors, ..record }),
         // Crashes too: a node that did not come back may belong to an external cluster.
@@ -139,7 +140,7 @@ async fn start_and_drive<T: LiveTestbed>(
 /// its nodes.
 async fn take_over(
     run: &Run<'_>,
-    testbed: &mut impl LiveTestbed,
+    testbed: &mut Processes,
     keys: &Keys,
 ) -> Result<Option<QuotaGuard>, Failure> {
     let Some(prefix) = keys.own_prefix() else {

@@ -7,15 +7,16 @@
 //! (`online`). An external cluster keeps running, whatever happens, and the run deletes its `keys` there. To spare
 //! that cluster, the run may `abort`: after a fault that cannot be healed, or before their `quota` is full.
 //!
-//! Where the nodes run is a matter of the `engine`, and of a [`Place`] if they are not on this machine. On
-//! testbeds of real nodes, `live` does everything else.
+//! Where the nodes run is a matter of the [`Engine`], and of a [`Place`] if they are not on this machine. `live` runs real processes,
+//! and `simulator` simulated ones. A run that is not admitted starts nothing, and its outcome is an error. The results stay in memory
+//! (`finished`) until they are shown.
 
 mod abort;
 mod cleanup;
 mod drive;
-mod engine;
 mod event;
 mod failure;
+mod finished;
 mod footprint;
 mod hosts;
 mod isolation;
@@ -32,24 +33,23 @@ mod simulator;
 
 use std::net::SocketAddr;
 use std::path::PathBuf;
+use std::sync::OnceLock;
 
+use loadgen::place::Place;
 use reports::record::{Outcome, RecordError, RunFolder, Verdict};
-use reports::with_causes;
 use tokio::sync::watch;
 
-use self::engine::EngineKind;
-use crate::place::{self, Place};
-use crate::scenario::{Demands, Scenario};
-use crate::verdict::{self, Judgement};
+use self::failure::Failure;
+use crate::scenario::{Demands, Refusal, RunOption, Scenario, admit, admit_options};
 
-pub(crate) use self::abort::abort_notice;
-pub use self::engine::Engine;
 pub use self::event::RunEvent;
+pub(crate) use self::finished::Finished;
 pub(crate) use self::footprint::{WriteVolume, needs_trial_restarts};
 pub use self::leftovers::{HealError, Healed, heal, unhealed};
 pub(crate) use self::origin::{hazards, is_sealed};
 pub(crate) use self::quota::QUOTA_PERCENT_MAX;
 pub use crate::fault::FaultStep;
+pub use crate::testbed::Engine;
 
 /// Subfolder of a run, with a folder for each node.
 const NODES: &str = "nodes";
@@ -112,6 +112,8 @@ pub(crate) struct Run<'a> {
     /// Turns true when the run is to end early.
     interrupt: watch::Receiver<bool>,
     on_event: &'a (dyn Fn(RunEvent) + Send + Sync),
+    /// See [`Finished::abort_notice`].
+    abort_notice: OnceLock<String>,
 }
 
 impl Run<'_> {
@@ -160,11 +162,11 @@ pub async fn run_demanding(
     interrupt: watch::Receiver<bool>,
     on_event: &(dyn Fn(RunEvent) + Send + Sync),
 ) -> Result<RunResult, RunError> {
-    let options = &effective_options(place, options);
-    options
-        .engine
-        .run(place, scenario, options, interrupt, on_event)
-        .await
+    let finished = execute(place, scenario, options, interrupt, on_event).await?;
+    Ok(RunResult {
+        folder: options.folder.clone(),
+        verdict: finished.verdict().clone(),
+    })
 }
 
 /// The options without those that have no effect in a place: the proxies run beside the nodes there.
@@ -179,20 +181,31 @@ fn effective_options(place: Option<&Place>, options: &RunOptions) -> RunOptions 
     }
 }
 
-/// Like [`run_in`], but on this testbed, whatever the options say.
-pub(crate) async fn run_on<E: EngineKind>(
+/// The first reason not to start a run. The command line has asked before, but not everybody comes from there.
+fn refusal(place: Option<&Place>, scenario: &Scenario, options: &RunOptions) -> Option<Refusal> {
+    let given = [
+        place.map(|_| RunOption::On),
+        options.node_arguments.first().map(|_| RunOption::NodeArguments),
+    ];
+    let given: Vec<RunOption> = given.into_iter().flatten().collect();
+    let refusals = admit_options(&given, place, options.engine).into_iter();
+    refusals.chain(admit(scenario, place, options.engine)).next()
+}
+
+/// Like [`run_demanding`], with all results.
+pub(crate) async fn execute(
     place: Option<&Place>,
     (scenario, demands): (&Scenario, &Demands),
     options: &RunOptions,
     interrupt: watch::Receiver<bool>,
     on_event: &(dyn Fn(RunEvent) + Send + Sync),
-) -> Result<RunResult, RunError> {
+) -> Result<Finished, RunError> {
+    let options = &effective_options(place, options);
+    let scenario = scenario.with_clients_of(options.engine);
+    let refusal = refusal(place, &scenario, options);
     let folder = RunFolder::create(&options.folder)?;
-    let possible = place.map(|place| place::adapt(place, scenario));
     // The record contains all random choices, so that the run can be repeated as it is.
-    let scenario = &demands.applied_to(E::adapt(
-        possible.as_ref().unwrap_or(scenario).drawn(options.seed),
-    ));
+    let scenario = &scenario.for_run(demands, place, options.seed);
     let mut manifest = manifest::begin(scenario, options, &folder);
     demands.record(&mut manifest);
     folder.write_manifest(&manifest)?;
@@ -212,44 +225,19 @@ pub(crate) async fn run_on<E: EngineKind>(
         folder: &folder,
         interrupt,
         on_event,
+        abort_notice: OnceLock::new(),
     };
-    // Boxed, because the compiler limits how deep futures may be nested.
-    let Judgement { verdict, anomalies } = match Box::pin(E::run(&run, &mut manifest)).await {
-        Ok(record) => {
-            on_event(RunEvent::Judging);
-            verdict::judge((scenario, demands), &folder, &mut manifest, record)?
-        }
-        Err(failure) => {
-            manifest.partial = failure.is_interrupt();
-            let outcome = if manifest.partial {
-                Outcome::Interrupted
-            } else {
-                Outcome::Error
-            };
-            let verdict = Verdict {
-                outcome,
-                reason: with_causes(&failure),
-                checks: Vec::new(),
-            };
-            Judgement {
-                verdict,
-                anomalies: Vec::new(),
-            }
-        }
+    let ended = match (refusal, options.engine) {
+        (Some(refusal), _) => Err(Failure::Refused(refusal)),
+        // Boxed, because the compiler limits how deep futures may be nested.
+        (None, Engine::Process) => Box::pin(live::run(&run, &mut manifest)).await,
+        (None, Engine::Sim) => simulator::run(&run, &mut manifest).await,
     };
-    folder.write_manifest(&manifest)?;
-    folder.write_verdict_with(&verdict, &anomalies)?;
-    if verdict.outcome == Outcome::Pass && !options.keep_data {
+    let finished = Finished::judge(run, demands, manifest, ended)?;
+    if finished.verdict().outcome == Outcome::Pass && !options.keep_data {
         cleanup::remove_data(&folder);
     }
-    // A failure to write the report does not change the verdict.
-    if let Err(error) = reports::render_folder(&folder) {
-        tracing::error!("cannot write the report: {}", with_causes(&error));
-    }
-    Ok(RunResult {
-        folder: options.folder.clone(),
-        verdict,
-    })
+    Ok(finished)
 }
 
 #[cfg(test)]
@@ -276,6 +264,50 @@ mod tests {
     #![allow(clippy::unwrap_used)]
 
     use super::*;
+
+    async fn simulated(folder: PathBuf, rest: &str) -> Finished {
+        let scenario = Scenario::parse("a.yaml", &format!("name: a\nduration: 3s\n{rest}\n")).unwrap();
+        let options = RunOptions {
+            engine: Engine::Sim,
+            ..RunOptions::in_folder(folder)
+        };
+        let (_sender, interrupt) = watch::channel(false);
+        let finished = execute(
+            None,
+            (&scenario, &Demands::default()),
+            &options,
+            interrupt,
+            &|_| {},
+        )
+        .await;
+        finished.unwrap()
+    }
+
+    #[tokio::test]
+    async fn a_run_that_is_not_admitted_starts_nothing() {
+        let folder = tempfile::tempdir().unwrap();
+        let finished = simulated(folder.path().join("run"), "cluster: { target: etcd }").await;
+        let verdict = finished.verdict();
+        assert!(
+            verdict.outcome == Outcome::Error && verdict.reason.contains("targets etcd"),
+            "{verdict:?}"
+        );
+        assert!(!finished.folder.path().join(NODES).exists());
+    }
+
+    #[tokio::test]
+    async fn the_results_in_memory_are_shown_like_those_on_disk() {
+        let folder = tempfile::tempdir().unwrap();
+        let faults = "faults: [{ kill: { target: n1, at: 1s, for: 200ms } }]";
+        let finished = simulated(folder.path().join("run"), faults).await;
+        let read = reports::record::Run::read(&finished.folder).unwrap();
+        let read = reports::JudgedRun::read(&finished.folder, &read);
+        assert_eq!(finished.judged().full_summary(), read.full_summary());
+        let page = || std::fs::read_to_string(finished.report.as_ref().unwrap()).unwrap();
+        let from_memory = page();
+        reports::render_folder(&finished.folder).unwrap();
+        assert!(from_memory == page());
+    }
 
     #[test]
     fn proxies_on_a_server_are_only_for_nodes_on_this_machine() {

@@ -4,33 +4,20 @@ use reports::record::Manifest;
 use tokio::task::spawn_blocking;
 
 use super::Run;
-use super::engine::EngineKind;
 use super::failure::Failure;
-use crate::scenario::Scenario;
-use crate::sim::{self, SimulatedCluster};
+use crate::sim;
 use crate::verdict::RunRecord;
 
-impl EngineKind for SimulatedCluster {
-    fn refusals(scenario: &Scenario) -> Vec<String> {
-        sim::refusals(scenario)
-    }
-
-    fn adapt(scenario: Scenario) -> Scenario {
-        sim::without_unsupported_clients(&scenario)
-    }
-
-    /// Runs on its own thread, because the simulation never yields and signals have to be handled.
-    async fn run(run: &Run<'_>, manifest: &mut Manifest) -> Result<RunRecord, Failure> {
-        manifest.nodes = sim::nodes(run.scenario);
-        let settings = (run.options.seed, run.options.keep_going);
-        let (scenario, folder, interrupt) = (run.scenario.clone(), run.folder.clone(), run.interrupt.clone());
-        let simulated =
-            spawn_blocking(move || sim::simulate_and_record(&scenario, settings, &folder, interrupt));
-        let record = simulated
-            .await
-            .unwrap_or_else(|panic| std::panic::resume_unwind(panic.into_panic()))?;
-        Ok(record)
-    }
+/// Simulates a run on a thread of its own, because the simulation never yields and signals have to be handled.
+pub(super) async fn run(run: &Run<'_>, manifest: &mut Manifest) -> Result<RunRecord, Failure> {
+    manifest.nodes = sim::nodes(run.scenario);
+    let settings = (run.options.seed, run.options.keep_going);
+    let (scenario, folder, interrupt) = (run.scenario.clone(), run.folder.clone(), run.interrupt.clone());
+    let simulated = spawn_blocking(move || sim::simulate_and_record(&scenario, settings, &folder, interrupt));
+    let record = simulated
+        .await
+        .unwrap_or_else(|panic| std::panic::resume_unwind(panic.into_panic()))?;
+    Ok(record)
 }
 
 #[cfg(test)]
@@ -40,20 +27,22 @@ mod tests {
     use reports::record::Outcome;
     use tokio::sync::watch;
 
-    use super::*;
-    use crate::runner::{RunEvent, RunOptions, run_on};
+    use crate::runner::{Engine, RunEvent, RunOptions, run};
+    use crate::scenario::Scenario;
 
     /// The interrupt comes from the thread that has started the simulation, as signals do.
     #[tokio::test]
     async fn a_recorded_simulation_can_be_interrupted() {
         let folder = tempfile::tempdir().unwrap();
-        let options = RunOptions::in_folder(folder.path().join("run"));
+        let options = RunOptions {
+            engine: Engine::Sim,
+            ..RunOptions::in_folder(folder.path().join("run"))
+        };
         let text = "name: long\nduration: 10m\nworkload: { rate: 1/s }\n";
         let scenario = Scenario::parse("long.yaml", text).unwrap_or_else(|error| panic!("{error}"));
         let (sender, interrupt) = watch::channel(false);
         let on_event = |_: RunEvent| {};
-        let demands = Default::default();
-        let run = run_on::<SimulatedCluster>(None, (&scenario, &demands), &options, interrupt, &on_event);
+        let run = run(&scenario, &options, interrupt, &on_event);
         let (result, _) = tokio::join!(run, async { sender.send_replace(true) });
         assert_eq!(result.unwrap().verdict.outcome, Outcome::Interrupted);
     }

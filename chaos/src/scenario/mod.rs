@@ -56,6 +56,7 @@
 //!
 //! The scenarios in `chaos/scenarios` and those of the gallery are built in, and a command line selects them by name.
 
+mod admit;
 mod demands;
 mod faults;
 mod included;
@@ -74,6 +75,7 @@ pub use crate::syntax::{
     ByteRate, Comparison, Condition, Drift, Jump, Links, Mode, Place, Placed, Problem, Quantity, Rate,
     ScenarioError, Severity, Shape, Share, Span, Target, Within,
 };
+pub(crate) use admit::{Refusal, RunOption, admit, admit_options};
 pub use demands::Demands;
 pub use faults::Faults;
 pub(crate) use included::{INCLUDED, Included};

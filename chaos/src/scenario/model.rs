@@ -8,8 +8,8 @@ use loadgen::Reads;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::{Faults, Feature, Placed, Rate, Share, Span, Store, Within};
-use crate::store::{Guarantees, Settings, Setup};
+use super::{Faults, Placed, Rate, Share, Span, Store, Within};
+use crate::store::{Capability, Guarantees, Settings, Setup};
 
 /// A run of a cluster under load and faults, and the checks that it must pass.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
@@ -164,24 +164,15 @@ impl Scenario {
 
     /// Whether the nodes need disks of their own, because they cannot discard unsynced writes by themselves.
     pub(crate) fn needs_disks(&self) -> bool {
-        self.cuts_power() && !self.cluster.target.supports(Feature::PowerLoss)
+        self.cuts_power() && !self.cluster.target.offers(Capability::TornWrites)
     }
 
     /// Whether nodes lose what they have not synced.
     pub(crate) fn cuts_power(&self) -> bool {
-        self.power_fault().is_some()
-    }
-
-    /// The name of a fault that cuts the power of nodes, and that the scenario lists or names for random faults.
-    pub(crate) fn power_fault(&self) -> Option<&'static str> {
-        if let Faults::RandomOf(kinds) = &self.faults {
-            return kinds
-                .iter()
-                .find(|kind| kind.cuts_power())
-                .map(|kind| kind.name());
+        match &self.faults {
+            Faults::RandomOf(kinds) => kinds.iter().any(|kind| kind.cuts_power()),
+            faults => faults.iter().any(|fault| fault.node_effects().cuts_power),
         }
-        let listed = self.faults.iter().find(|fault| fault.node_effects().cuts_power);
-        listed.map(|fault| fault.name())
     }
 
     /// Whether reads must be linearizable. If not, a stale read is no violation.
@@ -213,23 +204,23 @@ impl Workload {
     /// The default rate of an open loop.
     pub(super) const DEFAULT_RATE: Rate = Rate(400.0);
 
-    /// The number of auxiliary clients of each kind, with the feature that the store must support.
-    pub(super) fn auxiliary_clients(&self) -> [(Feature, &Placed<u32>); 3] {
+    /// The auxiliary clients of each kind: their field, what they need, and their number.
+    pub(super) fn auxiliary_clients(&self) -> [(&'static str, Capability, &Placed<u32>); 3] {
         [
-            (Feature::Watches, &self.watches),
-            (Feature::Scans, &self.scans),
-            (Feature::Sessions, &self.sessions),
+            ("watches", Capability::Watches, &self.watches),
+            ("scans", Capability::Scans, &self.scans),
+            ("sessions", Capability::Sessions, &self.sessions),
         ]
     }
 
-    /// Removes the auxiliary clients that `store` does not support.
-    pub(super) fn remove_unsupported_clients(&mut self, store: &Store) {
-        for (feature, count) in [
-            (Feature::Watches, &mut self.watches),
-            (Feature::Scans, &mut self.scans),
-            (Feature::Sessions, &mut self.sessions),
+    /// Removes the auxiliary clients that are not offered.
+    pub(super) fn retain_clients(&mut self, is_offered: &dyn Fn(Capability) -> bool) {
+        for (capability, count) in [
+            (Capability::Watches, &mut self.watches),
+            (Capability::Scans, &mut self.scans),
+            (Capability::Sessions, &mut self.sessions),
         ] {
-            if !store.supports(feature) {
+            if !is_offered(capability) {
                 *count = 0.into();
             }
         }

@@ -54,9 +54,10 @@ impl Scenario {
         if scenario.workload.rate.is_none() && !scenario.workload.closed.value {
             scenario.workload.rate = Some(Placed::from(Workload::DEFAULT_RATE));
         }
+        let store = &scenario.cluster.target;
         scenario
             .workload
-            .remove_unsupported_clients(&scenario.cluster.target);
+            .retain_clients(&|capability| store.offers(capability));
         Ok(scenario)
     }
 

@@ -3,17 +3,14 @@
 
 use std::time::Duration;
 
-use super::{Fault, Faults, Placed, RandomKind, Scenario, Share, Span};
-use crate::fault::{FaultProfile, WARM_UP, unsupported_faults};
-use crate::testbed::Testbed;
+use super::{Faults, RandomKind, Scenario, Share};
+use crate::fault::{FaultProfile, WARM_UP};
 
 /// Minimum time between the last fault and the end of the run.
 const QUIET_PHASE_MIN: Duration = Duration::from_secs(5);
 /// The share of random faults that must show an effect. It is below 100 %, because a random fault may find no suitable
 /// node to act on.
 const EFFECTIVE_FAULTS_DEFAULT: Share = Share(70);
-/// To find out what may be drawn, this many schedules are drawn, each over this time. They have every kind of fault.
-const SAMPLED_SCHEDULES: (u64, Duration) = (100, Duration::from_secs(25));
 
 impl Scenario {
     /// Whether the faults depend on the seed.
@@ -41,39 +38,6 @@ impl Scenario {
         scenario
     }
 
-    /// Why the testbed `T` cannot run the faults, one sentence for each kind that it does not support. Random faults count if any seed may
-    /// draw them, so that a scenario does not fail with the next seed.
-    pub(crate) fn unsupported_faults<T: Testbed>(&self) -> Vec<String> {
-        if !self.has_random_faults() {
-            return unsupported_faults::<T>(&self.faults);
-        }
-        let (seeds, length) = SAMPLED_SCHEDULES;
-        let mut sample = self.clone();
-        sample.duration = Span(self.duration.0.min(self.random_duration_min() + length)).into();
-        let drawn = (0..seeds).flat_map(|seed| sample.drawn(seed).faults.to_vec());
-        let drawn: Vec<Placed<Fault>> = drawn.collect();
-        let refused = unsupported_faults::<T>(&drawn).into_iter();
-        refused
-            .map(|why| format!("of the random faults, {why}"))
-            .collect()
-    }
-
-    /// The scenario, in which a plain `random` draws only what the testbed `T` supports. If that is everything, a seed keeps its faults.
-    pub(crate) fn limited_to<T: Testbed>(&self) -> Scenario {
-        let mut limited = self.clone();
-        if self.faults != Faults::Random || self.unsupported_faults::<T>().is_empty() {
-            return limited;
-        }
-        let is_possible = |kind: &RandomKind| {
-            let mut alone = self.clone();
-            alone.faults = Faults::RandomOf(vec![(*kind).into()]);
-            alone.unsupported_faults::<T>().is_empty()
-        };
-        let kinds = RandomKind::default_kinds().iter().copied().filter(is_possible);
-        limited.faults = Faults::RandomOf(kinds.map(Placed::from).collect());
-        limited
-    }
-
     /// The shortest run in which random faults are possible.
     pub(super) fn random_duration_min(&self) -> Duration {
         WARM_UP + self.quiet_phase() + Duration::from_secs(5)
@@ -93,8 +57,6 @@ mod tests {
     use std::collections::BTreeSet;
 
     use super::*;
-    use crate::testbed::example::InMemory;
-    use crate::testbed::{OutOfReach, Pausable, Restartable};
 
     fn random(nodes: u32, store: &str) -> Scenario {
         let cluster = format!("cluster: {{ nodes: {nodes}, target: {store} }}");
@@ -168,8 +130,9 @@ mod tests {
             (
                 "{ command: [x, '{port}', '{peers}'] }",
                 "backup-restore",
-                "restored from a backup",
+                "the data directory of this command is unknown",
             ),
+            ("raft, nodes: 2", "backup-restore", "restored from a backup"),
             ("raft", "kill, killing", "`killing` is unknown"),
             ("raft", "", "at least one kind of fault"),
         ] {
@@ -189,41 +152,6 @@ mod tests {
             // Torn writes would be refused.
             assert_eq!(Scenario::parse("drawn.yaml", &drawn.to_yaml()).unwrap(), drawn);
             assert!(!random(3, "nats").drawn(seed).needs_disks(), "seed {seed}");
-        }
-    }
-
-    /// The example of a testbed can only kill nodes.
-    #[test]
-    fn a_testbed_refuses_random_faults_that_it_does_not_support() {
-        let refused = random(3, "raft").unsupported_faults::<InMemory>();
-        for kind in RandomKind::default_kinds() {
-            let why = format!("of the random faults, `{}` is not possible here: ", kind.name());
-            let is_refused = refused.iter().any(|reason| reason.starts_with(&why));
-            assert_eq!(is_refused, kind.name() != "kill", "{why}{refused:#?}");
-        }
-        let text = "name: kills\nduration: 40s\nfaults: { random: [kill] }\n";
-        let kills = Scenario::parse("kills.yaml", text).unwrap();
-        assert_eq!(kills.unsupported_faults::<InMemory>(), [""; 0]);
-    }
-
-    #[test]
-    fn a_plain_random_can_be_limited_to_what_a_testbed_supports() {
-        let limited = random(3, "raft").limited_to::<InMemory>();
-        assert_eq!(limited.faults, Faults::RandomOf(vec![RandomKind::Kill.into()]));
-        // All that etcd supports is possible there, so a seed means the same.
-        let random = random(3, "etcd");
-        assert_eq!(random.limited_to::<Restartable>(), random);
-        for (limited, can_pause) in [
-            (random.limited_to::<Pausable>(), true),
-            (random.limited_to::<OutOfReach>(), false),
-        ] {
-            let mut drawn = BTreeSet::new();
-            for seed in 0..50 {
-                drawn.extend(limited.drawn(seed).faults.iter().map(|fault| fault.name()));
-            }
-            assert!(!drawn.contains("kill") && !drawn.contains("stop"), "{drawn:?}");
-            assert_eq!(drawn.contains("pause"), can_pause, "{drawn:?}");
-            assert!(drawn.contains("partition"), "{drawn:?}");
         }
     }
 

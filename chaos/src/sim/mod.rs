@@ -44,19 +44,19 @@ mod tests;
 
 use std::time::Duration;
 
-use reports::record::{Event, Halt, Load, Nanos, NodeInfo, RecordError, RunFolder, Verdict};
+use reports::record::{Event, Halt, Load, Nanos, NodeInfo, Outcome, RecordError, RunFolder, Verdict};
 use tokio::sync::watch;
 
 use self::clients::Clients;
 pub use self::coverage::Coverage;
 use self::message_log::MessageLog;
-pub(crate) use self::testbed::SimulatedCluster;
+use self::testbed::SimulatedCluster;
 use self::world::World;
 use crate::checker::IndexOrder;
 use crate::fault::{FaultRunner, PlannedFault};
 use crate::monitor::Monitor;
-use crate::scenario::{Demands, Feature, Reads, Scenario};
-use crate::testbed::{RunErrors, run_now};
+use crate::scenario::{Demands, Reads, Refusal, Scenario, admit};
+use crate::testbed::{Engine, run_now};
 use crate::verdict::{LoadPeriod, Measured, RunRecord, measure, verdict};
 
 const SECOND: Nanos = 1_000_000_000;
@@ -86,34 +86,40 @@ pub struct Simulated {
 
 /// Why the simulator cannot run this scenario, one sentence for each reason.
 pub fn refusals(scenario: &Scenario) -> Vec<String> {
-    let target = &scenario.cluster.target.value;
-    let mut refused = Vec::new();
-    if !target.supports(Feature::Machines) {
-        refused.push(format!(
-            "the simulator supports only the built-in store, but this scenario targets {target}"
-        ));
-    }
-    if !scenario.cluster.with.is_empty() {
-        refused.push("the simulator does not support settings under `with`".to_owned());
-    }
-    let workload = &scenario.workload;
-    for (field, count) in [
-        ("watches", &workload.watches),
-        ("scans", &workload.scans),
-        ("sessions", &workload.sessions),
-    ] {
-        if count.place().is_some() && count.value > 0 {
-            refused.push(format!("the simulator does not support `{field}`"));
-        }
-    }
-    refused.extend(scenario.unsupported_faults::<SimulatedCluster>());
-    refused
+    admit(scenario, None, Engine::Sim)
+        .iter()
+        .map(Refusal::why)
+        .collect()
 }
 
 /// Simulates a scenario with one seed. The run ends at the first broken invariant. With `keep_going` it ignores them, and is judged only
-/// by the checks for real processes.
+/// by the checks for real processes. Watches, scans and sessions are left out; after any other [refusal](refusals), the outcome is an error.
 pub fn simulate(scenario: &Scenario, seed: u64, keep_going: bool) -> Simulated {
-    let scenario = &without_unsupported_clients(&scenario.drawn(seed));
+    simulate_demanding((scenario, &Demands::default()), seed, keep_going)
+}
+
+/// Like [`simulate`], with the checks that are demanded.
+pub(crate) fn simulate_demanding(
+    (scenario, demands): (&Scenario, &Demands),
+    seed: u64,
+    keep_going: bool,
+) -> Simulated {
+    let scenario = scenario.with_clients_of(Engine::Sim);
+    if let Some(refusal) = admit(&scenario, None, Engine::Sim).first() {
+        return Simulated {
+            verdict: Verdict {
+                outcome: Outcome::Error,
+                reason: refusal.to_string(),
+                checks: Vec::new(),
+            },
+            inside: None,
+            coverage: Coverage::default(),
+            trace: 0,
+            length: 0,
+            acknowledged: 0,
+        };
+    }
+    let scenario = &scenario.for_run(demands, None, seed);
     let names = names(scenario);
     let mut run = Run::prepare(scenario, seed, None);
     run.testbed.world.keep_going = keep_going;
@@ -132,8 +138,7 @@ pub fn simulate(scenario: &Scenario, seed: u64, keep_going: bool) -> Simulated {
     let mut record = run.into_record();
     let measured: Measured = measure(&names, &mut record);
     Simulated {
-        // The reference store has no allowances that demands could take away.
-        verdict: verdict((scenario, &Demands::default()), &names, &record, &measured).verdict,
+        verdict: verdict((scenario, demands), &names, &record, &measured).verdict,
         inside: inside.map(|check| check.to_string()),
         coverage,
         trace: record.events.iter().fold(trace, with_event),
@@ -163,7 +168,8 @@ pub(crate) fn simulate_and_record(
     run.testbed.world.keep_going = keep_going;
     run.run();
     let message_log = run.testbed.world.message_log.take().unwrap_or_default();
-    folder.write_messages(&message_log.into_messages())?;
+    let messages = message_log.into_messages();
+    folder.write_messages(&messages)?;
     for machine in &run.testbed.world.machines {
         let data = folder.node_dir(&machine.name).join("data");
         machine.disk.copy_to(&data).map_err(|source| RecordError::Io {
@@ -178,15 +184,10 @@ pub(crate) fn simulate_and_record(
         history.append(event)?;
     }
     history.finish()?;
-    Ok(record)
-}
-
-/// The scenario without clients that the simulator does not support. Scenarios that request them explicitly were refused before.
-pub(crate) fn without_unsupported_clients(scenario: &Scenario) -> Scenario {
-    let mut scenario = scenario.clone();
-    let workload = &mut scenario.workload;
-    (workload.watches, workload.scans, workload.sessions) = (0.into(), 0.into(), 0.into());
-    scenario
+    Ok(RunRecord {
+        messages: Some(messages),
+        ..record
+    })
 }
 
 /// The nodes of a simulated run.
@@ -309,9 +310,6 @@ impl Run {
     }
 
     fn into_record(self) -> RunRecord {
-        let mut injector = self.faults.injector;
-        let overlooked = injector.take_unreported_damage();
-        let (numbers, windows): (Vec<usize>, Vec<_>) = injector.into_windows().into_iter().unzip();
         let mut world = self.testbed.world;
         let halt = world.violation.take().map(|violation| Halt {
             seen: violation.at,
@@ -325,32 +323,21 @@ impl Run {
             integrity_errors: world.clients.corrupt_values,
             ..Load::default()
         };
-        let mut errors = RunErrors::default();
-        errors.crashes = world.crashes.clone();
-        RunRecord {
+        let load = LoadPeriod {
+            load,
+            started: 0,
+            ended: self.ended,
+        };
+        let mut record = RunRecord {
             events: world.take_events(),
-            observations: Vec::new(),
-            load: LoadPeriod {
-                load,
-                started: 0,
-                ended: self.ended,
-            },
-            windows,
-            plan: numbers
-                .into_iter()
-                .map(|number| self.plan[number].clone())
-                .collect(),
             samples: world.monitor.samples(),
             final_reads_from: self.final_reads_from,
-            final_integrity_errors: 0,
             final_write_acknowledged: self.last_write,
-            errors,
-            unreported_damage: overlooked,
             interrupted: self.interrupted,
-            stalls: Vec::new(),
             halt,
-            unsupported_checks: &[],
-            settings_in_force: Default::default(),
-        }
+            ..RunRecord::after_load(load, self.faults, &self.plan)
+        };
+        record.errors.crashes = world.crashes;
+        record
     }
 }

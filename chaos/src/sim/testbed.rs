@@ -17,9 +17,7 @@ use super::node::Node;
 use super::world::World;
 use crate::monitor::Monitor;
 use crate::syntax::{Drift, Jump};
-use crate::testbed::{
-    Capability, Injection, LinkFault, PowerCut, Result, RunErrors, Testbed, unreported_damage,
-};
+use crate::testbed::{Injection, LinkFault, PowerCut, Result, RunErrors, Testbed, unreported_damage};
 
 /// How long a fault waits for a node to do what was requested.
 const RESPONSE_TIMEOUT: Nanos = 2 * SECOND;
@@ -166,10 +164,6 @@ impl SimulatedCluster {
 }
 
 impl Testbed for SimulatedCluster {
-    fn supports(capability: Capability) -> bool {
-        !matches!(capability, Capability::Arguments | Capability::Proxies)
-    }
-
     fn monitor(&self) -> &Monitor {
         &self.world.monitor
     }

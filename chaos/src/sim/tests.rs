@@ -2,7 +2,7 @@
 
 #![allow(clippy::unwrap_used)]
 
-use reports::record::{FaultWindow, Outcome};
+use reports::record::FaultWindow;
 use server::mutants::{Mutant, plant_here};
 
 use super::*;
@@ -76,7 +76,7 @@ fn the_same_seed_gives_the_same_run_and_another_seed_another() {
 
 /// The faults of a run, with their evidence.
 fn windows(faults: &str) -> Vec<FaultWindow> {
-    let scenario = without_unsupported_clients(&scenario(faults));
+    let scenario = scenario(faults).with_clients_of(Engine::Sim);
     let mut run = Run::prepare(&scenario, testkit::seed_or(1), None);
     run.run();
     run.into_record().windows
@@ -167,4 +167,14 @@ fn unsupported_scenarios_are_refused_with_the_reason() {
     assert!(refused[0].contains("etcd"), "{refused:?}");
     let refused = reasons("name: a\nduration: 10s\nworkload: { scans: 2 }\n");
     assert!(refused[0].contains("`scans`"), "{refused:?}");
+}
+
+#[test]
+fn another_store_is_not_simulated_in_silence() {
+    let etcd = Scenario::parse("a.yaml", "name: a\nduration: 10s\ncluster: { target: etcd }\n").unwrap();
+    let verdict = simulate(&etcd, 1, false).verdict;
+    assert!(
+        verdict.outcome == Outcome::Error && verdict.reason.contains("etcd"),
+        "{verdict:?}"
+    );
 }

@@ -10,9 +10,8 @@ mod tests {
     use tokio::sync::watch;
 
     use super::program;
-    use crate::runner::{RunOptions, run_on};
+    use crate::runner::{self, RunOptions};
     use crate::scenario::Scenario;
-    use crate::testbed::Processes;
 
     /// Runs a whole scenario with these settings, as `chaos run` does.
     async fn run(launcher: String, settings: &str) -> Verdict {
@@ -33,8 +32,7 @@ mod tests {
             ..RunOptions::in_folder(folder.path().join("run"))
         };
         let (_sender, interrupt) = watch::channel(false);
-        let demands = Default::default();
-        let result = run_on::<Processes>(None, (&scenario, &demands), &options, interrupt, &|_| {}).await;
+        let result = runner::run(&scenario, &options, interrupt, &|_| {}).await;
         result.unwrap().verdict
     }
 

@@ -15,9 +15,9 @@ use stores::store::StoreInfo;
 use stores::target::Installed;
 
 pub(crate) use stores::store::{
-    Allowance, Allows, Crashed, Guarantees, Introduction, NodeOptions, Observer, POWER_LOSS, ProbeConnection,
-    Protocol, QuotaGauge, QuotaUsage, SAMPLE_TIMEOUT, Settings, Setup, ShownCertificate, Statement,
-    StoreError, StoreKind, channel, settings,
+    Allowance, Allows, Capability, Crashed, Guarantees, Introduction, NodeOptions, Observer, POWER_LOSS,
+    ProbeConnection, Protocol, QuotaGauge, QuotaUsage, SAMPLE_TIMEOUT, Settings, Setup, ShownCertificate,
+    Statement, StoreError, StoreKind, channel, settings,
 };
 pub use stores::store::{Feature, Placeholder};
 
@@ -87,7 +87,28 @@ impl Store {
     /// Whether scenarios may use this feature. An unsupported feature is left out by default, and refused if a scenario
     /// asks for it.
     pub fn supports(&self, feature: Feature) -> bool {
-        self.info().features.contains(&feature)
+        let mut declared = self.info().capabilities.iter();
+        declared.any(|capability| capability.feature() == Some(feature))
+    }
+
+    /// Whether scenarios for this store may need this.
+    pub(crate) fn offers(&self, capability: Capability) -> bool {
+        let info = self.info();
+        match capability {
+            Capability::Kill
+            | Capability::Stop
+            | Capability::Pause
+            | Capability::Restart
+            | Capability::ClientLinks
+            | Capability::Settings => true,
+            // Their data directory has to be known.
+            Capability::PowerLoss | Capability::Copies => self
+                .own_command()
+                .is_none_or(|arguments| arguments.iter().any(|argument| Placeholder::Data.is_in(argument))),
+            Capability::PeerLinks => !info.peer_ports.is_empty(),
+            Capability::Leader => info.has_leader,
+            _ => info.capabilities.contains(&capability),
+        }
     }
 
     /// What the store guarantees.
@@ -195,19 +216,6 @@ impl Store {
         let path = Path::new(program);
         // A mere name is looked up in `PATH`.
         (path.is_relative() && path.components().count() > 1).then_some(program)
-    }
-
-    /// Whether there are proxies on the links between its nodes.
-    pub(crate) fn has_peer_links(&self) -> bool {
-        !self.info().peer_ports.is_empty()
-    }
-
-    /// Whether the suite knows where the nodes keep their data, and can copy it.
-    pub(crate) fn has_known_data(&self) -> bool {
-        match self {
-            Store::Command(arguments) => arguments.iter().any(|argument| Placeholder::Data.is_in(argument)),
-            _ => true,
-        }
     }
 
     /// Why this store cannot run with that many nodes, and how to correct it.

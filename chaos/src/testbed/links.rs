@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use crate::proxy::{Stream, ToxicKind};
+use crate::store::Capability;
 use crate::syntax::{Links, Shape};
 
 #[derive(Debug, Clone, Copy, PartialEq)]
@@ -57,6 +58,13 @@ impl Route {
             Route::Cut(_) => Links::Peers,
             Route::All(links) => links,
         }
+    }
+
+    /// What a fault on these links needs.
+    pub(crate) fn needs(self) -> Vec<Capability> {
+        let clients = self.links().has_clients().then_some(Capability::ClientLinks);
+        let peers = self.links().has_peers().then_some(Capability::PeerLinks);
+        clients.into_iter().chain(peers).collect()
     }
 }
 

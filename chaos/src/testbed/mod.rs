@@ -1,21 +1,17 @@
 //! Where nodes run, and the operations that faults use there.
 //!
-//! A fault is written once, against [`Testbed`]. [`Processes`] runs nodes as processes on this machine; the simulator is the other
-//! testbed. Operations return evidence of what was observed, not of what was requested: this is what proves a fault.
-//!
-//! To write another one, begin with `example.rs`. It only has to implement what it can do, and to say so in [`Testbed::supports`]:
-//! scenarios that need more are refused before anything is started. With [`LiveTestbed`], whole scenarios run on it. Declare the file
-//! below, and add a line to the list `engines!` of the runner.
+//! A fault is written once, against [`Testbed`]. There is one for each [`Engine`]: [`Processes`] runs nodes as processes, here or on
+//! other hosts, and the simulator is the other. Operations return evidence of what was observed, not of what was requested: this is what
+//! proves a fault.
 
-mod borrowed;
-mod capability;
+mod engine;
 mod errors;
 #[cfg(test)]
-pub(crate) mod example;
+pub(crate) mod fake;
 mod links;
-mod live;
 mod local;
 mod power;
+mod service;
 mod traffic;
 
 use std::pin::pin;
@@ -32,13 +28,12 @@ use crate::monitor::Monitor;
 use crate::syntax::{Drift, Jump};
 
 pub(crate) use crate::stalls::{Stall, StallMonitor, stalled};
-pub(crate) use borrowed::{OutOfReach, Pausable, Restartable};
-pub(crate) use capability::Capability;
+pub use engine::Engine;
 pub(crate) use errors::{Abort, RunErrors};
 pub(crate) use links::{LinkFault, Route, Symptom, directions};
-pub(crate) use live::{Freeze, LiveTestbed, Service};
 pub(crate) use local::{Processes, wait_for_interrupt};
 pub(crate) use power::PowerCut;
+pub(crate) use service::{Freeze, Service};
 pub(crate) use traffic::Traffic;
 
 /// A membership change that takes longer has failed, whatever other faults are in force.
@@ -98,17 +93,9 @@ impl<'a> Injection<'a> {
     }
 }
 
-/// A cluster and the operations on it. If an operation fails, what it did so far is undone like a complete one. Operations that a
-/// testbed does not implement fail.
+/// A cluster and the operations on it. If an operation fails, what it did so far is undone like a complete one.
+/// An operation is only called if the run was admitted with its [`Capability`](crate::store::Capability).
 pub(crate) trait Testbed {
-    /// Whether it implements the operations that belong to this capability. Asked before anything is started.
-    fn supports(capability: Capability) -> bool;
-
-    /// The result of an operation that it does not implement.
-    fn missing(capability: Capability) -> Result {
-        Err(ClusterError::Unsupported(capability.to_string()))
-    }
-
     /// The observer of the nodes.
     fn monitor(&self) -> &Monitor;
 
@@ -124,120 +111,76 @@ pub(crate) trait Testbed {
     fn name(&self, node: usize) -> String;
 
     /// The name that the next node to join will have.
-    fn next_name(&self) -> String {
-        format!("n{}", self.running().len() + 1)
-    }
+    fn next_name(&self) -> String;
 
     /// Whether each node has a process that is not suspended.
     fn running(&self) -> Vec<bool>;
 
     /// Kills processes (SIGKILL).
-    async fn kill(&mut self, _injection: &mut Injection<'_>) -> Result {
-        Self::missing(Capability::Kill)
-    }
+    async fn kill(&mut self, injection: &mut Injection<'_>) -> Result;
 
     /// Stops processes (SIGTERM), and waits until they have exited.
-    async fn stop(&mut self, _injection: &mut Injection<'_>) -> Result {
-        Self::missing(Capability::Stop)
-    }
+    async fn stop(&mut self, injection: &mut Injection<'_>) -> Result;
 
     /// Suspends processes (SIGSTOP).
-    async fn pause(&mut self, _injection: &mut Injection<'_>) -> Result {
-        Self::missing(Capability::Pause)
-    }
+    async fn pause(&mut self, injection: &mut Injection<'_>) -> Result;
 
     /// Resumes processes (SIGCONT).
-    async fn resume(&mut self, _injection: &mut Injection<'_>) -> Result {
-        Self::missing(Capability::Pause)
-    }
+    async fn resume(&mut self, injection: &mut Injection<'_>) -> Result;
 
     /// Starts the nodes that have no process, on their existing data, and waits until they respond.
-    async fn restart(&mut self, _injection: &mut Injection<'_>) -> Result {
-        Self::missing(Capability::Restart)
-    }
+    async fn restart(&mut self, injection: &mut Injection<'_>) -> Result;
 
     /// Like [`restart`](Testbed::restart), but at another address, which the other nodes do not know.
-    async fn restart_elsewhere(&mut self, _injection: &mut Injection<'_>) -> Result {
-        Self::missing(Capability::Relocation)
-    }
+    async fn restart_elsewhere(&mut self, injection: &mut Injection<'_>) -> Result;
 
     /// Ends processes and discards their unsynced writes. With `torn`, some unsynced sectors survive.
-    async fn cut_power(&mut self, _torn: bool, _injection: &mut Injection<'_>) -> Result {
-        Self::missing(Capability::PowerLoss)
-    }
+    async fn cut_power(&mut self, torn: bool, injection: &mut Injection<'_>) -> Result;
 
     /// Damages logs and kills the nodes, so that the next process reads the damaged data.
-    async fn corrupt_logs(&mut self, _rot: DamageKind, _injection: &mut Injection<'_>) -> Result {
-        Self::missing(Capability::Corruption)
-    }
+    async fn corrupt_logs(&mut self, rot: DamageKind, injection: &mut Injection<'_>) -> Result;
 
     /// Starts nodes on damaged logs, and checks whether they detect the damage.
-    async fn restart_damaged(&mut self, _injection: &mut Injection<'_>) -> Result {
-        Self::missing(Capability::Corruption)
-    }
+    async fn restart_damaged(&mut self, injection: &mut Injection<'_>) -> Result;
 
     /// Injects disk faults, in addition to those of other faults.
-    async fn inject_disk_fault(&mut self, _trouble: DiskFaults, _injection: &mut Injection<'_>) -> Result {
-        Self::missing(Capability::Disks)
-    }
+    async fn inject_disk_fault(&mut self, trouble: DiskFaults, injection: &mut Injection<'_>) -> Result;
 
     /// Removes these disk faults, and restarts the nodes that have exited because of them.
-    async fn heal_disk_fault(&mut self, _injection: &mut Injection<'_>) -> Result {
-        Self::missing(Capability::Disks)
-    }
+    async fn heal_disk_fault(&mut self, injection: &mut Injection<'_>) -> Result;
 
     /// Skews clocks, in addition to what other faults do to them.
-    async fn skew_clocks(&mut self, _jump: Jump, _drift: Drift, _injection: &mut Injection<'_>) -> Result {
-        Self::missing(Capability::Clocks)
-    }
+    async fn skew_clocks(&mut self, jump: Jump, drift: Drift, injection: &mut Injection<'_>) -> Result;
 
     /// Removes this skew.
-    async fn correct_clocks(&mut self, _injection: &mut Injection<'_>) -> Result {
-        Self::missing(Capability::Clocks)
-    }
+    async fn correct_clocks(&mut self, injection: &mut Injection<'_>) -> Result;
 
     /// Copies data directories while the nodes keep running.
-    async fn copy_data(&mut self, _injection: &mut Injection<'_>) -> Result {
-        Self::missing(Capability::Copies)
-    }
+    async fn copy_data(&mut self, injection: &mut Injection<'_>) -> Result;
 
     /// Kills nodes, and restarts them on the copies.
-    async fn restore_data(&mut self, _injection: &mut Injection<'_>) -> Result {
-        Self::missing(Capability::Copies)
-    }
+    async fn restore_data(&mut self, injection: &mut Injection<'_>) -> Result;
 
     /// Removes the copies that were not restored.
-    fn discard_copies(&mut self, _injection: &mut Injection<'_>) {}
+    fn discard_copies(&mut self, injection: &mut Injection<'_>);
 
     /// Applies a fault to the links of the target nodes.
-    async fn inject_link_fault(&mut self, _fault: &LinkFault, _injection: &mut Injection<'_>) -> Result {
-        Self::missing(Capability::Links)
-    }
+    async fn inject_link_fault(&mut self, fault: &LinkFault, injection: &mut Injection<'_>) -> Result;
 
     /// Removes it from the links.
-    async fn heal_link_fault(&mut self, _fault: &LinkFault, _injection: &mut Injection<'_>) -> Result {
-        Self::missing(Capability::Links)
-    }
+    async fn heal_link_fault(&mut self, fault: &LinkFault, injection: &mut Injection<'_>) -> Result;
 
     /// Asks the leader to transfer leadership to the target.
-    async fn transfer_leadership(&mut self, _injection: &mut Injection<'_>) -> Result {
-        Self::missing(Capability::Transfers)
-    }
+    async fn transfer_leadership(&mut self, injection: &mut Injection<'_>) -> Result;
 
     /// Requests snapshots.
-    async fn take_snapshots(&mut self, _injection: &mut Injection<'_>) -> Result {
-        Self::missing(Capability::Snapshots)
-    }
+    async fn take_snapshots(&mut self, injection: &mut Injection<'_>) -> Result;
 
     /// Starts a new node, which then joins the cluster as a voter.
-    async fn add_member(&mut self, _injection: &mut Injection<'_>) -> Result {
-        Self::missing(Capability::Membership)
-    }
+    async fn add_member(&mut self, injection: &mut Injection<'_>) -> Result;
 
     /// Removes that node again. Returns false while the removal is still in progress.
-    async fn remove_member(&mut self, _injection: &mut Injection<'_>) -> Result<bool> {
-        Self::missing(Capability::Membership).map(|()| true)
-    }
+    async fn remove_member(&mut self, injection: &mut Injection<'_>) -> Result<bool>;
 }
 
 /// Runs a future to its end where time is virtual. Operations are never pending there: they advance the time themselves.

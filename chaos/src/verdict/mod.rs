@@ -5,6 +5,7 @@ pub(crate) mod history;
 mod liveness;
 mod reason;
 mod recovery;
+mod run_record;
 mod throughput;
 mod validity;
 mod writes;
@@ -15,9 +16,10 @@ mod tests;
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use record::hlog::IntervalLog;
 use record::{
-    Check, CheckName, CheckStatus, Event, FaultWindow, Halt, Load, Manifest, Nanos, NodeSample, Observation,
-    Outcome, RecordError, RunFolder, Timeline,
+    Check, CheckName, CheckStatus, Event, FaultWindow, Halt, Load, Manifest, Messages, Nanos, NodeSample,
+    Observation, Outcome, RecordError, RunFolder, Timeline,
 };
 
 use self::availability::Availability;
@@ -68,6 +70,10 @@ pub(crate) struct RunRecord {
     pub(crate) unsupported_checks: &'static [(&'static str, &'static str)],
     /// The settings of the store: as a node has told them, or else as they were given.
     pub(crate) settings_in_force: Settings,
+    /// For the page: the latencies of a load on real processes.
+    pub(crate) latencies: Option<IntervalLog>,
+    /// For the page: the last messages between simulated nodes.
+    pub(crate) messages: Option<Messages>,
 }
 
 /// What the verdict and the report are based on.
@@ -79,13 +85,13 @@ pub(crate) struct Measured {
     is_external: bool,
 }
 
-/// Writes the record, checks it, and returns the verdict.
+/// Writes the record, checks it, and returns the verdict with the timeline.
 pub(crate) fn judge(
     (scenario, demands): (&Scenario, &Demands),
     folder: &RunFolder,
     manifest: &mut Manifest,
-    mut record: RunRecord,
-) -> Result<Judgement, RecordError> {
+    record: &mut RunRecord,
+) -> Result<(Judgement, Timeline), RecordError> {
     assert_eq!(
         record.windows.len(),
         record.plan.len(),
@@ -99,16 +105,16 @@ pub(crate) fn judge(
     }
     let measured = Measured {
         is_external: manifest.is_external(),
-        ..measure(&nodes, &mut record)
+        ..measure(&nodes, record)
     };
     manifest.partial = record.interrupted;
     manifest.duration = record.load.ended.saturating_sub(record.load.started);
-    // The simulator keeps no load statistics, since the history has everything.
-    if !record.load.load.intervals.is_empty() {
-        folder.write_load(&record.load.load)?;
+    if let Some(load) = record.load_statistics() {
+        folder.write_load(load)?;
     }
     folder.write_timeline(&measured.timeline)?;
-    Ok(verdict((scenario, demands), &nodes, &record, &measured))
+    let judgement = verdict((scenario, demands), &nodes, record, &measured);
+    Ok((judgement, measured.timeline))
 }
 
 /// The settings in force during a recorded run.

@@ -37,6 +37,8 @@ fn empty_record(scenario: &Scenario) -> RunRecord {
         halt: None,
         unsupported_checks: &[],
         settings_in_force: Settings::new(),
+        latencies: None,
+        messages: None,
     }
 }
 

@@ -21,7 +21,7 @@ pub use witness_context::{Operation, WitnessContext};
 pub(crate) use witness_context::{seen, written};
 
 use record::hlog::{HlogProblem, IntervalLog};
-use record::{HISTORY_FILE, LATENCY_FILE, LoopKind, Run, RunFolder};
+use record::{Event, HISTORY_FILE, LATENCY_FILE, LoopKind, Run, RunFolder};
 
 #[doc(hidden)]
 pub use crate::compat::detail::*;
@@ -49,6 +49,23 @@ impl Detail {
         }
     }
 
+    /// Like [`Detail::read`], from the latencies and the whole history in memory.
+    #[doc(hidden)]
+    pub fn of_history(run: &Run, latencies: Option<&IntervalLog>, events: &[Event]) -> Detail {
+        let mut operations = OperationCollector::default();
+        let mut contexts = witness_context::Collector::of(run.verdict.as_ref());
+        for event in events {
+            contexts.event(event);
+            operations.event(event);
+        }
+        Detail {
+            latencies: latencies.and_then(|log| Slices::of(log, is_closed(run))),
+            operations: operations.finish(),
+            surroundings: contexts.finish(),
+            notes: Vec::new(),
+        }
+    }
+
     /// Reads the large files of a run.
     pub fn read(folder: &RunFolder, run: &Run) -> Detail {
         let mut detail = Detail::default();
@@ -66,10 +83,7 @@ impl Detail {
 
     fn read_latencies(&mut self, folder: &RunFolder, run: &Run) {
         match IntervalLog::open(&folder.file(LATENCY_FILE)) {
-            Ok(log) => {
-                let closed = run.load.as_ref().is_none_or(|load| load.kind == LoopKind::Closed);
-                self.latencies = Slices::of(&log, closed);
-            }
+            Ok(log) => self.latencies = Slices::of(&log, is_closed(run)),
             Err(error) if is_absent(&error.problem) => {}
             Err(error) => self.notes.push(format!(
                 "{LATENCY_FILE} is unreadable, so percentiles of parts of the run are missing: {}",
@@ -116,6 +130,10 @@ impl Detail {
                 .for_each(|context| context.writers = None);
         }
     }
+}
+
+fn is_closed(run: &Run) -> bool {
+    run.load.as_ref().is_none_or(|load| load.kind == LoopKind::Closed)
 }
 
 fn is_absent(problem: &HlogProblem) -> bool {

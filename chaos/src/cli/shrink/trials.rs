@@ -9,15 +9,15 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use indicatif::ProgressBar;
-use reports::record::{Outcome, RunFolder, Verdict};
+use loadgen::place::Place;
+use reports::record::{Outcome, RunFolder};
 use tokio::sync::watch;
 use tokio::time::Instant;
 
 use super::super::run::{RunArgs, options};
 use super::super::{print_stderr, progress_bar};
 use crate::cluster;
-use crate::place::Place;
-use crate::runner::{RunEvent, SCENARIO_FILE, abort_notice, run_demanding};
+use crate::runner::{Finished, RunEvent, SCENARIO_FILE, execute};
 use crate::scenario::{Demands, Scenario, Span};
 use crate::shrink::Rule;
 use crate::symptom::{Rate, Symptom};
@@ -85,12 +85,14 @@ impl TrialRunner {
                 break;
             }
             let folder = self.folder.join(TRIALS_FOLDER).join((self.runs + 1).to_string());
-            let verdict = self.run_one(scenario, &folder, until).await?;
+            let finished = self.run_one(scenario, &folder, until).await?;
+            let verdict = finished.verdict();
             if verdict.outcome == Outcome::Error {
                 self.print_line(&format!("  run failed with an error: {}", verdict.reason));
             }
-            let obsolete = if rate.add(&self.symptom, &verdict) {
-                self.violation_at = self.violation_at.max(halted_at(&folder));
+            let obsolete = if rate.add(&self.symptom, verdict) {
+                let halted_at = finished.halt().map(|halt| Duration::from_nanos(halt.seen));
+                self.violation_at = self.violation_at.max(halted_at);
                 example.replace(folder)
             } else {
                 Some(folder)
@@ -132,7 +134,7 @@ impl TrialRunner {
         scenario: &Scenario,
         folder: &Path,
         until: Instant,
-    ) -> Result<Verdict, Box<dyn Error>> {
+    ) -> Result<Finished, Box<dyn Error>> {
         self.runs += 1;
         // The path that the scenario has if this run is kept.
         let path = self.folder.join(EXAMPLE_FOLDER).join(SCENARIO_FILE);
@@ -153,13 +155,13 @@ impl TrialRunner {
                 self.show_progress(elapsed, total);
             }
         };
-        let result = tokio::select! {
-            result = run_demanding(self.place.as_ref(), (scenario, &self.demands), &options, stopped, &on_event) => result?,
+        let finished = tokio::select! {
+            result = execute(self.place.as_ref(), (scenario, &self.demands), &options, stopped, &on_event) => result?,
             never = stopping => match never {},
         };
-        match abort_notice(folder) {
+        match finished.abort_notice {
             Some(notice) => Err(notice.into()),
-            None => Ok(result.verdict),
+            None => Ok(finished),
         }
     }
 
@@ -191,7 +193,7 @@ impl Drop for TrialRunner {
     }
 }
 
-/// When a safety violation stopped the run, if one did.
+/// When a safety violation stopped a recorded run, if one did.
 pub(super) fn halted_at(folder: &Path) -> Option<Duration> {
     let timeline = RunFolder::open(folder).ok()?.read_timeline().ok()??;
     Some(Duration::from_nanos(timeline.halt?.seen))

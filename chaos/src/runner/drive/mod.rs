@@ -14,7 +14,7 @@ use loadgen::{
     Client, ClientOptions, EventWatch, LoadConfig, LoadError, Outcome, Outputs, Route, RunClock, RunData,
     Workload,
 };
-use reports::record::{FaultWindow, NodeSample};
+use reports::record::NodeSample;
 use tokio::sync::Notify;
 use tokio::time::{Instant, sleep, timeout};
 
@@ -32,7 +32,7 @@ use crate::fault::{FaultProgress, FaultRunner};
 use crate::monitor::{Monitor, SAMPLE_INTERVAL};
 use crate::scenario::{Reads, Scenario};
 use crate::store::{Guarantees, Settings};
-use crate::testbed::{Abort, LiveTestbed, RunErrors, Service, StallMonitor, wait_for_interrupt};
+use crate::testbed::{Abort, Processes, Service, StallMonitor, Testbed, wait_for_interrupt};
 use crate::verdict::{LoadPeriod, RunRecord, invariants};
 
 /// Time for a new cluster to accept its first write. If it takes longer, something is wrong with the environment.
@@ -63,7 +63,7 @@ struct Driver<'a> {
 /// testbed collects.
 pub(super) async fn drive(
     run: &Run<'_>,
-    testbed: &mut impl LiveTestbed,
+    testbed: &mut Processes,
     keys: &Keys,
     proxy_api: Option<SocketAddr>,
     quota: Option<QuotaMeter>,
@@ -110,7 +110,7 @@ pub(super) async fn drive(
 }
 
 impl Driver<'_> {
-    async fn drive(self, testbed: &mut impl LiveTestbed) -> Result<RunRecord, Failure> {
+    async fn drive(self, testbed: &mut Processes) -> Result<RunRecord, Failure> {
         let on_event = self.run.on_event;
         let monitor = match self.run.place {
             None => StallMonitor::start(self.run.folder.path(), self.clock),
@@ -266,7 +266,7 @@ impl Driver<'_> {
     }
 
     /// Runs the load and injects the faults.
-    async fn run_load(&self, testbed: &mut impl LiveTestbed) -> Result<(RunRecord, FinalReadInput), Failure> {
+    async fn run_load(&self, testbed: &mut Processes) -> Result<(RunRecord, FinalReadInput), Failure> {
         let (scenario, seed, on_event) = (self.run.scenario, self.run.options.seed, self.run.on_event);
         let outputs = self.recorder.outputs(self.run.folder, self.event_hook())?;
         let mut config = scenario.load_config(seed);
@@ -314,36 +314,23 @@ impl Driver<'_> {
             faults.heal_all(testbed).await;
             testbed.reset_links().await;
         }
-        let overlooked = faults.injector.take_unreported_damage();
-        let (numbers, windows): (Vec<usize>, Vec<FaultWindow>) =
-            faults.injector.into_windows().into_iter().unzip();
         let load = load?;
         let final_read_input = FinalReadInput {
             workload: load.workload,
             next_process: load.next_process,
         };
+        let period = LoadPeriod {
+            load: load.load,
+            started: load.plan_start,
+            ended: load.last_operation_end,
+        };
         let record = RunRecord {
-            events: Vec::new(),
-            observations: Vec::new(),
-            load: LoadPeriod {
-                load: load.load,
-                started: load.plan_start,
-                ended: load.last_operation_end,
-            },
-            windows,
-            plan: numbers.into_iter().map(|number| plan[number].clone()).collect(),
-            samples: Vec::new(),
-            final_reads_from: None,
-            final_integrity_errors: 0,
-            final_write_acknowledged: None,
-            errors: RunErrors::default(),
-            unreported_damage: overlooked,
             // Neither says anything about liveness.
             interrupted: *self.run.interrupt.borrow() || self.abort.reason().is_some(),
-            stalls: Vec::new(),
-            halt: None,
             unsupported_checks: self.service.unsupported_checks,
             settings_in_force: self.settings_in_force.clone(),
+            latencies: Some(load.latencies),
+            ..RunRecord::after_load(period, faults, &plan)
         };
         Ok((record, final_read_input))
     }
@@ -353,7 +340,7 @@ impl Driver<'_> {
     /// A paused node no longer answers. So `state.json` contains its last answer, which is at most one interval
     /// ([`SAMPLE_INTERVAL`]) older than the data next to it, unless the node had stopped answering earlier. Its `time`
     /// says when the answer came.
-    async fn preserve_nodes(&self, testbed: &mut impl LiveTestbed) -> Result<Vec<NodeSample>, Failure> {
+    async fn preserve_nodes(&self, testbed: &mut Processes) -> Result<Vec<NodeSample>, Failure> {
         if let Err(error) = testbed.pause_all().await {
             testbed.errors().add_tool_error(&error, "");
         }
@@ -373,12 +360,7 @@ impl Driver<'_> {
 
 /// Waits until the cluster serves. If it is external, and the faults would end a majority at once, first finds out whether
 /// its members can be started again.
-async fn prepare(
-    run: &Run<'_>,
-    testbed: &mut impl LiveTestbed,
-    client: &Client,
-    key: &str,
-) -> Result<(), Failure> {
+async fn prepare(run: &Run<'_>, testbed: &mut Processes, client: &Client, key: &str) -> Result<(), Failure> {
     let not_ready = |limit| match run.is_external() {
         true => Failure::NotServing(limit),
         false => Failure::NotReady(limit),
@@ -397,7 +379,7 @@ async fn prepare(
 }
 
 /// Waits until the nodes agree on who leads, and accept a write to this key. An error is the time that was not enough.
-async fn wait_until_ready(testbed: &impl LiveTestbed, client: &Client, key: &str) -> Result<(), Duration> {
+async fn wait_until_ready(testbed: &Processes, client: &Client, key: &str) -> Result<(), Duration> {
     if !testbed.wait_until_settled(SETTLE_TIMEOUT).await {
         return Err(SETTLE_TIMEOUT);
     }

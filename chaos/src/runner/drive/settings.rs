@@ -4,13 +4,13 @@ use super::Failure;
 use crate::runner::Run;
 use crate::store::Settings;
 use crate::store::settings::is_same;
-use crate::testbed::LiveTestbed;
+use crate::testbed::Processes;
 
 /// Those that were given, and those that the store tells.
 ///
 /// # Errors
 /// If the store has another value than the scenario.
-pub(super) async fn in_force(run: &Run<'_>, testbed: &impl LiveTestbed) -> Result<Settings, Failure> {
+pub(super) async fn in_force(run: &Run<'_>, testbed: &Processes) -> Result<Settings, Failure> {
     let told = testbed.settings_in_force().await.unwrap_or_default();
     for (name, given) in run.scenario.given_settings(&[]) {
         if let Some(in_force) = told.get(&name).filter(|in_force| !is_same(in_force, &given)) {

@@ -10,7 +10,7 @@ use tokio::time::{Instant, sleep};
 use super::{Driver, Failure, SETTLE_TIMEOUT, write_once};
 use crate::clients::Clients;
 use crate::monitor::SAMPLE_INTERVAL;
-use crate::testbed::LiveTestbed;
+use crate::testbed::Processes;
 use crate::verdict::{RunRecord, convergence_check, replicas};
 
 /// Time for the final reads. Keys that are not read by then stay unread.
@@ -27,7 +27,7 @@ pub(super) struct FinalReadInput {
 impl Driver<'_> {
     pub(super) async fn settle(
         &self,
-        testbed: &impl LiveTestbed,
+        testbed: &Processes,
         final_read_input: &FinalReadInput,
         clients: &mut Clients,
         record: &mut RunRecord,

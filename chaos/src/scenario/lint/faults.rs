@@ -1,8 +1,8 @@
 //! Checks of a single fault that apply to every kind.
 
 use super::super::{Fault, Links, Placed, Problem, Scenario, Target, Timing};
-use super::{positive, without_peer_links};
-use crate::fault::{ClusterContext, INJECTIONS_MAX, needs_leader};
+use super::positive;
+use crate::fault::{ClusterContext, INJECTIONS_MAX};
 use crate::testbed::Route;
 
 /// Checks one fault.
@@ -11,14 +11,10 @@ pub(super) fn check_fault(scenario: &Scenario, fault: &Placed<Fault>, problems: 
     let before = problems.len();
     let cluster = ClusterContext {
         nodes: scenario.cluster.nodes.value,
-        store: &scenario.cluster.target,
         place: fault.place(),
     };
     fault.check(cluster, problems);
     let route = fault.on_links().map(|links| links.route);
-    if route.is_some_and(|route| route.links().has_peers()) && !cluster.store.has_peer_links() {
-        return problems.push(without_peer_links(cluster.store, fault.name(), fault.place()));
-    }
     if route == Some(Route::All(Links::Peers)) && cluster.nodes < 2 {
         let message = "this fault acts on links between nodes, and the cluster has only one node";
         return problems.push(Problem::error(fault.place(), message).note("add nodes, or `links: clients`"));
@@ -72,14 +68,6 @@ fn check_repetition(scenario: &Scenario, timing: Timing<'_>, problems: &mut Vec<
 /// Checks that the cluster has a node that fits the target.
 fn check_target(scenario: &Scenario, target: &Placed<Target>, problems: &mut Vec<Problem>) {
     let nodes = scenario.cluster.nodes.value;
-    let store = &scenario.cluster.target.value;
-    if needs_leader(target.value) && !store.info().has_leader {
-        let message = format!("{store} has no {}, because it has no leader", target.value);
-        return problems.push(Problem {
-            is_lack: true,
-            ..Problem::error(target.place(), message).note("aim at `random`, or at a node by name")
-        });
-    }
     let problem = match target.value {
         Target::Node(number) if u32::from(number) > nodes => {
             let message = format!("there is no {} in a cluster of {nodes}", target.value);

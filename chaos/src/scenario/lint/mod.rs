@@ -8,7 +8,7 @@ mod overlaps;
 #[cfg(test)]
 mod tests;
 
-use super::{Faults, Feature, Place, Placed, PlannedFault, Problem, Scenario, Severity, Span, Store};
+use super::{Faults, Placed, PlannedFault, Problem, Refusal, Scenario, Severity, Span, admit};
 use crate::fault::ClusterContext;
 
 /// The most auxiliary clients of each kind: watches, scans, sessions.
@@ -18,11 +18,10 @@ const AUX_CLIENTS_MAX: u32 = 64;
 pub(super) fn problems(scenario: &Scenario) -> Vec<Problem> {
     let mut problems = Vec::new();
     check_basics(scenario, &mut problems);
+    problems.extend(admit::by_store(scenario).iter().map(Refusal::problem));
     check_workload(scenario, &mut problems);
     check_random(scenario, &mut problems);
     for fault in scenario.faults.iter() {
-        let needed = fault.needs();
-        problems.extend(needed.and_then(|feature| unsupported(scenario, feature, fault.place())));
         faults::check_fault(scenario, fault, &mut problems);
     }
     // Check the schedule only if the faults are valid: otherwise it would repeat their errors.
@@ -113,11 +112,7 @@ fn check_workload(scenario: &Scenario, problems: &mut Vec<Problem>) {
             ));
         }
     }
-    for (what, count) in workload.auxiliary_clients() {
-        // Defaults are dropped silently if the store does not support them.
-        if count.value > 0 && count.place().is_some() {
-            problems.extend(unsupported(scenario, what, count.place()));
-        }
+    for (what, _, count) in workload.auxiliary_clients() {
         if count.value > AUX_CLIENTS_MAX {
             let message = format!("{} {what} besides the load", count.value);
             let note = format!("allowed: up to {AUX_CLIENTS_MAX}; to add load, use `clients`");
@@ -143,28 +138,6 @@ fn check_workload(scenario: &Scenario, problems: &mut Vec<Problem>) {
     positive(&workload.timeout, "a timeout", problems);
 }
 
-/// An error if the store does not support the feature.
-fn unsupported(scenario: &Scenario, what: Feature, place: Option<Place>) -> Option<Problem> {
-    let store = &scenario.cluster.target.value;
-    (!store.supports(what)).then(|| {
-        let message = format!("{what} are for `target: raft` only, not for {store}");
-        Problem {
-            is_lack: true,
-            ..Problem::error(place, message).note("leave them out")
-        }
-    })
-}
-
-/// An error for a fault on links between nodes that have no proxies.
-fn without_peer_links(store: &Store, fault: &str, place: Option<Place>) -> Problem {
-    let message = format!("`{fault}` cannot affect the links between the nodes of {store}");
-    let note = "they tell each other their real addresses, past any proxy; use links to clients, or `pause`";
-    Problem {
-        is_lack: true,
-        ..Problem::error(place, message).note(note)
-    }
-}
-
 fn check_random(scenario: &Scenario, problems: &mut Vec<Problem>) {
     let (run, needed) = (&scenario.duration, Span(scenario.random_duration_min()));
     let kinds = match &scenario.faults {
@@ -173,17 +146,8 @@ fn check_random(scenario: &Scenario, problems: &mut Vec<Problem>) {
         Faults::RandomOf(kinds) => kinds,
     };
     for kind in kinds {
-        problems.extend(
-            kind.needs()
-                .and_then(|feature| unsupported(scenario, feature, kind.place())),
-        );
-        let store = &scenario.cluster.target.value;
-        if kind.affects_links() && !store.has_peer_links() {
-            problems.push(without_peer_links(store, kind.name(), kind.place()));
-        }
         let cluster = ClusterContext {
             nodes: scenario.cluster.nodes.value,
-            store,
             place: kind.place(),
         };
         kind.check_random(cluster, problems);

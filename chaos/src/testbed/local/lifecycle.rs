@@ -12,10 +12,13 @@ use crate::cluster::{Cluster, ClusterSpec, still_open};
 use crate::monitor::{Monitor, OnSample};
 use crate::proxy::FaultProxy;
 use crate::store::QuotaGauge;
-use crate::testbed::{Freeze, LiveTestbed, Result, RunErrors, Service, Stall};
+use crate::testbed::{Freeze, Result, RunErrors, Service, Stall};
 
-impl LiveTestbed for Processes {
-    async fn start(
+/// In the order of a run.
+impl Processes {
+    /// Starts all nodes, and waits until they respond. Returns `None` if `interrupt` turned true before. Then, and after an error,
+    /// nothing is left running. `proxy` is for the links between the nodes and to clients, if faults use it.
+    pub(crate) async fn start(
         spec: &ClusterSpec,
         proxy: FaultProxy,
         interrupt: &mut watch::Receiver<bool>,
@@ -36,7 +39,8 @@ impl LiveTestbed for Processes {
         Ok(started.map(|cluster| Processes::new(cluster, interrupt.clone())))
     }
 
-    fn service(&self) -> Service {
+    /// How clients reach the nodes, and what the nodes report.
+    pub(crate) fn service(&self) -> Service {
         let nodes = self.cluster.nodes().iter().zip(self.cluster.client_endpoints());
         let nodes = nodes.map(|(node, endpoint)| NodeInfo {
             id: node.name().to_owned(),
@@ -52,50 +56,62 @@ impl LiveTestbed for Processes {
         }
     }
 
-    fn quota_gauges(&self) -> Vec<(String, Box<dyn QuotaGauge>)> {
+    /// If the cluster is external and has a quota: a gauge for each node, with its name and host.
+    pub(crate) fn quota_gauges(&self) -> Vec<(String, Box<dyn QuotaGauge>)> {
         self.cluster.quota_gauges()
     }
 
-    async fn intercept_links(&mut self) -> Result {
+    /// Leads the connections between the nodes of an external cluster through the proxies. Until then, nothing has been done to them.
+    pub(crate) async fn intercept_links(&mut self) -> Result {
         self.cluster.intercept_links().await
     }
 
-    async fn try_restarts(&mut self) -> Result {
+    /// Stops and starts each of them once, one at a time, to find out whether that works.
+    pub(crate) async fn try_restarts(&mut self) -> Result {
         self.restart_in_turn().await
     }
 
-    async fn wait_until_settled(&self, limit: Duration) -> bool {
+    /// Waits until all nodes agree on who leads, and follow. Returns false after `limit`.
+    pub(crate) async fn wait_until_settled(&self, limit: Duration) -> bool {
         self.cluster.wait_until_settled(limit).await
     }
 
-    async fn settings_in_force(&self) -> Option<Settings> {
+    /// The settings that decide what the store guarantees, as far as a node tells them.
+    pub(crate) async fn settings_in_force(&self) -> Option<Settings> {
         self.cluster.settings_in_force().await
     }
 
-    async fn sync_disks(&self) -> Result {
+    /// Syncs what the nodes have written so far, as the system does after a while.
+    pub(crate) async fn sync_disks(&self) -> Result {
         self.cluster.sync_disks().await
     }
 
-    fn freezer(&self) -> Freeze {
+    /// What to call at the first safety violation.
+    pub(crate) fn freezer(&self) -> Freeze {
         let freezer = self.cluster.freezer();
         Box::new(move || freezer.freeze())
     }
 
-    fn observe(&mut self, clock: RunClock, on_sample: OnSample) {
+    /// The load begins. From now on, the monitor observes the nodes, with the time of `clock`, and passes every sample to
+    /// `on_sample`.
+    pub(crate) fn observe(&mut self, clock: RunClock, on_sample: OnSample) {
         let (monitor, guard) = Monitor::start(&self.cluster, clock, on_sample);
         (self.clock, self.monitor, self._guard) = (clock, monitor, Some(guard));
         let hosts = self.cluster.hosts();
         self.host_monitor = hosts.map(|hosts| HostMonitor::start(hosts, clock));
     }
 
-    async fn stalls(&self) -> Vec<Stall> {
+    /// Periods since then in which other machines with nodes, or the connections to them, have stalled. The
+    /// test machine is observed elsewhere.
+    pub(crate) async fn stalls(&self) -> Vec<Stall> {
         match &self.host_monitor {
             Some(monitor) => monitor.stalls().await,
             None => Vec::new(),
         }
     }
 
-    async fn reset_links(&mut self) {
+    /// Removes what faults may have left on links, after the last one was healed.
+    pub(crate) async fn reset_links(&mut self) {
         for link in self.cluster.links() {
             if let Err(error) = self.cluster.proxy().reset(&link.name).await {
                 self.errors.add(&error.into(), "the links could not be reset");
@@ -105,12 +121,14 @@ impl LiveTestbed for Processes {
         self.check_for_crashes();
     }
 
-    async fn pause_all(&mut self) -> Result {
+    /// Waits until all nodes are suspended, after the call of [`freezer`](Processes::freezer). They must not run again.
+    pub(crate) async fn pause_all(&mut self) -> Result {
         self.is_held = true;
         self.cluster.pause_all().await
     }
 
-    async fn release_nodes(&mut self) {
+    /// Heals an external cluster, which keeps running after the run. Clients still reach it.
+    pub(crate) async fn release_nodes(&mut self) {
         self.check_for_crashes();
         for (error, repair) in self.cluster.release_nodes().await {
             if repair.is_some() {
@@ -121,7 +139,8 @@ impl LiveTestbed for Processes {
         }
     }
 
-    async fn shut_down(mut self) -> RunErrors {
+    /// Ends everything that it has started. Returns the errors of the whole run that are not the effect of a fault.
+    pub(crate) async fn shut_down(mut self) -> RunErrors {
         // Nobody asks the nodes any more.
         (self._guard, self.host_monitor) = (None, None);
         self.joining_nodes.clear();

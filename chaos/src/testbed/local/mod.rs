@@ -27,7 +27,7 @@ use server::faults::{DamageKind, DiskFaults};
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep_until};
 
-use super::{Capability, Injection, LinkFault, Result, RunErrors, Testbed};
+use super::{Injection, LinkFault, Result, RunErrors, Testbed};
 use crate::cluster::{Cluster, NodeProcess};
 use crate::monitor::{Monitor, MonitorGuard};
 use crate::syntax::{Drift, Jump};
@@ -189,11 +189,6 @@ pub(crate) async fn wait_for_interrupt(interrupt: &mut watch::Receiver<bool>) {
 }
 
 impl<C: DerefMut<Target = Cluster>> Testbed for Processes<C> {
-    /// What only some stores can do is checked with the scenario.
-    fn supports(capability: Capability) -> bool {
-        capability != Capability::ManySeeds
-    }
-
     fn monitor(&self) -> &Monitor {
         &self.monitor
     }

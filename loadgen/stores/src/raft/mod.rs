@@ -13,27 +13,29 @@ use proto::raft::state_service_client::StateServiceClient;
 
 use crate::store::probe::channel;
 use crate::store::{
-    Attempt, Feature, Introduction, NodeOptions, Observer, StoreInfo, StoreKind, observe_each,
+    Attempt, Capability, Introduction, NodeOptions, Observer, StoreInfo, StoreKind, observe_each,
 };
 use crate::target::{Installed, LocalError, Plan, Target};
 use observe::StateObserver;
 
 /// What is known of the store before anything is started.
 pub const INFO: StoreInfo = StoreInfo {
-    features: &[
+    capabilities: &[
         // Needs the complete client protocol of the suite.
-        Feature::Watches,
-        Feature::Scans,
-        Feature::Sessions,
+        Capability::Watches,
+        Capability::Scans,
+        Capability::Sessions,
         // Needs the requests in `proto/admin.proto`.
-        Feature::Membership,
-        Feature::Transfers,
-        Feature::Snapshots,
+        Capability::Membership,
+        Capability::Transfers,
+        Capability::Snapshots,
         // Needs faults inside the node (`server::faults`).
-        Feature::Machines,
-        Feature::PowerLoss,
+        Capability::Corruption,
+        Capability::Disks,
+        Capability::Clocks,
+        Capability::TornWrites,
         // Needs nodes that announce their new address.
-        Feature::Relocation,
+        Capability::Relocation,
     ],
     usual_ports: &[50051],
     ..StoreInfo::new("raft", |installed, options| {

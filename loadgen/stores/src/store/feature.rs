@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-/// Features that not every store supports.
+/// Groups of capabilities that not every store offers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Feature {
     /// Clients that watch all keys.

@@ -11,7 +11,7 @@ use hosts::security::client::Security;
 use record::NodeSample;
 
 use super::settings::yaml_switch;
-use super::{Feature, Guarantees, Protocol, QuotaGauge, Settings, Setup, StoreError};
+use super::{Capability, Guarantees, Protocol, QuotaGauge, Settings, Setup, StoreError};
 use crate::target::{BoxFuture, Installed, Launch, LocalError, Package, Plan, Target};
 
 /// What is known of a store before anything is started.
@@ -32,8 +32,8 @@ pub struct StoreInfo {
     pub program: Option<(&'static str, Package)>,
     /// The arguments with which this program prints its version.
     pub version_arguments: fn() -> Vec<String>,
-    /// The features that scenarios may use.
-    pub features: &'static [Feature],
+    /// What it offers, beyond what all stores do and what follows from the other fields.
+    pub capabilities: &'static [Capability],
     /// The ports to which other nodes connect through proxies: the last ones of a node, each with a suffix for the names of its links.
     pub peer_ports: &'static [&'static str],
     /// Why all nodes have to run on this machine, if they have to: completes "`galera` is not possible here: …".
@@ -63,7 +63,7 @@ impl StoreInfo {
             setting_warning: |_, _| None,
             program: None,
             version_arguments: || vec!["--version".to_owned()],
-            features: &[],
+            capabilities: &[],
             peer_ports: &[""],
             needs_this_machine: None,
             usual_ports: &[],

@@ -1,5 +1,6 @@
 //! What a run with faults needs of a store besides its client: how to start, probe and observe its nodes, and what it guarantees.
 
+mod capability;
 pub(crate) mod connect;
 mod feature;
 pub(crate) mod guarantees;
@@ -17,6 +18,7 @@ use std::time::Duration;
 
 use crate::target::Package;
 
+pub use capability::Capability;
 pub use feature::Feature;
 pub use guarantees::{Allowance, Allows, Crashed, Guarantees, POWER_LOSS, Setup, Statement};
 pub use kind::{Answer, Attempt, Configure, Introduction, NodeOptions, Observer, StoreInfo, StoreKind};

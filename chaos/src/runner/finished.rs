@@ -1,0 +1,119 @@
+//! The results of a run. They are written to its run folder, and shown from memory.
+
+use std::path::PathBuf;
+
+use record::{Anomaly, Halt, HistoryDigest, Manifest, Outcome, REPORT_FILE, RecordError, RunFolder, Verdict};
+use reports::detail::Detail;
+use reports::{JudgedRun, with_causes};
+
+use super::failure::Failure;
+use super::{Run, RunEvent};
+use crate::fault::PlannedFault;
+use crate::scenario::Demands;
+use crate::verdict::{self, Judgement, RunRecord};
+
+/// A run that has its verdict.
+pub(crate) struct Finished {
+    pub(crate) folder: RunFolder,
+    /// What its folder holds, always with a manifest and a verdict.
+    pub(crate) run: record::Run,
+    anomalies: Vec<Anomaly>,
+    /// All faults that it was to inject; its seed may have drawn them.
+    pub(crate) plan: Vec<PlannedFault>,
+    /// Its page, unless that could not be written.
+    pub(crate) report: Option<PathBuf>,
+    /// Why it was aborted, and which members of an external cluster it has left down, one per line. No further run may follow it then.
+    pub(crate) abort_notice: Option<String>,
+}
+
+impl Finished {
+    /// Checks what an engine has recorded, and writes the results.
+    pub(super) fn judge(
+        run: Run<'_>,
+        demands: &Demands,
+        mut manifest: Manifest,
+        ended: Result<RunRecord, Failure>,
+    ) -> Result<Finished, RecordError> {
+        let folder = run.folder;
+        let mut results = record::Run {
+            folder: folder.name(),
+            ..record::Run::default()
+        };
+        let (Judgement { verdict, anomalies }, record) = match ended {
+            Ok(mut record) => {
+                (run.on_event)(RunEvent::Judging);
+                let (judgement, timeline) =
+                    verdict::judge((run.scenario, demands), folder, &mut manifest, &mut record)?;
+                results.timeline = Some(timeline);
+                (judgement, Some(record))
+            }
+            Err(failure) => {
+                manifest.partial = failure.is_interrupt();
+                let verdict = Verdict {
+                    outcome: if manifest.partial {
+                        Outcome::Interrupted
+                    } else {
+                        Outcome::Error
+                    },
+                    reason: with_causes(&failure),
+                    checks: Vec::new(),
+                };
+                let anomalies = Vec::new();
+                (Judgement { verdict, anomalies }, None)
+            }
+        };
+        folder.write_manifest(&manifest)?;
+        folder.write_verdict_with(&verdict, &anomalies)?;
+        (results.manifest, results.verdict) = (Some(manifest), Some(verdict));
+        let detail = add_observed(&mut results, folder, record);
+        let mut finished = Finished {
+            folder: folder.clone(),
+            run: results,
+            anomalies,
+            plan: run.scenario.expand(),
+            report: None,
+            abort_notice: run.abort_notice.into_inner(),
+        };
+        // A failure to write the report does not change the verdict.
+        match folder.write_file(REPORT_FILE, finished.judged().page(&detail).as_bytes()) {
+            Ok(path) => finished.report = Some(path),
+            Err(error) => tracing::error!("cannot write the report: {}", with_causes(&error)),
+        }
+        Ok(finished)
+    }
+
+    pub(crate) fn verdict(&self) -> &Verdict {
+        self.run.verdict.as_ref().expect("a finished run has a verdict")
+    }
+
+    pub(crate) fn manifest(&self) -> &Manifest {
+        self.run.manifest.as_ref().expect("a finished run has a manifest")
+    }
+
+    /// The violation that stopped it early.
+    pub(crate) fn halt(&self) -> Option<&Halt> {
+        self.run.timeline.as_ref()?.halt.as_ref()
+    }
+
+    /// The run for summaries and pages.
+    pub(crate) fn judged(&self) -> JudgedRun<'_> {
+        JudgedRun::new(&self.run, self.anomalies.clone())
+    }
+}
+
+/// Adds the load and the messages to the results, and returns the details for their page.
+fn add_observed(results: &mut record::Run, folder: &RunFolder, record: Option<RunRecord>) -> Detail {
+    let Some(record) = record else {
+        // If the run failed during its load, only its files have what happened until then. The details say if they are unreadable.
+        let history = folder.history_reader().ok().flatten();
+        results.history = history.and_then(|reader| HistoryDigest::of(reader).ok());
+        return Detail::read(folder, results);
+    };
+    results.load = record.load_statistics().cloned();
+    results.messages = record.messages;
+    let detail = Detail::of_history(results, record.latencies.as_ref(), &record.events);
+    if results.load.is_none() {
+        results.history = Some(record.events.into_iter().collect());
+    }
+    detail
+}

@@ -1,0 +1,230 @@
+//! Admits or refuses a run, before anything starts. Nothing else says that something is not possible.
+//!
+//! | who | declares | where |
+//! |---|---|---|
+//! | a fault | the [`Capability`]s that it needs | `NEEDS` and `needs` in its file |
+//! | a store | those that it offers | [`Store::offers`], from its `StoreInfo` |
+//! | a place | the same | [`Site::offers`] |
+//! | an engine | the same | [`Engine::offers`] |
+//!
+//! `chaos/docs/matrix.md` is generated from these declarations. The linter reports [the refusals of the store](by_store) with their
+//! lines, so a scenario that was parsed has none.
+
+#[cfg(test)]
+mod matrix;
+mod refusal;
+mod site;
+#[cfg(test)]
+mod tests;
+
+use loadgen::place::{Place, RunningNodes};
+
+use super::{Demands, Faults, Placed, RandomKind, Scenario};
+use crate::fault::needs_leader;
+use crate::store::{Capability, Store};
+use crate::syntax::{self, Target};
+use crate::testbed::Engine;
+
+pub(crate) use refusal::Refusal;
+use site::Site;
+
+/// Something that a scenario needs.
+#[derive(Debug, Clone, Copy, PartialEq)]
+pub(crate) struct Need {
+    capability: Capability,
+    /// The name of the fault or the field that needs it.
+    subject: &'static str,
+    /// The target of that fault, if that is what needs it.
+    target: Option<Target>,
+    /// Where it is in the scenario file.
+    location: Option<syntax::Place>,
+}
+
+/// An option of a run that is not possible everywhere.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum RunOption {
+    Seeds,
+    On,
+    Toxiproxy,
+    ProxyApi,
+    NodeArguments,
+}
+
+/// Why a scenario cannot run with its store, in this place and on this engine; empty if it can. Without a place, the nodes run on this
+/// machine.
+pub(crate) fn admit(scenario: &Scenario, place: Option<&Place>, engine: Engine) -> Vec<Refusal> {
+    let store = &scenario.cluster.target.value;
+    let running = place.and_then(Place::running);
+    // Other refusals may not apply to the store that is meant.
+    if running.is_some() && store.info().usual_ports.is_empty() {
+        return vec![Refusal::NotExternal(store.clone())];
+    }
+    if !engine.runs(store) {
+        return vec![Refusal::NotSimulated(store.clone())];
+    }
+    let mut refusals = by_store(scenario);
+    match (place, running) {
+        (Some(place), Some(running)) => refusals.extend(by_external_cluster(scenario, place, &running)),
+        (Some(place), None) => refusals.extend(by_hosts(scenario, place)),
+        (None, _) => {}
+    }
+    let (site, needs) = (Site::of(place), scenario.needs());
+    let by_site = first_missing(&needs, &|capability| site.offers(capability, store));
+    refusals.extend(by_site.into_iter().map(|need| Refusal::SiteLacks(site, need)));
+    let by_engine = first_missing(&needs, &|capability| engine.offers(capability));
+    refusals.extend(by_engine.into_iter().map(Refusal::SimulatorLacks));
+    refusals
+}
+
+/// The part of admission that concerns no scenario: why these options are not possible in this place and on this engine.
+pub(crate) fn admit_options(options: &[RunOption], place: Option<&Place>, engine: Engine) -> Vec<Refusal> {
+    let refusal = |option: &RunOption| {
+        // Only the simulator is fast enough for many seeds, and only real processes have the rest.
+        let needed = match option {
+            RunOption::Seeds => Engine::Sim,
+            RunOption::On | RunOption::Toxiproxy | RunOption::ProxyApi | RunOption::NodeArguments => {
+                Engine::Process
+            }
+        };
+        if engine != needed {
+            return Some(Refusal::OptionNeeds(*option, needed));
+        }
+        let is_external = matches!(Site::of(place), Site::External(_));
+        (is_external && *option == RunOption::NodeArguments).then_some(Refusal::ArgumentsForExternal)
+    };
+    options.iter().filter_map(refusal).collect()
+}
+
+/// The part of [`admit`] that depends on the scenario alone: all that it needs, and its store does not offer.
+pub(super) fn by_store(scenario: &Scenario) -> Vec<Refusal> {
+    let store = &scenario.cluster.target.value;
+    let mut needs = scenario.needs();
+    needs.retain(|need| !store.offers(need.capability));
+    // One entry may need two parts of a feature.
+    needs.dedup_by(|one, other| {
+        let key = |need: &Need| (need.subject, need.location, need.capability.feature());
+        one.capability.feature().is_some() && key(one) == key(other)
+    });
+    needs
+        .into_iter()
+        .map(|need| Refusal::StoreLacks(store.clone(), need))
+        .collect()
+}
+
+/// For each kind of fault and each field, the first of its needs that is not offered.
+fn first_missing(needs: &[Need], is_offered: &dyn Fn(Capability) -> bool) -> Vec<Need> {
+    let mut missing: Vec<Need> = Vec::new();
+    for need in needs {
+        if !is_offered(need.capability) && missing.iter().all(|other| other.subject != need.subject) {
+            missing.push(*need);
+        }
+    }
+    missing
+}
+
+/// Why a managed cluster cannot be started on the hosts of a place.
+fn by_hosts(scenario: &Scenario, place: &Place) -> Vec<Refusal> {
+    let (store, nodes) = (
+        &scenario.cluster.target.value,
+        scenario.cluster.nodes.value as usize,
+    );
+    let too_few = place.hosts().filter(|hosts| *hosts < nodes);
+    let refusals = [
+        too_few.map(|hosts| Refusal::TooFewHosts { nodes, hosts }),
+        store
+            .relative_program()
+            .map(|program| Refusal::RelativeProgram(program.to_owned())),
+        store
+            .info()
+            .needs_this_machine
+            .map(|why| Refusal::NeedsThisMachine(store.clone(), why)),
+    ];
+    refusals.into_iter().flatten().collect()
+}
+
+/// Why the external cluster in a place is not the one of the scenario.
+fn by_external_cluster(scenario: &Scenario, place: &Place, running: &RunningNodes) -> Vec<Refusal> {
+    let (store, nodes) = (
+        &scenario.cluster.target.value,
+        scenario.cluster.nodes.value as usize,
+    );
+    let info = store.info();
+    let other_size = place.hosts().filter(|hosts| *hosts != nodes);
+    let ports = running.ports(info.usual_ports).len();
+    let refusals = [
+        other_size.map(|hosts| Refusal::OtherSize { nodes, hosts }),
+        (ports != info.usual_ports.len()).then(|| Refusal::WrongPorts(store.clone(), ports)),
+        (place.tls().is_some() && !info.takes_tls).then(|| Refusal::NoTls(store.clone())),
+    ];
+    refusals.into_iter().flatten().collect()
+}
+
+impl Scenario {
+    /// What it needs. Defaults need nothing, and neither does a plain `random`: they are [limited](Scenario::for_run) to what is offered.
+    fn needs(&self) -> Vec<Need> {
+        let mut needs = Vec::new();
+        let mut add = |capabilities: &[Capability], subject, target, location| {
+            needs.extend(capabilities.iter().map(|&capability| Need {
+                capability,
+                subject,
+                target,
+                location,
+            }));
+        };
+        if !self.cluster.with.is_empty() {
+            add(&[Capability::Settings], "with", None, None);
+        }
+        for (field, capability, count) in self.workload.auxiliary_clients() {
+            if count.value > 0 && count.place().is_some() {
+                add(&[capability], field, None, count.place());
+            }
+        }
+        if let Faults::RandomOf(kinds) = &self.faults {
+            for kind in kinds {
+                add(kind.needs(), kind.name(), None, kind.place());
+            }
+        }
+        for fault in self.faults.iter() {
+            add(&fault.capabilities(), fault.name(), None, fault.place());
+            if let Some(target) = fault.target().filter(|target| needs_leader(target.value)) {
+                add(
+                    &[Capability::Leader],
+                    fault.name(),
+                    Some(target.value),
+                    target.place(),
+                );
+            }
+        }
+        needs
+    }
+
+    /// The scenario without the auxiliary clients that the engine does not offer.
+    pub(crate) fn with_clients_of(&self, engine: Engine) -> Scenario {
+        let mut scenario = self.clone();
+        scenario
+            .workload
+            .retain_clients(&|capability| engine.offers(capability));
+        scenario
+    }
+
+    /// The scenario as it runs: a plain `random` is limited to what the place offers, the faults are drawn, and the demanded checks are on.
+    pub(crate) fn for_run(&self, demands: &Demands, place: Option<&Place>, seed: u64) -> Scenario {
+        demands.applied_to(self.limited_to(Site::of(place)).drawn(seed))
+    }
+
+    /// The scenario, in which a plain `random` draws only what a site offers. If that is all that it would draw, a seed keeps its faults.
+    fn limited_to(&self, site: Site) -> Scenario {
+        let store: &Store = &self.cluster.target;
+        let is_offered = |kind: &RandomKind| kind.needs().iter().all(|need| site.offers(*need, store));
+        let kinds = RandomKind::default_kinds().iter().copied();
+        let mut limited = self.clone();
+        if self.faults == Faults::Random
+            && kinds
+                .clone()
+                .any(|kind| kind.is_default_for(store) && !is_offered(&kind))
+        {
+            limited.faults = Faults::RandomOf(kinds.filter(is_offered).map(Placed::from).collect());
+        }
+        limited
+    }
+}

@@ -1,0 +1,243 @@
+//! Why a run is refused, and the sentences for it.
+
+use std::fmt;
+
+use reports::count;
+
+use super::site::{Control, Site};
+use super::{Need, RunOption};
+use crate::store::{Capability, Store};
+use crate::syntax::{Problem, Target};
+use crate::testbed::Engine;
+
+/// A reason why a run is not possible. It displays as [`why`](Refusal::why), followed by what to do.
+#[derive(Debug, Clone, PartialEq)]
+pub(crate) enum Refusal {
+    StoreLacks(Store, Need),
+    SiteLacks(Site, Need),
+    SimulatorLacks(Need),
+    /// The simulator has no nodes of this store.
+    NotSimulated(Store),
+    /// External clusters of this store cannot be tested.
+    NotExternal(Store),
+    /// All nodes of this store have to run on this machine, for this reason.
+    NeedsThisMachine(Store, &'static str),
+    /// The program of the nodes is given by a path from the working directory.
+    RelativeProgram(String),
+    TooFewHosts {
+        nodes: usize,
+        hosts: usize,
+    },
+    /// The external cluster has another number of nodes.
+    OtherSize {
+        nodes: usize,
+        hosts: usize,
+    },
+    /// The place names so many ports for each node of an external cluster.
+    WrongPorts(Store, usize),
+    /// The external cluster accepts only TLS.
+    NoTls(Store),
+    /// The option is only for this engine.
+    OptionNeeds(RunOption, Engine),
+    ArgumentsForExternal,
+}
+
+impl Refusal {
+    /// Whether the engine is the obstacle, and neither the store nor the place.
+    pub(crate) fn is_of_engine(&self) -> bool {
+        matches!(
+            self,
+            Refusal::SimulatorLacks(_) | Refusal::NotSimulated(_) | Refusal::OptionNeeds(..)
+        )
+    }
+
+    /// What is not possible, as a lower-case fragment.
+    pub(crate) fn why(&self) -> String {
+        self.sentences().0
+    }
+
+    /// The refusal as an error in a scenario file.
+    pub(crate) fn problem(&self) -> Problem {
+        let (why, advice) = self.sentences();
+        let need = match self {
+            Refusal::StoreLacks(_, need) => Some(need),
+            _ => None,
+        };
+        // A command without its data directory is a mistake in the scenario.
+        let is_mistake = |need: &Need| matches!(need.capability, Capability::PowerLoss | Capability::Copies);
+        Problem {
+            is_lack: !need.is_some_and(is_mistake),
+            ..Problem::error(need.and_then(|need| need.location), why).note(advice)
+        }
+    }
+
+    /// What is not possible, and what to do.
+    fn sentences(&self) -> (String, String) {
+        let not_here = |what: &dyn fmt::Display, why: &str| format!("`{what}` is not possible here: {why}");
+        let formatted;
+        let (why, advice): (String, &str) = match self {
+            Refusal::StoreLacks(store, need) => store_lacks(store, need),
+            Refusal::SiteLacks(site, need) => site_lacks(*site, need),
+            Refusal::SimulatorLacks(need) => {
+                let why = format!("the simulator cannot {}", need.capability);
+                (not_here(&need.subject, &why), USE_PROCESSES)
+            }
+            Refusal::NotSimulated(store) => (
+                format!("the simulator supports only the built-in store, but this scenario targets {store}"),
+                USE_PROCESSES,
+            ),
+            Refusal::NotExternal(store) => {
+                let testable = Store::testable_if_running().join(" or ");
+                let why = format!("only external clusters of {testable} can be tested");
+                (not_here(store, &why), NAME_THE_STORE)
+            }
+            Refusal::NeedsThisMachine(store, why) => (not_here(store, why), RUN_HERE),
+            Refusal::RelativeProgram(program) => (
+                format!("`{program}` starts at the working directory, which other hosts do not have"),
+                "name the program by its full path there",
+            ),
+            Refusal::TooFewHosts { nodes, hosts } => (
+                format!(
+                    "its cluster has {}, and each needs a host of its own, but --on names only {hosts}",
+                    count(*nodes, "node")
+                ),
+                {
+                    formatted = format!("name {} in that file", count(nodes - hosts, "more host"));
+                    &formatted
+                },
+            ),
+            Refusal::OtherSize { nodes, hosts } => (
+                format!(
+                    "its cluster has {}, but --on names {}",
+                    count(*nodes, "node"),
+                    count(*hosts, "host")
+                ),
+                "name the host of each node that runs, and give their number in the scenario, as in `cluster: { nodes: 5 }`",
+            ),
+            Refusal::WrongPorts(store, given) => {
+                let usual = store.info().usual_ports;
+                (
+                    format!(
+                        "a node of {store} has {}, but --on names {given}",
+                        count(usual.len(), "port")
+                    ),
+                    {
+                        formatted = format!("name those that are used instead of {usual:?}, in this order");
+                        &formatted
+                    },
+                )
+            }
+            Refusal::NoTls(store) => (
+                format!("an external cluster of {store} cannot be tested with `tls`"),
+                NAME_THE_STORE,
+            ),
+            Refusal::OptionNeeds(option, Engine::Sim) => (
+                format!(
+                    "{option} is not possible with --engine process, which runs one seed after the other (--repeat)"
+                ),
+                "use --engine sim, or leave it out",
+            ),
+            Refusal::OptionNeeds(option, Engine::Process) => (
+                format!("{option} is not possible with --engine sim, which starts no processes"),
+                "use --engine process, or leave it out",
+            ),
+            Refusal::ArgumentsForExternal => (no_effect(&RunOption::NodeArguments), LEAVE_OUT),
+        };
+        (why, advice.to_owned())
+    }
+}
+
+const USE_PROCESSES: &str = "run it with --engine process";
+const RUN_HERE: &str = "run it without --on";
+const LEAVE_OUT: &str = "leave it out";
+const NAME_THE_STORE: &str = "name the store that runs there with --target";
+
+fn store_lacks(store: &Store, need: &Need) -> (String, &'static str) {
+    match (need.capability, need.capability.feature()) {
+        (capability, Some(feature)) => (
+            format!("{feature} are for `target: raft` only, not for {store}"),
+            if capability == Capability::TornWrites {
+                "leave out `torn`"
+            } else {
+                "leave them out"
+            },
+        ),
+        (Capability::PeerLinks, _) => (
+            format!(
+                "`{}` cannot affect the links between the nodes of {store}",
+                need.subject
+            ),
+            "they tell each other their real addresses, past any proxy; use links to clients, or `pause`",
+        ),
+        (Capability::Leader, _) => (
+            format!(
+                "{store} has no {}, because it has no leader",
+                need.target.unwrap_or(Target::Leader)
+            ),
+            "aim at `random`, or at a node by name",
+        ),
+        (Capability::PowerLoss | Capability::Copies, _) => (
+            "the data directory of this command is unknown".to_owned(),
+            "give it `{data}` in one of the arguments, or leave the fault out",
+        ),
+        (capability, None) => (format!("with {store}, a run cannot {capability}"), LEAVE_OUT),
+    }
+}
+
+fn site_lacks(site: Site, need: &Need) -> (String, &'static str) {
+    let (why, advice) = match (site, need.capability) {
+        (Site::External(_), Capability::Settings) => return (no_effect(&"`with`"), LEAVE_OUT),
+        (Site::External(control), capability) => (
+            format!("in this external cluster, a run cannot {capability}"),
+            external_advice(control, capability),
+        ),
+        (_, Capability::PowerLoss) => (
+            "on other hosts, only `raft` can lose unsynced data".to_owned(),
+            RUN_HERE,
+        ),
+        (_, capability) => (format!("on other hosts, a run cannot {capability}"), RUN_HERE),
+    };
+    (format!("`{}` is not possible here: {why}", need.subject), advice)
+}
+
+fn external_advice(control: Control, missing: Capability) -> &'static str {
+    match control {
+        Control::NoCommand if Control::Restart.offers(missing) => {
+            "say in the file given with --on how to start a node again, as in `running: { restart: systemctl start etcd }`"
+        }
+        Control::Container if Control::Restart.offers(missing) => {
+            "a container that starts again gets a new network, in which it is out of reach: name an `image` instead of `running` in \
+             the file given with --on, so that a cluster is started for the test"
+        }
+        Control::Pod if Control::Restart.offers(missing) => {
+            "from another container of its pod, a node can neither be suspended nor ended: leave out `running` in the file given \
+             with --on, so that a cluster is started for the test"
+        }
+        _ => "leave out `running` in the file given with --on, so that a cluster is started for the test",
+    }
+}
+
+/// For what changes how nodes are started.
+fn no_effect(what: &dyn fmt::Display) -> String {
+    format!("{what} has no effect on an external cluster")
+}
+
+impl fmt::Display for Refusal {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let (why, advice) = self.sentences();
+        write!(f, "{why}; {advice}")
+    }
+}
+
+impl fmt::Display for RunOption {
+    /// Its flag.
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            RunOption::Seeds => "--seeds",
+            RunOption::On => "--on",
+            RunOption::Toxiproxy => "--toxiproxy",
+            RunOption::ProxyApi => "--proxy-api",
+            RunOption::NodeArguments => "--node-arg",
+        })
+    }
+}

@@ -1,0 +1,75 @@
+//! What the places of nodes offer.
+
+use loadgen::place::{Place, Restart};
+
+use crate::store::{Capability, Store};
+
+/// A place, as far as it decides what is possible there.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Site {
+    /// A managed cluster on this machine.
+    ThisMachine,
+    /// A managed cluster on other machines, in containers or in pods.
+    OtherHosts,
+    /// An external cluster, which has to survive the run.
+    External(Control),
+}
+
+/// What an agent can do to the process of a node in an external cluster.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Control {
+    /// It knows a command that restarts it.
+    Restart,
+    /// It can only suspend it, because the place names no such command.
+    NoCommand,
+    /// The same, because a container that restarts gets a new network.
+    Container,
+    /// Nothing, because it shares only the network of a pod.
+    Pod,
+}
+
+impl Site {
+    pub(super) fn of(place: Option<&Place>) -> Site {
+        let Some(place) = place else {
+            return Site::ThisMachine;
+        };
+        place.running().map_or(Site::OtherHosts, |running| {
+            Site::External(match running.restart {
+                Restart::Command(_) => Control::Restart,
+                Restart::Unknown => Control::NoCommand,
+                Restart::InNewNetwork => Control::Container,
+                Restart::OutOfReach => Control::Pod,
+            })
+        })
+    }
+
+    /// Whether scenarios for this store may need this here.
+    pub(super) fn offers(self, capability: Capability, store: &Store) -> bool {
+        match self {
+            Site::ThisMachine => true,
+            Site::OtherHosts => match capability {
+                Capability::Relocation => false,
+                // Disks whose power can be cut exist only on this machine.
+                Capability::PowerLoss => store.offers(Capability::TornWrites),
+                _ => true,
+            },
+            Site::External(control) => control.offers(capability),
+        }
+    }
+}
+
+impl Control {
+    pub(super) fn offers(self, capability: Capability) -> bool {
+        match capability {
+            Capability::ClientLinks
+            | Capability::PeerLinks
+            | Capability::Leader
+            | Capability::Watches
+            | Capability::Scans
+            | Capability::Sessions => true,
+            Capability::Pause => self != Control::Pod,
+            Capability::Kill | Capability::Stop | Capability::Restart => self == Control::Restart,
+            _ => false,
+        }
+    }
+}

@@ -1,0 +1,154 @@
+//! A testbed for unit tests, in virtual time. Its nodes are flags, and it notes what is asked of it.
+
+use std::collections::BTreeSet;
+
+use reports::record::Nanos;
+use server::faults::{DamageKind, DiskFaults};
+
+use super::{Injection, LinkFault, Result, RunErrors, Testbed};
+use crate::cluster::ClusterError;
+use crate::monitor::Monitor;
+use crate::store::Capability;
+use crate::syntax::{Drift, Jump};
+
+pub(crate) struct Fake {
+    /// The operation that fails as if the node were to blame; only `stop` fails without a crash. With `wait`, a node crashes after the
+    /// first operation.
+    pub(crate) failing: &'static str,
+    /// The operations so far, by name.
+    pub(crate) done: Vec<&'static str>,
+    /// Their capabilities.
+    pub(crate) used: BTreeSet<Capability>,
+    pub(crate) running: Vec<bool>,
+    pub(crate) now: Nanos,
+    pub(crate) monitor: Monitor,
+    pub(crate) errors: RunErrors,
+}
+
+impl Fake {
+    /// A cluster in which all nodes are up, and nothing fails.
+    pub(crate) fn new(nodes: usize) -> Fake {
+        Fake {
+            failing: "",
+            done: Vec::new(),
+            used: BTreeSet::new(),
+            running: vec![true; nodes],
+            now: 0,
+            monitor: Monitor::of(nodes, Box::new(|_| {})),
+            errors: RunErrors::default(),
+        }
+    }
+
+    fn attempt(&mut self, operation: &'static str, needs: &[Capability]) -> Result {
+        self.done.push(operation);
+        self.used.extend(needs);
+        if operation != self.failing {
+            return Ok(());
+        }
+        Err(ClusterError::OnHost {
+            host: "db1".to_owned(),
+            what: format!("no {operation}"),
+            is_crash: operation != "stop",
+        })
+    }
+
+    fn switch(&mut self, up: bool, injection: &mut Injection<'_>) -> Result {
+        for &node in injection.nodes {
+            self.running[node] = up;
+            let state = if up { "up" } else { "down" };
+            injection.add_evidence(true, format!("{} is {state}", self.name(node)));
+        }
+        Ok(())
+    }
+}
+
+/// Operations that are only noted, each with the types of its own arguments and its capability.
+macro_rules! noted {
+    ($($operation:ident($($argument:ty),*): $capability:ident,)*) => {
+        $(async fn $operation(&mut self, $(_: $argument,)* _: &mut Injection<'_>) -> Result {
+            self.attempt(stringify!($operation), &[Capability::$capability])
+        })*
+    };
+}
+
+impl Testbed for Fake {
+    fn monitor(&self) -> &Monitor {
+        &self.monitor
+    }
+
+    fn now(&self) -> Nanos {
+        self.now
+    }
+
+    async fn wait_until(&mut self, time: Nanos) -> bool {
+        if self.failing == "wait" && !self.done.is_empty() {
+            self.errors.crashes.push("n3 exited unexpectedly".to_owned());
+        }
+        self.now = time;
+        true
+    }
+
+    fn errors(&mut self) -> &mut RunErrors {
+        &mut self.errors
+    }
+
+    fn name(&self, node: usize) -> String {
+        format!("n{}", node + 1)
+    }
+
+    fn next_name(&self) -> String {
+        self.name(self.running.len())
+    }
+
+    fn running(&self) -> Vec<bool> {
+        self.running.clone()
+    }
+
+    noted! {
+        pause(): Pause,
+        resume(): Pause,
+        restart_elsewhere(): Relocation,
+        corrupt_logs(DamageKind): Corruption,
+        restart_damaged(): Corruption,
+        inject_disk_fault(DiskFaults): Disks,
+        heal_disk_fault(): Disks,
+        skew_clocks(Jump, Drift): Clocks,
+        correct_clocks(): Clocks,
+        copy_data(): Copies,
+        restore_data(): Copies,
+        transfer_leadership(): Transfers,
+        take_snapshots(): Snapshots,
+        add_member(): Membership,
+        stop(): Stop,
+    }
+
+    async fn kill(&mut self, injection: &mut Injection<'_>) -> Result {
+        self.attempt("kill", &[Capability::Kill])?;
+        self.switch(false, injection)
+    }
+
+    async fn restart(&mut self, injection: &mut Injection<'_>) -> Result {
+        self.attempt("restart", &[Capability::Restart])?;
+        self.switch(true, injection)
+    }
+
+    async fn cut_power(&mut self, torn: bool, _: &mut Injection<'_>) -> Result {
+        self.used.extend(torn.then_some(Capability::TornWrites));
+        self.attempt("cut_power", &[Capability::PowerLoss])
+    }
+
+    fn discard_copies(&mut self, _: &mut Injection<'_>) {}
+
+    async fn inject_link_fault(&mut self, fault: &LinkFault, _: &mut Injection<'_>) -> Result {
+        self.attempt("inject_link_fault", &fault.route.needs())
+    }
+
+    async fn heal_link_fault(&mut self, fault: &LinkFault, _: &mut Injection<'_>) -> Result {
+        self.attempt("heal_link_fault", &fault.route.needs())
+    }
+
+    async fn remove_member(&mut self, _: &mut Injection<'_>) -> Result<bool> {
+        self.attempt("remove_member", &[Capability::Membership])
+            .map(|()| true)
+    }
+}

@@ -1,0 +1,35 @@
+//! What the runner gets from a cluster of real nodes.
+
+use std::sync::Arc;
+
+use loadgen::client::Security;
+use loadgen::target::Target;
+use reports::record::NodeInfo;
+
+use crate::cluster::NodeNames;
+
+/// Suspends all nodes at once, from any thread and without waiting.
+pub(crate) type Freeze = Box<dyn Fn() + Send>;
+
+/// How clients reach the nodes of a cluster, and what the nodes report.
+pub(crate) struct Service {
+    /// The initial nodes, with their addresses for clients.
+    pub(crate) nodes: Vec<NodeInfo>,
+    /// What they call themselves.
+    pub(crate) own_names: NodeNames,
+    /// The protocol of the clients.
+    pub(crate) target: Arc<dyn Target>,
+    /// What clients need for their connections.
+    pub(crate) security: Security,
+    /// Whether every node accepts every operation, so that clients should use all of them.
+    pub(crate) serves_anywhere: bool,
+    /// Checks that need more information than the nodes provide, each with the reason.
+    pub(crate) unsupported_checks: &'static [(&'static str, &'static str)],
+}
+
+impl Service {
+    /// The names of the initial nodes.
+    pub(crate) fn names(&self) -> Vec<String> {
+        self.nodes.iter().map(|node| node.id.clone()).collect()
+    }
+}
