@@ -190,7 +190,7 @@ mod tests {
     use crate::agent::NodeFailure;
     use crate::cluster::fake_host::fake_host;
 
-    /// The queue of a node that is on a host named `db1`, which answers them with these reports.
+    /// The queue of a node that is on a host named `db1`, whose agent answers with these reports.
     async fn fake_queue<F, A>(answer: F) -> Arc<RequestQueue>
     where
         F: Fn(NodeRequest) -> A + Send + Sync + 'static,

@@ -141,7 +141,7 @@ impl Cluster {
         let kind = spec.store.kind(NodeOptions {
             command: spec.command.clone(),
             arguments: spec.node_arguments.clone(),
-            in_process_faults: spec.obedient,
+            fault_injection: spec.obedient,
             settings: spec.settings.clone(),
             is_elsewhere: spec.hosts.is_some(),
         })?;

@@ -52,7 +52,7 @@ impl NodeConfig {
         self.store.kind(NodeOptions {
             command,
             arguments: self.arguments.clone(),
-            in_process_faults: self.fault_injection,
+            fault_injection: self.fault_injection,
             // The program of an external node is never started with these options, so it need not be installed.
             is_elsewhere: self.external.is_some(),
             settings: self.settings.clone(),

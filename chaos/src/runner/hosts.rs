@@ -29,7 +29,7 @@ pub(super) async fn open(run: &Run<'_>, place: &Place) -> Result<Arc<Hosts>, Fai
     let open = async {
         let pipes = place.prepare(AGENT, nodes, &tell).await?;
         let hosts = Hosts::open(pipes, run.options.seed).await?;
-        Ok::<Hosts, Failure>(match running_store(run, place) {
+        Ok::<Hosts, Failure>(match external_store(run, place) {
             Some(store) => hosts.find_stores(store, place.tls().cloned()).await?,
             None => hosts,
         })
@@ -46,7 +46,7 @@ pub(super) async fn open(run: &Run<'_>, place: &Place) -> Result<Arc<Hosts>, Fai
 }
 
 /// How to find the nodes of an external cluster; `None` for a managed one.
-fn running_store(run: &Run<'_>, place: &Place) -> Option<ExternalStore> {
+fn external_store(run: &Run<'_>, place: &Place) -> Option<ExternalStore> {
     let running = place.running()?;
     let usual = run.scenario.cluster.target.info().usual_ports;
     Some(ExternalStore {

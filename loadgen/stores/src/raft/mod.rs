@@ -67,7 +67,7 @@ impl StoreKind for Raft {
         if let Some(address) = node_spec.proxies.get(&node_spec.peer_port()) {
             command.args(["--advertise", address]);
         }
-        command.args(self.options.in_process_faults.then_some("--obey"));
+        command.args(self.options.fault_injection.then_some("--obey"));
         command.args(self.options.with_flags(&[]));
         Ok(command)
     }

@@ -244,7 +244,7 @@ pub struct NodeOptions {
     /// Additional arguments for every node.
     pub arguments: Vec<String>,
     /// Let nodes inject disk and clock faults into themselves on command.
-    pub in_process_faults: bool,
+    pub fault_injection: bool,
     /// The nodes run on other hosts, so that this machine needs none of their programs.
     pub is_elsewhere: bool,
     /// Settings of the store, by name.
