@@ -94,7 +94,7 @@ fn a_file_or_folder_with_the_name_of_a_built_in_scenario_is_noted() {
     let path = scratch.folder.path().join("alone");
     fs::create_dir(&path).unwrap();
     let printed = refused(&scratch);
-    let note = "note: `alone` is a folder here, which is used instead of the built-in scenario;";
+    let note = "note: `alone` is a directory here, which is used instead of the built-in scenario;";
     assert!(printed.starts_with(note), "{printed}");
     fs::remove_dir(&path).unwrap();
     fs::write(&path, BROKEN).unwrap();

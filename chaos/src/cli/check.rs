@@ -25,7 +25,7 @@ use crate::verdict::{Judgement, coverage, history_options, recorded_settings, re
 
 #[derive(Debug, Args)]
 pub(super) struct CheckArgs {
-    /// History file, or - for standard input; or a run: its folder, its name in target/runs, or `latest`.
+    /// History file, or - for standard input; or a run: its directory, its name in target/runs, or `latest`.
     ///
     /// A file may be compressed with gzip or zstd.
     history: PathBuf,
@@ -188,21 +188,26 @@ fn judge_run(
     history: &History,
     options: &Options,
 ) -> Judged {
-    let promise = &scenario.guarantees(&recorded_settings(scenario, manifest));
+    let guarantees = &scenario.guarantees(&recorded_settings(scenario, manifest));
     let nodes = manifest.iter().flat_map(|manifest| &manifest.nodes);
     let nodes: Vec<String> = nodes.map(|node| node.id.clone()).collect();
     let terms = Terms {
-        promise,
+        promise: guarantees,
         demands,
         events: Events {
             faults: &timeline.faults,
             samples: &timeline.samples,
-            replicas: &replicas(&nodes, promise, &timeline.samples),
+            replicas: &replicas(&nodes, guarantees, &timeline.samples),
         },
     };
     let mut judged = judge(history, options, terms);
     // A run that was killed has no timeline, so the causes are unknown.
-    if timeline.samples.is_empty() && terms.demands.tighten(promise).needs_causes(scenario.cuts_power()) {
+    if timeline.samples.is_empty()
+        && terms
+            .demands
+            .tighten(guarantees)
+            .needs_causes(scenario.cuts_power())
+    {
         judged.anomalies.clear();
         for check in judged.checks.iter_mut().filter(|check| is_violation(check)) {
             check.status = CheckStatus::Inconclusive;

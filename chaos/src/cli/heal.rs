@@ -13,7 +13,7 @@ pub(super) fn main(mut runs: Vec<PathBuf>) -> ExitCode {
     runs = runs.iter().map(|run| reports::cli::run_path(run)).collect();
     if let Some(absent) = runs.iter().find(|run| !run.is_dir()) {
         return usage_error(format!(
-            "error: {} is not a folder; name the folder of a run",
+            "error: {} is not a directory; name the directory of a run",
             absent.display()
         ));
     }

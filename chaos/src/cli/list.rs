@@ -10,8 +10,8 @@ use super::{EXIT_FAILED, print_stderr, print_stdout, usage_error};
 use crate::gallery;
 use crate::scenario::{INCLUDED, ScenarioError};
 
-/// Lists the scenarios in a folder, or else all that `chaos run` knows by name. The JSON leaves out the gallery: programs may run all that
-/// is in it, and the gallery needs other stores.
+/// Lists the scenarios in a directory, or else all that `chaos run` knows by name. The JSON leaves out the gallery: programs may run all
+/// that is in it, and the gallery needs other stores.
 pub(super) fn main(folder: Option<PathBuf>, json: bool) -> ExitCode {
     let lists_gallery = folder.is_none();
     let sources: Vec<ScenarioSource> = match folder.or_else(checkout_folder) {
@@ -20,7 +20,7 @@ pub(super) fn main(folder: Option<PathBuf>, json: bool) -> ExitCode {
             Ok(files) => files.into_iter().map(ScenarioSource::File).collect(),
             Err(error) => {
                 return usage_error(format!(
-                    "error: cannot list {}: {error}; name a folder of scenarios",
+                    "error: cannot list {}: {error}; name a directory of scenarios",
                     folder.display()
                 ));
             }

@@ -73,9 +73,9 @@ enum Command {
     Up(up::UpArgs),
     /// Check a saved history.
     Check(check::CheckArgs),
-    /// List the built-in scenarios, or those in a folder.
+    /// List the built-in scenarios, or those in a directory.
     List {
-        /// Folder to list [default: chaos/scenarios if it exists, or else the built-in scenarios; and the gallery].
+        /// Directory to list [default: chaos/scenarios if it exists, or else the built-in scenarios; and the gallery].
         folder: Option<PathBuf>,
         /// Print one JSON document on standard output.
         #[arg(long)]
@@ -88,7 +88,7 @@ enum Command {
     Mutants(mutants::MutantArgs),
     /// Remove what a killed run left behind: nodes, and proxies on a toxiproxy-server.
     Heal {
-        /// Runs: their folders, their names, or `latest` [default: all in target/runs that left something behind].
+        /// Runs: their directories, their names, or `latest` [default: all in target/runs that left something behind].
         runs: Vec<PathBuf>,
     },
     /// Print the JSON Schema of scenario files, for editors that complete and check them.
@@ -100,7 +100,7 @@ enum Command {
     /// Run nodes for a `chaos` on another machine, which is connected to standard input and output.
     #[command(hide = true)]
     Agent {
-        /// Where to create the temporary folder of the nodes [default: that of the system].
+        /// Where to create the temporary directory of the nodes [default: that of the system].
         #[arg(long, value_name = "DIR")]
         folder: Option<PathBuf>,
         /// Skip the check for the consent file: the label of the container or pod has been checked.
@@ -110,7 +110,7 @@ enum Command {
     /// Kill what the nodes of an agent have left behind; this follows the end of an agent that was killed.
     #[command(hide = true)]
     KillNodes {
-        /// The temporary folder of the agent.
+        /// The temporary directory of the agent.
         folder: PathBuf,
     },
     /// Run one node of a cluster; `chaos` starts its nodes this way.

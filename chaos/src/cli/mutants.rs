@@ -48,7 +48,7 @@ pub(super) struct MutantArgs {
     #[arg(long, value_name = "N", default_value_t = 1)]
     seed: u64,
 
-    /// Folder of the scenarios [default: chaos/scenarios if it exists, or else the built-in scenarios].
+    /// Directory of the scenarios [default: chaos/scenarios if it exists, or else the built-in scenarios].
     #[arg(long, value_name = "DIR")]
     scenarios: Option<PathBuf>,
 
@@ -56,7 +56,7 @@ pub(super) struct MutantArgs {
     #[arg(long)]
     everywhere: bool,
 
-    /// Folder for the results, mutants.json, which `reports index` shows.
+    /// Directory for the results, mutants.json, which `reports index` shows.
     #[arg(long, value_name = "DIR", default_value = "target/runs/mutants")]
     out: PathBuf,
 
@@ -98,7 +98,7 @@ pub(super) fn main(arguments: &MutantArgs) -> ExitCode {
     {
         errors.iter().for_each(|error| eprintln!("{error}"));
         return usage_error(format!(
-            "error: --scenarios must name a folder with the built-in scenarios, among them {GENERIC_SCENARIO}"
+            "error: --scenarios must name a directory with the built-in scenarios, among them {GENERIC_SCENARIO}"
         ));
     }
     let bench = Bench::new(scenarios, GENERIC_SCENARIO, &mutants, arguments.everywhere);

@@ -13,7 +13,7 @@ use crate::scenario::{INCLUDED, Included, Scenario};
 
 #[derive(Debug, Args)]
 pub(super) struct NewArgs {
-    /// Name of the new scenario. Its file is NAME.yaml in the current folder.
+    /// Name of the new scenario. Its file is NAME.yaml in the current directory.
     #[arg(value_parser = parse_name)]
     name: String,
 

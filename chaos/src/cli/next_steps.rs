@@ -12,7 +12,7 @@ pub(super) fn describe(finished: &Finished, on: Option<&Path>) -> String {
         return String::new();
     }
     let path = finished.folder.path().display().to_string();
-    // Without the user's own file, these commands would ask whether to trust the copy in the folder.
+    // Without the user's own file, these commands would ask whether to trust the copy in the directory.
     let on = on.map(|file| file.display().to_string());
     let on: Vec<&str> = on.iter().flat_map(|file| ["--on", file]).collect();
     let command = |words: &[&str]| {

@@ -1,6 +1,6 @@
 //! A recorded run, with everything needed to repeat it.
 //!
-//! The scenario comes from the run's folder, where all defaults and random choices are written out, and so does the file
+//! The scenario comes from the run folder, where all defaults and random choices are written out, and so does the file
 //! that says where the nodes ran. The options come from the command in the manifest, which is parsed like a command line.
 
 use std::fs;
@@ -26,7 +26,7 @@ pub(super) struct RecordedRun {
     pub(super) scenario: SelectedScenario,
     /// Where to run the nodes, if not on this machine.
     pub(super) place: Option<Place>,
-    /// Whether the folder has chosen that place, and not the user.
+    /// Whether the directory has chosen that place, and not the user.
     pub(super) names_place: bool,
     pub(super) seed: u64,
     /// What the run found; absent if it was killed before its verdict.
@@ -34,12 +34,12 @@ pub(super) struct RecordedRun {
 }
 
 impl RecordedRun {
-    /// Reads a run by its folder or name. With the file `on`, the nodes run where it says, and not where they ran
+    /// Reads a run by its directory or name. With the file `on`, the nodes run where it says, and not where they ran
     /// before. Returns an error message if the run cannot be repeated.
     pub(super) fn read(path: &Path, on: Option<&Path>) -> Result<RecordedRun, String> {
         let path = &lasting_path(path);
         if path.join(SUITE_FILE).is_file() {
-            let message = "is a suite; name the folder of one of its runs";
+            let message = "is a suite; name the directory of one of its runs";
             return Err(format!("error: {} {message}", path.display()));
         }
         let folder = RunFolder::open(path).map_err(|error| format!("error: {error}"))?;
@@ -100,7 +100,7 @@ fn arguments(manifest: &Manifest, folder: &RunFolder, on: Option<&Path>) -> Opti
         // Other hosts do not reach it.
         toxiproxy: arguments.toxiproxy.filter(|_| on.is_none()),
         on,
-        // No run records these. A folder from elsewhere must not choose files to write, or a port to open.
+        // No run records these. A directory from elsewhere must not choose files to write, or a port to open.
         out: plain.out,
         results: plain.results,
         proxy_api: plain.proxy_api,
@@ -118,7 +118,7 @@ fn parse(command: &[String]) -> Option<RunArgs> {
 
 /// The path of a run, without the link `latest`: that leads to another run as soon as this one is repeated.
 fn lasting_path(given: &Path) -> PathBuf {
-    // A shell completes a folder with a slash, which follows the link.
+    // A shell completes a directory with a slash, which follows the link.
     let path: PathBuf = run_path(given).components().collect();
     match fs::read_link(&path) {
         Ok(target) => path.with_file_name(target),
@@ -126,7 +126,7 @@ fn lasting_path(given: &Path) -> PathBuf {
     }
 }
 
-/// The file that says where to run the nodes: the one that the user names now, or else the copy in the folder, or else the
+/// The file that says where to run the nodes: the one that the user names now, or else the copy in the directory, or else the
 /// one that was named for the run.
 fn place_file(on: Option<&Path>, folder: &RunFolder, arguments: &RunArgs) -> Option<PathBuf> {
     let copy = folder.file(PLACE_FILE);

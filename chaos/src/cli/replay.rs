@@ -16,7 +16,7 @@ use crate::symptom::{Rate, Symptom};
 
 #[derive(Debug, Args)]
 pub(super) struct ReplayArgs {
-    /// Folder of the run, its name in target/runs, or `latest`.
+    /// Directory of the run, its name in target/runs, or `latest`.
     run: PathBuf,
 
     /// Repeat the run N times and report how often it fails in the same way. The seed stays the same, but the timing
@@ -31,7 +31,7 @@ pub(super) struct ReplayArgs {
     #[command(flatten)]
     trust: TrustArgs,
 
-    /// Folder of the new run [default: target/runs/NAME-replay-TIME].
+    /// Directory of the new run [default: target/runs/NAME-replay-TIME].
     #[arg(long, value_name = "DIR", help_heading = "Output")]
     out: Option<PathBuf>,
 

@@ -41,7 +41,7 @@ impl ResultArgs {
         for path in self.junit.iter().chain(&self.summary) {
             append(path, "").map_err(|error| {
                 format!(
-                    "error: cannot write {}: {error}; name a file in a folder that exists",
+                    "error: cannot write {}: {error}; name a file in a directory that exists",
                     path.display()
                 )
             })?;

@@ -27,7 +27,7 @@ Examples:
 #[derive(Debug, Args)]
 #[command(after_help = EXAMPLES)]
 pub(super) struct RunArgs {
-    /// Built-in scenarios (see `chaos list`), scenario files, or folders of them.
+    /// Built-in scenarios (see `chaos list`), scenario files, or directories of them.
     #[arg(required_unless_present = "gallery", value_name = "SCENARIO")]
     pub(super) scenarios: Vec<PathBuf>,
 
@@ -96,7 +96,7 @@ pub(super) struct RunArgs {
     ///
     /// `ssh: { hosts: [db1, db2, db3] }` names machines as in ~/.ssh/config. Only the store has to be installed
     /// there. `containers: { image: debian:12 }` starts containers with Podman or Docker, and
-    /// `kubernetes: { context: …, namespace: …, image: … }` starts pods. Scenarios of a folder that are not possible
+    /// `kubernetes: { context: …, namespace: …, image: … }` starts pods. Scenarios of a directory that are not possible
     /// there are skipped. With `ssh: { hosts: […], running: {} }`, `containers: { running: [etcd1, etcd2, etcd3] }` or
     /// `kubernetes: { …, running: app=etcd }`, the external cluster there is tested, if it is one of etcd or of the
     /// reference store.
@@ -132,9 +132,9 @@ pub(super) struct RunArgs {
     )]
     pub(super) proxy_api: Option<std::net::SocketAddr>,
 
-    /// Folder of the run [default: target/runs/NAME-TIME]
+    /// Directory of the run [default: target/runs/NAME-TIME]
     ///
-    /// Several runs form a suite: each gets its own subfolder, next to the index suite.json.
+    /// Several runs form a suite: each gets its own subdirectory, next to the index suite.json.
     #[arg(long, value_name = "DIR", help_heading = "Output")]
     pub(super) out: Option<PathBuf>,
 
@@ -199,12 +199,12 @@ fn target_help() -> String {
     )
 }
 
-/// An error message if the folder for a new run is not empty.
+/// An error message if the directory for a new run is not empty.
 pub(super) fn non_empty_folder_error(folder: &Path) -> Option<String> {
     let holds_something = std::fs::read_dir(folder).is_ok_and(|mut entries| entries.next().is_some());
     holds_something.then(|| {
         format!(
-            "error: {} is not empty; name a new folder for the run",
+            "error: {} is not empty; name a new directory for the run",
             folder.display()
         )
     })

@@ -43,7 +43,7 @@ pub(super) struct Conditions<'a> {
     pub(super) is_strict: bool,
 }
 
-/// Loads scenario files, all scenarios in folders, and built-in scenarios by their names. Those in folders that are not
+/// Loads scenario files, all scenarios in directories, and built-in scenarios by their names. Those in directories that are not
 /// possible with this store or in this place are skipped with a note. Returns the scenarios and all error messages.
 pub(super) fn select_scenarios(
     paths: &[PathBuf],
@@ -82,7 +82,7 @@ pub(super) fn select_scenarios(
 
 /// Why a scenario does not run.
 enum Obstacle {
-    /// It is one of a folder, and not possible with the chosen store or place.
+    /// It is one of a directory, and not possible with the chosen store or place.
     Skip(String),
     /// It is wrong, or it was named although it is not possible.
     Error(String),
@@ -129,7 +129,7 @@ fn find_sources(path: &Path) -> Result<Vec<ScenarioSource>, String> {
     // If even that is unknown, reading the file reports why.
     if path.try_exists().unwrap_or(true) {
         let (what, sources) = match path.is_dir() {
-            true => ("folder", sources_in(path)),
+            true => ("directory", sources_in(path)),
             false => ("file", Ok(vec![ScenarioSource::File(path.to_owned())])),
         };
         if let Some(Included { name, .. }) = included {
@@ -150,11 +150,11 @@ fn built_in() -> impl Iterator<Item = &'static Included> {
     INCLUDED.iter().chain(gallery::scenarios())
 }
 
-/// All scenarios in a folder.
+/// All scenarios in a directory.
 fn sources_in(folder: &Path) -> Result<Vec<ScenarioSource>, String> {
     match scenario_files(folder) {
         Ok(files) if files.is_empty() => Err(format!(
-            "error: no scenario in {}; name a folder with files that end in .yaml",
+            "error: no scenario in {}; name a directory with files that end in .yaml",
             folder.display()
         )),
         Ok(files) => Ok(files.into_iter().map(ScenarioSource::File).collect()),
@@ -231,14 +231,14 @@ fn label(name: &str, others: &[SelectedScenario]) -> String {
     }
 }
 
-/// The folder of the scenarios in a checkout, where somebody may be changing them. Commands use the built-in scenarios
+/// The directory of the scenarios in a checkout, where somebody may be changing them. Commands use the built-in scenarios
 /// where it is absent.
 pub(super) fn checkout_folder() -> Option<PathBuf> {
     let folder = PathBuf::from("chaos/scenarios");
     folder.is_dir().then_some(folder)
 }
 
-/// The scenario files in a folder, sorted.
+/// The scenario files in a directory, sorted.
 pub(super) fn scenario_files(folder: &Path) -> io::Result<Vec<PathBuf>> {
     let mut files = Vec::new();
     for entry in std::fs::read_dir(folder)? {
@@ -254,7 +254,7 @@ pub(super) fn scenario_files(folder: &Path) -> io::Result<Vec<PathBuf>> {
     Ok(files)
 }
 
-/// The name of the suite: that of the only scenario, or else of the only folder.
+/// The name of the suite: that of the only scenario, or else of the only directory.
 pub(super) fn suite_name(paths: &[PathBuf], selected: &[SelectedScenario]) -> String {
     let folder = match paths {
         [folder] => folder.canonicalize().ok(),

@@ -1,6 +1,6 @@
 //! Runs scenarios one after the other, displays and records each, and summarizes them at the end.
 //!
-//! A single run has its own folder. Several runs form a suite: one folder holds theirs and the index `suite.json`,
+//! A single run has its own directory. Several runs form a suite: one directory holds theirs and the index `suite.json`,
 //! which is rewritten after each run, so that it exists even if the suite is killed.
 
 use std::error::Error;
@@ -38,7 +38,7 @@ pub(super) struct SessionResult {
     pub(super) suite: Suite,
     /// In order of the runs.
     pub(super) verdicts: Vec<Verdict>,
-    /// The folder of the run, or of all of them.
+    /// The directory of the run, or of all of them.
     pub(super) root: PathBuf,
     /// The most severe outcome; `Error` if a result could not be written or printed.
     pub(super) outcome: Outcome,
@@ -74,11 +74,11 @@ struct Session<'a> {
     abort_notice: Option<String>,
 }
 
-/// Where the folders of the runs are.
+/// Where the directories of the runs are.
 enum FolderLayout {
     /// The only run.
     Run(PathBuf),
-    /// Several runs, in subfolders by scenario name, by number, or both.
+    /// Several runs, in subdirectories by scenario name, by number, or both.
     Suite {
         root: PathBuf,
         by_name: bool,
@@ -112,7 +112,7 @@ impl FolderLayout {
         }
     }
 
-    /// The folder of a run, relative to the root.
+    /// The directory of a run, relative to the root.
     fn folder(&self, label: &str, number: usize) -> PathBuf {
         match self {
             FolderLayout::Run(_) => PathBuf::new(),
@@ -240,7 +240,7 @@ impl<'a> Session<'a> {
             Ok(options) => options,
             Err(error) => return (Vec::new(), Err(error.into())),
         };
-        // At the start, because the run may be killed. If the folder is not free, the run says so.
+        // At the start, because the run may be killed. If the directory is not free, the run says so.
         if RunFolder::create(folder).is_ok() {
             reports::cli::mark_latest(folder, self.layout.root());
         }

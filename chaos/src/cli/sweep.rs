@@ -156,7 +156,7 @@ fn try_seeds(
     tally
 }
 
-/// Repeats the run of a seed and records it. Returns its folder and verdict.
+/// Repeats the run of a seed and records it. Returns its directory and verdict.
 fn record_run(
     runtime: &tokio::runtime::Runtime,
     arguments: &RunArgs,

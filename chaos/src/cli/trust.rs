@@ -10,7 +10,7 @@ use crate::runner::{Engine, hazards, is_sealed};
 
 #[derive(Debug, Args)]
 pub(super) struct TrustArgs {
-    /// Use the hosts, commands and programs that the folder of the run names, without asking.
+    /// Use the hosts, commands and programs that the run folder names, without asking.
     ///
     /// Without this, they are shown first. On a terminal, a question follows; elsewhere, the run is refused.
     #[arg(long)]
@@ -41,7 +41,7 @@ impl TrustArgs {
     }
 }
 
-/// What the folder makes a run do that its user has not chosen, as a list. Other machines are always part of it: their users may have
+/// What the directory makes a run do that its user has not chosen, as a list. Other machines are always part of it: their users may have
 /// agreed to one run, and not to the next.
 fn unchosen_actions(recorded: &RecordedRun) -> Option<String> {
     let arguments = &recorded.arguments;

@@ -27,7 +27,7 @@ pub(super) struct UpArgs {
     #[arg(long, value_parser = clap::value_parser!(u8).range(1..=9))]
     nodes: Option<u8>,
 
-    /// Folder for the data and logs of the nodes [default: a temporary folder, removed at the end].
+    /// Directory for the data and logs of the nodes [default: a temporary directory, removed at the end].
     #[arg(long, value_name = "DIR")]
     out: Option<PathBuf>,
 
@@ -71,7 +71,11 @@ async fn up_raft(arguments: &UpArgs, mut interrupt: watch::Receiver<bool>) -> Re
         .as_ref()
         .filter(|out| out.join(MANIFEST_FILE).exists())
     {
-        return Err(format!("{} contains a recorded run; choose another folder", out.display()).into());
+        return Err(format!(
+            "{} contains a recorded run; choose another directory",
+            out.display()
+        )
+        .into());
     }
     let temporary = match &arguments.out {
         Some(_) => None,

@@ -19,7 +19,7 @@ use crate::scenario::{Scenario, Store, Target};
 
 #[derive(Debug, Args)]
 pub(super) struct ValidateArgs {
-    /// Built-in scenarios (see `chaos list`), scenario files, or folders of them.
+    /// Built-in scenarios (see `chaos list`), scenario files, or directories of them.
     #[arg(required = true, value_name = "SCENARIO")]
     scenarios: Vec<PathBuf>,
 

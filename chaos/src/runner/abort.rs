@@ -6,10 +6,10 @@ use reports::record::RunFolder;
 
 use crate::testbed::RunErrors;
 
-/// In the folder of a run that was aborted or has left a member down: why, and what the owner of the cluster has to do.
+/// In the directory of a run that was aborted or has left a member down: why, and what the owner of the cluster has to do.
 const FILE: &str = "aborted.txt";
 
-/// Makes an abort, and members that are left down, errors of the run, and writes them into its folder. Returns them, one per line.
+/// Makes an abort, and members that are left down, errors of the run, and writes them into its directory. Returns them, one per line.
 pub(super) fn record(folder: &RunFolder, errors: &mut RunErrors) -> Option<String> {
     let abort = errors
         .abort

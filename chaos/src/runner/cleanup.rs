@@ -50,7 +50,7 @@ pub(super) fn remove_data(folder: &RunFolder) {
         if let Err(error) = cluster::remove(&data) {
             tracing::warn!("cannot remove {}: {error}", data.display());
         }
-        // Fails on purpose if the folder is not empty.
+        // Fails on purpose if the directory is not empty.
         let _ = std::fs::remove_dir(&node);
     }
     let _ = std::fs::remove_dir(&all);

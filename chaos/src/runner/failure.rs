@@ -21,7 +21,7 @@ pub(crate) enum Failure {
     Proxy(#[from] ProxyError),
     #[error(transparent)]
     Place(#[from] PlaceError),
-    #[error("cannot record: {0}; check free space and permissions, or choose another folder with --out")]
+    #[error("cannot record: {0}; check free space and permissions, or choose another directory with --out")]
     Record(#[from] RecordError),
     #[error("cannot load the cluster: {0}")]
     Load(#[from] loadgen::LoadError),

@@ -15,7 +15,7 @@ use crate::verdict::{self, Judgement, RunRecord};
 /// A run that has its verdict.
 pub(crate) struct Finished {
     pub(crate) folder: RunFolder,
-    /// What its folder holds, always with a manifest and a verdict.
+    /// What its directory holds, always with a manifest and a verdict.
     pub(crate) run: record::Run,
     anomalies: Vec<Anomaly>,
     /// All faults that it was to inject; its seed may have drawn them.

@@ -16,7 +16,7 @@ use crate::proxy::{FaultProxy, ProxyError};
 
 /// In the run folder, until the run ends.
 const FILE: &str = "leftovers.json";
-/// Depth of a run in a suite, below the folder of all runs: the suite, and the name of the scenario.
+/// Depth of a run in a suite, below the directory of all runs: the suite, and the name of the scenario.
 const SUITE_DEPTH: usize = 2;
 
 /// What a run creates outside of its own process.
@@ -164,7 +164,7 @@ pub(super) async fn remove_own(run: &Path) -> Result<Healed, HealError> {
     Leftovers::read(run)?.remove(run).await
 }
 
-/// The runs in a folder, including those in suites, that have left something behind or are still running.
+/// The runs in a directory, including those in suites, that have left something behind or are still running.
 pub fn unhealed(runs: &Path) -> Vec<PathBuf> {
     let mut unhealed = Vec::new();
     find_unhealed(runs, SUITE_DEPTH, &mut unhealed);

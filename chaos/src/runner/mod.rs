@@ -51,7 +51,7 @@ pub(crate) use self::quota::QUOTA_PERCENT_MAX;
 pub use crate::fault::FaultStep;
 pub use crate::testbed::Engine;
 
-/// Subfolder of a run, with a folder for each node.
+/// Subdirectory of a run, with a directory for each node.
 const NODES: &str = "nodes";
 /// File in a run folder: the scenario with all defaults and random choices written out.
 pub const SCENARIO_FILE: &str = crate::scenario::SCENARIO_FILE;
@@ -87,7 +87,7 @@ pub struct RunOptions {
 /// The result of a run.
 #[derive(Debug)]
 pub struct RunResult {
-    /// Folder with the record of the run.
+    /// Directory with the record of the run.
     pub folder: PathBuf,
     /// Outcome, reason and checks.
     pub verdict: Verdict,
@@ -242,7 +242,7 @@ pub(crate) async fn execute(
 
 #[cfg(test)]
 impl RunOptions {
-    /// The defaults, for a run in this folder.
+    /// The defaults, for a run in this directory.
     pub(crate) fn in_folder(folder: PathBuf) -> RunOptions {
         RunOptions {
             engine: Engine::default(),

@@ -1,6 +1,6 @@
 //! Whether a run folder may be obeyed without a look at it.
 //!
-//! A folder may come from anybody, and its scenario and options may name programs to run. Such a folder gets a seal: a hash of what it
+//! A run folder may come from anybody, and its scenario and options may name programs to run. Such a one gets a seal: a hash of what it
 //! names, and of the inode and the change time of its scenario file. No sender can know or set those, and copying or editing the file
 //! changes them. So the seal only fits where the run was made.
 
@@ -58,7 +58,7 @@ fn is_plain(name: &str, value: &str) -> bool {
     consists_of(&name, char::is_ascii_alphanumeric, "_-.") && !takes_program && (is_word || is_numbers)
 }
 
-/// Seals a new folder with its scenario file, if it has hazards.
+/// Seals a new directory with its scenario file, if it has hazards.
 pub(super) fn seal(folder: &RunFolder, hazards: &[String]) -> Result<(), RecordError> {
     match hash(folder, hazards).filter(|_| !hazards.is_empty()) {
         Some(hash) => folder.write_file(SEAL_FILE, hash.as_bytes()).map(drop),
@@ -66,7 +66,7 @@ pub(super) fn seal(folder: &RunFolder, hazards: &[String]) -> Result<(), RecordE
     }
 }
 
-/// Whether this user has made the run in this very folder, with these hazards.
+/// Whether this user has made the run in this very directory, with these hazards.
 pub(crate) fn is_sealed(folder: &RunFolder, hazards: &[String]) -> bool {
     let path = folder.file(SEAL_FILE);
     // Other users of this machine can compute a seal, but not write a file of this one.

@@ -120,12 +120,12 @@ impl Demands {
     }
 
     /// The guarantees without the allowances that are forbidden.
-    pub(crate) fn tighten(&self, promise: &Guarantees) -> Guarantees {
-        let mut promise = promise.clone();
-        promise
+    pub(crate) fn tighten(&self, guarantees: &Guarantees) -> Guarantees {
+        let mut guarantees = guarantees.clone();
+        guarantees
             .allowances
             .retain(|allowance| self.against(allowance.allows).is_none());
-        promise
+        guarantees
     }
 }
 

@@ -29,7 +29,7 @@ const FINAL_BUDGET_DIVISOR: u32 = 4;
 
 #[derive(Debug, Args)]
 pub(super) struct ShrinkArgs {
-    /// Folder of a run that failed, its name in target/runs, or `latest`.
+    /// Directory of a run that failed, its name in target/runs, or `latest`.
     run: PathBuf,
 
     /// Maximum number of runs per candidate scenario. The recorded scenario runs N times first; a candidate is
@@ -49,7 +49,7 @@ pub(super) struct ShrinkArgs {
     #[command(flatten)]
     trust: TrustArgs,
 
-    /// Folder of the result [default: target/runs/NAME-shrunk-TIME].
+    /// Directory of the result [default: target/runs/NAME-shrunk-TIME].
     #[arg(long, value_name = "DIR")]
     out: Option<PathBuf>,
 
@@ -88,7 +88,7 @@ fn require_violation(recorded: RecordedRun) -> Result<(RecordedRun, Symptom), St
     }
 }
 
-/// A scenario that reproduced the failure, and the folder of a run that did.
+/// A scenario that reproduced the failure, and the directory of a run that did.
 struct Candidate {
     scenario: Scenario,
     example: Option<PathBuf>,
@@ -135,7 +135,7 @@ async fn shrink(
     let Some(result) = result else {
         let outcome = not_reproduced(&trials, &symptom, arguments);
         drop(trials);
-        // The folder is empty.
+        // The directory is empty.
         let _ = std::fs::remove_dir(folder.path());
         return Ok(outcome);
     };

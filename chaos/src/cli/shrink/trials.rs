@@ -22,9 +22,9 @@ use crate::scenario::{Demands, Scenario, Span};
 use crate::shrink::Rule;
 use crate::symptom::{Rate, Symptom};
 
-/// Subfolder of the run that is kept in the end.
+/// Subdirectory of the run that is kept in the end.
 const EXAMPLE_FOLDER: &str = "example";
-/// Subfolder of all other runs.
+/// Subdirectory of all other runs.
 const TRIALS_FOLDER: &str = "tries";
 
 pub(super) struct TrialRunner {
@@ -67,7 +67,7 @@ impl TrialRunner {
         }
     }
 
-    /// Runs a scenario up to `runs` times, until the rule can decide or time runs out. Also returns the folder of the last
+    /// Runs a scenario up to `runs` times, until the rule can decide or time runs out. Also returns the directory of the last
     /// reproduction if the rule accepts the scenario, or if there is no rule.
     pub(super) async fn measure(
         &mut self,
@@ -105,7 +105,7 @@ impl TrialRunner {
         Ok((rate, example))
     }
 
-    /// Keeps only this run, and returns its new folder.
+    /// Keeps only this run, and returns its new directory.
     pub(super) fn finish(self, example: Option<&Path>) -> Result<Option<PathBuf>, Box<dyn Error>> {
         let kept = self.folder.join(EXAMPLE_FOLDER);
         if let Some(run) = example {

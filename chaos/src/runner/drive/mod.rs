@@ -53,7 +53,7 @@ struct Driver<'a> {
     recorder: Recorder,
     online: OnlineChecker,
     settings_in_force: Settings,
-    promise: Guarantees,
+    guarantees: Guarantees,
     abort: Abort,
     /// Set if the nodes have a quota that others need too.
     quota: Option<QuotaMeter>,
@@ -76,7 +76,7 @@ pub(super) async fn drive(
         () = wait_for_interrupt(&mut interrupt) => return Err(Failure::Interrupted),
     }
     let settings_in_force = settings::in_force(run, testbed).await?;
-    let promise = scenario.guarantees(&settings_in_force);
+    let guarantees = scenario.guarantees(&settings_in_force);
     // Faults hit a cluster that is older than what the system has not written yet.
     testbed.sync_disks().await?;
     (run.on_event)(RunEvent::Ready { proxy_api });
@@ -87,7 +87,7 @@ pub(super) async fn drive(
         testbed.freezer(),
         clock,
         // Only the whole record shows whether an anomaly is excused.
-        !run.options.keep_going && !promise.may_excuse(scenario.cuts_power()),
+        !run.options.keep_going && !guarantees.may_excuse(scenario.cuts_power()),
         scenario.wants_fresh_answers(),
     );
     let on_sample = online.sample_hook(invariants(scenario, service.unsupported_checks));
@@ -102,7 +102,7 @@ pub(super) async fn drive(
         recorder: Recorder::create(run.folder)?,
         online,
         settings_in_force,
-        promise,
+        guarantees,
         abort: testbed.errors().abort.clone(),
         quota,
     };
@@ -195,7 +195,7 @@ impl Driver<'_> {
 
     /// A client for the strongest read of the store and the keys for it, if the reads of the load are weaker.
     fn strong_reader(&self, config: &LoadConfig) -> Result<Option<(Client, Workload)>, Failure> {
-        let Some(settings) = self.promise.strongest_read else {
+        let Some(settings) = self.guarantees.strongest_read else {
             return Ok(None);
         };
         let settings = settings

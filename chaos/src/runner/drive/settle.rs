@@ -66,7 +66,7 @@ impl Driver<'_> {
         let within = self.run.scenario.checks.converges.deadline();
         let within = within.unwrap_or(CONVERGE_TIMEOUT);
         let deadline = self.clock.instant_of(from) + within + 2 * SAMPLE_INTERVAL;
-        let names = replicas(&self.service.names(), &self.promise, &self.monitor.samples());
+        let names = replicas(&self.service.names(), &self.guarantees, &self.monitor.samples());
         let converges = convergence_check(self.run.is_external());
         loop {
             let check = converges(&self.monitor.samples(), &names, from, within.as_nanos() as Nanos);
