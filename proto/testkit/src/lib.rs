@@ -7,5 +7,7 @@ mod seed;
 mod wait;
 
 pub use program::Program;
-pub use seed::{properties, rounds, seed, seed_or};
+#[cfg(feature = "properties")]
+pub use seed::properties;
+pub use seed::{rounds, seed, seed_or};
 pub use wait::{Deadline, eventually};

@@ -2,8 +2,6 @@
 
 use std::env::{self, VarError};
 
-use proptest::test_runner::{Config, RngSeed};
-
 const SEED: &str = "WHITEWATER_SEED";
 const ROUNDS: &str = "WHITEWATER_ROUNDS";
 
@@ -25,7 +23,9 @@ pub fn seed_or(usual: u64) -> u64 {
 }
 
 /// The configuration of a property test, whose cases follow from [`seed`].
-pub fn properties(cases: u32) -> Config {
+#[cfg(feature = "properties")]
+pub fn properties(cases: u32) -> proptest::test_runner::Config {
+    use proptest::test_runner::{Config, RngSeed};
     Config {
         cases,
         rng_seed: RngSeed::Fixed(seed()),

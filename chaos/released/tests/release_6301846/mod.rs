@@ -2,7 +2,6 @@
 
 #![allow(warnings, clippy::all, reason = "generated, and never called")]
 
-#[cfg(feature = "toxiproxy")]
 #[rustfmt::skip]
 mod chaos;
 #[rustfmt::skip]
