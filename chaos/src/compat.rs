@@ -61,6 +61,9 @@ pub(crate) mod scenario {
 
     use crate::syntax::{ByteRate, Span};
 
+    #[doc(hidden)]
+    pub use super::syntax::*;
+
     // No alias, through which variants could not be imported. A re-export cannot be deprecated.
     #[doc(hidden)]
     pub use crate::fault::Fault as Action;
@@ -96,6 +99,11 @@ pub(crate) mod scenario {
             }
         }
     }
+}
+
+pub(crate) mod syntax {
+    #[doc(hidden)]
+    pub use loadgen::yaml::{Place, Placed};
 }
 
 pub(crate) mod fault {

@@ -22,6 +22,16 @@ pub(crate) mod agents {
     pub type Merged = crate::run_data::RunData;
 }
 
+pub(crate) mod place {
+    #[deprecated(since = "0.2.0", note = "use `Inventory`")]
+    #[doc(hidden)]
+    pub type Place = crate::place::Inventory;
+
+    #[deprecated(since = "0.2.0", note = "use `ExternalNodes`")]
+    #[doc(hidden)]
+    pub type RunningNodes = crate::place::ExternalNodes;
+}
+
 pub(crate) mod screen {
     #[deprecated(since = "0.2.0", note = "use `DisplayPreferences`")]
     #[doc(hidden)]
@@ -70,6 +80,16 @@ pub(crate) mod verdict {
     #[deprecated(since = "0.2.0", note = "use `Stall`")]
     #[doc(hidden)]
     pub type Silence = crate::verdict::Stall;
+}
+
+pub(crate) mod yaml {
+    #[deprecated(since = "0.2.0", note = "use `Location`")]
+    #[doc(hidden)]
+    pub type Place = crate::yaml::Location;
+
+    #[deprecated(since = "0.2.0", note = "use `Spanned`")]
+    #[doc(hidden)]
+    pub type Placed<T> = crate::yaml::Spanned<T>;
 }
 
 #[doc(hidden)]

@@ -3,7 +3,9 @@
 //! [`connection`] is the way to an agent there, and [`stdio`] its other end.
 
 pub use hosts::place::{
-    AgentProgram, ExternalNodes, ExternalNodes as RunningNodes, HostPipe, HostSystem, Inventory,
-    Inventory as Place, NodeTls, PlaceError, Preview, Restart, Tell, connection, parse_image, parse_label,
-    stdio,
+    AgentProgram, ExternalNodes, HostPipe, HostSystem, Inventory, NodeTls, PlaceError, Preview, Restart,
+    Tell, connection, parse_image, parse_label, stdio,
 };
+
+#[doc(hidden)]
+pub use crate::compat::place::*;

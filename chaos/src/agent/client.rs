@@ -9,8 +9,8 @@ use std::sync::Arc;
 use std::task::{Context, Waker};
 use std::time::Duration;
 
+use hosts::place::connection::{HostProcess, NoAgent, connect};
 use hosts::sockets::Callers;
-use loadgen::place::connection::{HostProcess, NoAgent, connect};
 use proto::chaos::host_service_client::HostServiceClient;
 use proto::chaos::{FetchRequest, FilePart, Segment};
 use serde::de::{DeserializeOwned, IgnoredAny};

@@ -3,7 +3,7 @@
 use std::process::ExitCode;
 
 use clap::Args;
-use loadgen::place::{parse_image, parse_label};
+use hosts::place::{parse_image, parse_label};
 
 use super::{EXIT_FAILED, print_stderr, print_stdout};
 

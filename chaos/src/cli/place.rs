@@ -1,13 +1,13 @@
 //! `--on`: where the nodes run.
 
-use loadgen::place::Place;
+use hosts::place::Inventory;
 
 use super::run::RunArgs;
 use crate::scenario::{RunOption, admit_options};
 
 /// Reads the file given with `--on`, if any. Returns an error message if that fails, or if an option is not possible there or on the engine.
-pub(super) fn load_place(arguments: &RunArgs) -> Result<Option<Place>, String> {
-    let place = arguments.on.as_deref().map(Place::load).transpose();
+pub(super) fn load_place(arguments: &RunArgs) -> Result<Option<Inventory>, String> {
+    let place = arguments.on.as_deref().map(Inventory::load).transpose();
     let place = place.map_err(|error| error.to_string())?;
     let given = [
         arguments.on.as_ref().map(|_| RunOption::On),

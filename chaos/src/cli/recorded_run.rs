@@ -7,7 +7,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use clap::Parser;
-use loadgen::place::Place;
+use hosts::place::Inventory;
 use reports::cli::run_path;
 use reports::record::{Manifest, RunFolder, RunKind, SUITE_FILE, Verdict, own_sha256};
 
@@ -25,7 +25,7 @@ pub(super) struct RecordedRun {
     pub(super) arguments: RunArgs,
     pub(super) scenario: SelectedScenario,
     /// Where to run the nodes, if not on this machine.
-    pub(super) place: Option<Place>,
+    pub(super) place: Option<Inventory>,
     /// Whether the directory has chosen that place, and not the user.
     pub(super) names_place: bool,
     pub(super) seed: u64,

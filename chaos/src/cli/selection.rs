@@ -6,8 +6,8 @@ use std::fmt;
 use std::io;
 use std::path::{Path, PathBuf};
 
-use loadgen::place::Place;
-use loadgen::yaml::nearest;
+use hosts::place::Inventory;
+use hosts::yaml::nearest;
 
 use super::print_stderr;
 use crate::cluster::disks::check_rights;
@@ -38,7 +38,7 @@ pub(super) struct Conditions<'a> {
     pub(super) store: Option<&'a Store>,
     pub(super) engine: Engine,
     /// Where the nodes run, if not on this machine.
-    pub(super) place: Option<&'a Place>,
+    pub(super) place: Option<&'a Inventory>,
     /// Whether all checks are demanded.
     pub(super) is_strict: bool,
 }
@@ -392,7 +392,7 @@ mod tests {
         std::fs::write(&lab, "ssh: { hosts: [db1, db2] }").unwrap();
         std::fs::create_dir(&scenarios).unwrap();
         write_three(&scenarios);
-        let place = Place::load(&lab).unwrap();
+        let place = Inventory::load(&lab).unwrap();
         let conditions = Conditions {
             place: Some(&place),
             ..Conditions::default()

@@ -7,7 +7,7 @@ use std::error::Error;
 use std::path::{Path, PathBuf};
 use std::time::Instant;
 
-use loadgen::place::Place;
+use hosts::place::Inventory;
 use reports::record::{
     DEFAULT_RUNS_ROOT, Outcome, RunFolder, SUITE_FILE, Suite, Verdict, default_run_path, rfc3339,
     unix_time_ms,
@@ -48,7 +48,7 @@ pub(super) struct SessionResult {
 /// this machine.
 pub(super) fn run(
     arguments: &RunArgs,
-    place: Option<&Place>,
+    place: Option<&Inventory>,
     name: String,
     entries: Vec<PlannedRuns>,
 ) -> Result<SessionResult, Box<dyn Error>> {
@@ -63,7 +63,7 @@ pub(super) fn run(
 
 struct Session<'a> {
     arguments: &'a RunArgs,
-    place: Option<&'a Place>,
+    place: Option<&'a Inventory>,
     interrupt: watch::Receiver<bool>,
     layout: FolderLayout,
     collection: Collection,
@@ -130,7 +130,7 @@ impl FolderLayout {
 impl<'a> Session<'a> {
     fn new(
         arguments: &'a RunArgs,
-        place: Option<&'a Place>,
+        place: Option<&'a Inventory>,
         name: String,
         entries: &[PlannedRuns],
         interrupt: watch::Receiver<bool>,
@@ -195,7 +195,7 @@ impl<'a> Session<'a> {
             Some(finished) => finished.abort_notice.clone(),
             None => self
                 .place
-                .and_then(Place::running)
+                .and_then(Inventory::running)
                 .map(|_| UNKNOWN_STATE.to_owned()),
         };
         // A run that was stopped early has no complete recovery times.

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 
 use clap::Args;
-use loadgen::place::Place;
+use hosts::place::Inventory;
 use reports::record::{Outcome, drawn_seed};
 use reports::{count, printable};
 use serde::Serialize;
@@ -71,7 +71,7 @@ struct FaultPreview {
 }
 
 pub(super) fn main(arguments: &ValidateArgs) -> ExitCode {
-    let place = arguments.on.as_deref().map(Place::load).transpose();
+    let place = arguments.on.as_deref().map(Inventory::load).transpose();
     let (place, mut errors) = match place {
         Ok(place) => (place, Vec::new()),
         // The scenarios may have mistakes too.
@@ -103,7 +103,7 @@ pub(super) fn main(arguments: &ValidateArgs) -> ExitCode {
 }
 
 impl Preview {
-    fn new(selected: &SelectedScenario, place: Option<&Place>, seed: Option<u64>) -> Preview {
+    fn new(selected: &SelectedScenario, place: Option<&Inventory>, seed: Option<u64>) -> Preview {
         let given = &selected.scenario;
         let seed = seed.or(given.seed).unwrap_or_else(drawn_seed);
         let scenario = given.for_run(&selected.demands, place, seed);
@@ -113,7 +113,7 @@ impl Preview {
             None => (vec!["this machine".to_owned(); nodes], Vec::new()),
         };
         steps.extend(hazards(&scenario, &[], None));
-        steps.extend(match place.and_then(Place::running) {
+        steps.extend(match place.and_then(Inventory::running) {
             Some(running) => steps_if_external(
                 &scenario,
                 &running.ports(scenario.cluster.target.info().usual_ports),
@@ -126,7 +126,7 @@ impl Preview {
             kind: "validate",
             name: selected.label.clone(),
             store: scenario.cluster.target.to_string(),
-            running: place.and_then(Place::running).is_some(),
+            running: place.and_then(Inventory::running).is_some(),
             seconds: scenario.duration.0.as_secs_f64(),
             seed: given.has_random_faults().then_some(seed),
             bytes_written: WriteVolume::of(&scenario).bytes(),

@@ -12,7 +12,7 @@
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::time::Duration;
 
-use loadgen::place::NodeTls;
+use hosts::place::NodeTls;
 use loadgen::target::NodeSpec;
 use reports::record::{rfc3339, unix_time_ms};
 use tokio::time::timeout;

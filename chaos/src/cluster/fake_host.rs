@@ -9,8 +9,8 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
 
-use loadgen::place::HostPipe;
-use loadgen::place::connection::AGENT_LINE;
+use hosts::place::HostPipe;
+use hosts::place::connection::AGENT_LINE;
 use proto::chaos::host_service_server::{HostService, HostServiceServer};
 use proto::chaos::{self as wire, FetchRequest, FilePart, Segment};
 use serde_json::{Value, json};

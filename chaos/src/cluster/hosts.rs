@@ -7,7 +7,7 @@ use std::net::{IpAddr, SocketAddr};
 use std::path::Path;
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
-use loadgen::place::HostPipe;
+use hosts::place::HostPipe;
 use loadgen::target::Ports;
 use serde::de::DeserializeOwned;
 use tokio::task::JoinSet;

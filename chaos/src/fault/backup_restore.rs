@@ -5,14 +5,14 @@ use super::fields::fields;
 use super::random::lasting;
 use super::{ClusterContext, Data, FaultKind, NodeEffects, RandomParams};
 use crate::store::Capability;
-use crate::syntax::{Placed, Problem, Target};
+use crate::syntax::{Problem, Spanned, Target};
 use crate::testbed::{Injection, Result, Testbed};
 
 fields! {
     /// Replaces a node's data directory with an earlier copy.
     lasting BackupRestore aimed at target {
         /// The node to restore.
-        pub target: Placed<Target>,
+        pub target: Spanned<Target>,
     }
 }
 

@@ -10,19 +10,19 @@ use super::random::lasting;
 use super::{ClusterContext, ExclusionGroup, FaultKind, Impact, RandomParams};
 use crate::proxy::ToxicKind;
 use crate::store::Capability;
-use crate::syntax::{ByteRate, Links, Placed, Problem, Target};
+use crate::syntax::{ByteRate, Links, Problem, Spanned, Target};
 use crate::testbed::{LinkFault, Route, Symptom};
 
 fields! {
     /// Limits the bandwidth of links.
     lasting Bandwidth aimed at target {
         /// The node whose links are affected.
-        pub target: Placed<Target>,
+        pub target: Spanned<Target>,
         /// Which of its links: to other nodes, to clients, or all.
         #[serde(default)]
-        pub links: Placed<Links>,
+        pub links: Spanned<Links>,
         /// Bandwidth of each link in each direction, 1KB/s to 100MB/s.
-        pub rate: Placed<ByteRate>,
+        pub rate: Spanned<ByteRate>,
     }
 }
 

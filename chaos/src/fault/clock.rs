@@ -8,7 +8,7 @@ use super::fields::fields;
 use super::random::lasting;
 use super::{ClusterContext, FaultKind, Impact, NodeEffects, RandomParams};
 use crate::store::Capability;
-use crate::syntax::{Drift, Jump, Placed, Problem, Target};
+use crate::syntax::{Drift, Jump, Problem, Spanned, Target};
 use crate::testbed::{Injection, Result, Testbed};
 
 const JUMP_MS_RANGE: RangeInclusive<u64> = 100..=24 * 3600 * 1000;
@@ -19,13 +19,13 @@ fields! {
     /// Skews a node's clock.
     lasting Clock aimed at target {
         /// The node whose clock is skewed.
-        pub target: Placed<Target>,
+        pub target: Spanned<Target>,
         /// Sets the clock forward or back, by 100ms to 24h: `5s`, `-5s`. The fault needs `jump`, `drift` or both.
         #[serde(default, skip_serializing_if = "Option::is_none")]
-        pub jump: Option<Placed<Jump>>,
+        pub jump: Option<Spanned<Jump>>,
         /// Makes the clock run faster or slower, from `-90%` to `200%`.
         #[serde(default, skip_serializing_if = "Option::is_none")]
-        pub drift: Option<Placed<Drift>>,
+        pub drift: Option<Spanned<Drift>>,
     }
 }
 
@@ -69,20 +69,21 @@ impl FaultKind for Clock {
     }
 
     fn check(&self, _: ClusterContext, found: &mut Vec<Problem>) {
-        let is_out_of_range = |jump: &&Placed<Jump>| !JUMP_MS_RANGE.contains(&jump.ms.unsigned_abs());
+        let is_out_of_range = |jump: &&Spanned<Jump>| !JUMP_MS_RANGE.contains(&jump.ms.unsigned_abs());
         if let Some(jump) = self.jump.as_ref().filter(is_out_of_range) {
             let note = "allowed: 100ms to 24h, forward or back; what is shorter cannot be shown";
-            found.push(Problem::error(jump.place(), format!("a jump by {}", jump.value)).note(note));
+            found.push(Problem::error(jump.location(), format!("a jump by {}", jump.value)).note(note));
         }
         let is_out_of_range =
-            |drift: &&Placed<Drift>| drift.0 == 0.0 || !DRIFT_PERCENT_RANGE.contains(&drift.0);
+            |drift: &&Spanned<Drift>| drift.0 == 0.0 || !DRIFT_PERCENT_RANGE.contains(&drift.0);
         if let Some(drift) = self.drift.as_ref().filter(is_out_of_range) {
             let message = format!("a clock that drifts by {}", drift.value);
-            found.push(Problem::error(drift.place(), message).note("allowed: -90% to 200%, but not 0%"));
+            found.push(Problem::error(drift.location(), message).note("allowed: -90% to 200%, but not 0%"));
         }
         if self.jump.is_none() && self.drift.is_none() {
             let message = "a clock fault needs `jump` or `drift`";
-            found.push(Problem::error(self.target.place(), message).note("add `jump: 5s` or `drift: 20%`"));
+            found
+                .push(Problem::error(self.target.location(), message).note("add `jump: 5s` or `drift: 20%`"));
         }
     }
 

@@ -14,22 +14,22 @@ use super::limits::{DELAY_MIN, RateBounds, check_min};
 use super::random::lasting;
 use super::{ClusterContext, Data, FaultKind, NodeEffects, Process, RandomParams};
 use crate::store::Capability;
-use crate::syntax::{ByteRate, Placed, Problem, Span, Target};
+use crate::syntax::{ByteRate, Problem, Span, Spanned, Target};
 use crate::testbed::{Injection, Result, Testbed};
 
 fields! {
     /// Injects a disk fault.
     lasting Disk aimed at target {
         /// The node whose disk is affected.
-        pub target: Placed<Target>,
+        pub target: Spanned<Target>,
         /// The kind of disk fault.
-        pub effect: Placed<Effect>,
+        pub effect: Spanned<Effect>,
         /// Extra time for each sync and read, at least 1ms. Only for `slow`, which needs `delay`, `rate` or both.
         #[serde(default, skip_serializing_if = "Option::is_none")]
-        pub delay: Option<Placed<Span>>,
+        pub delay: Option<Spanned<Span>>,
         /// The throughput of reads and writes, 1KB/s to 100MB/s. Only for `slow`.
         #[serde(default, skip_serializing_if = "Option::is_none")]
-        pub rate: Option<Placed<ByteRate>>,
+        pub rate: Option<Spanned<ByteRate>>,
     }
 }
 
@@ -123,13 +123,14 @@ impl FaultKind for Disk {
 
     fn check(&self, _: ClusterContext, found: &mut Vec<Problem>) {
         let (delay, rate) = (self.delay.as_ref(), self.rate.as_ref());
-        let places = [delay.map(Placed::place), rate.map(Placed::place)];
+        let places = [delay.map(Spanned::location), rate.map(Spanned::location)];
         match (self.effect.value, places.into_iter().flatten().next()) {
             (Effect::Slow, None) => {
                 let note =
                     "add `delay`, for example `delay: 20ms`, or `rate`, for example `rate: 1MB/s`, or both";
                 found.push(
-                    Problem::error(self.effect.place(), "`effect: slow` needs `delay` or `rate`").note(note),
+                    Problem::error(self.effect.location(), "`effect: slow` needs `delay` or `rate`")
+                        .note(note),
                 );
             }
             (Effect::Slow, _) => {

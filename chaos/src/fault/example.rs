@@ -10,7 +10,7 @@ use super::fields::fields;
 use super::random::lasting;
 use super::{ClusterContext, FaultKind, NodeEffects, Process, RandomParams};
 use crate::store::Capability;
-use crate::syntax::{Placed, Problem, Target};
+use crate::syntax::{Problem, Spanned, Target};
 use crate::testbed::{Injection, Result, Testbed};
 
 // The fields in a scenario, besides those that all faults have:
@@ -19,9 +19,9 @@ fields! {
     /// Kills a process (SIGKILL) again and again, and restarts it on the same data.
     lasting CrashLoop aimed at target {
         /// The node to kill.
-        pub target: Placed<Target>,
+        pub target: Spanned<Target>,
         /// How often it is killed.
-        pub crashes: Placed<u32>,
+        pub crashes: Spanned<u32>,
     }
 }
 
@@ -46,7 +46,7 @@ impl FaultKind for CrashLoop {
         if self.crashes.value < 2 {
             let message = format!("a crash loop with `crashes: {}`", self.crashes.value);
             let note = "allowed: 2 and more; for a single crash, use `kill`";
-            found.push(Problem::error(self.crashes.place(), message).note(note));
+            found.push(Problem::error(self.crashes.location(), message).note(note));
         }
     }
 

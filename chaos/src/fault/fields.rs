@@ -1,22 +1,22 @@
 //! The scenario fields of faults: their own, and those that all have in common.
 
-use crate::syntax::{Condition, Placed, Span, Target};
+use crate::syntax::{Condition, Span, Spanned, Target};
 
 /// When a fault begins and ends, how often it repeats, and under which conditions.
 #[derive(Debug, Clone, Copy)]
 pub struct Timing<'a> {
     /// From the start of the load.
-    pub at: &'a Placed<Span>,
+    pub at: &'a Spanned<Span>,
     /// `None` for a fault without a duration.
-    pub length: Option<&'a Placed<Span>>,
+    pub length: Option<&'a Spanned<Span>>,
     /// From the start of one repetition to the start of the next.
-    pub every: Option<&'a Placed<Span>>,
+    pub every: Option<&'a Spanned<Span>>,
     /// The number of repetitions.
-    pub times: Option<&'a Placed<u32>>,
+    pub times: Option<&'a Spanned<u32>>,
     /// The fault waits for this condition.
-    pub when: Option<&'a Placed<Condition>>,
+    pub when: Option<&'a Spanned<Condition>>,
     /// Ends the fault early.
-    pub until: Option<&'a Placed<Condition>>,
+    pub until: Option<&'a Spanned<Condition>>,
 }
 
 /// Access to the fields that all faults have in common.
@@ -25,7 +25,7 @@ pub(crate) trait Fields {
     fn timing(&self) -> Timing<'_>;
 
     /// Its target; `None` if the fault does not take one.
-    fn target(&self) -> Option<&Placed<Target>>;
+    fn target(&self) -> Option<&Spanned<Target>>;
 }
 
 /// Defines the fields of a fault. A `lasting` fault is in force for a while and then healed; an `immediate` fault has no duration.
@@ -35,10 +35,10 @@ macro_rules! fields {
         $crate::fault::fields::fields! { @define $(#[$about])* $name { $($own)* } {
             /// Duration, or maximum duration with `until`.
             #[serde(rename = "for")]
-            pub length: $crate::syntax::Placed<$crate::syntax::Span>,
+            pub length: $crate::syntax::Spanned<$crate::syntax::Span>,
             /// Ends the fault as soon as this holds, for example `follower_lag > 10000`. If it never does, the fault counts as without effect.
             #[serde(default, skip_serializing_if = "Option::is_none")]
-            pub until: Option<$crate::syntax::Placed<$crate::syntax::Condition>>,
+            pub until: Option<$crate::syntax::Spanned<$crate::syntax::Condition>>,
         } }
         impl $crate::fault::fields::Fields for $name {
             fn timing(&self) -> $crate::fault::Timing<'_> {
@@ -61,12 +61,12 @@ macro_rules! fields {
         }
     };
     (@target $target:ident) => {
-        fn target(&self) -> Option<&$crate::syntax::Placed<$crate::syntax::Target>> {
+        fn target(&self) -> Option<&$crate::syntax::Spanned<$crate::syntax::Target>> {
             Some(&self.$target)
         }
     };
     (@target) => {
-        fn target(&self) -> Option<&$crate::syntax::Placed<$crate::syntax::Target>> {
+        fn target(&self) -> Option<&$crate::syntax::Spanned<$crate::syntax::Target>> {
             None
         }
     };
@@ -77,17 +77,17 @@ macro_rules! fields {
         pub struct $name {
             $($own)*
             /// Start time, from the start of the load.
-            pub at: $crate::syntax::Placed<$crate::syntax::Span>,
+            pub at: $crate::syntax::Spanned<$crate::syntax::Span>,
             $($end)*
             /// Repeats the fault: time from one start to the next.
             #[serde(default, skip_serializing_if = "Option::is_none")]
-            pub every: Option<$crate::syntax::Placed<$crate::syntax::Span>>,
+            pub every: Option<$crate::syntax::Spanned<$crate::syntax::Span>>,
             /// How often the fault is injected in all. Without it, `every` repeats the fault as long as it fits into the run.
             #[serde(default, skip_serializing_if = "Option::is_none")]
-            pub times: Option<$crate::syntax::Placed<u32>>,
+            pub times: Option<$crate::syntax::Spanned<u32>>,
             /// After `at`, waits until this condition holds, for example `leader == n2`.
             #[serde(default, skip_serializing_if = "Option::is_none")]
-            pub when: Option<$crate::syntax::Placed<$crate::syntax::Condition>>,
+            pub when: Option<$crate::syntax::Spanned<$crate::syntax::Condition>>,
         }
         impl $name {
             fn start_timing(&self) -> $crate::fault::Timing<'_> {

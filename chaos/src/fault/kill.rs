@@ -4,14 +4,14 @@ use super::fields::fields;
 use super::random::lasting;
 use super::{FaultKind, NodeEffects, Process, RandomParams};
 use crate::store::Capability;
-use crate::syntax::{Placed, Target};
+use crate::syntax::{Spanned, Target};
 use crate::testbed::{Injection, Result, Testbed};
 
 fields! {
     /// Kills a process (SIGKILL), and restarts it on the same data.
     lasting Kill aimed at target {
         /// The node to kill.
-        pub target: Placed<Target>,
+        pub target: Spanned<Target>,
     }
 }
 

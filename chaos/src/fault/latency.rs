@@ -10,7 +10,7 @@ use super::random::lasting;
 use super::{ClusterContext, ExclusionGroup, FaultKind, Impact, RandomParams};
 use crate::proxy::ToxicKind;
 use crate::store::Capability;
-use crate::syntax::{Links, Placed, Problem, Span, Target};
+use crate::syntax::{Links, Problem, Span, Spanned, Target};
 use crate::testbed::{LinkFault, Route, Symptom};
 
 /// Every store must work with this much extra latency in each direction.
@@ -20,15 +20,15 @@ fields! {
     /// Adds latency to links.
     lasting Latency aimed at target {
         /// The node whose links are affected.
-        pub target: Placed<Target>,
+        pub target: Spanned<Target>,
         /// Which of its links: to other nodes, to clients, or all.
         #[serde(default)]
-        pub links: Placed<Links>,
+        pub links: Spanned<Links>,
         /// Extra latency in each direction, at least 1ms.
-        pub delay: Placed<Span>,
+        pub delay: Spanned<Span>,
         /// Varies the latency: each delay is uniformly distributed over `delay ± jitter`.
         #[serde(default, skip_serializing_if = "Option::is_none")]
-        pub jitter: Option<Placed<Span>>,
+        pub jitter: Option<Spanned<Span>>,
     }
 }
 
@@ -78,16 +78,16 @@ impl FaultKind for Latency {
                 self.delay.value, self.length.value
             );
             let note = "let it last longer; to let nothing through, use `partition`";
-            found.push(Problem::error(self.delay.place(), message).note(note));
+            found.push(Problem::error(self.delay.location(), message).note(note));
         }
-        let exceeds_delay = |jitter: &&Placed<Span>| jitter.0 + DELAY_MIN > self.delay.0;
+        let exceeds_delay = |jitter: &&Spanned<Span>| jitter.0 + DELAY_MIN > self.delay.0;
         if let Some(jitter) = self.jitter.as_ref().filter(exceeds_delay) {
             let message = format!(
                 "a delay of {} ± {} would be none at times",
                 self.delay.value, jitter.value
             );
             let note = format!("allowed: a jitter that always leaves {} of it", Span(DELAY_MIN));
-            found.push(Problem::error(jitter.place(), message).note(note));
+            found.push(Problem::error(jitter.location(), message).note(note));
         }
     }
 

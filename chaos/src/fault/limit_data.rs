@@ -7,19 +7,19 @@ use super::random::lasting;
 use super::{ClusterContext, ExclusionGroup, FaultKind, Impact, RandomParams};
 use crate::proxy::ToxicKind;
 use crate::store::Capability;
-use crate::syntax::{Links, Placed, Problem, Target};
+use crate::syntax::{Links, Problem, Spanned, Target};
 use crate::testbed::{LinkFault, Route, Symptom};
 
 fields! {
     /// Closes connections after a number of bytes.
     lasting LimitData aimed at target {
         /// The node whose links are affected.
-        pub target: Placed<Target>,
+        pub target: Spanned<Target>,
         /// Which of its links: to other nodes, to clients, or all.
         #[serde(default)]
-        pub links: Placed<Links>,
+        pub links: Spanned<Links>,
         /// A connection is closed after this many bytes in one direction.
-        pub bytes: Placed<u32>,
+        pub bytes: Spanned<u32>,
     }
 }
 
@@ -49,7 +49,7 @@ impl FaultKind for LimitData {
     fn check(&self, _: ClusterContext, found: &mut Vec<Problem>) {
         if self.bytes.value == 0 {
             let note = "allowed: 1 and more; to let nothing through, use `partition`";
-            found.push(Problem::error(self.bytes.place(), "a limit of 0 bytes").note(note));
+            found.push(Problem::error(self.bytes.location(), "a limit of 0 bytes").note(note));
         }
     }
 

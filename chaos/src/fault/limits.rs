@@ -3,7 +3,7 @@
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
-use crate::syntax::{ByteRate, Placed, Problem, Span};
+use crate::syntax::{ByteRate, Problem, Span, Spanned};
 
 /// Shorter delays are lost in normal variation.
 pub(super) const DELAY_MIN: Duration = Duration::from_millis(1);
@@ -11,10 +11,12 @@ pub(super) const DELAY_MIN: Duration = Duration::from_millis(1);
 const RATE_RANGE: RangeInclusive<u64> = 1_000..=100_000_000;
 
 /// Rejects a duration below `least`.
-pub(super) fn check_min(span: &Placed<Span>, least: Duration, what: &str, found: &mut Vec<Problem>) {
+pub(super) fn check_min(span: &Spanned<Span>, least: Duration, what: &str, found: &mut Vec<Problem>) {
     if span.0 < least {
         let message = format!("{what} of {} is too short to measure", span.value);
-        found.push(Problem::error(span.place(), message).note(format!("allowed: {} and more", Span(least))));
+        found.push(
+            Problem::error(span.location(), message).note(format!("allowed: {} and more", Span(least))),
+        );
     }
 }
 
@@ -29,7 +31,7 @@ pub(super) struct RateBounds {
 }
 
 impl RateBounds {
-    pub(super) fn check(&self, rate: &Placed<ByteRate>, found: &mut Vec<Problem>) {
+    pub(super) fn check(&self, rate: &Spanned<ByteRate>, found: &mut Vec<Problem>) {
         let (problem, other) = match rate.0 {
             slow if slow < *RATE_RANGE.start() => ("narrow", self.stopped),
             fast if fast > *RATE_RANGE.end() => ("wide", self.unlimited),
@@ -39,6 +41,6 @@ impl RateBounds {
         let (least, most) = (ByteRate(*RATE_RANGE.start()), ByteRate(*RATE_RANGE.end()));
         let to_stop = self.to_stop;
         let note = format!("allowed: {least} to {most}; to let nothing through, use {to_stop}");
-        found.push(Problem::error(rate.place(), message).note(note));
+        found.push(Problem::error(rate.location(), message).note(note));
     }
 }

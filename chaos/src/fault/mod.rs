@@ -42,7 +42,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::store::{Capability, Feature};
-use crate::syntax::{Place, Placed, Problem, Target};
+use crate::syntax::{Location, Problem, Spanned, Target};
 use crate::testbed::{Injection, LinkFault, Result, Route, Testbed};
 use fields::Fields;
 
@@ -143,7 +143,7 @@ pub(crate) trait FaultKind: Fields + Sized {
 pub(crate) struct ClusterContext {
     pub(crate) nodes: u32,
     /// Where the fault is in the scenario file.
-    pub(crate) place: Option<Place>,
+    pub(crate) place: Option<Location>,
 }
 
 /// Defines [`Fault`] and everything else that depends on the list of kinds.
@@ -289,7 +289,7 @@ impl Fault {
     }
 
     /// Its target; `None` if the fault does not take one.
-    pub fn target(&self) -> Option<&Placed<Target>> {
+    pub fn target(&self) -> Option<&Spanned<Target>> {
         each!(self, fault => fault.target())
     }
 

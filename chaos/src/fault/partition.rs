@@ -7,20 +7,20 @@ use super::random::lasting;
 use super::{ClusterContext, ExclusionGroup, FaultKind, Impact, RandomParams};
 use crate::proxy::CutMode;
 use crate::store::Capability;
-use crate::syntax::{Mode, Placed, Problem, Shape, Target};
+use crate::syntax::{Mode, Problem, Shape, Spanned, Target};
 use crate::testbed::{LinkFault, Route, Symptom};
 
 fields! {
     /// Cuts links.
     lasting Partition aimed at target {
         /// Which links are cut.
-        pub shape: Placed<Shape>,
+        pub shape: Spanned<Shape>,
         /// What happens to data sent over a cut link.
         #[serde(default)]
-        pub mode: Placed<Mode>,
+        pub mode: Spanned<Mode>,
         /// The node or nodes to cut off. The shapes `ring`, `bridge` and `chain` have no target.
         #[serde(default)]
-        pub target: Placed<Target>,
+        pub target: Spanned<Target>,
     }
 }
 
@@ -68,7 +68,7 @@ impl FaultKind for Partition {
                 shape.value
             );
             return found.push(
-                Problem::error(shape.place(), message).note("add nodes, or use `shape: clients-only`"),
+                Problem::error(shape.location(), message).note("add nodes, or use `shape: clients-only`"),
             );
         }
         let sides = matches!(target.value, Target::Minority | Target::Majority);
@@ -81,20 +81,20 @@ impl FaultKind for Partition {
                 );
                 let note =
                     "allowed: `target: minority`, `target: majority`; for one node use `shape: isolate`";
-                found.push(Problem::error(target.place().or(shape.place()), message).note(note));
+                found.push(Problem::error(target.location().or(shape.location()), message).note(note));
             }
             Shape::Isolate | Shape::OneWay | Shape::Deaf if !single => {
                 let message = format!("`{}` is for a single node, not for {}", shape.value, target.value);
                 let note =
                     "allowed: leader, follower, random, or a node by name; for more use `shape: split`";
-                found.push(Problem::error(target.place(), message).note(note));
+                found.push(Problem::error(target.location(), message).note(note));
             }
             _ => {}
         }
         if matches!(shape.value, Shape::OneWay | Shape::Deaf) && mode.value == Mode::Refuse {
             let message = "a refused connection carries nothing in either direction";
             let note = format!("allowed with `{}`: drop, jam", shape.value);
-            found.push(Problem::error(mode.place(), message).note(note));
+            found.push(Problem::error(mode.location(), message).note(note));
         }
     }
 
@@ -128,19 +128,19 @@ impl FaultKind for Partition {
 /// Checks a shape that involves all nodes.
 fn check_whole_cluster(
     cluster: ClusterContext,
-    shape: &Placed<Shape>,
-    target: &Placed<Target>,
+    shape: &Spanned<Shape>,
+    target: &Spanned<Target>,
     found: &mut Vec<Problem>,
 ) {
     let nodes_min = if shape.value == Shape::Ring { 4 } else { 3 };
     if cluster.nodes < nodes_min {
         let message = format!("`{}` cuts nothing in a cluster of {}", shape.value, cluster.nodes);
         let note = format!("allowed: {nodes_min} nodes and more");
-        found.push(Problem::error(shape.place(), message).note(note));
+        found.push(Problem::error(shape.location(), message).note(note));
     }
     // A scenario that was written out by this suite contains the default target, so that one is accepted.
     let named = Some(target).filter(|target| target.value != Target::default());
-    if let Some(place) = named.and_then(Placed::place) {
+    if let Some(place) = named.and_then(Spanned::location) {
         let message = format!("`{}` is laid through all nodes, in a random order", shape.value);
         found.push(Problem::error(Some(place), message).note("leave out `target`"));
     }

@@ -4,14 +4,14 @@ use super::fields::fields;
 use super::random::lasting;
 use super::{FaultKind, NodeEffects, Process, RandomParams};
 use crate::store::Capability;
-use crate::syntax::{Placed, Target};
+use crate::syntax::{Spanned, Target};
 use crate::testbed::{Injection, Result, Testbed};
 
 fields! {
     /// Suspends a process (SIGSTOP), and resumes it (SIGCONT).
     lasting Pause aimed at target {
         /// The node to suspend.
-        pub target: Placed<Target>,
+        pub target: Spanned<Target>,
     }
 }
 

@@ -9,14 +9,14 @@ use super::fields::fields;
 use super::random::lasting;
 use super::{FaultKind, NodeEffects, Process, RandomParams};
 use crate::store::Capability;
-use crate::syntax::{Placed, Target};
+use crate::syntax::{Spanned, Target};
 use crate::testbed::{Injection, Result, Testbed};
 
 fields! {
     /// Cuts the power of a node.
     lasting PowerLoss aimed at target {
         /// The node that loses power.
-        pub target: Placed<Target>,
+        pub target: Spanned<Target>,
         /// Whether some unsynced sectors survive. By default, all unsynced data is lost. Only the reference store
         /// supports this.
         #[serde(default)]

@@ -15,7 +15,7 @@ use rand_chacha::rand_core::SeedableRng;
 
 use super::{Fault, RandomKind};
 use crate::store::{Capability, Store};
-use crate::syntax::{Links, Placed, Span, Target};
+use crate::syntax::{Links, Span, Spanned, Target};
 
 /// Time before the first fault, as a baseline.
 pub(crate) const WARM_UP: Duration = Duration::from_secs(3);
@@ -61,12 +61,12 @@ pub(crate) struct RandomParams<'a> {
     /// The number of nodes in the cluster.
     pub(super) nodes: u32,
     pub(super) store: &'a Store,
-    pub(super) at: Placed<Span>,
-    pub(super) length: Placed<Span>,
+    pub(super) at: Spanned<Span>,
+    pub(super) length: Spanned<Span>,
     /// Mostly one node, often the leader; sometimes so many that the cluster loses its quorum, since they come back.
-    pub(super) target: Placed<Target>,
+    pub(super) target: Spanned<Target>,
     /// Mostly the links between nodes, unless there is only one node.
-    pub(super) links: Placed<Links>,
+    pub(super) links: Spanned<Links>,
     /// For all other parameters.
     pub(super) rng: &'a mut ChaCha8Rng,
 }
@@ -152,7 +152,7 @@ impl<'a> FaultProfile<'a> {
     }
 
     /// Random faults until `end`. A fault starts only after all earlier faults of its group have ended.
-    pub(crate) fn faults(mut self, end: Duration) -> Vec<Placed<Fault>> {
+    pub(crate) fn faults(mut self, end: Duration) -> Vec<Spanned<Fault>> {
         let mut faults = Vec::new();
         let mut free_from = [
             (ExclusionGroup::Members, WARM_UP),

@@ -5,17 +5,17 @@ use super::random::lasting;
 use super::{ExclusionGroup, FaultKind, Impact, RandomParams};
 use crate::proxy::ToxicKind;
 use crate::store::Capability;
-use crate::syntax::{Links, Placed, Target};
+use crate::syntax::{Links, Spanned, Target};
 use crate::testbed::{LinkFault, Route, Symptom};
 
 fields! {
     /// Resets connections.
     lasting Reset aimed at target {
         /// The node whose links are affected.
-        pub target: Placed<Target>,
+        pub target: Spanned<Target>,
         /// Which of its links: to other nodes, to clients, or all.
         #[serde(default)]
-        pub links: Placed<Links>,
+        pub links: Spanned<Links>,
     }
 }
 

@@ -8,19 +8,19 @@ use serde::{Deserialize, Serialize};
 use super::fields::Fields;
 use super::{Fault, FaultKind, Stop, Timing};
 use crate::store::Capability;
-use crate::syntax::{Placed, Span, Target};
+use crate::syntax::{Span, Spanned, Target};
 
 /// Restarts all nodes, one after the other.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct RollingRestart {
     /// When the first node is stopped.
-    pub at: Placed<Span>,
+    pub at: Spanned<Span>,
     /// How long each node is down.
     #[serde(rename = "for")]
-    pub length: Placed<Span>,
+    pub length: Spanned<Span>,
     /// Time from one node's start to the next node's stop.
-    pub between: Placed<Span>,
+    pub between: Spanned<Span>,
 }
 
 impl Fields for RollingRestart {
@@ -35,7 +35,7 @@ impl Fields for RollingRestart {
         }
     }
 
-    fn target(&self) -> Option<&Placed<Target>> {
+    fn target(&self) -> Option<&Spanned<Target>> {
         None
     }
 }

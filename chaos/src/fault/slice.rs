@@ -11,7 +11,7 @@ use super::random::lasting;
 use super::{ClusterContext, ExclusionGroup, FaultKind, Impact, RandomParams};
 use crate::proxy::ToxicKind;
 use crate::store::Capability;
-use crate::syntax::{Links, Placed, Problem, Span, Target};
+use crate::syntax::{Links, Problem, Span, Spanned, Target};
 use crate::testbed::{LinkFault, Route, Symptom};
 
 /// Larger pieces would be split up anyway.
@@ -24,14 +24,14 @@ fields! {
     /// Splits data into small pieces.
     lasting Slice aimed at target {
         /// The node whose links are affected.
-        pub target: Placed<Target>,
+        pub target: Spanned<Target>,
         /// Which of its links: to other nodes, to clients, or all.
         #[serde(default)]
-        pub links: Placed<Links>,
+        pub links: Spanned<Links>,
         /// Average size of a piece in bytes, 1 to 16,384; sizes vary by half of this.
-        pub size: Placed<u32>,
+        pub size: Spanned<u32>,
         /// Pause between two pieces, at least 100us.
-        pub pause: Placed<Span>,
+        pub pause: Spanned<Span>,
     }
 }
 
@@ -76,7 +76,7 @@ impl FaultKind for Slice {
                 SLICE_BYTES_RANGE.start(),
                 SLICE_BYTES_RANGE.end()
             );
-            found.push(Problem::error(self.size.place(), message).note(note));
+            found.push(Problem::error(self.size.location(), message).note(note));
         }
         check_min(&self.pause, PAUSE_MIN, "a pause", found);
     }

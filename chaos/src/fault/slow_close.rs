@@ -10,7 +10,7 @@ use super::random::lasting;
 use super::{ClusterContext, ExclusionGroup, FaultKind, Impact, RandomParams};
 use crate::proxy::ToxicKind;
 use crate::store::Capability;
-use crate::syntax::{Links, Placed, Problem, Span, Target};
+use crate::syntax::{Links, Problem, Span, Spanned, Target};
 use crate::testbed::{LinkFault, Route, Symptom};
 
 const DELAY_MIN: Duration = Duration::from_millis(10);
@@ -19,12 +19,12 @@ fields! {
     /// Delays the end of connections.
     lasting SlowClose aimed at target {
         /// The node whose links are affected.
-        pub target: Placed<Target>,
+        pub target: Spanned<Target>,
         /// Which of its links: to other nodes, to clients, or all.
         #[serde(default)]
-        pub links: Placed<Links>,
+        pub links: Spanned<Links>,
         /// How much later the other end learns that a connection was closed, at least 10ms.
-        pub delay: Placed<Span>,
+        pub delay: Spanned<Span>,
     }
 }
 

@@ -4,14 +4,14 @@ use super::fields::fields;
 use super::random::immediate;
 use super::{FaultKind, Impact, RandomParams};
 use crate::store::Capability;
-use crate::syntax::{Placed, Target};
+use crate::syntax::{Spanned, Target};
 use crate::testbed::{Injection, Result, Testbed};
 
 fields! {
     /// Requests a snapshot.
     immediate Snapshot aimed at target {
         /// The node that takes it.
-        pub target: Placed<Target>,
+        pub target: Spanned<Target>,
     }
 }
 

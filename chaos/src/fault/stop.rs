@@ -4,14 +4,14 @@ use super::fields::fields;
 use super::random::lasting;
 use super::{FaultKind, NodeEffects, Process, RandomParams};
 use crate::store::Capability;
-use crate::syntax::{Placed, Target};
+use crate::syntax::{Spanned, Target};
 use crate::testbed::{Injection, Result, Testbed};
 
 fields! {
     /// Stops a process (SIGTERM), and restarts it on the same data.
     lasting Stop aimed at target {
         /// The node to stop.
-        pub target: Placed<Target>,
+        pub target: Spanned<Target>,
     }
 }
 

@@ -4,14 +4,14 @@ use super::fields::fields;
 use super::random::immediate;
 use super::{ClusterContext, FaultKind, Impact, RandomParams};
 use crate::store::Capability;
-use crate::syntax::{Placed, Problem, Target};
+use crate::syntax::{Problem, Spanned, Target};
 use crate::testbed::{Injection, Result, Testbed};
 
 fields! {
     /// Requests a leadership transfer.
     immediate Transfer aimed at target {
         /// The node that should become leader.
-        pub target: Placed<Target>,
+        pub target: Spanned<Target>,
     }
 }
 
@@ -35,7 +35,7 @@ impl FaultKind for Transfer {
         if matches!(self.target.value, Target::All | Target::Majority) {
             let message = format!("leadership cannot be transferred to {}", self.target.value);
             let note = "allowed: follower, most-up-to-date, most-behind, random, or a node by name";
-            found.push(Problem::error(self.target.place(), message).note(note));
+            found.push(Problem::error(self.target.location(), message).note(note));
         }
     }
 

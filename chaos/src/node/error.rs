@@ -4,7 +4,7 @@ use std::io;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use loadgen::place::connection::START_TIMEOUT;
+use hosts::place::connection::START_TIMEOUT;
 use loadgen::target::{Exit, LocalError};
 
 use crate::store::StoreError;

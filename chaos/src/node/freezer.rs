@@ -4,8 +4,8 @@ use std::fmt::Debug;
 use std::sync::atomic::{AtomicBool, AtomicI32, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard};
 
+use hosts::proc::ProcessStat;
 use hosts::process::Processes;
-use loadgen::sampling::ProcessStat;
 use nix::sys::signal::Signal;
 use nix::unistd::Pid;
 

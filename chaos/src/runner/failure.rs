@@ -3,7 +3,7 @@
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use loadgen::place::PlaceError;
+use hosts::place::PlaceError;
 use reports::record::RecordError;
 
 use crate::cluster::ClusterError;

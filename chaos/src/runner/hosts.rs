@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use loadgen::place::{AgentProgram, HostSystem, Place, Restart};
+use hosts::place::{AgentProgram, HostSystem, Inventory, Restart};
 use reports::record::{HostInfo, Nanos};
 
 use super::cleanup::outlived;
@@ -22,7 +22,7 @@ const AGENT: AgentProgram = AgentProgram {
 };
 
 /// Starts an agent on the host of each node, and reports how far away they are, from here and from each other.
-pub(super) async fn open(run: &Run<'_>, place: &Place) -> Result<Arc<Hosts>, Failure> {
+pub(super) async fn open(run: &Run<'_>, place: &Inventory) -> Result<Arc<Hosts>, Failure> {
     let nodes = run.scenario.cluster.nodes.value as usize;
     let on_event = run.on_event;
     let tell = move |what| on_event(RunEvent::Host { what });
@@ -46,7 +46,7 @@ pub(super) async fn open(run: &Run<'_>, place: &Place) -> Result<Arc<Hosts>, Fai
 }
 
 /// How to find the nodes of an external cluster; `None` for a managed one.
-fn external_store(run: &Run<'_>, place: &Place) -> Option<ExternalStore> {
+fn external_store(run: &Run<'_>, place: &Inventory) -> Option<ExternalStore> {
     let running = place.running()?;
     let usual = run.scenario.cluster.target.info().usual_ports;
     Some(ExternalStore {
@@ -80,7 +80,7 @@ pub(super) async fn copy_files(run: &Run<'_>, hosts: &Hosts, logs_only: bool) ->
 }
 
 /// The hosts for the record, in the order of the nodes.
-pub(super) fn record(place: &Place, hosts: &Hosts) -> Vec<HostInfo> {
+pub(super) fn record(place: &Inventory, hosts: &Hosts) -> Vec<HostInfo> {
     let record = |timing: &HostTiming| {
         let HostSystem { os, cores } = place.system(&timing.host);
         HostInfo {

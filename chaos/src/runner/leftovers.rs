@@ -7,7 +7,7 @@ use std::fs;
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 
-use loadgen::sampling::ProcessStat;
+use hosts::proc::ProcessStat;
 use reports::record::{MANIFEST_FILE, RecordError, RunFolder};
 use serde::{Deserialize, Serialize};
 

@@ -7,7 +7,7 @@
 //! (`online`). An external cluster keeps running, whatever happens, and the run deletes its `keys` there. To spare
 //! that cluster, the run may `abort`: after a fault that cannot be healed, or before their `quota` is full.
 //!
-//! Where the nodes run is a matter of the [`Engine`], and of a [`Place`] if they are not on this machine. `live` runs real processes,
+//! Where the nodes run is a matter of the [`Engine`], and of an [`Inventory`] if they are not on this machine. `live` runs real processes,
 //! and `simulator` simulated ones. A run that is not admitted starts nothing, and its outcome is an error. The results stay in memory
 //! (`finished`) until they are shown.
 
@@ -35,7 +35,7 @@ use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::sync::OnceLock;
 
-use loadgen::place::Place;
+use ::hosts::place::Inventory;
 use reports::record::{Outcome, RecordError, RunFolder, Verdict};
 use tokio::sync::watch;
 
@@ -107,7 +107,7 @@ pub(crate) struct Run<'a> {
     scenario: &'a Scenario,
     options: &'a RunOptions,
     /// Where real nodes run, if not on this machine.
-    place: Option<&'a Place>,
+    place: Option<&'a Inventory>,
     folder: &'a RunFolder,
     /// Turns true when the run is to end early.
     interrupt: watch::Receiver<bool>,
@@ -137,7 +137,7 @@ pub async fn run(
 /// Like [`run()`], but real nodes run in `place` if one is given. The options `toxiproxy` and `proxy_api` then
 /// have no effect.
 pub async fn run_in(
-    place: Option<&Place>,
+    place: Option<&Inventory>,
     scenario: &Scenario,
     options: &RunOptions,
     interrupt: watch::Receiver<bool>,
@@ -156,7 +156,7 @@ pub async fn run_in(
 /// Like [`run_in`], but the run also fails if it does not meet the demands, such as the checks that the file of the scenario
 /// [names](Demands::named_in).
 pub async fn run_demanding(
-    place: Option<&Place>,
+    place: Option<&Inventory>,
     scenario: (&Scenario, &Demands),
     options: &RunOptions,
     interrupt: watch::Receiver<bool>,
@@ -170,7 +170,7 @@ pub async fn run_demanding(
 }
 
 /// The options without those that have no effect in a place: the proxies run beside the nodes there.
-fn effective_options(place: Option<&Place>, options: &RunOptions) -> RunOptions {
+fn effective_options(place: Option<&Inventory>, options: &RunOptions) -> RunOptions {
     match place {
         None => options.clone(),
         Some(_) => RunOptions {
@@ -182,7 +182,7 @@ fn effective_options(place: Option<&Place>, options: &RunOptions) -> RunOptions 
 }
 
 /// The first reason not to start a run. The command line has asked before, but not everybody comes from there.
-fn refusal(place: Option<&Place>, scenario: &Scenario, options: &RunOptions) -> Option<Refusal> {
+fn refusal(place: Option<&Inventory>, scenario: &Scenario, options: &RunOptions) -> Option<Refusal> {
     let given = [
         place.map(|_| RunOption::On),
         options.node_arguments.first().map(|_| RunOption::NodeArguments),
@@ -194,7 +194,7 @@ fn refusal(place: Option<&Place>, scenario: &Scenario, options: &RunOptions) -> 
 
 /// Like [`run_demanding`], with all results.
 pub(crate) async fn execute(
-    place: Option<&Place>,
+    place: Option<&Inventory>,
     (scenario, demands): (&Scenario, &Demands),
     options: &RunOptions,
     interrupt: watch::Receiver<bool>,
@@ -314,7 +314,7 @@ mod tests {
         let folder = tempfile::tempdir().unwrap();
         let lab = folder.path().join("lab.yaml");
         std::fs::write(&lab, "ssh: { hosts: [db1] }").unwrap();
-        let place = Place::load(&lab).unwrap();
+        let place = Inventory::load(&lab).unwrap();
         let options = RunOptions {
             toxiproxy: Some("localhost:8474".to_owned()),
             ..RunOptions::in_folder(folder.path().join("run"))

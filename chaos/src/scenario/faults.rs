@@ -9,17 +9,17 @@ use serde::de::{self, MapAccess, SeqAccess, Unexpected, Visitor};
 use serde::ser::SerializeMap;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-use super::{Fault, Placed, RandomKind};
+use super::{Fault, RandomKind, Spanned};
 
 /// The faults of a scenario. Derefs to the list, which is empty for random faults until they are drawn.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Faults {
     /// A list, in any order.
-    Listed(Vec<Placed<Fault>>),
+    Listed(Vec<Spanned<Fault>>),
     /// Drawn from the seed: see [`Scenario::drawn`](super::Scenario::drawn).
     Random,
     /// Drawn from the seed, from these kinds only.
-    RandomOf(Vec<Placed<RandomKind>>),
+    RandomOf(Vec<Spanned<RandomKind>>),
 }
 
 const RANDOM: &str = "random";
@@ -31,9 +31,9 @@ impl Default for Faults {
 }
 
 impl Deref for Faults {
-    type Target = [Placed<Fault>];
+    type Target = [Spanned<Fault>];
 
-    fn deref(&self) -> &[Placed<Fault>] {
+    fn deref(&self) -> &[Spanned<Fault>] {
         match self {
             Faults::Listed(faults) => faults,
             Faults::Random | Faults::RandomOf(_) => &[],
@@ -87,7 +87,7 @@ impl<'de> Deserialize<'de> for Faults {
                     if key != RANDOM {
                         return Err(de::Error::unknown_field(&key, &[RANDOM]));
                     }
-                    kinds = Some(map.next_value::<Vec<Placed<RandomKind>>>()?);
+                    kinds = Some(map.next_value::<Vec<Spanned<RandomKind>>>()?);
                 }
                 match kinds {
                     Some(kinds) if !kinds.is_empty() => Ok(Faults::RandomOf(kinds)),
@@ -121,7 +121,7 @@ impl JsonSchema for Faults {
                     "required": [RANDOM],
                     "additionalProperties": false,
                 },
-                generator.subschema_for::<Vec<Placed<Fault>>>(),
+                generator.subschema_for::<Vec<Spanned<Fault>>>(),
             ],
         })
     }

@@ -72,8 +72,8 @@ pub use crate::compat::scenario::*;
 pub use crate::fault::*;
 pub use crate::store::{Feature, Placeholder, Store};
 pub use crate::syntax::{
-    ByteRate, Comparison, Condition, Drift, Jump, Links, Mode, Place, Placed, Problem, Quantity, Rate,
-    ScenarioError, Severity, Shape, Share, Span, Target, Within,
+    ByteRate, Comparison, Condition, Drift, Jump, Links, Location, Mode, Problem, Quantity, Rate,
+    ScenarioError, Severity, Shape, Share, Span, Spanned, Target, Within,
 };
 pub(crate) use admit::{Refusal, RunOption, admit, admit_options};
 pub use demands::Demands;

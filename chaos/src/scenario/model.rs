@@ -8,7 +8,7 @@ use loadgen::Reads;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::{Faults, Placed, Rate, Share, Span, Store, Within};
+use super::{Faults, Rate, Share, Span, Spanned, Store, Within};
 use crate::store::{Capability, Guarantees, Settings, Setup};
 
 /// A run of a cluster under load and faults, and the checks that it must pass.
@@ -16,7 +16,7 @@ use crate::store::{Capability, Guarantees, Settings, Setup};
 #[serde(deny_unknown_fields)]
 pub struct Scenario {
     /// Name of the scenario and of its run folder: lower-case letters, digits and hyphens.
-    pub name: Placed<String>,
+    pub name: Spanned<String>,
     /// What the scenario tests, in one sentence.
     #[serde(default)]
     pub about: String,
@@ -27,7 +27,7 @@ pub struct Scenario {
     #[serde(default)]
     pub workload: Workload,
     /// How long the load lasts.
-    pub duration: Placed<Span>,
+    pub duration: Spanned<Span>,
     /// The seed of everything random. By default, each run draws one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub seed: Option<u64>,
@@ -44,13 +44,13 @@ pub struct Scenario {
 #[serde(deny_unknown_fields, default)]
 pub struct Cluster {
     /// Number of nodes, 1 to 9.
-    pub nodes: Placed<u32>,
+    pub nodes: Spanned<u32>,
     /// The store to run.
-    pub target: Placed<Store>,
+    pub target: Spanned<Store>,
     /// Settings of the store, by the names in its own documentation, such as `appendonly: yes` for Redis. Flags of `raft`
     /// and `etcd` are written without their dashes.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
-    pub with: BTreeMap<String, Placed<Setting>>,
+    pub with: BTreeMap<String, Spanned<Setting>>,
 }
 
 /// The value of a setting. The store gets it as it is written in the file: `no` and `0600` are strings.
@@ -72,29 +72,29 @@ pub enum Setting {
 #[serde(deny_unknown_fields, default)]
 pub struct Workload {
     /// Relative frequency of each operation.
-    pub mix: Placed<Mix>,
+    pub mix: Spanned<Mix>,
     /// Number of keys.
-    pub keys: Placed<u32>,
+    pub keys: Spanned<u32>,
     /// Number of clients.
-    pub clients: Placed<u32>,
+    pub clients: Spanned<u32>,
     /// Open loop: operations per second of all clients together. The default is 400/s, unless the loop is `closed`.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub rate: Option<Placed<Rate>>,
+    pub rate: Option<Spanned<Rate>>,
     /// Closed loop: each client waits for a response before it starts its next operation.
-    pub closed: Placed<bool>,
+    pub closed: Spanned<bool>,
     /// Size of a value in bytes, 16 to 1,000,000.
-    pub value_size: Placed<u32>,
+    pub value_size: Spanned<u32>,
     /// How long a client waits for a response before it records the outcome as unknown.
-    pub timeout: Placed<Span>,
+    pub timeout: Spanned<Span>,
     /// Consistency of reads. The checks report stale ones, whatever is set here. The final read of every key is always
     /// linearizable.
     pub reads: Reads,
     /// Number of auxiliary clients that watch all keys. Only `raft` supports them.
-    pub watches: Placed<u32>,
+    pub watches: Spanned<u32>,
     /// Number of auxiliary clients that scan ranges of keys. Only `raft` supports them.
-    pub scans: Placed<u32>,
+    pub scans: Spanned<u32>,
     /// Number of auxiliary clients that write in sessions and retry unanswered requests. Only `raft` supports them.
-    pub sessions: Placed<u32>,
+    pub sessions: Spanned<u32>,
 }
 
 /// Weights of the operations, relative to their sum. An operation that a mix leaves out has the weight 0.
@@ -205,7 +205,7 @@ impl Workload {
     pub(super) const DEFAULT_RATE: Rate = Rate(400.0);
 
     /// The auxiliary clients of each kind: their field, what they need, and their number.
-    pub(super) fn auxiliary_clients(&self) -> [(&'static str, Capability, &Placed<u32>); 3] {
+    pub(super) fn auxiliary_clients(&self) -> [(&'static str, Capability, &Spanned<u32>); 3] {
         [
             ("watches", Capability::Watches, &self.watches),
             ("scans", Capability::Scans, &self.scans),

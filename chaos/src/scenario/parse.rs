@@ -6,14 +6,14 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
-use loadgen::yaml::{parse_yaml, read_yaml};
+use hosts::yaml::{parse_yaml, read_yaml};
 use schemars::generate::SchemaSettings;
 use serde::Deserialize;
 use serde_json::Value;
 
 use super::demands::CHECKS;
 use super::{
-    Demands, LostWrites, Placed, Problem, Scenario, ScenarioError, Setting, Severity, Store, Workload, lint,
+    Demands, LostWrites, Problem, Scenario, ScenarioError, Setting, Severity, Spanned, Store, Workload, lint,
 };
 
 impl Scenario {
@@ -52,7 +52,7 @@ impl Scenario {
             return Err(invalid(problems));
         }
         if scenario.workload.rate.is_none() && !scenario.workload.closed.value {
-            scenario.workload.rate = Some(Placed::from(Workload::DEFAULT_RATE));
+            scenario.workload.rate = Some(Spanned::from(Workload::DEFAULT_RATE));
         }
         let store = &scenario.cluster.target;
         scenario

@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use loadgen::yaml::{Problem, Severity};
+use hosts::yaml::{Problem, Severity};
 
 /// Why a scenario cannot be used. The message lists every problem with line, column and snippet.
 #[derive(Debug, thiserror::Error)]

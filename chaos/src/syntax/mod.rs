@@ -12,7 +12,10 @@ mod units;
 
 pub use condition::{Comparison, Condition, Quantity};
 pub use error::ScenarioError;
+pub use hosts::yaml::{Location, Problem, Severity, Spanned};
 pub use links::{Links, Mode, Shape};
-pub use loadgen::yaml::{Place, Placed, Problem, Severity};
 pub use target::Target;
 pub use units::{ByteRate, Drift, Jump, Rate, Share, Span, Within};
+
+#[doc(hidden)]
+pub use crate::compat::syntax::*;

@@ -10,6 +10,7 @@
 //!
 //! This crate knows no store, no load and no fault.
 
+mod compat;
 pub mod http;
 pub mod place;
 pub mod proc;

@@ -131,7 +131,7 @@ impl Nodes {
 mod tests {
     #![allow(clippy::unwrap_used)]
 
-    use loadgen::sampling::ProcessStat;
+    use hosts::proc::ProcessStat;
 
     use super::*;
     use crate::node::external::fake_store::FakeStore;

@@ -9,8 +9,8 @@ use std::process::ExitCode;
 use std::sync::Arc;
 use std::time::Duration;
 
-use loadgen::place::connection::AGENT_LINE;
-use loadgen::place::stdio::{self, Connection};
+use hosts::place::connection::AGENT_LINE;
+use hosts::place::stdio::{self, Connection};
 use loadgen::target::TemporaryFolder;
 use reports::with_causes;
 use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt};

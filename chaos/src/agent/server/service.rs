@@ -7,10 +7,10 @@ use std::pin::Pin;
 use std::sync::{Arc, OnceLock};
 use std::time::{SystemTime, UNIX_EPOCH};
 
+use hosts::place::connection::{CONNECTION_WINDOW, KEEP_ALIVE_INTERVAL, KEEP_ALIVE_TIMEOUT, STREAM_WINDOW};
+use hosts::place::stdio::Connection;
 use hosts::sockets::Callers;
 use loadgen::RunClock;
-use loadgen::place::connection::{CONNECTION_WINDOW, KEEP_ALIVE_INTERVAL, KEEP_ALIVE_TIMEOUT, STREAM_WINDOW};
-use loadgen::place::stdio::Connection;
 use proto::chaos::host_service_server::{HostService, HostServiceServer};
 use proto::chaos::{self as wire, FetchRequest, FilePart, Segment};
 use reports::with_causes;

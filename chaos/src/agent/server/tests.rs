@@ -11,7 +11,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Duration;
 
-use loadgen::sampling::ProcessStat;
+use hosts::proc::ProcessStat;
 use loadgen::target::{Ports, TemporaryFolder};
 use proto::chaos::Segment;
 use proto::chaos::host_service_client::HostServiceClient;

@@ -8,8 +8,8 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use hosts::place::Inventory;
 use indicatif::ProgressBar;
-use loadgen::place::Place;
 use reports::record::{Outcome, RunFolder};
 use tokio::sync::watch;
 use tokio::time::Instant;
@@ -30,7 +30,7 @@ const TRIALS_FOLDER: &str = "tries";
 pub(super) struct TrialRunner {
     arguments: RunArgs,
     pub(super) demands: Demands,
-    place: Option<Place>,
+    place: Option<Inventory>,
     seed: u64,
     symptom: Symptom,
     folder: PathBuf,
@@ -45,7 +45,7 @@ pub(super) struct TrialRunner {
 impl TrialRunner {
     pub(super) fn new(
         (arguments, demands): (RunArgs, Demands),
-        place: Option<Place>,
+        place: Option<Inventory>,
         seed: u64,
         symptom: Symptom,
         folder: PathBuf,

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use loadgen::sampling::ProcessStat;
+use hosts::proc::ProcessStat;
 use nix::errno::Errno;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;

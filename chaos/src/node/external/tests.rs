@@ -2,7 +2,7 @@
 
 #![allow(clippy::unwrap_used)]
 
-use loadgen::sampling::ProcessStat;
+use hosts::proc::ProcessStat;
 use nix::sys::signal::kill;
 use nix::unistd::Pid;
 

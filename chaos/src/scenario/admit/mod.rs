@@ -17,9 +17,9 @@ mod site;
 #[cfg(test)]
 mod tests;
 
-use loadgen::place::{Place, RunningNodes};
+use hosts::place::{ExternalNodes, Inventory};
 
-use super::{Demands, Faults, Placed, RandomKind, Scenario};
+use super::{Demands, Faults, RandomKind, Scenario, Spanned};
 use crate::fault::needs_leader;
 use crate::store::{Capability, Store};
 use crate::syntax::{self, Target};
@@ -37,7 +37,7 @@ pub(crate) struct Need {
     /// The target of that fault, if that is what needs it.
     target: Option<Target>,
     /// Where it is in the scenario file.
-    location: Option<syntax::Place>,
+    location: Option<syntax::Location>,
 }
 
 /// An option of a run that is not possible everywhere.
@@ -52,9 +52,9 @@ pub(crate) enum RunOption {
 
 /// Why a scenario cannot run with its store, in this place and on this engine; empty if it can. Without a place, the nodes run on this
 /// machine.
-pub(crate) fn admit(scenario: &Scenario, place: Option<&Place>, engine: Engine) -> Vec<Refusal> {
+pub(crate) fn admit(scenario: &Scenario, place: Option<&Inventory>, engine: Engine) -> Vec<Refusal> {
     let store = &scenario.cluster.target.value;
-    let running = place.and_then(Place::running);
+    let running = place.and_then(Inventory::running);
     // Other refusals may not apply to the store that is meant.
     if running.is_some() && store.info().usual_ports.is_empty() {
         return vec![Refusal::NotExternal(store.clone())];
@@ -77,7 +77,11 @@ pub(crate) fn admit(scenario: &Scenario, place: Option<&Place>, engine: Engine) 
 }
 
 /// The part of admission that concerns no scenario: why these options are not possible in this place and on this engine.
-pub(crate) fn admit_options(options: &[RunOption], place: Option<&Place>, engine: Engine) -> Vec<Refusal> {
+pub(crate) fn admit_options(
+    options: &[RunOption],
+    place: Option<&Inventory>,
+    engine: Engine,
+) -> Vec<Refusal> {
     let refusal = |option: &RunOption| {
         // Only the simulator is fast enough for many seeds, and only real processes have the rest.
         let needed = match option {
@@ -123,7 +127,7 @@ fn first_missing(needs: &[Need], is_offered: &dyn Fn(Capability) -> bool) -> Vec
 }
 
 /// Why a managed cluster cannot be started on the hosts of a place.
-fn by_hosts(scenario: &Scenario, place: &Place) -> Vec<Refusal> {
+fn by_hosts(scenario: &Scenario, place: &Inventory) -> Vec<Refusal> {
     let (store, nodes) = (
         &scenario.cluster.target.value,
         scenario.cluster.nodes.value as usize,
@@ -143,7 +147,7 @@ fn by_hosts(scenario: &Scenario, place: &Place) -> Vec<Refusal> {
 }
 
 /// Why the external cluster in a place is not the one of the scenario.
-fn by_external_cluster(scenario: &Scenario, place: &Place, running: &RunningNodes) -> Vec<Refusal> {
+fn by_external_cluster(scenario: &Scenario, place: &Inventory, running: &ExternalNodes) -> Vec<Refusal> {
     let (store, nodes) = (
         &scenario.cluster.target.value,
         scenario.cluster.nodes.value as usize,
@@ -175,23 +179,23 @@ impl Scenario {
             add(&[Capability::Settings], "with", None, None);
         }
         for (field, capability, count) in self.workload.auxiliary_clients() {
-            if count.value > 0 && count.place().is_some() {
-                add(&[capability], field, None, count.place());
+            if count.value > 0 && count.location().is_some() {
+                add(&[capability], field, None, count.location());
             }
         }
         if let Faults::RandomOf(kinds) = &self.faults {
             for kind in kinds {
-                add(kind.needs(), kind.name(), None, kind.place());
+                add(kind.needs(), kind.name(), None, kind.location());
             }
         }
         for fault in self.faults.iter() {
-            add(&fault.capabilities(), fault.name(), None, fault.place());
+            add(&fault.capabilities(), fault.name(), None, fault.location());
             if let Some(target) = fault.target().filter(|target| needs_leader(target.value)) {
                 add(
                     &[Capability::Leader],
                     fault.name(),
                     Some(target.value),
-                    target.place(),
+                    target.location(),
                 );
             }
         }
@@ -208,7 +212,7 @@ impl Scenario {
     }
 
     /// The scenario as it runs: a plain `random` is limited to what the place offers, the faults are drawn, and the demanded checks are on.
-    pub(crate) fn for_run(&self, demands: &Demands, place: Option<&Place>, seed: u64) -> Scenario {
+    pub(crate) fn for_run(&self, demands: &Demands, place: Option<&Inventory>, seed: u64) -> Scenario {
         demands.applied_to(self.limited_to(Site::of(place)).drawn(seed))
     }
 
@@ -223,7 +227,7 @@ impl Scenario {
                 .clone()
                 .any(|kind| kind.is_default_for(store) && !is_offered(&kind))
         {
-            limited.faults = Faults::RandomOf(kinds.filter(is_offered).map(Placed::from).collect());
+            limited.faults = Faults::RandomOf(kinds.filter(is_offered).map(Spanned::from).collect());
         }
         limited
     }

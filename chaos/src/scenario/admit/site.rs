@@ -1,6 +1,6 @@
 //! What the places of nodes offer.
 
-use loadgen::place::{Place, Restart};
+use hosts::place::{Inventory, Restart};
 
 use crate::store::{Capability, Store};
 
@@ -29,7 +29,7 @@ pub(crate) enum Control {
 }
 
 impl Site {
-    pub(super) fn of(place: Option<&Place>) -> Site {
+    pub(super) fn of(place: Option<&Inventory>) -> Site {
         let Some(place) = place else {
             return Site::ThisMachine;
         };

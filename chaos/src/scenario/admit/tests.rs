@@ -19,12 +19,12 @@ fn refused_if_external(running: &str, rest: &str) -> String {
     lines.join("\n")
 }
 
-fn place(running: &str) -> Place {
+fn place(running: &str) -> Inventory {
     parse(&format!("ssh: {{ hosts: [db1, db2, db3], running: {running} }}"))
 }
 
-fn parse(text: &str) -> Place {
-    Place::parse("lab.yaml", text).unwrap_or_else(|error| panic!("{error}"))
+fn parse(text: &str) -> Inventory {
+    Inventory::parse("lab.yaml", text).unwrap_or_else(|error| panic!("{error}"))
 }
 
 /// Whatever needs another start of the nodes, or data and disks of their own.
@@ -211,7 +211,8 @@ fn only_nodes_of_some_stores_can_be_tested_with_tls() {
 
 #[test]
 fn an_external_cluster_gets_no_arguments() {
-    let refused = |options: &[RunOption], place: &Place| admit_options(options, Some(place), Engine::Process);
+    let refused =
+        |options: &[RunOption], place: &Inventory| admit_options(options, Some(place), Engine::Process);
     let arguments = [RunOption::NodeArguments];
     assert_eq!(refused(&arguments, &place("{}")), [Refusal::ArgumentsForExternal]);
     assert_eq!(

@@ -1,27 +1,28 @@
 //! Checks of a single fault that apply to every kind.
 
-use super::super::{Fault, Links, Placed, Problem, Scenario, Target, Timing};
+use super::super::{Fault, Links, Problem, Scenario, Spanned, Target, Timing};
 use super::positive;
 use crate::fault::{ClusterContext, INJECTIONS_MAX};
 use crate::testbed::Route;
 
 /// Checks one fault.
-pub(super) fn check_fault(scenario: &Scenario, fault: &Placed<Fault>, problems: &mut Vec<Problem>) {
+pub(super) fn check_fault(scenario: &Scenario, fault: &Spanned<Fault>, problems: &mut Vec<Problem>) {
     check_repetition(scenario, fault.timing(), problems);
     let before = problems.len();
     let cluster = ClusterContext {
         nodes: scenario.cluster.nodes.value,
-        place: fault.place(),
+        place: fault.location(),
     };
     fault.check(cluster, problems);
     let route = fault.on_links().map(|links| links.route);
     if route == Some(Route::All(Links::Peers)) && cluster.nodes < 2 {
         let message = "this fault acts on links between nodes, and the cluster has only one node";
-        return problems.push(Problem::error(fault.place(), message).note("add nodes, or `links: clients`"));
+        return problems
+            .push(Problem::error(fault.location(), message).note("add nodes, or `links: clients`"));
     }
     // Skip the target if the fault's own check has already rejected it.
     let Some(target) = fault.target() else { return };
-    let concerns_target = |problem: &Problem| problem.place.is_some() && problem.place == target.place();
+    let concerns_target = |problem: &Problem| problem.place.is_some() && problem.place == target.location();
     if !problems[before..].iter().any(concerns_target) {
         check_target(scenario, target, problems);
     }
@@ -39,7 +40,7 @@ fn check_repetition(scenario: &Scenario, timing: Timing<'_>, problems: &mut Vec<
                 length.value, every.value
             );
             let note = "`every` counts from one beginning to the next";
-            problems.push(Problem::error(every.place(), message).note(note));
+            problems.push(Problem::error(every.location(), message).note(note));
         }
     } else if let Some(every) = every {
         positive(every, "a pause", problems);
@@ -49,24 +50,25 @@ fn check_repetition(scenario: &Scenario, timing: Timing<'_>, problems: &mut Vec<
         let count = times.map_or(injections_in_run, |times| u128::from(times.value));
         if count > u128::from(INJECTIONS_MAX) {
             let note = format!("allowed: up to {INJECTIONS_MAX}");
-            problems
-                .push(Problem::error(every.place(), format!("{count} injections of one fault")).note(note));
+            problems.push(
+                Problem::error(every.location(), format!("{count} injections of one fault")).note(note),
+            );
         }
     }
     if let Some(times) = times {
         if times.value == 0 {
             let message = "`times: 0` means that the fault never happens";
-            problems.push(Problem::error(times.place(), message).note("leave the fault out"));
+            problems.push(Problem::error(times.location(), message).note("leave the fault out"));
         } else if every.is_none() && times.value > 1 {
             let message = format!("{} times, but the interval between them is missing", times.value);
             problems
-                .push(Problem::error(times.place(), message).note("add `every`, for example `every: 6s`"));
+                .push(Problem::error(times.location(), message).note("add `every`, for example `every: 6s`"));
         }
     }
 }
 
 /// Checks that the cluster has a node that fits the target.
-fn check_target(scenario: &Scenario, target: &Placed<Target>, problems: &mut Vec<Problem>) {
+fn check_target(scenario: &Scenario, target: &Spanned<Target>, problems: &mut Vec<Problem>) {
     let nodes = scenario.cluster.nodes.value;
     let problem = match target.value {
         Target::Node(number) if u32::from(number) > nodes => {
@@ -76,13 +78,13 @@ fn check_target(scenario: &Scenario, target: &Placed<Target>, problems: &mut Vec
             } else {
                 String::from("n1")
             };
-            Problem::error(target.place(), message).note(format!("allowed: {last}, or a role"))
+            Problem::error(target.location(), message).note(format!("allowed: {last}, or a role"))
         }
         Target::Follower | Target::MostBehind | Target::MostUpToDate | Target::Minority
             if target.count(nodes as usize) == 0 =>
         {
             let message = format!("a cluster of {nodes} has no {}", target.value);
-            Problem::error(target.place(), message).note("add nodes, or aim at `all`")
+            Problem::error(target.location(), message).note("add nodes, or aim at `all`")
         }
         _ => return,
     };

@@ -8,7 +8,7 @@ mod overlaps;
 #[cfg(test)]
 mod tests;
 
-use super::{Faults, Placed, PlannedFault, Problem, Refusal, Scenario, Severity, Span, admit};
+use super::{Faults, PlannedFault, Problem, Refusal, Scenario, Severity, Span, Spanned, admit};
 use crate::fault::ClusterContext;
 
 /// The most auxiliary clients of each kind: watches, scans, sessions.
@@ -47,18 +47,18 @@ fn check_basics(scenario: &Scenario, problems: &mut Vec<Problem>) {
     if !Scenario::is_valid_name(name) {
         let message = format!("`{}` is not a valid scenario name", name.value);
         let note = format!("allowed: {}", Scenario::NAME_RULE);
-        problems.push(Problem::error(name.place(), message).note(note));
+        problems.push(Problem::error(name.location(), message).note(note));
     }
     let nodes = &scenario.cluster.nodes;
     if !(1..=9).contains(&nodes.value) {
         problems.push(
-            Problem::error(nodes.place(), format!("a cluster of {} nodes", nodes.value))
+            Problem::error(nodes.location(), format!("a cluster of {} nodes", nodes.value))
                 .note("allowed: 1 to 9"),
         );
     }
     let target = &scenario.cluster.target;
     let problem = target.configuration_error(nodes.value);
-    problems.extend(problem.map(|(message, note)| Problem::error(target.place(), message).note(note)));
+    problems.extend(problem.map(|(message, note)| Problem::error(target.location(), message).note(note)));
     check_settings(scenario, problems);
     positive(&scenario.duration, "a run", problems);
 }
@@ -82,32 +82,32 @@ fn check_settings(scenario: &Scenario, problems: &mut Vec<Problem>) {
             .iter()
             .find(is_to_blame)
             .or(cluster.with.iter().next());
-        let place = setting.map_or(nodes.place(), |(_, value)| value.place());
+        let place = setting.map_or(nodes.location(), |(_, value)| value.location());
         return problems.push(Problem::error(place, message));
     }
     for (name, value) in &cluster.with {
         let doubt = store.doubt(name, &value.to_string());
-        problems.extend(doubt.map(|doubt| Problem::warning(value.place(), doubt)));
+        problems.extend(doubt.map(|doubt| Problem::warning(value.location(), doubt)));
     }
 }
 
 fn check_workload(scenario: &Scenario, problems: &mut Vec<Problem>) {
     let workload = &scenario.workload;
     if workload.mix.total() == 0 {
-        problems.push(Problem::error(workload.mix.place(), "all weights are zero"));
+        problems.push(Problem::error(workload.mix.location(), "all weights are zero"));
     } else if workload.mix.get == 0 {
         problems.push(
-            Problem::warning(workload.mix.place(), "nothing is read before the end")
+            Problem::warning(workload.mix.location(), "nothing is read before the end")
                 .note("stale reads cannot be found; give `get` a weight above zero"),
         );
     } else if workload.mix.put == 0 {
         let message = "without `put`, a key stays absent unless a `cas` creates it";
-        problems.push(Problem::warning(workload.mix.place(), message));
+        problems.push(Problem::warning(workload.mix.location(), message));
     }
     for (count, what) in [(&workload.keys, "keys"), (&workload.clients, "clients")] {
         if count.value == 0 {
             problems.push(Problem::error(
-                count.place(),
+                count.location(),
                 format!("no {what}, so there is nothing to do"),
             ));
         }
@@ -116,21 +116,21 @@ fn check_workload(scenario: &Scenario, problems: &mut Vec<Problem>) {
         if count.value > AUX_CLIENTS_MAX {
             let message = format!("{} {what} besides the load", count.value);
             let note = format!("allowed: up to {AUX_CLIENTS_MAX}; to add load, use `clients`");
-            problems.push(Problem::error(count.place(), message).note(note));
+            problems.push(Problem::error(count.location(), message).note(note));
         }
     }
     if !(16..=1_000_000).contains(&workload.value_size.value) {
         let message = format!("a value of {}", reports::count(workload.value_size.value, "byte"));
         let note = "allowed: 16 to 1000000; a value contains its writer, which makes it unique";
-        problems.push(Problem::error(workload.value_size.place(), message).note(note));
+        problems.push(Problem::error(workload.value_size.location(), message).note(note));
     }
     if let Some(rate) = &workload.rate {
         if workload.closed.value {
             let message = "`rate` has no effect in a closed loop";
-            problems.push(Problem::error(rate.place(), message).note("leave out `rate`, or `closed`"));
+            problems.push(Problem::error(rate.location(), message).note("leave out `rate`, or `closed`"));
         } else if !(rate.0 > 0.0 && rate.0 <= 1e6) {
             problems.push(
-                Problem::error(rate.place(), format!("a rate of {}", rate.value))
+                Problem::error(rate.location(), format!("a rate of {}", rate.value))
                     .note("allowed: up to 1000000/s"),
             );
         }
@@ -148,7 +148,7 @@ fn check_random(scenario: &Scenario, problems: &mut Vec<Problem>) {
     for kind in kinds {
         let cluster = ClusterContext {
             nodes: scenario.cluster.nodes.value,
-            place: kind.place(),
+            place: kind.location(),
         };
         kind.check_random(cluster, problems);
     }
@@ -157,13 +157,13 @@ fn check_random(scenario: &Scenario, problems: &mut Vec<Problem>) {
             "a run of {} is too short for random faults and the quiet phase after them",
             run.value
         );
-        problems.push(Problem::error(run.place(), message).note(format!("allowed: {needed} and more")));
+        problems.push(Problem::error(run.location(), message).note(format!("allowed: {needed} and more")));
     }
 }
 
-pub(super) fn positive(span: &Placed<Span>, what: &str, problems: &mut Vec<Problem>) {
+pub(super) fn positive(span: &Spanned<Span>, what: &str, problems: &mut Vec<Problem>) {
     if span.0.is_zero() {
-        problems.push(Problem::error(span.place(), format!("{what} of no length")));
+        problems.push(Problem::error(span.location(), format!("{what} of no length")));
     }
 }
 
@@ -182,12 +182,12 @@ fn check_fault_ends(scenario: &Scenario, plan: &[PlannedFault], problems: &mut V
                     n => format!("the fault's injection no. {}", n + 1),
                 };
                 let message = format!("{subject} ends at {}, but the run lasts {run}", Span(last.end()));
-                problems.push(Problem::error(fault.timing().at.place(), message));
+                problems.push(Problem::error(fault.timing().at.location(), message));
             }
             Some(_) => {}
             None => {
                 let message = format!("the fault never starts in a run of {run}");
-                problems.push(Problem::error(fault.timing().at.place(), message));
+                problems.push(Problem::error(fault.timing().at.location(), message));
             }
         }
     }
@@ -209,7 +209,7 @@ fn check_recovery_time(scenario: &Scenario, plan: &[PlannedFault], problems: &mu
             Span(deadline)
         );
         problems.push(
-            Problem::warning(scenario.duration.place(), message)
+            Problem::warning(scenario.duration.location(), message)
                 .note("if the store does not recover, the run is inconclusive; make the run longer or the deadline shorter"),
         );
     }

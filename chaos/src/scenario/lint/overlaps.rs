@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use super::super::{Fault, Place, PlannedFault, Problem, Scenario, Target};
+use super::super::{Fault, Location, PlannedFault, Problem, Scenario, Target};
 use crate::fault::Data;
 
 /// Checks faults that are active at the same time: some exclude each other, and some leave no majority.
@@ -21,7 +21,7 @@ pub(super) fn check_overlaps(scenario: &Scenario, plan: &[PlannedFault], problem
                 earlier,
                 later,
                 nodes,
-                scenario.faults[later.fault].timing().at.place(),
+                scenario.faults[later.fault].timing().at.location(),
             ) {
                 reported.push(pair);
                 problems.push(problem);
@@ -51,7 +51,7 @@ pub(super) fn check_damage(scenario: &Scenario, plan: &[PlannedFault], problems:
                 "allowed: damage to {} in the whole run, so that a majority still has everything; name the same node each time",
                 nodes - undamaged_min
             );
-            let place = scenario.faults[fault.fault].timing().at.place();
+            let place = scenario.faults[fault.fault].timing().at.location();
             return problems.push(Problem::error(place, message).note(note));
         }
     }
@@ -61,7 +61,7 @@ fn conflict(
     earlier: &PlannedFault,
     later: &PlannedFault,
     nodes: usize,
-    place: Option<Place>,
+    place: Option<Location>,
 ) -> Option<Problem> {
     let intersect = always_intersect(earlier.target, later.target, nodes);
     let restored = [(earlier, later), (later, earlier)].into_iter();

@@ -25,18 +25,18 @@ pub(super) async fn run(command: &mut Command) -> Result<Output, PlaceError> {
 /// The error for a command that has failed on a host. `advice` is for all reasons but one: that this program
 /// does not run there.
 pub(super) fn failed(host: &str, output: &Output, advice: &str) -> PlaceError {
-    let said = last_lines(output);
-    let unfit = unfit_program(output.status.code(), &said);
+    let stderr = last_lines(output);
+    let unfit = unfit_program(output.status.code(), &stderr);
     PlaceError::Host {
         host: host.to_owned(),
-        said,
+        said: stderr,
         advice: unfit.unwrap_or_else(|| advice.to_owned()),
     }
 }
 
 /// What to do if a host cannot run this program.
-fn unfit_program(code: Option<i32>, said: &str) -> Option<String> {
-    if let Some(library) = missing_library(said) {
+fn unfit_program(code: Option<i32>, stderr: &str) -> Option<String> {
+    if let Some(library) = missing_library(stderr) {
         let package = match library.starts_with("libssl.") || library.starts_with("libcrypto.") {
             true => " (OpenSSL; Debian: libssl3)",
             false => "",
@@ -46,23 +46,23 @@ fn unfit_program(code: Option<i32>, said: &str) -> Option<String> {
              that needs no library with `.ci/build-static`"
         ));
     }
-    let said = said.to_lowercase();
-    if said.contains("exec format error") {
+    let stderr = stderr.to_lowercase();
+    if stderr.contains("exec format error") {
         return Some(format!(
             "this program is for {}, and the processor there is another: build it for that one, and start it on a \
              machine of that kind",
             std::env::consts::ARCH
         ));
     }
-    let lacks_library = code == Some(127) || said.contains("glibc") || said.contains("no such file");
+    let lacks_library = code == Some(127) || stderr.contains("glibc") || stderr.contains("no such file");
     (lacks_library && code != Some(ENGINE_FAILED)).then(|| {
         "this program lacks its C library there; build one that needs none with `.ci/build-static`".to_owned()
     })
 }
 
 /// The library that the dynamic loader has not found.
-fn missing_library(said: &str) -> Option<&str> {
-    let (before, _) = said.split_once(": cannot open shared object file")?;
+fn missing_library(stderr: &str) -> Option<&str> {
+    let (before, _) = stderr.split_once(": cannot open shared object file")?;
     before.rsplit(' ').next()
 }
 
@@ -86,19 +86,19 @@ mod tests {
 
     #[test]
     fn a_program_that_does_not_run_there_has_its_own_advice() {
-        let error = |code: i32, said: &str| {
+        let error = |code: i32, stderr: &str| {
             let output = Output {
                 status: ExitStatus::from_raw(code << 8),
                 stdout: Vec::new(),
-                stderr: said.into(),
+                stderr: stderr.into(),
             };
             failed("db1", &output, "check the options").to_string()
         };
         let expected = "cannot use db1: 2 | 3 | 4; check the options";
         assert_eq!(error(1, "1\n2\n\n3\n4.\n"), expected);
         assert_eq!(error(5, ""), "cannot use db1: exit code 5; check the options");
-        let said = "chaos: libc.so.6: version `GLIBC_2.38' not found";
-        assert!(error(1, said).ends_with("`.ci/build-static`"));
+        let stderr = "chaos: libc.so.6: version `GLIBC_2.38' not found";
+        assert!(error(1, stderr).ends_with("`.ci/build-static`"));
         assert!(error(127, "sh: chaos: not found").ends_with("`.ci/build-static`"));
         let another = error(126, "sh: 1: chaos: Exec format error");
         let own = format!("this program is for {}", std::env::consts::ARCH);
@@ -118,11 +118,11 @@ mod tests {
             ),
             ("libgcc_s.so.1", "library libgcc_s.so.1, which"),
         ] {
-            let said = format!(
+            let stderr = format!(
                 "/chaos: error while loading shared libraries: {library}: cannot open shared object file: No such file \
                  or directory"
             );
-            let advice = unfit_program(Some(127), &said).unwrap_or_default();
+            let advice = unfit_program(Some(127), &stderr).unwrap_or_default();
             assert!(
                 advice.contains(expected) && !advice.contains("C library"),
                 "{advice}"

@@ -64,9 +64,9 @@ where
 }
 
 /// The problem with a field that is given, but means nothing for these nodes.
-pub(super) fn needless(field: &str, place: Option<Location>, nodes: &str) -> Option<Problem> {
+pub(super) fn needless(field: &str, location: Option<Location>, nodes: &str) -> Option<Problem> {
     let message = format!("`{field}` has no effect on {nodes}");
-    place.map(|place| Problem::error(Some(place), message).note("leave it out"))
+    location.map(|location| Problem::error(Some(location), message).note("leave it out"))
 }
 
 /// Mistakes in the ports of a file.
@@ -74,10 +74,10 @@ pub(super) fn port_problems(ports: Option<&[Spanned<u16>]>) -> Vec<Problem> {
     let (mut known, mut problems) = (BTreeSet::new(), Vec::new());
     for port in ports.into_iter().flatten() {
         if port.value == 0 {
-            let problem = Problem::error(port.place(), "0 is not a port");
+            let problem = Problem::error(port.location(), "0 is not a port");
             problems.push(problem.note("give the one on which the nodes listen"));
         } else if !known.insert(port.value) {
-            let problem = Problem::error(port.place(), format!("port {} is given twice", port.value));
+            let problem = Problem::error(port.location(), format!("port {} is given twice", port.value));
             problems.push(problem.note("a node listens only once on each of its ports"));
         }
     }

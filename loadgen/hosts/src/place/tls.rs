@@ -30,8 +30,8 @@ pub struct NodeTls {
 
 impl Tls {
     /// Where the file mentions it.
-    pub(super) fn place(&self) -> Option<Location> {
-        self.ca.place()
+    pub(super) fn location(&self) -> Option<Location> {
+        self.ca.location()
     }
 
     /// For [`Preview::steps`](super::Preview::steps).
@@ -48,7 +48,7 @@ impl Tls {
     /// Reads the certificates. `folder` is that of the file.
     pub(super) fn read(&self, folder: &Path) -> Result<NodeTls, Problem> {
         if let (Some(alone), None) | (None, Some(alone)) = (&self.cert, &self.key) {
-            let problem = Problem::error(alone.place(), "`cert` and `key` need each other");
+            let problem = Problem::error(alone.location(), "`cert` and `key` need each other");
             return Err(problem.note("name both files of the client certificate, or none"));
         }
         let path = |file: &Spanned<String>| folder.join(&file.value);
@@ -74,7 +74,7 @@ impl Tls {
             // Usually, the key belongs to another certificate.
             WireSecurityError::Tls(_) => files.next_back(),
         };
-        let problem = Problem::error(wrong.unwrap_or(&self.ca).place(), error.to_string());
+        let problem = Problem::error(wrong.unwrap_or(&self.ca).location(), error.to_string());
         problem.note(
             "relative paths start at the directory of this file; `chaos replay` uses a copy of it elsewhere, unless --on \
              names this one",
@@ -85,7 +85,7 @@ impl Tls {
 fn parse_name(name: &Spanned<String>) -> Result<ServerName<'static>, Problem> {
     ServerName::try_from(name.value.clone()).map_err(|_| {
         let message = format!("`{}` is neither the name of a host nor an address", name.value);
-        Problem::error(name.place(), message).note("name one that is in the certificates of all nodes")
+        Problem::error(name.location(), message).note("name one that is in the certificates of all nodes")
     })
 }
 

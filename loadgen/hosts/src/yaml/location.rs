@@ -41,7 +41,7 @@ pub struct Spanned<T> {
 
 impl<T> Spanned<T> {
     /// Its location; `None` for a default.
-    pub fn place(&self) -> Option<Location> {
+    pub fn location(&self) -> Option<Location> {
         self.location
     }
 }

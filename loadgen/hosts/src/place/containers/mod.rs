@@ -56,15 +56,15 @@ impl PlaceKind for Containers {
     fn problems(&self) -> Vec<Problem> {
         let ports = self.ports.as_ref();
         let Some(running) = &self.running else {
-            let ports = needless("ports", ports.and_then(Spanned::place), "new containers");
-            let tls = needless("tls", self.tls.as_ref().and_then(Tls::place), "new containers");
+            let ports = needless("ports", ports.and_then(Spanned::location), "new containers");
+            let tls = needless("tls", self.tls.as_ref().and_then(Tls::location), "new containers");
             return self.image_problem().into_iter().chain(ports).chain(tls).collect();
         };
         let mut problems = running::problems(running);
         problems.extend(port_problems(ports.map(|ports| ports.as_slice())));
         let others = "the containers of an external cluster";
-        problems.extend(needless("image", self.image.place(), others));
-        problems.extend(needless("options", self.options.place(), others));
+        problems.extend(needless("image", self.image.location(), others));
+        problems.extend(needless("options", self.options.location(), others));
         problems
     }
 
@@ -144,7 +144,7 @@ impl PlaceKind for Containers {
 
 impl Containers {
     fn image_problem(&self) -> Option<Problem> {
-        let (image, place) = (&self.image.value, self.image.place());
+        let (image, place) = (&self.image.value, self.image.location());
         if place.is_none() {
             let note = "name the image of new containers, or the containers of an external cluster";
             return Some(Problem::error(None, "neither `image` nor `running` is given").note(note));

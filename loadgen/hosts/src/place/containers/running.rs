@@ -26,13 +26,13 @@ const RUNNING: &str = "running";
 pub(super) fn problems(containers: &Spanned<Vec<Spanned<String>>>) -> Vec<Problem> {
     let mut problems = Vec::new();
     if containers.is_empty() {
-        let problem = Problem::error(containers.place(), "no containers");
+        let problem = Problem::error(containers.location(), "no containers");
         problems.push(problem.note("name each one, as in `running: [etcd1, etcd2, etcd3]`"));
     }
     let mut names = BTreeSet::new();
     for container in containers.iter() {
         let name = container.as_str();
-        let problem = |message: String| Problem::error(container.place(), message);
+        let problem = |message: String| Problem::error(container.location(), message);
         if name.is_empty() || name.starts_with('-') {
             let note = "`podman ps` or `docker ps` shows the names";
             problems.push(problem(format!("`{name}` is not the name of a container")).note(note));
@@ -73,9 +73,9 @@ pub(super) async fn join(
 
 /// The id of the first process in a container that runs, and whose owner allows tests.
 async fn find(engine: &str, container: &str) -> Result<String, PlaceError> {
-    let error = |said: String, advice: String| PlaceError::Host {
+    let error = |reason: String, advice: String| PlaceError::Host {
         host: container.to_owned(),
-        said,
+        said: reason,
         advice,
     };
     let mut inspect = Command::new(engine);
@@ -93,16 +93,16 @@ async fn find(engine: &str, container: &str) -> Result<String, PlaceError> {
     let mut next = || fields.next().unwrap_or_default();
     let (state, process, label) = (next(), next(), next());
     if label != CONSENT {
-        let said = "this container lacks the label `whitewater=allowed`".to_owned();
+        let reason = "this container lacks the label `whitewater=allowed`".to_owned();
         let advice = format!(
             "if tests may disturb what runs there, create it again with that label: `{engine} run --label \
              whitewater=allowed`, or `labels: [whitewater=allowed]` for Compose"
         );
-        return Err(error(said, advice));
+        return Err(error(reason, advice));
     }
     if state != RUNNING {
-        let said = format!("its state is `{state}`, not `{RUNNING}`");
-        return Err(error(said, "start all containers before the test".to_owned()));
+        let reason = format!("its state is `{state}`, not `{RUNNING}`");
+        return Err(error(reason, "start all containers before the test".to_owned()));
     }
     Ok(process.to_owned())
 }

@@ -78,7 +78,7 @@ impl PlaceKind for Kubernetes {
     fn problems(&self) -> Vec<Problem> {
         let wrong = |field: &Spanned<String>, what: &str, allowed: String| {
             Problem::error(
-                field.place(),
+                field.location(),
                 format!("`{}` is not the name of {what}", field.value),
             )
             .note(allowed)
@@ -98,14 +98,14 @@ impl PlaceKind for Kubernetes {
                 problems.extend(port_problems(ports.map(|ports| ports.as_slice())));
                 problems.extend(needless(
                     "user",
-                    self.user.place(),
+                    self.user.location(),
                     "the pods of an external cluster",
                 ));
             }
             None => {
                 problems.extend(self.user_problem());
-                problems.extend(needless("ports", ports.and_then(Spanned::place), "new pods"));
-                let tls = self.tls.as_ref().and_then(Tls::place);
+                problems.extend(needless("ports", ports.and_then(Spanned::location), "new pods"));
+                let tls = self.tls.as_ref().and_then(Tls::location);
                 problems.extend(needless("tls", tls, "new pods"));
             }
         }
@@ -195,7 +195,7 @@ impl PlaceKind for Kubernetes {
 impl Kubernetes {
     fn user_problem(&self) -> Option<Problem> {
         (self.user.value == 0).then(|| {
-            Problem::error(self.user.place(), "agents in new pods do not run as root")
+            Problem::error(self.user.location(), "agents in new pods do not run as root")
                 .note("give the number of another user")
         })
     }
@@ -211,8 +211,8 @@ impl Kubernetes {
             return Ok(());
         }
         let command = self.command_for_owner(&["label", "namespace", namespace, "whitewater=allowed"]);
-        let said = "this namespace lacks the label `whitewater: allowed`".to_owned();
-        Err(self.error(said, &format!("if tests may run in it, add that: `{command}`")))
+        let reason = "this namespace lacks the label `whitewater: allowed`".to_owned();
+        Err(self.error(reason, &format!("if tests may run in it, add that: `{command}`")))
     }
 
     /// A command for the owner of the cluster to run by hand.
@@ -329,10 +329,10 @@ impl Kubernetes {
         format!("{}/{}", self.context.value, self.namespace.value)
     }
 
-    fn error(&self, said: String, advice: &str) -> PlaceError {
+    fn error(&self, reason: String, advice: &str) -> PlaceError {
         PlaceError::Host {
             host: self.name(),
-            said,
+            said: reason,
             advice: advice.to_owned(),
         }
     }

@@ -32,7 +32,7 @@ pub(super) struct RunningPods {
 pub(super) fn problem(labels: &Spanned<String>) -> Option<Problem> {
     let is_empty = labels.trim().is_empty();
     is_empty.then(|| {
-        Problem::error(labels.place(), "no labels")
+        Problem::error(labels.location(), "no labels")
             .note("name those of the pods, as for `kubectl get pods --selector`: `running: app=etcd`")
     })
 }
@@ -57,26 +57,26 @@ impl Kubernetes {
         };
         let private = names(|pod| pod["metadata"]["labels"]["whitewater"] != CONSENT);
         if !private.is_empty() {
-            let said = format!(
+            let reason = format!(
                 "the label `whitewater: allowed` is missing on {}",
                 private.join(", ")
             );
-            return Err(self.error(said, &self.advice_for_owner(&private)));
+            return Err(self.error(reason, &self.advice_for_owner(&private)));
         }
         let idle = names(|pod| !is_running(pod));
         if !idle.is_empty() {
-            let said = format!("there are pods that do not run: {}", idle.join(", "));
-            return Err(self.error(said, "wait until all of them do, or correct `running`"));
+            let reason = format!("there are pods that do not run: {}", idle.join(", "));
+            return Err(self.error(reason, "wait until all of them do, or correct `running`"));
         }
         let all = names(|_| true);
         if all.len() != nodes {
-            let said = format!(
+            let reason = format!(
                 "`{labels}` selects {}, but {nodes} are needed",
                 record::format::count(all.len(), "running pod")
             );
             let advice = "select the pod of each node with `running`, and give their number: `nodes` in a scenario, \
                           `--hosts` for load agents";
-            return Err(self.error(said, advice));
+            return Err(self.error(reason, advice));
         }
         Ok(all)
     }

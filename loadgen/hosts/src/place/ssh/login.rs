@@ -42,11 +42,11 @@ impl Login {
     }
 
     /// The error for a login that has failed.
-    pub(super) fn failed(&self, said: String) -> PlaceError {
+    pub(super) fn failed(&self, stderr: String) -> PlaceError {
         PlaceError::Host {
             host: self.host.clone(),
-            advice: self.advice(&said.to_lowercase()),
-            said,
+            advice: self.advice(&stderr.to_lowercase()),
+            said: stderr,
         }
     }
 
@@ -66,21 +66,21 @@ impl Login {
         )
     }
 
-    /// `said` is in lower case.
-    fn advice(&self, said: &str) -> String {
+    /// `stderr` is in lower case.
+    fn advice(&self, stderr: &str) -> String {
         let arguments = &self.arguments;
-        let is_said = |texts: &[&str]| texts.iter().any(|text| said.contains(text));
-        if is_said(&HOST_KEY) {
+        let mentions = |texts: &[&str]| texts.iter().any(|text| stderr.contains(text));
+        if mentions(&HOST_KEY) {
             format!(
                 "its key is new or has changed: run `ssh {arguments}` once by hand, which shows the key and asks \
                  whether to trust it, or says how to remove the old one"
             )
-        } else if is_said(&REFUSED) {
+        } else if mentions(&REFUSED) {
             format!(
                 "`ssh {arguments}` has to work without a question: `ssh-copy-id {arguments}` installs your key \
                  there, and `ssh-add` unlocks a key with a passphrase"
             )
-        } else if is_said(&UNREACHABLE) {
+        } else if mentions(&UNREACHABLE) {
             self.advice_if_unreachable()
         } else {
             format!("`ssh {arguments}` has to work without a question")
@@ -96,7 +96,7 @@ mod tests {
     fn the_advice_follows_from_what_ssh_says() {
         let options = ["-F", "my file"].map(str::to_owned);
         let login = Login::new("db1", &options);
-        for (said, expected) in [
+        for (stderr, expected) in [
             (
                 "ssh: Could not resolve hostname db1: Name or service not known",
                 "check the name of the host",
@@ -118,8 +118,8 @@ mod tests {
                 "`ssh -F 'my file' db1` has to work",
             ),
         ] {
-            let error = login.failed(said.to_owned()).to_string();
-            let start = format!("cannot use db1: {said}; ");
+            let error = login.failed(stderr.to_owned()).to_string();
+            let start = format!("cannot use db1: {stderr}; ");
             assert!(error.starts_with(&start) && error.contains(expected), "{error}");
         }
         let hangs = login.unanswered(Duration::from_secs(60)).to_string();

@@ -66,13 +66,13 @@ impl PlaceKind for Ssh {
     fn problems(&self) -> Vec<Problem> {
         let mut problems = Vec::new();
         if self.hosts.is_empty() {
-            let problem = Problem::error(self.hosts.place(), "no hosts");
+            let problem = Problem::error(self.hosts.location(), "no hosts");
             problems.push(problem.note("name each machine, as in `hosts: [db1, db2, db3]`"));
         }
         let mut names = BTreeSet::new();
         for host in self.hosts.iter() {
             let name = &host.name;
-            let problem = |message: String| Problem::error(host.place(), message);
+            let problem = |message: String| Problem::error(host.location(), message);
             if name.is_empty() || name.starts_with('-') {
                 let note = "arguments for `ssh` belong into `options`";
                 problems.push(problem(format!("`{name}` is not the name of a host")).note(note));
@@ -219,7 +219,7 @@ async fn all<T: 'static>(mut tasks: JoinSet<Result<T, PlaceError>>) -> Result<Ve
 }
 
 fn folder_problem(folder: &Spanned<String>) -> Option<Problem> {
-    let problem = |message: String| Problem::error(folder.place(), message);
+    let problem = |message: String| Problem::error(folder.location(), message);
     let path = &folder.value;
     if !path.starts_with('/') {
         let note = "give the full path of a directory that exists on each host, such as `/data`";

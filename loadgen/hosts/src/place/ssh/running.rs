@@ -28,7 +28,7 @@ impl Running {
     pub(super) fn problems(&self) -> Vec<Problem> {
         let restart = self.restart.iter().filter(|command| command.trim().is_empty());
         let restart = restart.map(|command| {
-            Problem::error(command.place(), "an empty command")
+            Problem::error(command.location(), "an empty command")
                 .note("leave `restart` out if nodes cannot be started again")
         });
         restart.chain(port_problems(self.ports.as_deref())).collect()
