@@ -9,17 +9,17 @@ use crate::threshold::{PlanCheck, Threshold};
 pub(crate) mod root {
     #[deprecated(since = "0.2.0", note = "use `RunData`")]
     #[doc(hidden)]
-    pub type LoadOutcome = crate::run_data::RunData;
+    pub type LoadOutcome = engine::run_data::RunData;
 }
 
 pub(crate) mod agents {
     #[deprecated(since = "0.2.0", note = "use `loadgen::RunData`")]
     #[doc(hidden)]
-    pub type AgentResult = crate::run_data::RunData;
+    pub type AgentResult = engine::run_data::RunData;
 
     #[deprecated(since = "0.2.0", note = "use `loadgen::RunData`")]
     #[doc(hidden)]
-    pub type Merged = crate::run_data::RunData;
+    pub type Merged = engine::run_data::RunData;
 }
 
 pub(crate) mod place {
@@ -45,7 +45,7 @@ pub(crate) mod screen {
 pub(crate) mod search {
     #[deprecated(since = "0.2.0", note = "use `loadgen::LoadError`")]
     #[doc(hidden)]
-    pub type LoadProberError = crate::run::LoadError;
+    pub type LoadProberError = engine::run::LoadError;
 }
 
 pub(crate) mod target {
@@ -66,20 +66,6 @@ pub(crate) mod threshold {
     #[deprecated(since = "0.2.0", note = "use `PlanCheck`")]
     #[doc(hidden)]
     pub type Foresight = crate::threshold::PlanCheck;
-}
-
-pub(crate) mod verdict {
-    #[deprecated(since = "0.2.0", note = "use `STALL_MIN`")]
-    #[doc(hidden)]
-    pub const SILENCE_MIN: std::time::Duration = crate::verdict::STALL_MIN;
-
-    #[deprecated(since = "0.2.0", note = "use `STALL_SHARE_MAX`")]
-    #[doc(hidden)]
-    pub const SILENCE_SHARE_MAX: f64 = crate::verdict::STALL_SHARE_MAX;
-
-    #[deprecated(since = "0.2.0", note = "use `Stall`")]
-    #[doc(hidden)]
-    pub type Silence = crate::verdict::Stall;
 }
 
 pub(crate) mod yaml {

@@ -29,46 +29,33 @@
 
 pub mod agents;
 pub mod cli;
-pub mod client;
-mod clock;
 pub mod compare;
 mod compat;
 pub mod export;
-pub mod history;
-mod known_keys;
-pub mod pacer;
 pub mod place;
-mod preload;
-pub mod recorder;
-mod run;
-mod run_data;
 pub mod sampling;
-pub mod schedule;
 pub mod screen;
 pub mod search;
 mod session;
 pub mod target;
 pub mod threshold;
-mod units;
-pub mod verdict;
 pub mod wire;
-pub mod workload;
-mod writer;
 pub mod yaml;
 
 pub use client::{Call, Client, ClientError, ClientOptions, Reads, Route};
-pub use clock::RunClock;
 #[doc(hidden)]
 pub use compat::root::*;
+pub use engine::clock::RunClock;
+pub use engine::preload::PreloadError;
+pub use engine::run::{LoadConfig, LoadError, Overflow, Progress, Share, run};
+pub use engine::run_data::RunData;
+pub use engine::writer::{EventSink, HistoryTarget, INTERVALS_KEPT_MAX, IntervalSink, Outputs};
+#[doc(inline)]
+pub use engine::{KnownKeys, client, history, pacer, recorder, schedule, verdict, workload};
 pub use history::{EventWatch, FinalReads, final_reads};
-pub use known_keys::KnownKeys;
-pub use preload::PreloadError;
 pub use recorder::{IntervalHistograms, Tag};
-pub use run::{LoadConfig, LoadError, Overflow, Progress, Share, run};
-pub use run_data::RunData;
 pub use schedule::{Arrivals, Rate, Schedule};
 pub use stores::outcome::{self, Answer, Failure, OperationResult, Outcome};
 pub use workload::{
     Inserts, KeyChoice, Mix, Planned, Preset, ValueSize, Workload, WorkloadConfig, WorkloadError,
 };
-pub use writer::{EventSink, HistoryTarget, INTERVALS_KEPT_MAX, IntervalSink, Outputs};

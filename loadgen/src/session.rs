@@ -8,13 +8,14 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
+use engine::ProbeError;
 use nix::sys::resource::{Resource, getrlimit, setrlimit};
 use reports::with_causes;
 use stores::wire::{CallError, Refusal, speaks_tls};
 use thiserror::Error;
 use tokio::net::lookup_host;
 
-use crate::client::{Client, ClientOptions, ProbeError};
+use crate::client::{Client, ClientOptions};
 use crate::sampling::Watched;
 use crate::target::{Endpoints, LocalCluster, LocalOptions, NodeStatus, Target};
 

@@ -1,10 +1,10 @@
 //! The run that several agents share. Agents receive its settings rather than its arguments, so only the coordinator
 //! parses them.
 
+use engine::run::{self, IN_FLIGHT_MAX, LoadConfig, Share};
 use serde::{Deserialize, Serialize};
 
 use crate::client::{Client, ClientOptions};
-use crate::run::{self, IN_FLIGHT_MAX, LoadConfig, Share};
 use crate::schedule::Arrivals;
 use crate::session::{Session, SessionOptions};
 use crate::target::Endpoints;

@@ -10,6 +10,8 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
 
+use engine::clock::{RunClock, nanos};
+use engine::run_data::RunData;
 use proto::agent::agent_service_client::AgentServiceClient;
 use proto::agent::{ClockRequest, Order, Prepare, Report, Start, Stop, order, report};
 use reports::record::Nanos;
@@ -23,8 +25,6 @@ use tonic::{Code, Status, Streaming};
 
 use super::transfer::PartialResult;
 use super::{AGENTS_MAX, ClockOffset, Exchange, SharedRun};
-use crate::clock::{RunClock, nanos};
-use crate::run_data::RunData;
 use crate::workload::Workload;
 
 /// Timeout for connecting to an agent.

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use engine::clock::RunClock;
 use hosts::place::HostPipe;
 use hosts::place::connection::{HostProcess, NoAgent, START_TIMEOUT, connect};
 use proto::agent::ClockRequest;
@@ -11,7 +12,6 @@ use tokio::time::Instant;
 use tonic::transport::Channel;
 
 use super::coordinator::{CoordinateError, Coordinated, LostAgent, SharedPlan, coordinate_over};
-use crate::clock::RunClock;
 
 /// Time for all agents to exit after their connections have ended.
 const EXIT_TIMEOUT: Duration = Duration::from_secs(5);

@@ -18,7 +18,6 @@
 mod config;
 mod coordinator;
 mod hosts;
-mod merge;
 mod offset;
 mod service;
 mod session;
@@ -26,8 +25,8 @@ mod transfer;
 
 pub use config::SharedRun;
 pub use coordinator::{CoordinateError, Coordinated, LostAgent, SharedPlan, coordinate, coordinate_over};
+pub use engine::merge::PROCESSES_PER_AGENT;
 pub use hosts::HostAgents;
-pub use merge::PROCESSES_PER_AGENT;
 pub use offset::{ClockOffset, Exchange};
 pub use service::{serve, serve_connection};
 pub use transfer::RESULT_BYTES_MAX;

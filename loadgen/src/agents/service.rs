@@ -5,6 +5,7 @@ use std::pin::Pin;
 use std::sync::{Arc, PoisonError};
 use std::time::Duration;
 
+use engine::clock::RunClock;
 use hosts::place::connection::{KEEP_ALIVE_INTERVAL, KEEP_ALIVE_TIMEOUT};
 use hosts::place::stdio::Connection;
 use proto::agent::agent_service_server::{AgentService, AgentServiceServer};
@@ -20,7 +21,6 @@ use tonic::transport::server::TcpIncoming;
 use tonic::{Request, Response, Status, Streaming};
 
 use super::session::Session;
-use crate::clock::RunClock;
 
 /// Capacity of the report queue.
 const REPORTS_QUEUED_MAX: usize = 16;

@@ -6,6 +6,11 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use engine::clock::RunClock;
+use engine::preload::preload;
+use engine::run::{LoadConfig, Share, run, stop_signal};
+use engine::run_data::RunData;
+use engine::writer::{HistoryTarget, Outputs};
 use proto::agent::{Order, Prepare, Ready, Report, order, report};
 use reports::record::{Event, Nanos};
 use tokio::sync::{OwnedMutexGuard, mpsc, oneshot};
@@ -13,13 +18,8 @@ use tonic::{Status, Streaming};
 
 use super::{AGENTS_MAX, SharedRun, transfer};
 use crate::client::Client;
-use crate::clock::RunClock;
 use crate::history::HistoryLog;
-use crate::preload::preload;
-use crate::run::{LoadConfig, Share, run, stop_signal};
-use crate::run_data::RunData;
 use crate::workload::Workload;
-use crate::writer::{HistoryTarget, Outputs};
 
 /// First process number of the preload in the history; those of the run start at zero.
 const PRELOAD_PROCESSES: u64 = 1 << 31;

@@ -6,13 +6,13 @@
 use std::fmt::Display;
 use std::sync::Arc;
 
+use engine::LatencyTotals;
+use engine::run_data::{Diagnostics, RunData};
 use proto::agent::{Chunk, Finished, Report, Series, chunk, report};
 use reports::record::{Counts, Event, Load, Nanos};
 use tokio::sync::mpsc;
 use tonic::Status;
 
-use crate::recorder::LatencyTotals;
-use crate::run_data::{Diagnostics, RunData};
 use crate::workload::Workload;
 use reports::hlog::{IntervalLog, pack, unpack};
 use reports::percentiles::Latencies;

@@ -8,6 +8,8 @@ use std::net::{IpAddr, SocketAddr};
 
 use clap::parser::ValueSource;
 use clap::{Args, FromArgMatches};
+use engine::clock::RunClock;
+use engine::run::stop_signal;
 use hosts::place::connection::AGENT_LINE;
 use hosts::place::stdio;
 use tokio::io::AsyncWriteExt;
@@ -19,8 +21,6 @@ use super::interrupt::first_interrupt;
 use super::probing::block_on;
 use super::run_command::load_config;
 use crate::agents::{self, SharedRun};
-use crate::clock::RunClock;
-use crate::run::stop_signal;
 
 /// Generate load for `loadgen coordinate`.
 #[derive(Debug, Args)]

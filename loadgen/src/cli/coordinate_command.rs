@@ -9,6 +9,10 @@ use std::path::PathBuf;
 use std::time::SystemTime;
 
 use clap::{ArgGroup, Args};
+use engine::clock::{RunClock, nanos};
+use engine::run::{LoadConfig, stop_signal};
+use engine::run_data::RunData;
+use engine::writer::INTERVALS_KEPT_MAX;
 use reports::detail::OperationCollector;
 use reports::duration;
 use reports::record::{EndpointLoad, NodeInfo, RunFolder, drawn_seed, unix_time_ms};
@@ -25,11 +29,7 @@ use super::recording::{configuration, create_folder, manifest, write_documents, 
 use super::run_command::{Recorded, check_thresholds, finish_run};
 use super::write_errors::WriteErrors;
 use crate::agents::{ClockOffset, CoordinateError, Coordinated, HostAgents, SharedPlan, coordinate};
-use crate::clock::{RunClock, nanos};
-use crate::run::{LoadConfig, stop_signal};
-use crate::run_data::RunData;
 use crate::threshold;
-use crate::writer::INTERVALS_KEPT_MAX;
 
 /// Lower limit of `--interval`: the agents' interval logs have a resolution of one millisecond.
 const INTERVAL_MIN_MS: u64 = 10;

@@ -3,11 +3,11 @@
 use std::fs;
 use std::io::{self, Write};
 
+use engine::run::stop_signal;
 use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio::sync::{oneshot, watch};
 
 use super::{CommandError, INTERRUPTED};
-use crate::run::stop_signal;
 use crate::target::stop_all;
 
 /// Signal handlers of a whole command, which may run several measurements.

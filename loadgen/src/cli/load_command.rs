@@ -4,6 +4,8 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use clap::Args;
+use engine::clock::RunClock;
+use engine::preload::{Verified, preload, verify};
 use reports::record::drawn_seed;
 use serde_json::json;
 
@@ -12,9 +14,7 @@ use super::interrupt::until_interrupted;
 use super::probing::block_on;
 use super::{CORRUPTION, CommandError, session, summary, units};
 use crate::client::Reads;
-use crate::clock::RunClock;
 use crate::history::HistoryLog;
-use crate::preload::{Verified, preload, verify};
 use crate::session::Session;
 use crate::workload::Workload;
 

@@ -2,18 +2,18 @@
 
 use std::sync::{Arc, Mutex, PoisonError};
 
+use engine::clock::nanos;
+use engine::run::{LoadConfig, Progress, stop_signal};
+use engine::writer::IntervalSink;
 use tokio::net::TcpListener;
 use tokio::sync::{Notify, oneshot};
 use tokio::task::JoinHandle;
 
 use super::CommandError;
 use super::args::RunArgs;
-use crate::clock::nanos;
 use crate::export::prometheus::{Labels, listen_address, render_progress, serve};
 use crate::recorder::IntervalHistograms;
-use crate::run::{LoadConfig, Progress, stop_signal};
 use crate::threshold::{LiveEvidence, Threshold, TimeWindow};
-use crate::writer::IntervalSink;
 
 pub(super) struct Monitor {
     shared: Arc<Shared>,

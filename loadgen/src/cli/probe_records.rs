@@ -4,6 +4,8 @@ use std::io::{self, Write};
 use std::path::PathBuf;
 use std::time::Duration;
 
+use engine::run::{LoadConfig, LoadError};
+use engine::run_data::RunData;
 use reports::record::{Manifest, RunFolder, rfc3339, unix_time_ms};
 use serde_json::json;
 
@@ -12,8 +14,6 @@ use super::args::TargetArgs;
 use super::probing::format_rate;
 use super::recording::{configuration, manifest, nodes, write_documents, write_streams};
 use super::write_errors::WriteErrors;
-use crate::run::{LoadConfig, LoadError};
-use crate::run_data::RunData;
 use crate::search::{LoadProber, Probe, Prober};
 use crate::session::Session;
 

@@ -7,6 +7,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::Args;
+use engine::run::{self, LoadConfig, LoadError};
 use reports::record::{RunFolder, ThresholdUnit, drawn_seed, unix_time_ms};
 use serde_json::json;
 use tokio::runtime::Builder;
@@ -15,7 +16,6 @@ use super::args::{TargetArgs, WorkArgs, check_limit};
 use super::base36::base36;
 use super::probe_records::{ProbeRecords, RecordedProber};
 use super::{CommandError, ENVIRONMENT, session, summary, units};
-use crate::run::{self, LoadConfig, LoadError};
 use crate::search::{Limits, LoadProber, ProbeRecord, ProbeVerdict, Purpose, SLICE, Step};
 use crate::session::Session;
 use crate::threshold::{Metric, PlanCheck, Threshold, quantity};

@@ -5,6 +5,9 @@ use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 use std::sync::mpsc::{Receiver, Sender, channel};
 
+use engine::run::LoadConfig;
+use engine::run_data::RunData;
+use engine::writer::{HistoryTarget, IntervalSink, Outputs};
 use reports::detail::{OperationCollector, Operations};
 use reports::record::{
     DEFAULT_RUNS_ROOT, Event, HISTORY_FILE, HistoryWriter, LATENCY_FILE, Machine, Manifest, NodeInfo,
@@ -17,9 +20,6 @@ use super::CommandError;
 use super::args::{OutputArgs, TargetArgs};
 use super::write_errors::{BestEffortFile, WriteErrors, free_disk_space};
 use crate::client::{Client, Reads, SecurityFiles};
-use crate::run::LoadConfig;
-use crate::run_data::RunData;
-use crate::writer::{HistoryTarget, IntervalSink, Outputs};
 
 pub(super) fn create_folder(args: &OutputArgs, now_ms: u64) -> Result<RunFolder, CommandError> {
     let path = match &args.out {

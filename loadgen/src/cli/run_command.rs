@@ -4,6 +4,10 @@ use std::fs;
 use std::io::{self, Write};
 use std::path::PathBuf;
 
+use engine::clock::{RunClock, nanos};
+use engine::run::{self, LoadConfig, LoadError, Progress};
+use engine::run_data::RunData;
+use engine::writer::Outputs;
 use reports::detail::{Detail, Operations};
 use reports::record::{
     LoadVerdict, LoopKind, Machine, Measure, REPORT_FILE, RunFolder, ThresholdResult, drawn_seed,
@@ -19,17 +23,13 @@ use super::probing::block_on;
 use super::recording::{configuration, create_folder, manifest, nodes, outputs, stream, write_documents};
 use super::write_errors::WriteErrors;
 use super::{ABORTED, CORRUPTION, CommandError, INTERRUPTED, INVALID, THRESHOLD, session, summary};
-use crate::clock::{RunClock, nanos};
 use crate::export::ndjson;
-use crate::run::{self, LoadConfig, LoadError, Progress};
-use crate::run_data::RunData;
 use crate::sampling::{Sampler, bottleneck_of};
 use crate::screen::{Display, DisplayMode, DisplayPreferences, TerminalEnvironment};
 use crate::session::Session;
 use crate::threshold::{self, PlanCheck, Threshold};
 use crate::verdict;
 use crate::workload::Workload;
-use crate::writer::Outputs;
 
 pub(super) fn run(args: &RunArgs) -> Result<u8, CommandError> {
     let now_ms = unix_time_ms();
@@ -192,7 +192,7 @@ async fn record(
     manifest.nodes = nodes(&session.client);
     let mut data = with_resources(data, sampler, &manifest.machine);
     data.manifest = Some(manifest);
-    let mut data = verdict::set_verdict(data);
+    let mut data = engine::set_verdict(data);
     data.load.thresholds = threshold::results(&args.output.threshold, &data);
     let bottleneck = bottleneck_of(&data);
     if let Some(resources) = &mut data.resources {
@@ -219,7 +219,7 @@ fn with_resources(data: RunData, sampler: Option<Sampler>, machine: &Machine) ->
     resources.set_probe(machine);
     RunData {
         resources: Some(resources),
-        ..verdict::check_generator(data, &local)
+        ..engine::check_generator(data, &local)
     }
 }
 

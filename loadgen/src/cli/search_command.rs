@@ -5,12 +5,12 @@
 use std::time::Duration;
 
 use clap::Args;
+use engine::run::stop_signal;
 use serde_json::json;
 
 use super::interrupt::first_interrupt;
 use super::probing::{ProbeArgs, block_on, fraction, objective, probe_line};
 use super::{CommandError, INTERRUPTED, INVALID, summary, units};
-use crate::run::stop_signal;
 use crate::schedule::Rate;
 use crate::search::{Capacity, ProbeRecord, Purpose, SearchConfig, SearchResult, Unknown, search_until};
 use crate::threshold::Threshold;

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
+use engine::run_data::RunData;
 use reports::record::{
     EndpointLoad, Lag, Load, Nanos, Percentiles, ProcessRole, Resources, Run, ThresholdResult,
     ThresholdVerdict,
@@ -12,7 +13,6 @@ use reports::{count, duration};
 use serde_json::{Value, json};
 
 use super::CommandError;
-use crate::run_data::RunData;
 
 /// From here on, a brief summary mentions the longest time without an acknowledged write.
 const LONG_WRITE_GAP: Nanos = 1_000_000_000;
@@ -312,7 +312,7 @@ mod tests {
     use reports::record::{Bottleneck, BottleneckKind, Operation, OperationLoad, ThresholdUnit};
 
     use super::*;
-    use crate::recorder::LatencyTotals;
+    use engine::LatencyTotals;
 
     fn data(load: Load) -> RunData {
         let latency_totals = LatencyTotals::rebuild(&load, 1.0.into(), &[]).unwrap();

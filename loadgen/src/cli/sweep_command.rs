@@ -3,13 +3,13 @@
 use std::time::Duration;
 
 use clap::Args;
+use engine::run::stop_signal;
 use reports::statistic::{self, Output};
 use serde_json::{Value, json};
 
 use super::interrupt::first_interrupt;
 use super::probing::{ProbeArgs, block_on, format_nanos, objective, verdict_name};
 use super::{CommandError, INTERRUPTED, summary, units};
-use crate::run::stop_signal;
 use crate::search::{RATES_MAX, Sweep, geometric, order, sweep_until};
 use crate::threshold::Threshold;
 

@@ -4,13 +4,13 @@
 
 use std::time::Duration;
 
+use engine::clock::LENGTH_MAX;
 use reports::record::Operation;
 
-use crate::clock::LENGTH_MAX;
 use crate::schedule::{PlanError, Rate};
 use crate::workload::Mix;
 
-pub(super) use crate::units::{bytes, count};
+pub(super) use engine::units::{bytes, count};
 
 /// Operations per second, with or without `/s`; at least 0.001.
 pub(super) fn rate(text: &str) -> Result<Rate, String> {

@@ -7,23 +7,10 @@
 //! record. The sentence claims no more than the samples show. Sampled processes are not touched, and servers receive no
 //! requests except for their Prometheus page.
 
-mod accumulators;
 pub mod bottleneck;
-mod bounded_series;
-mod cgroup;
-mod counters;
-mod fsync;
-mod process;
-mod sampler;
-mod scrape;
-mod watched;
 
 pub(crate) use bottleneck::bottleneck_of;
 pub use bottleneck::{Evidence, Waited, bottleneck};
+pub use engine::sampling::{PERIOD_MAX, PERIOD_MIN, Sampler, WATCHED_MAX, Watched};
 pub use hosts::proc::{ProcessStat, all_processes};
 pub use hosts::sockets::{Socket, open_sockets};
-pub use sampler::{PERIOD_MAX, PERIOD_MIN, Sampler, WATCHED_MAX};
-pub use watched::Watched;
-
-#[cfg(all(test, target_os = "linux"))]
-mod tests;

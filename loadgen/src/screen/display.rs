@@ -3,6 +3,7 @@
 use std::io::{self, Write};
 use std::time::Duration;
 
+use engine::run::Progress;
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 use ratatui::backend::Backend;
 
@@ -10,7 +11,6 @@ use super::live::Live;
 use super::mode::DisplayMode;
 use super::snapshot::Snapshot;
 use super::view::Picture;
-use crate::run::Progress;
 
 /// Interval of plain progress lines.
 const LINE_EVERY: Duration = Duration::from_secs(10);

@@ -4,9 +4,8 @@
 
 use std::time::Duration;
 
+use engine::run::Progress;
 use reports::record::{Counts, Nanos, Percentiles};
-
-use crate::run::Progress;
 
 /// The state of a run at one moment.
 #[derive(Debug, Clone, Default, PartialEq)]

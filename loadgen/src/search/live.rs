@@ -5,16 +5,16 @@
 
 use std::time::Duration;
 
+use engine::clock::RunClock;
+use engine::run::{LoadConfig, LoadError, Progress, run};
+use engine::run_data::RunData;
+use engine::writer::{HistoryTarget, Outputs};
 use reports::record::LoadVerdict;
 
 use super::probe::{Probe, Prober};
 use crate::client::Client;
-use crate::clock::RunClock;
-use crate::run::{LoadConfig, LoadError, Progress, run};
-use crate::run_data::RunData;
 use crate::schedule::{Arrivals, Rate};
 use crate::threshold::{Threshold, evidence_with_windows};
-use crate::writer::{HistoryTarget, Outputs};
 
 /// Length of the intervals of a probe.
 pub const SLICE: Duration = Duration::from_millis(100);
@@ -141,8 +141,7 @@ mod tests {
     use reports::record::{Load, LoadPhase, LoopKind, Nanos, Operation, OutcomeKind, ThresholdVerdict};
 
     use super::*;
-    use crate::recorder::tests::ended;
-    use crate::recorder::{Ended, Recorder};
+    use crate::recorder::{Class, Ended, Recorder};
     use crate::threshold::evaluate;
 
     const MS: Nanos = 1_000_000;
@@ -162,7 +161,18 @@ mod tests {
             recorder.ended(&Ended {
                 operation: if is_put { Operation::Put } else { Operation::Get },
                 acknowledged_write: is_put,
-                ..ended(planned, planned, planned + took, OutcomeKind::Ok)
+                planned,
+                first: planned,
+                done: planned + took,
+                class: Class::Ok,
+                outcome: OutcomeKind::Ok,
+                error: None,
+                term: Some(3),
+                redirects: 0,
+                retries: 0,
+                answered_after: Some(took),
+                refused: Vec::new(),
+                parts: None,
             });
         }
         let totals = recorder.finish(10 * S, 10 * S + 200 * MS);

@@ -4,11 +4,11 @@ use std::future::Future;
 use std::path::PathBuf;
 use std::time::Duration;
 
+use engine::window_medians;
 use reports::record::{Percentiles, ThresholdResult, ThresholdVerdict};
 use serde::{Serialize, Serializer};
 
 use crate::threshold::{Aggregation, Evidence, MetricKind, Query, Sample, Threshold, evaluate};
-use crate::verdict::window_medians;
 use reports::statistics::theil_sen;
 
 /// Minimum share of the planned operations that must complete within the measured time.

@@ -44,4 +44,4 @@ pub use stores::zookeeper::client::Zookeeper;
 pub use crate::compat::target::*;
 pub(crate) use stores::echo::server::serve_echo;
 pub(crate) use stores::endpoints::schemes;
-pub(crate) use stores::target::{NodeConnection, encode, stop_all};
+pub(crate) use stores::target::stop_all;

@@ -3,10 +3,10 @@
 use std::time::Duration;
 
 use clap::{Args, ValueEnum};
+use engine::run::Overflow;
 
 use super::super::units;
 use super::pace::check_limit;
-use crate::run::Overflow;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub(in super::super) enum OverflowArg {

@@ -1,10 +1,10 @@
 //! Open or closed loop, and the arrival process.
 
 use clap::Args;
+use engine::run::IN_FLIGHT_MAX;
 use reports::with_causes;
 
 use super::super::units;
-use crate::run::IN_FLIGHT_MAX;
 use crate::schedule::{Arrivals, Rate, Spacing, Stages, parse_arrival, parse_stages};
 
 const CHOOSE_A_LOOP: &str = "\

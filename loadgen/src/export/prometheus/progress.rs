@@ -3,8 +3,9 @@
 //! The counters are those of a finished run, for all operations together. Values that exist only during a run are
 //! gauges.
 
+use engine::run::Progress;
+
 use super::{Labels, Page};
-use crate::run::Progress;
 
 /// Renders the metrics of a run in progress, with `labels` on every sample.
 pub fn render_progress(progress: &Progress, labels: &Labels) -> String {

@@ -28,9 +28,8 @@ mod rules;
 
 use std::time::Duration;
 
+use engine::run_data::RunData;
 use reports::record::{Bottleneck, Load, Nanos, OperationLoad, Resources};
-
-use crate::run_data::RunData;
 
 pub use crate::verdict::{CPU_LIMIT_SHARE, CPU_SHARE_MAX, WAITED_SHARE_MAX};
 

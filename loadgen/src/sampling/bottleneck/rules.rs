@@ -1,5 +1,6 @@
 //! The individual rules; see the parent module for their order and limits.
 
+use engine::clock::nanos;
 use reports::record::{Bottleneck, BottleneckKind, FsyncUse, Nanos, ProcessRole, ProcessUse, Resources};
 
 use super::{
@@ -7,7 +8,6 @@ use super::{
     MAJOR_FAULTS_PER_SECOND, MEMORY_LEFT_SHARE, PLAN_MET_SHARE, ROUND_TRIP_SHARE, RUN_QUEUE_SHARE, SPAN_MIN,
     STEAL_SHARE, THREAD_SHARE, WAITED_SHARE_MAX,
 };
-use crate::clock::nanos;
 use crate::verdict::lateness_allowed;
 
 /// Cores used by other processes are shown from here on: below it, they are within the error of tick-based accounting.

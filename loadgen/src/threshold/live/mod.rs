@@ -17,6 +17,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use engine::clock::nanos;
 use hdrhistogram::Histogram;
 use reports::record::{Counts, Interval, Measure, Nanos, OutcomeKind, ThresholdResult};
 use reports::statistics::{EssRatio, Trials, Z_95, group_sequential_z, two_sided_z};
@@ -26,7 +27,6 @@ use super::evidence::{Query, TimeWindow};
 use super::expression::{Metric, Threshold};
 use super::measurements::{Measurements, Series, Slice};
 use super::recorded::{Ends, add_histogram, count, count_outcomes, known};
-use crate::clock::nanos;
 use crate::recorder::Tag;
 
 /// Number of checks that the correction assumes from the start.

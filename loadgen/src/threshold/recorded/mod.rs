@@ -8,6 +8,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use engine::run_data::RunData;
+use engine::{GAP_MIN, GAPS_MAX};
 use hdrhistogram::Histogram;
 use reports::record::{
     Counts, Interval, Load, LoopKind, Measure, Nanos, Operation, OperationLoad, OutcomeKind, ThresholdResult,
@@ -17,8 +19,7 @@ use super::evaluate::gate;
 use super::evidence::{Query, TimeWindow};
 use super::expression::{Metric, Tag as By, Threshold};
 use super::measurements::{Measurements, Series, Slice, Tallies};
-use crate::recorder::{GAP_MIN, GAPS_MAX, Tag};
-use crate::run_data::RunData;
+use crate::recorder::Tag;
 use reports::hlog::IntervalLog;
 use reports::percentiles::growing;
 use reports::statistics::EssRatio;

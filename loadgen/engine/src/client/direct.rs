@@ -1,0 +1,138 @@
+//! The fast path: the first attempt of an operation is handed straight to a connection, without a task or a timer of
+//! its own. Nearly every operation needs no more; a failed attempt continues in a [`RetryLoop`].
+
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use stores::outcome::OperationResult;
+use stores::wire::{CallId, Cancelled, Completion, Completions};
+
+use super::endpoint::{AttemptReason, Endpoint};
+use super::idle::Lease;
+use super::retry_loop::{AttemptResult, RetryLoop};
+use super::{AttemptError, Call, Client, Reads};
+
+/// A first attempt that is in flight.
+#[derive(Debug)]
+pub(crate) struct FirstAttempt {
+    index: usize,
+    endpoint: Arc<Endpoint>,
+    id: CallId,
+    /// Keeps its connection from counting as idle.
+    _lease: Option<Lease>,
+    pub(crate) began: Instant,
+    deadline: Instant,
+}
+
+/// Result of a first attempt.
+#[derive(Debug)]
+pub(crate) enum AttemptOutcome {
+    /// The operation has ended.
+    Ended(OperationResult),
+    /// The attempt failed; continue with [`Client::retry`].
+    Failed(FailedAttempt),
+}
+
+/// A first attempt that failed.
+#[derive(Debug)]
+pub(crate) struct FailedAttempt(AttemptResult);
+
+impl Client {
+    /// Sends the first attempt of an operation. Its result will arrive in `completions` with `token`. Returns `None` if
+    /// the endpoint is suspect: use [`Client::execute`] then.
+    pub(crate) fn start_attempt(
+        &self,
+        call: &Call,
+        timeout: Duration,
+        began: Instant,
+        token: u64,
+        completions: &Arc<Completions>,
+    ) -> Option<FirstAttempt> {
+        let index = self.shared.first_endpoint(call);
+        let endpoint = self.shared.endpoint(index);
+        if endpoint.is_suspect() {
+            return None;
+        }
+        endpoint.count_attempt(AttemptReason::First);
+        self.shared.backoff.attempt_started();
+        let serializable = self.shared.options.reads == Reads::Serializable;
+        let (connection, lease) = endpoint.connection();
+        let id = connection.submit(call, serializable, timeout, token, completions);
+        Some(FirstAttempt {
+            index,
+            endpoint,
+            id,
+            _lease: lease,
+            began,
+            deadline: began + timeout,
+        })
+    }
+
+    /// Evaluates the completion of a first attempt.
+    pub(crate) fn finish_attempt(
+        &self,
+        attempt: FirstAttempt,
+        call: &Call,
+        completion: Completion,
+    ) -> AttemptOutcome {
+        self.shared.backoff.attempt_ended();
+        let Completion { at, result, .. } = completion;
+        let result = match result {
+            Ok(answer) => self
+                .shared
+                .decode(&attempt.endpoint, call, answer.body(), (attempt.began, at)),
+            Err(error) => Err(AttemptError::from_call(error, at, attempt.deadline)),
+        };
+        match result {
+            Ok(result) => {
+                self.shared.update_preferred(attempt.index, call);
+                AttemptOutcome::Ended(result)
+            }
+            Err(error) => AttemptOutcome::Failed(attempt.failed(error, at)),
+        }
+    }
+
+    /// Cancels a first attempt whose deadline has passed. Returns it as an error if its result has already arrived.
+    pub(crate) fn time_out_attempt(
+        &self,
+        attempt: FirstAttempt,
+        now: Instant,
+    ) -> Result<FailedAttempt, FirstAttempt> {
+        let error = match attempt.id.cancel() {
+            Cancelled::AlreadyDone => return Err(attempt),
+            Cancelled::NotSent => AttemptError::NotSent,
+            Cancelled::MaybeSent => AttemptError::Deadline,
+        };
+        self.shared.backoff.attempt_ended();
+        Ok(attempt.failed(error, now))
+    }
+
+    /// Cancels a first attempt without evaluating it.
+    pub(crate) fn cancel_attempt(&self, attempt: &FirstAttempt) {
+        let _ = attempt.id.cancel();
+        self.shared.backoff.attempt_ended();
+    }
+
+    /// Continues an operation after its first attempt failed.
+    pub(crate) async fn retry(
+        &self,
+        call: &Call,
+        failed: FailedAttempt,
+        deadline: Instant,
+    ) -> OperationResult {
+        RetryLoop::new(&self.shared, call, deadline)
+            .resume(failed.0)
+            .await
+    }
+}
+
+impl FirstAttempt {
+    fn failed(self, error: AttemptError, at: Instant) -> FailedAttempt {
+        FailedAttempt(AttemptResult {
+            index: self.index,
+            began: self.began,
+            at,
+            result: Err(error),
+        })
+    }
+}

@@ -1,0 +1,361 @@
+//! The history of a run, recorded as operations begin and end.
+//!
+//! Guarantees:
+//! - An event gets its time and is appended under one lock, so events are in order of time, and no two times are equal.
+//! - A logical client (*process*) has at most one open operation. After an operation of unknown outcome its process is
+//!   never used again.
+//! - No event is dropped.
+
+use std::collections::BTreeSet;
+use std::fmt;
+use std::ops::ControlFlow;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::{Duration, Instant};
+
+use record::{Event, EventKind, Function, MISMATCH, Nanos, Value};
+use stores::outcome::{Answer, OperationResult, Outcome};
+use tokio::task::JoinSet;
+use tokio::time::sleep;
+
+use crate::client::{Call, Client};
+use crate::clock::RunClock;
+use crate::workload::{Inspected, Workload};
+
+/// Called with every event of a history as it is appended, in order of time. Returning `Break` ends the load; it is not
+/// called again after that. It runs on the load's own thread, so it must be quick.
+pub type EventWatch = Box<dyn FnMut(&Event) -> ControlFlow<()> + Send>;
+
+/// The events appended since the last [`HistoryLog::take`].
+pub struct HistoryLog {
+    clock: RunClock,
+    state: Mutex<LogState>,
+    keep: bool,
+    ended: AtomicBool,
+}
+
+#[derive(Default)]
+struct LogState {
+    events: Vec<Event>,
+    /// Time of the last event.
+    last: Nanos,
+    watch: Option<EventWatch>,
+}
+
+impl fmt::Debug for HistoryLog {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let mut shown = f.debug_struct("HistoryLog");
+        shown.field("keep", &self.keep).field("ended", &self.is_ended());
+        shown.finish_non_exhaustive()
+    }
+}
+
+impl HistoryLog {
+    /// An empty history on `clock`. Without `keep` it assigns times but stores no events.
+    pub fn new(clock: RunClock, keep: bool) -> HistoryLog {
+        HistoryLog {
+            clock,
+            state: Mutex::default(),
+            keep,
+            ended: AtomicBool::new(false),
+        }
+    }
+
+    /// An empty history that passes every event to `watch`.
+    pub fn watched(clock: RunClock, watch: EventWatch) -> HistoryLog {
+        let state = LogState {
+            watch: Some(watch),
+            ..LogState::default()
+        };
+        HistoryLog {
+            state: Mutex::new(state),
+            ..HistoryLog::new(clock, true)
+        }
+    }
+
+    /// Appends an event, stamped with the current time, and returns that time.
+    pub fn append(&self, mut event: Event) -> Nanos {
+        let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
+        // With a coarse clock, equal times would hide the order of two events.
+        let now = self.clock.now().max(state.last + 1);
+        (state.last, event.time) = (now, now);
+        if state.watch.as_mut().is_some_and(|watch| watch(&event).is_break()) {
+            state.watch = None;
+            self.ended.store(true, Ordering::Relaxed);
+        }
+        if self.keep {
+            state.events.push(event);
+        }
+        now
+    }
+
+    /// Whether events are stored.
+    pub fn is_kept(&self) -> bool {
+        self.keep
+    }
+
+    /// Whether the [`EventWatch`] has ended the load.
+    pub fn is_ended(&self) -> bool {
+        self.ended.load(Ordering::Relaxed)
+    }
+
+    /// Removes and returns the events appended so far.
+    pub fn take(&self) -> Vec<Event> {
+        std::mem::take(&mut self.state.lock().unwrap_or_else(PoisonError::into_inner).events)
+    }
+}
+
+/// Allocates process identifiers, the logical clients of the history.
+#[derive(Debug)]
+pub struct Processes {
+    next: u64,
+    free: Vec<u64>,
+}
+
+impl Processes {
+    /// Allocates identifiers from `first` on.
+    pub fn starting_at(first: u64) -> Processes {
+        Processes {
+            next: first,
+            free: Vec::new(),
+        }
+    }
+
+    /// Takes a process that has no open operation.
+    pub fn take(&mut self) -> u64 {
+        self.free.pop().unwrap_or_else(|| {
+            self.next += 1;
+            self.next - 1
+        })
+    }
+
+    /// Returns a process after its operation ended. If the operation may still take effect, the process is retired.
+    pub fn give_back(&mut self, process: u64, outcome: &Outcome) {
+        if !matches!(outcome, Outcome::Unknown(_)) {
+            self.free.push(process);
+        }
+    }
+
+    /// The lowest identifier that was never handed out.
+    pub fn unused(&self) -> u64 {
+        self.next
+    }
+}
+
+/// The parts of an operation's history events that are known at its invocation.
+#[derive(Debug, Clone)]
+pub struct EventTemplate {
+    pub(crate) process: u64,
+    pub(crate) function: Function,
+    pub(crate) key: Arc<str>,
+    /// The value at invocation, by its short name (see [`Workload::inspect`]).
+    pub(crate) value: Value,
+}
+
+impl EventTemplate {
+    /// The events of a call; `None` for a scan, which has no single key.
+    pub fn of(process: u64, call: &Call, workload: &Workload) -> Option<EventTemplate> {
+        let name = |key: &str, value: &str| name_of(workload, key, value).0;
+        let (function, key, value) = match call {
+            Call::Get { key } => (Function::Read, key, Value::Absent),
+            Call::Delete { key } => (Function::Delete, key, Value::Absent),
+            Call::Put { key, value } => (Function::Write, key, Value::One(name(key, value))),
+            Call::Cas { key, expected, value } => {
+                let expected = expected.as_ref().map(|expected| name(key, expected));
+                (Function::Cas, key, Value::Pair(expected, Some(name(key, value))))
+            }
+            Call::Scan { .. } => return None,
+        };
+        Some(EventTemplate {
+            process,
+            function,
+            key: Arc::clone(key),
+            value,
+        })
+    }
+
+    /// The event that begins the operation, without its time.
+    pub fn invocation(&self) -> Event {
+        Event::bare(
+            self.process,
+            EventKind::Invoke,
+            self.function,
+            self.key.to_string(),
+            self.value.clone(),
+            0,
+        )
+    }
+
+    /// The event that ends the operation with this result; see [`EventTemplate::completion_of`].
+    pub(crate) fn completion(&self, result: &OperationResult, workload: &Workload) -> (Event, bool) {
+        let node = result.node.as_deref().map(str::to_owned);
+        self.completion_of(&result.outcome, (node, result.term), workload)
+    }
+
+    /// The event that ends the operation, without its time, and whether any value that was read is intact. An answer
+    /// comes from `node` in `term`, as far as known.
+    pub fn completion_of(
+        &self,
+        outcome: &Outcome,
+        (node, term): (Option<String>, Option<u64>),
+        workload: &Workload,
+    ) -> (Event, bool) {
+        let mut event = self.invocation();
+        (event.node, event.term) = (node, term);
+        let mut intact = true;
+        match outcome {
+            Outcome::Ok(answer) => {
+                event.kind = EventKind::Ok;
+                // Deleting an absent key may write no log entry, so the index may belong to another operation.
+                let idle = matches!(answer, Answer::Deleted { existed: false, .. });
+                // In a store with terms, 0 means that the key was never written. Other stores may have no indexes.
+                let has_index = answer.index() != 0 || term.is_some();
+                event.index = (!idle && has_index).then(|| answer.index());
+                let mut seen = |value: &Option<String>| {
+                    let (name, is_intact) = name_of(workload, &self.key, value.as_ref()?);
+                    intact = is_intact;
+                    Some(name)
+                };
+                match answer {
+                    Answer::Read { value, .. } => {
+                        event.value = seen(value).map_or(Value::Absent, Value::One);
+                    }
+                    Answer::Mismatch { current, .. } => {
+                        event.kind = EventKind::Fail;
+                        event.error = Some(MISMATCH.into());
+                        let current = seen(current);
+                        if let Value::Pair(_, new) = &self.value {
+                            event.value = Value::Pair(current, new.clone());
+                        }
+                    }
+                    Answer::Written { .. }
+                    | Answer::Deleted { .. }
+                    | Answer::Swapped { .. }
+                    | Answer::Scanned { .. } => {}
+                }
+            }
+            Outcome::Failed(failure) => {
+                event.kind = EventKind::Fail;
+                event.error = Some(failure.to_string());
+            }
+            Outcome::Unknown(failure) => {
+                event.kind = EventKind::Info;
+                event.error = Some(failure.to_string());
+            }
+        }
+        (event, intact)
+    }
+}
+
+/// The name of a value in the history, and whether the value is intact. A corrupt value is recorded in full: no write
+/// has that name.
+fn name_of(workload: &Workload, key: &str, value: &str) -> (String, bool) {
+    match workload.inspect(key, value) {
+        Inspected::Intact(name) => (name, true),
+        Inspected::Corrupt => (value.to_owned(), false),
+    }
+}
+
+/// Result of reading every key after the load.
+#[derive(Debug)]
+pub struct FinalReads {
+    /// Invocations and completions in order of time, to be appended to the history.
+    pub events: Vec<Event>,
+    /// Keys that no node answered for before the deadline.
+    pub unread: Vec<String>,
+    /// Number of corrupt values.
+    pub integrity_errors: u64,
+}
+
+/// Keys that [`final_reads`] reads concurrently.
+const FINAL_READS_CONCURRENT_MAX: usize = 16;
+/// Timeout of one read, after which the key is tried again.
+const FINAL_READ_TIMEOUT: Duration = Duration::from_secs(1);
+/// Pause between two reads of the same key.
+const FINAL_READ_PAUSE: Duration = Duration::from_millis(50);
+
+/// Reads every key of the workload, retrying each until it is answered or the deadline passes. Process identifiers
+/// start at `first_process`, which must be beyond those of the run ([`crate::RunData::next_process`]).
+pub async fn final_reads(
+    client: &Client,
+    workload: &Arc<Workload>,
+    clock: RunClock,
+    first_process: u64,
+    deadline: Instant,
+) -> FinalReads {
+    let log = Arc::new(HistoryLog::new(clock, true));
+    let mut readers = JoinSet::new();
+    let count = workload.key_count().min(FINAL_READS_CONCURRENT_MAX as u64) as usize;
+    for reader in 0..count {
+        let (client, workload, log) = (client.clone(), Arc::clone(workload), Arc::clone(&log));
+        let process = first_process + reader as u64;
+        readers.spawn(async move {
+            let mut unread = Vec::new();
+            let mut errors = 0;
+            for number in (reader as u64..workload.key_count()).step_by(count) {
+                let key = workload.key(number);
+                match read_key(&client, &workload, &log, process, &key, deadline).await {
+                    Some(intact) => errors += u64::from(!intact),
+                    None => unread.push(key.to_string()),
+                }
+            }
+            (unread, errors)
+        });
+    }
+    let mut unread = BTreeSet::new();
+    let mut integrity_errors = 0;
+    for (missing, errors) in readers.join_all().await {
+        unread.extend(missing);
+        integrity_errors += errors;
+    }
+    FinalReads {
+        events: log.take(),
+        unread: unread.into_iter().collect(),
+        integrity_errors,
+    }
+}
+
+/// Reads one key until it is answered. Returns whether its value was intact, or `None` if the deadline passed.
+async fn read_key(
+    client: &Client,
+    workload: &Workload,
+    log: &HistoryLog,
+    process: u64,
+    key: &Arc<str>,
+    deadline: Instant,
+) -> Option<bool> {
+    let call = Call::Get { key: Arc::clone(key) };
+    let template = EventTemplate::of(process, &call, workload).expect("a read has one key");
+    while Instant::now() < deadline {
+        log.append(template.invocation());
+        let limit = deadline.min(Instant::now() + FINAL_READ_TIMEOUT);
+        let result = client.execute(&call, limit).await;
+        let (event, intact) = template.completion(&result, workload);
+        log.append(event);
+        if result.is_ok() {
+            return Some(intact);
+        }
+        sleep(FINAL_READ_PAUSE).await;
+    }
+    None
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use record::OutcomeKind;
+
+    use stores::outcome::Failure;
+
+    #[test]
+    fn a_process_is_retired_only_if_its_operation_may_still_take_effect() {
+        let mut processes = Processes::starting_at(5);
+        let failure = Failure::new(OutcomeKind::TimeoutClient, "");
+        let (one, two) = (processes.take(), processes.take());
+        assert_eq!((one, two), (5, 6));
+        processes.give_back(one, &Outcome::Unknown(failure.clone()));
+        processes.give_back(two, &Outcome::Failed(failure));
+        assert_eq!((processes.take(), processes.take()), (6, 7));
+        assert_eq!(processes.unused(), 8);
+    }
+}

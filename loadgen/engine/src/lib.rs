@@ -1,0 +1,36 @@
+//! Internal: what `loadgen` does for each operation and each interval of a run. Other programs use the paths that `loadgen`
+//! re-exports; everything else here may change with any release.
+//!
+//! A release optimises this package, but not `loadgen` and `chaos`. Generic functions and the bodies of `async fn`s are compiled in the
+//! package that uses them, so every loop that these two enter must lie behind a function that is neither.
+
+pub mod client;
+pub mod clock;
+mod compat;
+pub mod history;
+mod known_keys;
+pub mod merge;
+pub mod pacer;
+pub mod preload;
+pub mod recorder;
+pub mod run;
+pub mod run_data;
+pub mod sampling;
+pub mod schedule;
+pub mod units;
+pub mod verdict;
+pub mod workload;
+pub mod writer;
+
+pub use clock::RunClock;
+pub use known_keys::KnownKeys;
+pub use run::{LoadConfig, run};
+pub use run_data::RunData;
+pub use writer::INTERVALS_KEPT_MAX;
+
+// `loadgen` re-exports the modules of these items whole, and does not publish the items.
+pub use client::endpoint::ProbeError;
+pub use recorder::gap::{GAP_MIN, GAPS_MAX};
+pub use recorder::latency_totals::LatencyTotals;
+pub use verdict::decision::{check_generator, set_verdict};
+pub use verdict::steadiness::window_medians;
