@@ -12,6 +12,8 @@ mod causes;
 mod check_name;
 #[cfg(feature = "runs")]
 mod compat;
+#[cfg(feature = "runs")]
+pub mod detail;
 pub mod format;
 mod history;
 #[cfg(feature = "runs")]

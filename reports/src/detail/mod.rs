@@ -8,15 +8,11 @@
 //! Omitted operations are counted, and successful ones are omitted first. A damaged or missing file leaves out its part
 //! of the page, with a note. The packed data depends only on the record.
 
-mod buckets;
-mod operations;
-mod packed;
-mod slices;
 mod witness_context;
 
-pub use buckets::Buckets;
-pub use operations::{Drawn, OPERATIONS_MAX, OperationCollector, Operations};
-pub use slices::{SLICES_MAX, Series, Slices};
+pub use record::detail::{
+    Buckets, Drawn, OPERATIONS_MAX, OperationCollector, Operations, SLICES_MAX, Series, Slices,
+};
 pub use witness_context::{Operation, WitnessContext};
 pub(crate) use witness_context::{seen, written};
 

@@ -2,11 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use record::hlog::IntervalLog;
-use record::{Measure, Nanos, Operation, OutcomeKind};
-
 use super::Buckets;
 use super::packed::Packer;
+use crate::hlog::IntervalLog;
+use crate::{Measure, Nanos, Operation, OutcomeKind};
 
 /// Maximum number of slices in a page; the intervals of longer runs are merged.
 pub const SLICES_MAX: usize = 600;
@@ -160,7 +159,7 @@ mod tests {
 
     use super::super::packed::unpack;
     use super::*;
-    use record::hlog::Entry;
+    use crate::hlog::Entry;
 
     const SECOND: i64 = 1_000_000_000;
 

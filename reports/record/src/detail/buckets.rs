@@ -3,7 +3,8 @@
 //! The histograms of the record are finer, but would take four times the space.
 
 use hdrhistogram::Histogram;
-use record::Nanos;
+
+use crate::Nanos;
 
 /// Resolution of the smallest buckets, in nanoseconds.
 pub(crate) const RESOLUTION: Nanos = 100;
@@ -13,7 +14,7 @@ const BUCKETS_PER_DOUBLING_LOG2: u32 = 6;
 
 /// Index and count of each non-empty bucket, in ascending order.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Buckets(pub(crate) Vec<(u32, u64)>);
+pub struct Buckets(#[doc(hidden)] pub Vec<(u32, u64)>);
 
 impl Buckets {
     /// From a histogram of nanoseconds.

@@ -4,9 +4,8 @@
 
 use std::collections::HashMap;
 
-use record::{Event, EventKind, Function, Nanos};
-
 use super::packed::Packer;
+use crate::{Event, EventKind, Function, Nanos};
 
 /// Maximum number of operations in a page.
 pub const OPERATIONS_MAX: usize = 100_000;
@@ -305,7 +304,7 @@ mod tests {
 
     use super::super::packed::unpack;
     use super::*;
-    use record::Value;
+    use crate::Value;
 
     fn event(process: u64, kind: EventKind, time: Nanos) -> Event {
         Event {
