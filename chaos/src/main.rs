@@ -2,11 +2,7 @@
 
 use std::process::ExitCode;
 
-use mimalloc::MiMalloc;
-
-/// Nodes run in this executable too, and have to perform like the `server` program.
-#[global_allocator]
-static ALLOCATOR: MiMalloc = MiMalloc;
+use allocator as _;
 
 fn main() -> ExitCode {
     chaos::cli::main()

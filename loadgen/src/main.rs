@@ -2,11 +2,7 @@
 
 use std::process::ExitCode;
 
-use mimalloc::MiMalloc;
-
-/// Also serves the nodes that this executable runs as, so that they cost the same as the `server` binary.
-#[global_allocator]
-static ALLOCATOR: MiMalloc = MiMalloc;
+use allocator as _;
 
 fn main() -> ExitCode {
     loadgen::cli::main()

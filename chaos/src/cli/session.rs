@@ -53,7 +53,7 @@ pub(super) fn run(
     entries: Vec<PlannedRuns>,
 ) -> Result<SessionResult, Box<dyn Error>> {
     let runtime = super::runtime().map_err(|error| format!("cannot start the runtime: {error}"))?;
-    runtime.block_on(async {
+    engine::block_on(&runtime, async {
         let interrupt = super::watch_for_interrupt()?;
         let mut session = Session::new(arguments, place, name, &entries, interrupt)?;
         session.run_all(&entries).await;

@@ -169,13 +169,16 @@ fn record_run(
         None => default_run_path(Path::new(DEFAULT_RUNS_ROOT), &selected.label, unix_time_ms())?,
     };
     let options = options(arguments, &selected.source, folder, seed)?;
-    let result = runtime.block_on(runner::run_demanding(
-        None,
-        (&selected.scenario, &selected.demands),
-        &options,
-        interrupt.clone(),
-        &|_| {},
-    ))?;
+    let result = engine::block_on(
+        runtime,
+        runner::run_demanding(
+            None,
+            (&selected.scenario, &selected.demands),
+            &options,
+            interrupt.clone(),
+            &|_| {},
+        ),
+    )?;
     reports::cli::mark_latest_in_default_root(&result.folder);
     Ok((result.folder.display().to_string(), result.verdict))
 }

@@ -52,7 +52,7 @@ fn parse_store(text: &str) -> Result<Endpoints, String> {
 pub(super) fn main(arguments: UpArgs) -> ExitCode {
     super::start_logging();
     let runtime = super::runtime().map_err(Into::into);
-    let ended = runtime.and_then(|runtime| runtime.block_on(up(&arguments)));
+    let ended = runtime.and_then(|runtime| engine::block_on(&runtime, up(&arguments)));
     super::exit_code(ended.map(|()| Outcome::Pass))
 }
 

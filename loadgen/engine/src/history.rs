@@ -18,6 +18,7 @@ use stores::outcome::{Answer, OperationResult, Outcome};
 use tokio::task::JoinSet;
 use tokio::time::sleep;
 
+use crate::BoxFuture;
 use crate::client::{Call, Client};
 use crate::clock::RunClock;
 use crate::workload::{Inspected, Workload};
@@ -283,36 +284,48 @@ pub async fn final_reads(
     first_process: u64,
     deadline: Instant,
 ) -> FinalReads {
-    let log = Arc::new(HistoryLog::new(clock, true));
-    let mut readers = JoinSet::new();
-    let count = workload.key_count().min(FINAL_READS_CONCURRENT_MAX as u64) as usize;
-    for reader in 0..count {
-        let (client, workload, log) = (client.clone(), Arc::clone(workload), Arc::clone(&log));
-        let process = first_process + reader as u64;
-        readers.spawn(async move {
-            let mut unread = Vec::new();
-            let mut errors = 0;
-            for number in (reader as u64..workload.key_count()).step_by(count) {
-                let key = workload.key(number);
-                match read_key(&client, &workload, &log, process, &key, deadline).await {
-                    Some(intact) => errors += u64::from(!intact),
-                    None => unread.push(key.to_string()),
+    read_all_keys(client, workload, clock, first_process, deadline).await
+}
+
+fn read_all_keys<'a>(
+    client: &'a Client,
+    workload: &'a Arc<Workload>,
+    clock: RunClock,
+    first_process: u64,
+    deadline: Instant,
+) -> BoxFuture<'a, FinalReads> {
+    Box::pin(async move {
+        let log = Arc::new(HistoryLog::new(clock, true));
+        let mut readers = JoinSet::new();
+        let count = workload.key_count().min(FINAL_READS_CONCURRENT_MAX as u64) as usize;
+        for reader in 0..count {
+            let (client, workload, log) = (client.clone(), Arc::clone(workload), Arc::clone(&log));
+            let process = first_process + reader as u64;
+            readers.spawn(async move {
+                let mut unread = Vec::new();
+                let mut errors = 0;
+                for number in (reader as u64..workload.key_count()).step_by(count) {
+                    let key = workload.key(number);
+                    match read_key(&client, &workload, &log, process, &key, deadline).await {
+                        Some(intact) => errors += u64::from(!intact),
+                        None => unread.push(key.to_string()),
+                    }
                 }
-            }
-            (unread, errors)
-        });
-    }
-    let mut unread = BTreeSet::new();
-    let mut integrity_errors = 0;
-    for (missing, errors) in readers.join_all().await {
-        unread.extend(missing);
-        integrity_errors += errors;
-    }
-    FinalReads {
-        events: log.take(),
-        unread: unread.into_iter().collect(),
-        integrity_errors,
-    }
+                (unread, errors)
+            });
+        }
+        let mut unread = BTreeSet::new();
+        let mut integrity_errors = 0;
+        for (missing, errors) in readers.join_all().await {
+            unread.extend(missing);
+            integrity_errors += errors;
+        }
+        FinalReads {
+            events: log.take(),
+            unread: unread.into_iter().collect(),
+            integrity_errors,
+        }
+    })
 }
 
 /// Reads one key until it is answered. Returns whether its value was intact, or `None` if the deadline passed.

@@ -13,6 +13,7 @@ use stores::outcome::{Answer, Failure, Outcome};
 use thiserror::Error;
 use tokio::task::JoinSet;
 
+use crate::BoxFuture;
 use crate::client::{Call, Client};
 use crate::history::{EventTemplate, HistoryLog};
 use crate::workload::Workload;
@@ -36,45 +37,42 @@ pub struct PreloadError {
 }
 
 /// Writes all records of the workload and returns the first unused process identifier. Identifiers start at
-/// `first_process`. Calls `progress` with the number of records written.
-pub async fn preload(
-    client: &Client,
-    workload: &Arc<Workload>,
-    log: &Arc<HistoryLog>,
+/// `first_process`.
+pub fn preload<'a>(
+    client: &'a Client,
+    workload: &'a Arc<Workload>,
+    log: &'a Arc<HistoryLog>,
     first_process: u64,
-    mut progress: impl FnMut(u64),
-) -> Result<u64, PreloadError> {
-    let mut workers = JoinSet::new();
-    let count = CONCURRENCY_MAX.min(workload.key_count());
-    let next = Arc::new(AtomicU64::new(0));
-    let process_ids = Arc::new(AtomicU64::new(first_process));
-    for _ in 0..count {
-        let (client, workload, log) = (client.clone(), Arc::clone(workload), Arc::clone(log));
-        let (next, process_ids) = (Arc::clone(&next), Arc::clone(&process_ids));
-        workers.spawn(async move {
-            let mut written = 0;
-            loop {
-                let number = next.fetch_add(1, Ordering::Relaxed);
-                if number >= workload.key_count() {
-                    return Ok(written);
+) -> BoxFuture<'a, Result<u64, PreloadError>> {
+    Box::pin(async move {
+        let mut workers = JoinSet::new();
+        let count = CONCURRENCY_MAX.min(workload.key_count());
+        let next = Arc::new(AtomicU64::new(0));
+        let process_ids = Arc::new(AtomicU64::new(first_process));
+        for _ in 0..count {
+            let (client, workload, log) = (client.clone(), Arc::clone(workload), Arc::clone(log));
+            let (next, process_ids) = (Arc::clone(&next), Arc::clone(&process_ids));
+            workers.spawn(async move {
+                loop {
+                    let number = next.fetch_add(1, Ordering::Relaxed);
+                    if number >= workload.key_count() {
+                        return Ok(());
+                    }
+                    write(&client, &workload, &log, &process_ids, number).await?;
                 }
-                write(&client, &workload, &log, &process_ids, number).await?;
-                written += 1;
-            }
-        });
-    }
-    let mut done = 0;
-    while let Some(worker) = workers.join_next().await {
-        match worker {
-            Ok(written) => done += written?,
-            Err(error) => match error.try_into_panic() {
-                Ok(panic) => std::panic::resume_unwind(panic),
-                Err(_) => continue,
-            },
+            });
         }
-        progress(done);
-    }
-    Ok(process_ids.load(Ordering::Relaxed))
+        while let Some(worker) = workers.join_next().await {
+            match worker {
+                Ok(written) => written?,
+                Err(error) => match error.try_into_panic() {
+                    Ok(panic) => std::panic::resume_unwind(panic),
+                    Err(_) => continue,
+                },
+            }
+        }
+        Ok(process_ids.load(Ordering::Relaxed))
+    })
 }
 
 /// Result of reading all records back.
@@ -89,40 +87,42 @@ pub struct Verified {
 }
 
 /// Reads all records of the workload back. Each list of keys is limited to [`LISTED_MAX`].
-pub async fn verify(client: &Client, workload: &Arc<Workload>) -> Verified {
-    let mut workers = JoinSet::new();
-    let count = CONCURRENCY_MAX.min(workload.key_count());
-    for worker in 0..count {
-        let (client, workload) = (client.clone(), Arc::clone(workload));
-        workers.spawn(async move {
-            let mut found = Verified::default();
-            for number in (worker..workload.key_count()).step_by(count as usize) {
-                let mut expected = String::new();
-                workload.record_into(&mut expected, number);
-                let key = workload.key(number);
-                let result = client.get(&key, Instant::now() + RECORD_TIMEOUT).await;
-                match result.answer() {
-                    Some(Answer::Read {
-                        value: Some(value), ..
-                    }) if *value == expected => found.intact += 1,
-                    Some(Answer::Read { value: Some(_), .. }) => found.wrong.push(key.to_string()),
-                    _ => found.missing.push(key.to_string()),
+pub fn verify<'a>(client: &'a Client, workload: &'a Arc<Workload>) -> BoxFuture<'a, Verified> {
+    Box::pin(async move {
+        let mut workers = JoinSet::new();
+        let count = CONCURRENCY_MAX.min(workload.key_count());
+        for worker in 0..count {
+            let (client, workload) = (client.clone(), Arc::clone(workload));
+            workers.spawn(async move {
+                let mut found = Verified::default();
+                for number in (worker..workload.key_count()).step_by(count as usize) {
+                    let mut expected = String::new();
+                    workload.record_into(&mut expected, number);
+                    let key = workload.key(number);
+                    let result = client.get(&key, Instant::now() + RECORD_TIMEOUT).await;
+                    match result.answer() {
+                        Some(Answer::Read {
+                            value: Some(value), ..
+                        }) if *value == expected => found.intact += 1,
+                        Some(Answer::Read { value: Some(_), .. }) => found.wrong.push(key.to_string()),
+                        _ => found.missing.push(key.to_string()),
+                    }
+                    found.missing.truncate(LISTED_MAX);
+                    found.wrong.truncate(LISTED_MAX);
                 }
-                found.missing.truncate(LISTED_MAX);
-                found.wrong.truncate(LISTED_MAX);
-            }
-            found
-        });
-    }
-    let mut all = Verified::default();
-    for found in workers.join_all().await {
-        all.intact += found.intact;
-        all.missing.extend(found.missing);
-        all.wrong.extend(found.wrong);
-    }
-    all.missing.truncate(LISTED_MAX);
-    all.wrong.truncate(LISTED_MAX);
-    all
+                found
+            });
+        }
+        let mut all = Verified::default();
+        for found in workers.join_all().await {
+            all.intact += found.intact;
+            all.missing.extend(found.missing);
+            all.wrong.extend(found.wrong);
+        }
+        all.missing.truncate(LISTED_MAX);
+        all.wrong.truncate(LISTED_MAX);
+        all
+    })
 }
 
 /// Writes one record until it is acknowledged. After an unknown outcome the write is repeated under a new process,

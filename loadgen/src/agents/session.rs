@@ -102,7 +102,7 @@ async fn prepare(order: &Prepare, clock: RunClock) -> Result<Prepared, Status> {
     let mut history = Vec::new();
     if std::mem::take(&mut run.load.preload) && order.index == 0 {
         let log = Arc::new(HistoryLog::new(clock, order.history));
-        let written = preload(&client, &workload, &log, PRELOAD_PROCESSES, |_| {}).await;
+        let written = preload(&client, &workload, &log, PRELOAD_PROCESSES).await;
         written.map_err(|error| Status::failed_precondition(error.to_string()))?;
         history = log.take();
     }

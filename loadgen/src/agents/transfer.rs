@@ -9,7 +9,7 @@ use std::sync::Arc;
 use engine::LatencyTotals;
 use engine::run_data::{Diagnostics, RunData};
 use proto::agent::{Chunk, Finished, Report, Series, chunk, report};
-use reports::record::{Counts, Event, Load, Nanos};
+use reports::record::{Counts, Load, Nanos};
 use tokio::sync::mpsc;
 use tonic::Status;
 
@@ -30,11 +30,7 @@ pub(super) async fn send(data: &RunData, to: &mpsc::Sender<Result<Report, Status
     let mut latencies = Vec::new();
     let written = data.latencies.write(&mut latencies);
     written.map_err(|error| failed(&error))?;
-    let mut lines = Vec::new();
-    for event in &data.history {
-        serde_json::to_writer(&mut lines, event).map_err(|error| failed(&error))?;
-        lines.push(b'\n');
-    }
+    let lines = record::history_text(&data.history).map_err(|error| failed(&error))?;
     let files = [
         (chunk::File::Load, load.as_slice()),
         (chunk::File::Latency, latencies.as_slice()),
@@ -165,7 +161,8 @@ impl PartialResult {
             manifest: None,
             resources: None,
             workload: Arc::clone(workload),
-            history: events(&self.history)?,
+            history: record::parse_history(&self.history)
+                .map_err(|error| format!("its history cannot be read: {error}"))?,
             warmup: Counts {
                 ok: finished.warmup_ok,
                 failed: finished.warmup_failed,
@@ -183,13 +180,4 @@ impl PartialResult {
             diagnostics: Diagnostics::default(),
         })
     }
-}
-
-/// Parses a history with one event per line.
-fn events(history: &[u8]) -> Result<Vec<Event>, String> {
-    let lines = history.split(|byte| *byte == b'\n');
-    let events = lines.filter(|line| !line.is_empty()).map(serde_json::from_slice);
-    events
-        .collect::<Result<_, _>>()
-        .map_err(|error| format!("its history cannot be read: {error}"))
 }

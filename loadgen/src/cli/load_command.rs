@@ -86,7 +86,7 @@ pub(super) fn run(args: &RecordsArgs) -> Result<u8, CommandError> {
 async fn fill(session: &Session, workload: &Arc<Workload>) -> Result<(Duration, Verified), CommandError> {
     let log = Arc::new(HistoryLog::new(RunClock::start(), false));
     let began = Instant::now();
-    preload(&session.client, workload, &log, 0, |_| {})
+    preload(&session.client, workload, &log, 0)
         .await
         .map_err(CommandError::environment)?;
     let took = began.elapsed();

@@ -36,16 +36,20 @@ fn serve(port: u16) -> Result<(), CommandError> {
         .enable_all()
         .build()
         .map_err(CommandError::environment)?;
-    runtime.block_on(async {
+    engine::block_on(&runtime, async {
         let mut terminate = signal(SignalKind::terminate()).map_err(CommandError::environment)?;
         let listening = |port| {
             // Ignore write errors: the server works without a reader.
             let mut out = io::stdout();
             let _ = writeln!(out, "listening on 127.0.0.1:{port}").and_then(|()| out.flush());
         };
-        let served = serve_echo(port, listening, async move {
-            terminate.recv().await;
-        });
+        let served = serve_echo(
+            port,
+            listening,
+            Box::pin(async move {
+                terminate.recv().await;
+            }),
+        );
         served.await.map_err(CommandError::environment)
     })
 }

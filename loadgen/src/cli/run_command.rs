@@ -245,7 +245,7 @@ async fn load(
     let mode = DisplayMode::choose(options, TerminalEnvironment::detect());
     let mut display = Display::new(mode, config.warmup + config.duration);
     let mut number = 0;
-    let on_progress = |progress: &Progress| {
+    let mut on_progress = |progress: &Progress| {
         display.show(progress);
         monitor.update(progress);
         for interval in progress.closed.iter().filter(|_| output.stream) {
@@ -253,9 +253,9 @@ async fn load(
             number += 1;
         }
     };
-    let (client, stopped) = (session.client.clone(), monitor.stopped(stop));
+    let (client, stopped) = (session.client.clone(), Box::pin(monitor.stopped(stop)));
     let sampled = sampler.as_ref();
-    let measured = run::measure(config, client, clock, outputs, sampled, on_progress, stopped).await;
+    let measured = run::measure(config, client, clock, outputs, sampled, &mut on_progress, stopped).await;
     display.finish();
     let mut data = measured.map_err(load_error)?;
     data.aborted = data.aborted.or_else(|| monitor.reason());

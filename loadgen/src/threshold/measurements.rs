@@ -6,6 +6,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use engine::histograms;
 use hdrhistogram::Histogram;
 use reports::record::{Nanos, Operation, OutcomeKind};
 
@@ -107,8 +108,7 @@ impl Slice {
     /// Adds latencies and a number of infinite ones.
     pub(super) fn add(&mut self, series: Series, values: &Histogram<u64>, infinite: u64) {
         let (into, beyond) = self.latencies.entry(series).or_insert_with(|| (growing(), 0));
-        into.add(values)
-            .expect("a histogram that grows takes every value of another");
+        histograms::add(into, values).expect("a histogram that grows takes every value of another");
         *beyond += infinite;
     }
 
@@ -300,7 +300,7 @@ impl Evidence for Measurements {
         let mut histogram = growing();
         let mut infinite = 0;
         for (part, beyond) in found {
-            histogram.add(part).map_err(|error| {
+            histograms::add(&mut histogram, part).map_err(|error| {
                 Missing(format!("the histograms of `{series}` cannot be merged: {error}"))
             })?;
             infinite += beyond;

@@ -57,7 +57,10 @@ fn run_to_end(
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_all()
         .build()?;
-    let result = runtime.block_on(run(node_command, folder, Consent::new(is_allowed), new_proxies));
+    let result = engine::block_on(
+        &runtime,
+        run(node_command, folder, Consent::new(is_allowed), new_proxies),
+    );
     // Otherwise, this would wait for files that are being copied.
     runtime.shutdown_background();
     result

@@ -71,7 +71,9 @@ pub(super) fn main(arguments: ShrinkArgs) -> ExitCode {
         Err(error) => return usage_error(error),
     };
     let runtime = super::runtime().map_err(Into::into);
-    super::exit_code(runtime.and_then(|runtime| runtime.block_on(shrink(&arguments, recorded, symptom))))
+    super::exit_code(
+        runtime.and_then(|runtime| engine::block_on(&runtime, shrink(&arguments, recorded, symptom))),
+    )
 }
 
 /// Returns the run with its failure, or an error message if it did not fail.

@@ -26,6 +26,7 @@ use stores::target::{NodeStatus, Target, encode};
 use stores::wire::CallError;
 use thiserror::Error;
 
+use crate::BoxFuture;
 use crate::workload::mix_bits;
 use attempt::AttemptError;
 use backoff::Backoff;
@@ -342,7 +343,11 @@ impl Client {
         if let Some(result) = self.execute_in_process(call) {
             return result;
         }
-        RetryLoop::new(&self.shared, call, deadline).run().await
+        self.retry_loop(call, deadline).await
+    }
+
+    fn retry_loop<'a>(&'a self, call: &'a Call, deadline: Instant) -> BoxFuture<'a, OperationResult> {
+        Box::pin(RetryLoop::new(&self.shared, call, deadline).run())
     }
 }
 

@@ -18,7 +18,7 @@ use tokio::time::{MissedTickBehavior, interval, sleep_until};
 use super::in_flight::InFlight;
 use super::operations::{KnownKeys, RetryResult};
 use super::source::{Source, plan_length};
-use super::{LoadConfig, LoadError, Overflow, Progress};
+use super::{LoadConfig, LoadError, OnProgress, Overflow, Progress};
 use crate::client::Client;
 use crate::clock::{RunClock, nanos};
 use crate::history::{HistoryLog, Processes};
@@ -139,7 +139,7 @@ impl Driver {
             })?;
         let mut first_process = 0;
         if config.preload {
-            let writing = preload(&client, &workload, &history, first_process, |_| {});
+            let writing = preload(&client, &workload, &history, first_process);
             first_process = unless_stopped(writing, stop).await??;
             writer
                 .events(history.take())
@@ -188,7 +188,7 @@ impl Driver {
 
     pub(super) async fn drive(
         mut self,
-        mut progress: impl FnMut(&Progress) + Send,
+        progress: &mut OnProgress<'_>,
         stop: &mut (impl Future<Output = ()> + Send + Unpin),
     ) -> Result<RunData, LoadError> {
         progress(&self.report());
@@ -227,7 +227,7 @@ impl Driver {
                 () = &mut *stop, if !self.stopped => self.stop(),
                 () = &mut boundary => self.expire(),
                 _ = ticks.tick() => {
-                    if let Err(writer_error) = self.flush(&mut progress) {
+                    if let Err(writer_error) = self.flush(progress) {
                         break Some(writer_error);
                     }
                 }
@@ -237,7 +237,7 @@ impl Driver {
         };
         self.abandon_open().await;
         match writer_error {
-            None => self.finish(&mut progress).await,
+            None => self.finish(progress).await,
             Some(writer_error) => Err(self.output_error(writer_error).await),
         }
     }
@@ -438,7 +438,7 @@ impl Driver {
         }
     }
 
-    fn flush(&mut self, progress: &mut (impl FnMut(&Progress) + Send)) -> Result<(), WriterError> {
+    fn flush(&mut self, progress: &mut OnProgress<'_>) -> Result<(), WriterError> {
         self.sample_backlog();
         self.writer.events(self.history.take())?;
         let closed = self.recorder.close_intervals(self.noticed_until);

@@ -8,7 +8,7 @@ use record::{EndpointLoad, Load, LoadPhase, Nanos};
 
 use super::driver::{Baseline, Driver};
 use super::source::plan_length;
-use super::{LoadError, Progress};
+use super::{LoadError, OnProgress, Progress};
 use crate::clock::nanos;
 use crate::recorder::{LatencyTotals, Totals};
 use crate::run_data::{ArrivalPace, Diagnostics, RunData, Stall};
@@ -39,10 +39,7 @@ impl Driver {
         }
     }
 
-    pub(super) async fn finish(
-        mut self,
-        progress: &mut (impl FnMut(&Progress) + Send),
-    ) -> Result<RunData, LoadError> {
+    pub(super) async fn finish(mut self, progress: &mut OnProgress<'_>) -> Result<RunData, LoadError> {
         let ended = self.clock.now();
         let baseline = self.baseline.take();
         let cpu = self.cpu_used(baseline.as_ref(), ended);

@@ -20,6 +20,7 @@ use serde::{Deserialize, Deserializer, Serialize};
 use thiserror::Error;
 use tokio::sync::oneshot;
 
+use crate::BoxFuture;
 use crate::client::Client;
 use crate::clock::{LENGTH_MAX, RunClock};
 use crate::preload::PreloadError;
@@ -257,11 +258,19 @@ pub async fn run(
     client: Client,
     clock: RunClock,
     outputs: Outputs,
-    progress: impl FnMut(&Progress) + Send,
+    mut progress: impl FnMut(&Progress) + Send,
     stop: impl Future<Output = ()> + Send,
 ) -> Result<RunData, LoadError> {
-    // Boxed, because callers that embed this large future would need several times its size on their stack.
-    let measured = Box::pin(measure(config, client, clock, outputs, None, progress, stop)).await?;
+    let measured = measure(
+        config,
+        client,
+        clock,
+        outputs,
+        None,
+        &mut progress,
+        Box::pin(stop),
+    )
+    .await?;
     Ok(set_verdict(measured))
 }
 
@@ -269,14 +278,29 @@ pub async fn run(
 ///
 /// `sampler` begins with the load, and then shows whether the generator was the limit ([`check_generator`]).
 /// Without one, this function measures the CPU time itself and checks the generator.
-pub async fn measure(
+pub fn measure<'a>(
+    config: LoadConfig,
+    client: Client,
+    clock: RunClock,
+    outputs: Outputs,
+    sampler: Option<&'a Sampler>,
+    progress: &'a mut OnProgress<'a>,
+    stop: BoxFuture<'a, ()>,
+) -> BoxFuture<'a, Result<RunData, LoadError>> {
+    Box::pin(execute(config, client, clock, outputs, sampler, progress, stop))
+}
+
+/// Receives the progress of a run.
+pub type OnProgress<'a> = dyn FnMut(&Progress) + Send + 'a;
+
+async fn execute(
     config: LoadConfig,
     client: Client,
     clock: RunClock,
     outputs: Outputs,
     sampler: Option<&Sampler>,
-    progress: impl FnMut(&Progress) + Send,
-    stop: impl Future<Output = ()> + Send,
+    progress: &mut OnProgress<'_>,
+    mut stop: BoxFuture<'_, ()>,
 ) -> Result<RunData, LoadError> {
     check(&config)?;
     let workload = Arc::new(Workload::new(config.workload.clone(), config.seed)?);
@@ -293,7 +317,6 @@ pub async fn measure(
         // The CPU time of a process that does other work too says nothing about the generator.
         _ => None,
     };
-    tokio::pin!(stop);
     let driver = Driver::start(config, workload, client, clock, outputs, &mut stop).await?;
     if let Some(sampler) = sampler.or(usage.as_ref()) {
         // Exclude the preload.
@@ -322,10 +345,12 @@ async fn cpu_usage(client: &Client, clock: RunClock) -> Option<Sampler> {
 }
 
 /// A `stop` for [`run()`] that is triggered through a channel. If the sender is dropped, the run continues to its end.
-pub async fn stop_signal(stop: oneshot::Receiver<()>) {
-    if stop.await.is_err() {
-        std::future::pending::<()>().await;
-    }
+pub fn stop_signal(stop: oneshot::Receiver<()>) -> BoxFuture<'static, ()> {
+    Box::pin(async move {
+        if stop.await.is_err() {
+            std::future::pending::<()>().await;
+        }
+    })
 }
 
 /// Rejects a configuration with which no run can start.

@@ -18,6 +18,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use engine::clock::nanos;
+use engine::histograms::count_matching;
 use hdrhistogram::Histogram;
 use reports::record::{Counts, Interval, Measure, Nanos, OutcomeKind, ThresholdResult};
 use reports::statistics::{EssRatio, Trials, Z_95, group_sequential_z, two_sided_z};
@@ -101,11 +102,7 @@ impl LiveThreshold {
         if let Some((values, infinite)) = slice.latencies.get(&self.series) {
             let (comparison, limit) = (self.threshold.comparison, self.threshold.limit.value());
             let holds = |value| comparison.holds(value, limit);
-            let within = values
-                .iter_recorded()
-                .filter(|value| holds(value.value_iterated_to() as f64))
-                .map(|value| value.count_since_last_iteration());
-            let within = within.sum::<u64>() + if holds(f64::INFINITY) { *infinite } else { 0 };
+            let within = count_matching(values, &holds) + if holds(f64::INFINITY) { *infinite } else { 0 };
             let all = values.len() + infinite;
             self.record(all - within, all);
         } else if self.series.metric == Metric::Errors {

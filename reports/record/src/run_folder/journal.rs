@@ -5,7 +5,6 @@
 
 use std::fs::{File, OpenOptions};
 use std::io::{BufRead, BufReader, BufWriter, Write};
-use std::marker::PhantomData;
 use std::path::{Path, PathBuf};
 
 use serde::Serialize;
@@ -30,7 +29,8 @@ pub struct LineWriter<T> {
     path: PathBuf,
     out: BufWriter<File>,
     line: Vec<u8>,
-    records: PhantomData<fn(&T)>,
+    /// Chosen with the file, so that it is compiled in the package that creates the writer, and not in each that appends.
+    serialize: fn(&mut Vec<u8>, &T) -> serde_json::Result<()>,
 }
 
 impl<T: Serialize> LineWriter<T> {
@@ -45,14 +45,14 @@ impl<T: Serialize> LineWriter<T> {
             path: path.to_owned(),
             out: BufWriter::with_capacity(BUFFER_BYTES, file),
             line: Vec::with_capacity(256),
-            records: PhantomData,
+            serialize: |line, record| serde_json::to_writer(line, record),
         })
     }
 
     /// Appends one record.
     pub fn append(&mut self, record: &T) -> Result<(), RecordError> {
         self.line.clear();
-        serde_json::to_writer(&mut self.line, record).map_err(|source| RecordError::Malformed {
+        (self.serialize)(&mut self.line, record).map_err(|source| RecordError::Malformed {
             path: self.path.clone(),
             source,
         })?;
@@ -88,7 +88,8 @@ pub struct LineReader<T> {
     line_number: u64,
     torn: Option<TornLine>,
     ended: bool,
-    records: PhantomData<fn() -> T>,
+    /// Chosen with the file, so that it is compiled in the package that opens the reader, and not in each that iterates.
+    parse: fn(&[u8]) -> serde_json::Result<T>,
 }
 
 /// An incomplete last line, left by a writer that was stopped.
@@ -120,7 +121,7 @@ impl<T: DeserializeOwned> LineReader<T> {
             line_number: 0,
             torn: None,
             ended: false,
-            records: PhantomData,
+            parse: |line| serde_json::from_slice(line),
         })
     }
 
@@ -140,11 +141,7 @@ impl<T: DeserializeOwned> LineReader<T> {
 
     fn read_record(&mut self) -> Result<Option<T>, RecordError> {
         loop {
-            self.line.clear();
-            let bytes = self
-                .input
-                .read_until(b'\n', &mut self.line)
-                .map_err(io_error("read", &self.path))?;
+            let bytes = read_line(&mut self.input, &mut self.line, &self.path)?;
             if bytes == 0 {
                 return Ok(None);
             }
@@ -153,7 +150,7 @@ impl<T: DeserializeOwned> LineReader<T> {
             if self.line.trim_ascii().is_empty() {
                 continue;
             }
-            return match serde_json::from_slice(&self.line) {
+            return match (self.parse)(&self.line) {
                 Ok(record) => Ok(Some(record)),
                 Err(_) if !is_complete => {
                     self.torn = Some(TornLine {
@@ -170,6 +167,31 @@ impl<T: DeserializeOwned> LineReader<T> {
             };
         }
     }
+}
+
+/// Replaces `line` by the next one; returns its length.
+fn read_line(input: &mut BufReader<File>, line: &mut Vec<u8>, path: &Path) -> Result<usize, RecordError> {
+    line.clear();
+    input.read_until(b'\n', line).map_err(io_error("read", path))
+}
+
+/// Events as the text of a history file.
+pub fn history_text(events: &[Event]) -> serde_json::Result<Vec<u8>> {
+    let mut lines = Vec::new();
+    for event in events {
+        serde_json::to_writer(&mut lines, event)?;
+        lines.push(b'\n');
+    }
+    Ok(lines)
+}
+
+/// The events in the text of a history file, which must be complete.
+pub fn parse_history(text: &[u8]) -> serde_json::Result<Vec<Event>> {
+    let lines = text.split(|byte| *byte == b'\n');
+    lines
+        .filter(|line| !line.is_empty())
+        .map(serde_json::from_slice)
+        .collect()
 }
 
 impl<T: DeserializeOwned> Iterator for LineReader<T> {

@@ -31,7 +31,10 @@ pub use folder::{
 };
 pub use gallery::{GALLERY_FILE, GALLERY_PAGE, Gallery, GalleryCell};
 pub use identity::{drawn_seed, rfc3339, unix_time_ms};
-pub use journal::{History, HistoryReader, HistoryWriter, LineReader, LineWriter, Lines, TornLine};
+pub use journal::{
+    History, HistoryReader, HistoryWriter, LineReader, LineWriter, Lines, TornLine, history_text,
+    parse_history,
+};
 pub use load::{
     Confidence, Counts, EffectiveCounts, EndpointLoad, FurtherPercentile, Interval, Lag, Load, LoadPhase,
     LoadVerdict, LoopKind, Measure, OperationLoad, OutcomeLoad, Percentiles, TermLoad,
