@@ -21,6 +21,7 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use hosts::security::client::Security;
+use record::CheckName;
 use serde::Deserialize;
 
 use crate::store::http::Http;
@@ -149,13 +150,18 @@ impl StoreKind for Etcd {
     }
 
     fn unsupported_checks(&self) -> &'static [(&'static str, &'static str)] {
-        &[
-            ("log_matching", "etcd does not expose its log"),
-            ("leader_completeness", "etcd does not expose its log"),
-            (
-                "applied_within_commit",
-                "etcd does not report revisions that are committed but not applied",
-            ),
-        ]
+        const {
+            &[
+                (CheckName::LogMatching.as_str(), "etcd does not expose its log"),
+                (
+                    CheckName::LeaderCompleteness.as_str(),
+                    "etcd does not expose its log",
+                ),
+                (
+                    CheckName::AppliedWithinCommit.as_str(),
+                    "etcd does not report revisions that are committed but not applied",
+                ),
+            ]
+        }
     }
 }

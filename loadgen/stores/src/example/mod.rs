@@ -6,7 +6,7 @@ pub mod client;
 use std::process::Command;
 use std::sync::Arc;
 
-use record::{NodeSample, Role};
+use record::{CheckName, NodeSample, Role};
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
 use tokio::net::TcpStream;
 
@@ -50,11 +50,13 @@ impl StoreKind for Lines {
     }
 
     fn unsupported_checks(&self) -> &'static [(&'static str, &'static str)] {
-        &[
-            ("one_leader_per_term", "line-store has no terms"),
-            ("log_matching", "line-store has no log"),
-            ("leader_completeness", "line-store has no log"),
-        ]
+        const {
+            &[
+                (CheckName::OneLeaderPerTerm.as_str(), "line-store has no terms"),
+                (CheckName::LogMatching.as_str(), "line-store has no log"),
+                (CheckName::LeaderCompleteness.as_str(), "line-store has no log"),
+            ]
+        }
     }
 }
 

@@ -20,6 +20,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use hosts::security::client::Security;
+use record::CheckName;
 
 use crate::store::probe::pingable;
 use crate::store::{
@@ -156,19 +157,21 @@ impl StoreKind for Galera {
 
     fn unsupported_checks(&self) -> &'static [(&'static str, &'static str)] {
         const NO_LOG: &str = "Galera does not expose its log";
-        &[
-            ("one_leader_per_term", "Galera has no leader"),
-            ("log_matching", NO_LOG),
-            ("leader_completeness", NO_LOG),
-            (
-                "applied_within_commit",
-                "Galera does not report writes that are committed but not applied",
-            ),
-            (
-                "same_state",
-                "Galera does not tell to which position the data belongs that a read returns",
-            ),
-        ]
+        const {
+            &[
+                (CheckName::OneLeaderPerTerm.as_str(), "Galera has no leader"),
+                (CheckName::LogMatching.as_str(), NO_LOG),
+                (CheckName::LeaderCompleteness.as_str(), NO_LOG),
+                (
+                    CheckName::AppliedWithinCommit.as_str(),
+                    "Galera does not report writes that are committed but not applied",
+                ),
+                (
+                    CheckName::SameState.as_str(),
+                    "Galera does not tell to which position the data belongs that a read returns",
+                ),
+            ]
+        }
     }
 }
 

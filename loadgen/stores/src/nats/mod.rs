@@ -18,6 +18,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use hosts::security::client::Security;
+use record::CheckName;
 
 use crate::store::http::Http;
 use crate::store::probe::pingable;
@@ -152,16 +153,18 @@ impl StoreKind for Nats {
     fn unsupported_checks(&self) -> &'static [(&'static str, &'static str)] {
         const NO_TERMS: &str = "NATS does not report its terms";
         const NO_LOG: &str = "NATS does not expose its log";
-        &[
-            ("one_leader_per_term", NO_TERMS),
-            ("log_matching", NO_LOG),
-            ("leader_completeness", NO_LOG),
-            ("applied_within_commit", NO_LOG),
-            (
-                "monotonic",
-                "a restarted server reads its messages one after the other",
-            ),
-            ("same_state", "NATS has no digest of its data"),
-        ]
+        const {
+            &[
+                (CheckName::OneLeaderPerTerm.as_str(), NO_TERMS),
+                (CheckName::LogMatching.as_str(), NO_LOG),
+                (CheckName::LeaderCompleteness.as_str(), NO_LOG),
+                (CheckName::AppliedWithinCommit.as_str(), NO_LOG),
+                (
+                    CheckName::Monotonic.as_str(),
+                    "a restarted server reads its messages one after the other",
+                ),
+                (CheckName::SameState.as_str(), "NATS has no digest of its data"),
+            ]
+        }
     }
 }

@@ -18,6 +18,7 @@ use std::process::Command;
 use std::sync::Arc;
 
 use hosts::security::client::Security;
+use record::CheckName;
 
 use crate::store::{Answer, NodeOptions, Observer, Protocol, StoreInfo, StoreKind, configured, observe_each};
 use crate::target::{Installed, Launch, LocalError, NodeSpec, Package, Plan, Target};
@@ -117,23 +118,28 @@ impl StoreKind for Postgres {
 
     fn unsupported_checks(&self) -> &'static [(&'static str, &'static str)] {
         const NO_LOG: &str = "Patroni does not expose the write-ahead log";
-        &[
-            (
-                "one_leader_per_term",
-                "standbys that do not know of each other may begin timelines with the same number",
-            ),
-            ("log_matching", NO_LOG),
-            ("leader_completeness", NO_LOG),
-            (
-                "applied_within_commit",
-                "Patroni does not report which part of the write-ahead log is on several nodes",
-            ),
-            (
-                "monotonic",
-                "a former leader gives up what only it has, so that its position decreases",
-            ),
-            ("same_state", "PostgreSQL has no digest of its data"),
-        ]
+        const {
+            &[
+                (
+                    CheckName::OneLeaderPerTerm.as_str(),
+                    "standbys that do not know of each other may begin timelines with the same number",
+                ),
+                (CheckName::LogMatching.as_str(), NO_LOG),
+                (CheckName::LeaderCompleteness.as_str(), NO_LOG),
+                (
+                    CheckName::AppliedWithinCommit.as_str(),
+                    "Patroni does not report which part of the write-ahead log is on several nodes",
+                ),
+                (
+                    CheckName::Monotonic.as_str(),
+                    "a former leader gives up what only it has, so that its position decreases",
+                ),
+                (
+                    CheckName::SameState.as_str(),
+                    "PostgreSQL has no digest of its data",
+                ),
+            ]
+        }
     }
 }
 

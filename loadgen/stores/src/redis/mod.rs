@@ -18,6 +18,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use hosts::security::client::Security;
+use record::CheckName;
 
 use crate::store::probe::pingable;
 use crate::store::terms::ObservedTerm;
@@ -178,13 +179,15 @@ impl StoreKind for SentinelCluster {
         const NO_TERMS: &str = "Redis has no terms";
         const NO_LOG: &str = "Redis has no log of what is committed";
         const OFFSETS: &str = "offsets do not identify a state across a failover";
-        &[
-            ("one_leader_per_term", NO_TERMS),
-            ("log_matching", NO_LOG),
-            ("leader_completeness", NO_LOG),
-            ("applied_within_commit", NO_LOG),
-            ("monotonic", OFFSETS),
-            ("same_state", OFFSETS),
-        ]
+        const {
+            &[
+                (CheckName::OneLeaderPerTerm.as_str(), NO_TERMS),
+                (CheckName::LogMatching.as_str(), NO_LOG),
+                (CheckName::LeaderCompleteness.as_str(), NO_LOG),
+                (CheckName::AppliedWithinCommit.as_str(), NO_LOG),
+                (CheckName::Monotonic.as_str(), OFFSETS),
+                (CheckName::SameState.as_str(), OFFSETS),
+            ]
+        }
     }
 }

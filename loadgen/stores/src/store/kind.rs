@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use hosts::security::client::Security;
-use record::NodeSample;
+use record::{CheckName, NodeSample};
 
 use super::settings::yaml_switch;
 use super::{Capability, Guarantees, Protocol, QuotaGauge, Settings, Setup, StoreError};
@@ -192,7 +192,14 @@ pub trait StoreKind: fmt::Debug + Send + Sync {
         const NO_LOG: &str = "only nodes of `target: raft` expose their log";
         match self.is_reference_store() {
             true => &[],
-            false => &[("log_matching", NO_LOG), ("leader_completeness", NO_LOG)],
+            false => {
+                const {
+                    &[
+                        (CheckName::LogMatching.as_str(), NO_LOG),
+                        (CheckName::LeaderCompleteness.as_str(), NO_LOG),
+                    ]
+                }
+            }
         }
     }
 }

@@ -18,6 +18,7 @@ use std::process::Command;
 use std::sync::Arc;
 use std::time::Duration;
 
+use record::CheckName;
 use tokio::time::timeout;
 
 use crate::store::probe::pingable;
@@ -126,17 +127,19 @@ impl StoreKind for Zookeeper {
 
     fn unsupported_checks(&self) -> &'static [(&'static str, &'static str)] {
         const NO_LOG: &str = "ZooKeeper does not expose its log";
-        &[
-            (
-                "one_leader_per_term",
-                "a new leader of ZooKeeper still reports the term of the one before for a moment",
-            ),
-            ("log_matching", NO_LOG),
-            ("leader_completeness", NO_LOG),
-            (
-                "applied_within_commit",
-                "ZooKeeper does not report changes that are committed but not applied",
-            ),
-        ]
+        const {
+            &[
+                (
+                    CheckName::OneLeaderPerTerm.as_str(),
+                    "a new leader of ZooKeeper still reports the term of the one before for a moment",
+                ),
+                (CheckName::LogMatching.as_str(), NO_LOG),
+                (CheckName::LeaderCompleteness.as_str(), NO_LOG),
+                (
+                    CheckName::AppliedWithinCommit.as_str(),
+                    "ZooKeeper does not report changes that are committed but not applied",
+                ),
+            ]
+        }
     }
 }
