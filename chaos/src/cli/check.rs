@@ -192,7 +192,7 @@ fn judge_run(
     let nodes = manifest.iter().flat_map(|manifest| &manifest.nodes);
     let nodes: Vec<String> = nodes.map(|node| node.id.clone()).collect();
     let terms = Terms {
-        promise: guarantees,
+        guarantees,
         demands,
         events: Events {
             faults: &timeline.faults,

@@ -98,8 +98,8 @@ pub(crate) fn judge(
         "each window has its planned fault"
     );
     let nodes: Vec<String> = manifest.nodes.iter().map(|node| node.id.clone()).collect();
-    let promise = scenario.guarantees(&record.settings_in_force);
-    let nodes = replicas(&nodes, &promise, &record.samples);
+    let guarantees = scenario.guarantees(&record.settings_in_force);
+    let nodes = replicas(&nodes, &guarantees, &record.samples);
     if !record.settings_in_force.is_empty() {
         manifest.configuration["cluster"]["in_force"] = serde_json::json!(record.settings_in_force);
     }
@@ -125,8 +125,8 @@ pub(crate) fn recorded_settings(scenario: &Scenario, manifest: Option<&Manifest>
 }
 
 /// The nodes that hold the data. If not all do, these are the ones that have shown some, and further ones if they are too few.
-pub(crate) fn replicas(nodes: &[String], promise: &Guarantees, samples: &[NodeSample]) -> Vec<String> {
-    let Some(needed) = promise.replicas else {
+pub(crate) fn replicas(nodes: &[String], guarantees: &Guarantees, samples: &[NodeSample]) -> Vec<String> {
+    let Some(needed) = guarantees.replicas else {
         return nodes.to_vec();
     };
     let has_data = |node: &String| {
@@ -182,7 +182,7 @@ pub(crate) fn verdict(
 ) -> Judgement {
     let (end, writes, availability) = (record.load.ended, &measured.writes, &measured.availability);
     let terms = Terms {
-        promise: &scenario.guarantees(&record.settings_in_force),
+        guarantees: &scenario.guarantees(&record.settings_in_force),
         demands,
         events: Events {
             faults: &record.windows,

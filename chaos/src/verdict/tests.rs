@@ -195,7 +195,7 @@ fn only_external_nodes_converge_without_having_applied_the_same() {
     let nodes = ["n1", "n2"].map(str::to_owned);
     let converge = |is_external| {
         let terms = Terms {
-            promise: &Guarantees::linearizable(),
+            guarantees: &Guarantees::linearizable(),
             demands: &Demands::default(),
             events: Events {
                 faults: &[],

@@ -55,7 +55,7 @@ impl Excuse {
 }
 
 /// The excuses that a store has in a run.
-pub(super) fn find(promise: &Guarantees, events: Events<'_>) -> Vec<Excuse> {
+pub(super) fn find(guarantees: &Guarantees, events: Events<'_>) -> Vec<Excuse> {
     let of = |allowance: &Allowance| -> Vec<Excuse> {
         let always = Excuse {
             allowance: *allowance,
@@ -97,7 +97,7 @@ pub(super) fn find(promise: &Guarantees, events: Events<'_>) -> Vec<Excuse> {
             }
         }
     };
-    promise.allowances.iter().flat_map(of).collect()
+    guarantees.allowances.iter().flat_map(of).collect()
 }
 
 fn injected(events: Events<'_>) -> impl Iterator<Item = &FaultWindow> {

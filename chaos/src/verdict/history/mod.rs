@@ -1,4 +1,4 @@
-//! Holds a history to the promise of its store, and to the demands of the user.
+//! Holds a history to the guarantees of its store, and to the demands of the user.
 //!
 //! The recorded history is checked first. If it fails, the [`excuses`] of the run [`weaken()`] it, and it is checked again. A check that
 //! fails both times is a violation; one that only fails the first time has found an allowed anomaly.
@@ -29,7 +29,7 @@ use crate::store::{Allows, Guarantees, Statement};
 /// What a history is held to.
 #[derive(Clone, Copy)]
 pub(crate) struct Terms<'a> {
-    pub(crate) promise: &'a Guarantees,
+    pub(crate) guarantees: &'a Guarantees,
     pub(crate) demands: &'a Demands,
     pub(crate) events: Events<'a>,
 }
@@ -40,10 +40,10 @@ pub(crate) struct Judged {
     pub(crate) anomalies: Vec<Anomaly>,
 }
 
-/// Runs the checks of `options`, and those of what a weaker store still promises.
+/// Runs the checks of `options`, and those of what a weaker store still guarantees.
 pub(crate) fn judge(history: &History, options: &Options, terms: Terms<'_>) -> Judged {
     let mut checks = checker::check(history, options);
-    let promise = terms.promise;
+    let guarantees = terms.guarantees;
     let recorded = LazyCell::new(|| Operation::all(history));
     if let Some(check) = passed_lost_writes(&mut checks)
         && let Some(begins) = faults_that_need_a_read(history, terms.events.faults)
@@ -54,7 +54,7 @@ pub(crate) fn judge(history: &History, options: &Options, terms: Terms<'_>) -> J
             "no write from before a fault was read after it; give `get` a weight, or raise `workload.keys`"
                 .to_owned();
     }
-    let is_weak = promise.allows(Allows::StaleReads) || promise.allows(Allows::LostUpdatesOnOneNode);
+    let is_weak = guarantees.allows(Allows::StaleReads) || guarantees.allows(Allows::LostUpdatesOnOneNode);
     if !is_weak && !checks.iter().any(is_violation) {
         return Judged {
             checks,
@@ -73,11 +73,13 @@ pub(crate) fn judge(history: &History, options: &Options, terms: Terms<'_>) -> J
 
 /// Divides what fails the checks of the recorded history into a violation and an allowed anomaly.
 fn classify(case: &Case<'_>, checks: Vec<Check>) -> Judged {
-    let Terms { promise, demands, .. } = case.terms;
+    let Terms {
+        guarantees, demands, ..
+    } = case.terms;
     let found = case.anomaly(case.recorded, &checks);
-    let by_manual = case.trial(promise, &checks, found.as_ref());
-    let tightened = demands.tighten(promise);
-    let by_demands = (tightened != *promise).then(|| case.trial(&tightened, &checks, found.as_ref()));
+    let by_manual = case.trial(guarantees, &checks, found.as_ref());
+    let tightened = demands.tighten(guarantees);
+    let by_demands = (tightened != *guarantees).then(|| case.trial(&tightened, &checks, found.as_ref()));
     let deciding = by_demands.as_ref().unwrap_or(&by_manual);
 
     let violation = match (&by_manual.violation, &deciding.violation) {
@@ -157,10 +159,10 @@ fn faults_that_need_a_read(history: &History, faults: &[FaultWindow]) -> Option<
     (!begins.is_empty() && !has_indexes()).then_some(begins)
 }
 
-/// The moments at which a node may have lost what it had not synced, as far as the promise allows that.
+/// The moments at which a node may have lost what it had not synced, as far as the guarantees allow that.
 pub(crate) fn unsynced_losses(terms: Terms<'_>) -> Vec<Nanos> {
-    let promise = terms.demands.tighten(terms.promise);
-    let kinds = promise
+    let guarantees = terms.demands.tighten(terms.guarantees);
+    let kinds = guarantees
         .allowances
         .iter()
         .flat_map(|allowance| match allowance.allows {
@@ -192,7 +194,7 @@ struct Case<'a> {
     checks_writes: bool,
 }
 
-/// The result with the excuses of one promise.
+/// The result with the excuses of one set of guarantees.
 struct Trial {
     excuses: Vec<Excuse>,
     /// Of the weakened history.
@@ -265,8 +267,8 @@ impl Case<'_> {
     }
 
     /// `recorded_checks` are those of the recorded history, and `found` is its gravest anomaly.
-    fn trial(&self, promise: &Guarantees, recorded_checks: &[Check], found: Option<&Anomaly>) -> Trial {
-        let excuses = excuses::find(promise, self.terms.events);
+    fn trial(&self, guarantees: &Guarantees, recorded_checks: &[Check], found: Option<&Anomaly>) -> Trial {
+        let excuses = excuses::find(guarantees, self.terms.events);
         if excuses.is_empty() {
             let violation = found.cloned();
             return Trial {
@@ -296,7 +298,7 @@ impl Case<'_> {
                 .any(|excuse| excuse.is_loss() && excuse.reaches(one))
         };
         let outside = || Search::new(self.recorded, self.recorded.iter().filter(|one| !is_lost(one)));
-        let between_nodes = promise
+        let between_nodes = guarantees
             .allows(Allows::LostUpdatesOnOneNode)
             .then(|| outside().lost_updates(true));
         let impossible = || Search::new(self.recorded, self.recorded).impossible_reads();
@@ -317,7 +319,7 @@ impl Case<'_> {
                 .filter(|other| other.kind == AnomalyKind::LostWrites)
                 .or(Some(anomaly));
         }
-        let monotonic_reads = promise.monotonic_reads.map(|statement| {
+        let monotonic_reads = guarantees.monotonic_reads.map(|statement| {
             let kept = self
                 .recorded
                 .iter()
@@ -371,10 +373,10 @@ impl Case<'_> {
         Some(named.unwrap_or_else(|| Anomaly::new(kind, counts, failed.witness.clone())))
     }
 
-    /// A `violation` with the promise that it breaks. If more writes were `found` lost, the others are excused.
+    /// A `violation` with the guarantee that it breaks. If more writes were `found` lost, the others are excused.
     fn broken_guarantee(&self, violation: &Anomaly, found: Option<&Anomaly>, excuses: &[Excuse]) -> Anomaly {
         let mut broken = violation.clone();
-        broken.guarantee = broken.guarantee.or(cited(self.terms.promise.guarantee));
+        broken.guarantee = broken.guarantee.or(cited(self.terms.guarantees.guarantee));
         let is_more = |found: &&Anomaly| found.kind == violation.kind && found.count > violation.count;
         if let Some(found) = found
             .filter(is_more)
@@ -392,7 +394,7 @@ impl Case<'_> {
         if found.kind == AnomalyKind::LostWrites || !excuses.iter().any(Excuse::is_loss) {
             return None;
         }
-        let mut without_losses = self.terms.promise.clone();
+        let mut without_losses = self.terms.guarantees.clone();
         without_losses
             .allowances
             .retain(|allowance| !allowance.allows.is_loss());

@@ -99,7 +99,7 @@ impl Story {
                 .map(|(node, leads)| NodeSample::bare(node, at * MILLISECOND, role(leads)))
         });
         let terms = Terms {
-            promise: &scenario.guarantees(&scenario.given_settings(&[])),
+            guarantees: &scenario.guarantees(&scenario.given_settings(&[])),
             demands,
             events: Events {
                 faults: &self.faults,
