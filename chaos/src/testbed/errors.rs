@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::fmt::Display;
 use std::path::Path;
 
+use record::format;
 use tokio::sync::watch;
 
 use crate::cluster::{ClusterError, free_bytes};
@@ -92,9 +93,9 @@ impl RunErrors {
 
     fn check_disk(&mut self, disk: String, free: u64, advice: &str) {
         if free < FREE_BYTES_MIN && !self.full_disks.contains(&disk) {
-            let (free, needed) = (free >> 20, FREE_BYTES_MIN >> 20);
+            let (free, needed) = (format::bytes(free), format::bytes(FREE_BYTES_MIN));
             self.outage_errors.push(format!(
-                "{disk} is full: {free} MB are free, and a node needs {needed}; {advice}"
+                "{disk} is full: {free} are free, and a node needs {needed}; {advice}"
             ));
             self.full_disks.insert(disk);
         }
@@ -187,7 +188,7 @@ mod tests {
             panic!("each disk is reported once: {errors:?}");
         };
         assert!(
-            first.starts_with("the disk of db2 is full: 3 MB are free"),
+            first.starts_with("the disk of db2 is full: 3.00 MiB are free"),
             "{first}"
         );
     }
