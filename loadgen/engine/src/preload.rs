@@ -86,7 +86,7 @@ pub struct Verified {
     pub wrong: Vec<String>,
 }
 
-/// Reads all records of the workload back. Each list of keys is limited to [`LISTED_MAX`].
+/// Reads all records of the workload back. Each list of keys is limited to `LISTED_MAX`.
 pub fn verify<'a>(client: &'a Client, workload: &'a Arc<Workload>) -> BoxFuture<'a, Verified> {
     Box::pin(async move {
         let mut workers = JoinSet::new();

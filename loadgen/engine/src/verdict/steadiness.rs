@@ -22,7 +22,7 @@ pub const GROWTH_SECONDS_MIN: f64 = 0.1;
 /// Number of windows for the backlog trend. Their medians are less autocorrelated than single samples.
 const BACKLOG_WINDOWS: usize = 20;
 
-/// The medians of up to [`BACKLOG_WINDOWS`] windows of a time series of (seconds, value).
+/// The medians of up to `BACKLOG_WINDOWS` windows of a time series of (seconds, value).
 pub fn window_medians(points: &[(f64, f64)]) -> Vec<(f64, f64)> {
     let window = points.len().div_ceil(BACKLOG_WINDOWS).max(1);
     let of = |points: &[(f64, f64)], pick: fn(&(f64, f64)) -> f64| {
