@@ -1,3 +1,3 @@
 //! Errors of the agents that run nodes on other hosts.
 
-pub use crate::agent::AgentError;
+pub use hosts::place::AgentError;

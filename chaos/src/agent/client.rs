@@ -13,6 +13,7 @@ use hosts::place::connection::{HostProcess, NoAgent, connect};
 use hosts::sockets::Callers;
 use proto::chaos::host_service_client::HostServiceClient;
 use proto::chaos::{FetchRequest, FilePart, Segment};
+use proxy::accept_connections;
 use serde::de::{DeserializeOwned, IgnoredAny};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::process::Command;
@@ -25,7 +26,6 @@ use tonic::codegen::tokio_stream::wrappers::ReceiverStream;
 use tonic::transport::Channel;
 use tonic::{Code, Status};
 
-use super::relay::accept_connections;
 use super::tunnel::{SEGMENTS_QUEUED_MAX, carry};
 use super::{AgentError, Request, version};
 use crate::node::FreezeHost;

@@ -22,7 +22,6 @@
 mod client;
 mod network;
 mod protocol;
-mod relay;
 mod remote_node;
 mod request_queue;
 mod server;
@@ -30,11 +29,10 @@ mod tunnel;
 mod version;
 
 pub(crate) use self::server::{Proxies, kill_nodes, main};
-pub use crate::node::AgentError;
 pub(crate) use client::{Agent, ForwardedPort};
+pub(crate) use hosts::place::AgentError;
 pub(crate) use network::own_network;
 pub(crate) use protocol::*;
-pub(crate) use relay::{accept_connections, join_connections};
 pub(crate) use remote_node::RemoteNode;
 pub(crate) use tunnel::{SEGMENTS_QUEUED_MAX, carry};
 pub(crate) use version::with_version;

@@ -8,7 +8,8 @@ use loadgen::target::{LocalError, Ports};
 
 use super::hosts::THIS_MACHINE;
 use super::{DiskError, Exit};
-use crate::node::{AgentError, NodeError};
+use crate::agent::AgentError;
+use crate::node::NodeError;
 use crate::proxy::ProxyError;
 use crate::store::StoreError;
 

@@ -19,11 +19,11 @@ use std::net::SocketAddr;
 use std::sync::{Arc, Mutex, PoisonError};
 
 use hosts::sockets;
+use proxy::{accept_connections, join_connections};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::task::{JoinSet, spawn_blocking};
 
 use super::ClusterError;
-use crate::agent::{accept_connections, join_connections};
 use crate::node::SharedPid;
 
 /// Where to forward the connections of one node.

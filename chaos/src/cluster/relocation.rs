@@ -12,11 +12,11 @@
 
 use std::net::SocketAddr;
 
+use proxy::reserve_port;
 use tokio::net::{TcpListener, TcpSocket};
 
 use super::peer_router::PeerRouter;
 use super::{Cluster, ClusterError};
-use crate::proxy::reserve_port;
 
 /// The former address of a node. The port stays reserved without a listener. Otherwise the system could give it to another process,
 /// which the other nodes would then reach.

@@ -26,7 +26,6 @@ pub(crate) use child::ChildNode;
 pub(crate) use cleanup_guard::CleanupGuard;
 pub(crate) use config::{ExternalStore, NodeAddresses, NodeConfig};
 pub(crate) use data_copy::{FolderCopy, KeptCopy, copy_all, remove};
-pub use error::AgentError;
 pub(crate) use error::NodeError;
 pub(crate) use external::ExternalNode;
 pub(crate) use files::free_bytes;

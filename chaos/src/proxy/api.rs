@@ -15,6 +15,8 @@ use axum::http::{HeaderName, StatusCode, header};
 use axum::middleware::{Next, from_fn};
 use axum::response::{IntoResponse, Response};
 use axum::routing::{get, post};
+use proxy::default_name;
+use proxy::{ProxyChange, Registry};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use serde_json::Value;
@@ -22,8 +24,6 @@ use tokio::net::TcpListener;
 use tokio::sync::oneshot;
 use tokio::task::JoinSet;
 
-use super::embedded::{ProxyChange, Registry};
-use super::toxic::default_name;
 use super::{ProxyError, ProxyInfo, Stream, Toxic, ToxicKind};
 
 /// The API version implemented here, and the implementation.

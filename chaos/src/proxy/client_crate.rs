@@ -6,10 +6,10 @@ use std::any::Any;
 use std::net::{IpAddr, SocketAddr};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
+use proxy::default_name;
 use toxiproxy_rust::client::Client;
 use toxiproxy_rust::proxy::Proxy;
 
-use super::toxic::default_name;
 use super::{ProxyError, Toxic, ToxicKind};
 
 pub(super) struct ClientCrate {

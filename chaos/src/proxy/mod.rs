@@ -11,42 +11,24 @@
 //!
 //! Every directed link between nodes needs its own proxy, and so do the clients of each node: a proxy treats all its
 //! connections alike. Bytes within a connection are never reordered, and are lost only where a toxic drops them.
-//!
-//! ```text
-//! client ──► listener ──► connection ─┬─ upstream:   read ─► toxic ─► toxic ─► write
-//!                                     └─ downstream: write ◄─ toxic ◄─ toxic ◄─ read
-//! ```
 
 mod api;
-mod chain;
-#[cfg(test)]
-mod chain_tests;
 #[cfg(feature = "toxiproxy")]
 mod client_crate;
-mod connection;
-mod counters;
 mod cut;
 mod embedded;
-mod error;
 mod fault_proxy;
 mod in_agent;
-mod listener;
 mod on_hosts;
 mod remote;
 mod remote_worker;
 mod request;
-mod seed;
 mod server_address;
-mod stage;
-mod toxic;
 
-pub use counters::{Counters, StreamCounters};
 pub use cut::CutMode;
 pub use embedded::Embedded;
-pub use error::ProxyError;
 pub use fault_proxy::FaultProxy;
 pub(crate) use in_agent::for_agent;
-pub(crate) use listener::reserve_port;
 pub use on_hosts::OnHosts;
+pub use proxy::{Counters, ProxyError, ProxyInfo, Stream, StreamCounters, Toxic, ToxicKind};
 pub use remote::Remote;
-pub use toxic::{ProxyInfo, Stream, Toxic, ToxicKind};

@@ -6,10 +6,10 @@ use std::net::SocketAddr;
 use std::sync::{Mutex, PoisonError, mpsc};
 use std::thread::JoinHandle;
 
+use proxy::check_name;
 use tokio::sync::oneshot;
 
 use super::remote_worker::Worker;
-use super::toxic::check_name;
 use super::{ProxyError, ProxyInfo, Toxic, server_address};
 
 type Job = Box<dyn FnOnce(&mut Worker) + Send>;

@@ -1,9 +1,9 @@
 //! Requests to the proxies of one machine. Requests and results cross the network as JSON.
 
+use proxy::check_name;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use super::toxic::check_name;
 use super::{Embedded, ProxyError, Toxic};
 
 /// The calls of [`FaultProxy`](crate::proxy::FaultProxy) by name, each with its arguments in the same order.

@@ -1,6 +1,6 @@
 //! A description of link faults that every testbed can apply and prove.
 
-use std::time::Duration;
+use proxy::Symptom;
 
 use crate::proxy::{Stream, ToxicKind};
 use crate::store::Capability;
@@ -25,31 +25,6 @@ pub(crate) enum Route {
     All(Links),
 }
 
-/// The observable effect of a link fault. If no traffic of the cluster met the fault, it counts as "no effect", except with
-/// [`Refused`](Symptom::Refused). So choose that one for short or repeated cuts.
-#[derive(Debug, Clone, Copy, PartialEq)]
-pub(crate) enum Symptom {
-    /// A request gets no response, because its bytes are dropped.
-    Dropped,
-    /// A request gets no response until the fault is healed, because its bytes are held.
-    Held,
-    /// Open connections are closed, and new ones are refused.
-    Refused,
-    /// A request of `bytes` takes at least the time `least` for the round trip.
-    Delayed {
-        bytes: u64,
-        least: Duration,
-        /// The minimum average delay of the cluster's own traffic, including bytes that were in flight when the fault began.
-        average: Duration,
-    },
-    /// A connection is reset as soon as it is used.
-    Reset,
-    /// A connection is closed after this many bytes.
-    CutOff { bytes: u64 },
-    /// The close of a connection arrives this much later.
-    ClosesLate(Duration),
-}
-
 impl Route {
     /// Whether these are links between nodes, links to clients, or both.
     pub(crate) fn links(self) -> Links {
@@ -65,16 +40,6 @@ impl Route {
         let clients = self.links().has_clients().then_some(Capability::ClientLinks);
         let peers = self.links().has_peers().then_some(Capability::PeerLinks);
         clients.into_iter().chain(peers).collect()
-    }
-}
-
-impl Symptom {
-    /// The minimum response time under the fault; `None` if there must be no response.
-    pub(crate) fn least(self) -> Option<Duration> {
-        match self {
-            Symptom::Delayed { least, .. } | Symptom::ClosesLate(least) => Some(least),
-            _ => None,
-        }
     }
 }
 

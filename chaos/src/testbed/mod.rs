@@ -12,7 +12,6 @@ mod links;
 mod local;
 mod power;
 mod service;
-mod traffic;
 
 use std::pin::pin;
 use std::task::{Context, Poll, Waker};
@@ -30,11 +29,12 @@ use crate::syntax::{Drift, Jump};
 pub(crate) use crate::stalls::{Stall, StallMonitor, stalled};
 pub use engine::Engine;
 pub(crate) use errors::{Abort, RunErrors};
-pub(crate) use links::{LinkFault, Route, Symptom, directions};
+pub(crate) use links::{LinkFault, Route, directions};
 pub(crate) use local::{Processes, wait_for_interrupt};
 pub(crate) use power::PowerCut;
+pub(crate) use proxy::{Symptom, Traffic};
+pub(crate) use record::{evidence_of, neutral_evidence};
 pub(crate) use service::{Freeze, Service};
-pub(crate) use traffic::Traffic;
 
 /// A membership change that takes longer has failed, whatever other faults are in force.
 pub(crate) const MEMBERSHIP_TIMEOUT: Duration = Duration::from_secs(10);
@@ -188,24 +188,6 @@ pub(crate) fn run_now<T>(future: impl Future<Output = T>) -> T {
     match pin!(future).poll(&mut Context::from_waker(Waker::noop())) {
         Poll::Ready(done) => done,
         Poll::Pending => unreachable!("where time is virtual, faults wait only with `Testbed::wait_until`"),
-    }
-}
-
-/// An observation that shows whether a fault took effect.
-pub(crate) fn evidence_of(effective: bool, what: String) -> Evidence {
-    Evidence {
-        what,
-        effective,
-        neutral: false,
-    }
-}
-
-/// An observation that proves nothing either way.
-pub(crate) fn neutral_evidence(what: String) -> Evidence {
-    Evidence {
-        what,
-        effective: false,
-        neutral: true,
     }
 }
 

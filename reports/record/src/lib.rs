@@ -37,7 +37,10 @@ pub use observation::{Change, Observation, ScanAnswer, StampReply, StampedAnswer
 pub use output_file::OutputFile;
 #[cfg(feature = "runs")]
 pub use run_folder::*;
-pub use timeline::{Evidence, FaultWindow, Halt, NodeLog, NodeSample, Phase, Recovery, Role, Timeline};
+pub use timeline::{
+    Evidence, FaultWindow, Halt, NodeLog, NodeSample, Phase, Recovery, Role, Timeline, evidence_of,
+    neutral_evidence,
+};
 pub use verdict::{BEFORE_CIRCUMSTANCES, Check, CheckStatus, Outcome, Verdict, Witness};
 
 /// Nanoseconds since the start of the run.

@@ -81,6 +81,24 @@ pub struct Evidence {
     pub neutral: bool,
 }
 
+/// An observation that shows whether a fault took effect.
+pub fn evidence_of(effective: bool, what: String) -> Evidence {
+    Evidence {
+        what,
+        effective,
+        neutral: false,
+    }
+}
+
+/// An observation that proves nothing either way.
+pub fn neutral_evidence(what: String) -> Evidence {
+    Evidence {
+        what,
+        effective: false,
+        neutral: true,
+    }
+}
+
 impl FaultWindow {
     /// Why this fault tests nothing; `None` if it had a measured effect and was healed.
     pub fn doubt(&self) -> Option<&str> {

@@ -14,12 +14,13 @@ use std::time::Duration;
 
 use hosts::sockets::Callers;
 use nix::ifaddrs::getifaddrs;
+use proxy::{accept_connections, join_connections};
 use tokio::net::{TcpListener, TcpSocket, TcpStream};
 use tokio::sync::Semaphore;
 use tokio::task::JoinSet;
 
 use super::greeting::{self, connect_through, round_trip_to};
-use crate::agent::{Destination, Forward, Gateway, accept_connections, join_connections, own_network};
+use crate::agent::{Destination, Forward, Gateway, own_network};
 
 /// Callers that may be in their greeting at the same time, so that strangers cannot use up the file descriptors.
 const GREETINGS_MAX: usize = 256;

@@ -30,6 +30,7 @@
 //! To add a place, write a file like `containers/mod.rs` with the fields in the file and a `PlaceKind`, declare it below,
 //! and add a line to `places!`.
 
+mod agent_error;
 mod command;
 pub mod connection;
 mod containers;
@@ -48,6 +49,8 @@ use serde::Deserialize;
 use tokio::process::Command;
 
 use crate::yaml::{Problem, parse_yaml, read_yaml};
+
+pub use agent_error::AgentError;
 
 pub use self::external::{ExternalNodes, Restart};
 pub use self::kubernetes::{parse_image, parse_label};

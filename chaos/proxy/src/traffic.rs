@@ -1,28 +1,70 @@
-//! The effect of a fault on the cluster's own traffic.
+//! The effect that a link fault should show, and its effect on the cluster's own traffic.
 
 use std::time::Duration;
 
-use reports::count;
-use reports::record::Evidence;
+use record::format::count;
+use record::{Evidence, evidence_of, neutral_evidence};
 
-use super::{Symptom, evidence_of, neutral_evidence};
+/// The observable effect of a link fault. If no traffic of the cluster met the fault, it counts as "no effect", except with
+/// [`Refused`](Symptom::Refused). So choose that one for short or repeated cuts.
+#[derive(Debug, Clone, Copy, PartialEq)]
+pub enum Symptom {
+    /// A request gets no response, because its bytes are dropped.
+    Dropped,
+    /// A request gets no response until the fault is healed, because its bytes are held.
+    Held,
+    /// Open connections are closed, and new ones are refused.
+    Refused,
+    /// A request of `bytes` takes at least the time `least` for the round trip.
+    Delayed {
+        /// The size of the request.
+        bytes: u64,
+        /// The minimum time of its round trip.
+        least: Duration,
+        /// The minimum average delay of the cluster's own traffic, including bytes that were in flight when the fault began.
+        average: Duration,
+    },
+    /// A connection is reset as soon as it is used.
+    Reset,
+    /// A connection is closed after this many bytes.
+    CutOff {
+        /// The bytes that pass.
+        bytes: u64,
+    },
+    /// The close of a connection arrives this much later.
+    ClosesLate(Duration),
+}
+
+impl Symptom {
+    /// The minimum response time under the fault; `None` if there must be no response.
+    pub fn least(self) -> Option<Duration> {
+        match self {
+            Symptom::Delayed { least, .. } | Symptom::ClosesLate(least) => Some(least),
+            _ => None,
+        }
+    }
+}
 
 /// Totals over all links of a fault while it was active.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub(crate) struct Traffic {
-    pub(crate) forwarded_bytes: u64,
-    pub(crate) dropped_bytes: u64,
-    pub(crate) held_bytes: u64,
-    pub(crate) connections_cut: u64,
+pub struct Traffic {
+    /// Bytes that have passed.
+    pub forwarded_bytes: u64,
+    /// Bytes that were dropped.
+    pub dropped_bytes: u64,
+    /// Bytes that were held back.
+    pub held_bytes: u64,
+    /// Connections that the fault has closed.
+    pub connections_cut: u64,
     /// Connections whose end was delayed. Proxies do not count them.
-    pub(crate) closed_late: u64,
+    pub closed_late: u64,
     /// The sum of the delays of all forwarded bytes, in microseconds.
-    pub(crate) waited_byte_us: u64,
+    pub waited_byte_us: u64,
 }
 
 impl Traffic {
     /// Whether this proves that a fault on this many links took effect. Without any cluster traffic it did not.
-    pub(crate) fn evidence(self, symptom: Symptom, links: usize) -> Evidence {
+    pub fn evidence(self, symptom: Symptom, links: usize) -> Evidence {
         let Traffic {
             forwarded_bytes,
             dropped_bytes,

@@ -2,6 +2,7 @@
 
 use std::io;
 use std::net::SocketAddr;
+use std::pin::Pin;
 use std::time::Duration;
 
 use tokio::io::copy_bidirectional;
@@ -14,7 +15,7 @@ const ACCEPT_PAUSE: Duration = Duration::from_millis(50);
 
 /// Handles each connection, given with the address from which it comes, in a task of its own. Dropping the future closes the
 /// listener and all connections.
-pub(crate) async fn accept_connections<F>(listener: TcpListener, handle: impl Fn(TcpStream, SocketAddr) -> F)
+pub async fn accept_connections<F>(listener: TcpListener, handle: impl Fn(TcpStream, SocketAddr) -> F)
 where
     F: Future<Output = ()> + Send + 'static,
 {
@@ -37,7 +38,15 @@ where
 
 /// Forwards a connection until both directions have ended, or one side fails, which resets the other. A
 /// `callee` that could not be reached resets the caller.
-pub(crate) async fn join_connections(mut caller: TcpStream, callee: io::Result<TcpStream>) {
+pub fn join_connections(
+    caller: TcpStream,
+    callee: io::Result<TcpStream>,
+) -> Pin<Box<dyn Future<Output = ()> + Send>> {
+    // Boxed, so that the loop is compiled in this package.
+    Box::pin(join(caller, callee))
+}
+
+async fn join(mut caller: TcpStream, callee: io::Result<TcpStream>) {
     let is_clean = match callee {
         Err(error) => {
             tracing::debug!(%error, "a connection could not be forwarded");

@@ -2,7 +2,7 @@
 
 use std::io;
 
-use crate::agent::AgentError;
+use hosts::place::AgentError;
 
 /// Why a call to a fault proxy failed.
 ///

@@ -37,7 +37,7 @@ pub(super) enum ProxyListener {
 }
 
 /// Binds without listening, and returns the socket and its address.
-pub(crate) async fn reserve_port(listen: &str) -> io::Result<(TcpSocket, SocketAddr)> {
+pub async fn reserve_port(listen: &str) -> io::Result<(TcpSocket, SocketAddr)> {
     let addr = resolve(listen).await?;
     let socket = bind(addr)?;
     let addr = socket.local_addr()?;
@@ -72,7 +72,7 @@ fn bind(addr: SocketAddr) -> io::Result<TcpSocket> {
 }
 
 impl ProxyListener {
-    /// Starts to listen, unless it already does.
+    /// Starts to listen, unless it already does. Neither generic nor `async`, so that all forwarding is compiled in this package.
     pub(super) fn open(&mut self, addr: SocketAddr, context: Arc<ProxyContext>) -> io::Result<()> {
         let Self::Closed { reserved } = self else {
             return Ok(());

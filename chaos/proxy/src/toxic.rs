@@ -113,7 +113,8 @@ impl ToxicKind {
     }
 
     /// The type with that name, with all attributes zero, which are Toxiproxy's defaults.
-    pub(crate) fn with_zero_attributes(type_name: &str) -> Option<Self> {
+    #[doc(hidden)]
+    pub fn with_zero_attributes(type_name: &str) -> Option<Self> {
         Some(match type_name {
             "latency" => Self::Latency {
                 latency_ms: 0,
@@ -143,7 +144,8 @@ impl ToxicKind {
     }
 
     /// The table of wire names, used for parsing, serializing and comparing.
-    pub(crate) fn attributes_mut(&mut self) -> Vec<(&'static str, &mut u64)> {
+    #[doc(hidden)]
+    pub fn attributes_mut(&mut self) -> Vec<(&'static str, &mut u64)> {
         match self {
             Self::Latency {
                 latency_ms,
@@ -206,7 +208,8 @@ impl Toxic {
     }
 
     /// Rejects values that neither implementation supports.
-    pub(crate) fn check(&self) -> Result<(), ProxyError> {
+    #[doc(hidden)]
+    pub fn check(&self) -> Result<(), ProxyError> {
         check_name("toxic", &self.name)?;
         if (0.0..=1.0).contains(&self.toxicity) {
             return Ok(());
@@ -221,13 +224,13 @@ impl Toxic {
 }
 
 /// Toxiproxy's default name for a toxic.
-pub(crate) fn default_name(type_name: &str, stream: Stream) -> String {
+pub fn default_name(type_name: &str, stream: Stream) -> String {
     format!("{type_name}_{stream}")
 }
 
 /// Allows only names that need no escaping: they become part of a URL of the remote server, and its client does not
 /// escape them.
-pub(crate) fn check_name(what: &str, name: &str) -> Result<(), ProxyError> {
+pub fn check_name(what: &str, name: &str) -> Result<(), ProxyError> {
     let plain = |c: char| c.is_ascii_alphanumeric() || "-_.~".contains(c);
     if !name.is_empty() && name.chars().all(plain) && !name.chars().all(|c| c == '.') {
         return Ok(());

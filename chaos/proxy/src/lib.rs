@@ -1,0 +1,35 @@
+//! Internal: the data path of the fault proxies of `chaos`. Other programs use the paths that `chaos::proxy` re-exports; everything else
+//! here may change with any release.
+//!
+//! A [`Registry`] holds the proxies of one server. Each of them forwards its connections through a chain of [`Toxic`]s:
+//!
+//! ```text
+//! client ──► listener ──► connection ─┬─ upstream:   read ─► toxic ─► toxic ─► write
+//!                                     └─ downstream: write ◄─ toxic ◄─ toxic ◄─ read
+//! ```
+//!
+//! [`Symptom`] and [`Traffic`] tell whether a link fault took effect. [`join_connections`] forwards a connection without faults.
+//!
+//! Release builds optimise this package but not `chaos`, so all code that runs for each byte belongs here.
+
+mod chain;
+#[cfg(test)]
+mod chain_tests;
+mod connection;
+mod counters;
+mod error;
+mod listener;
+mod registry;
+mod relay;
+mod seed;
+mod stage;
+mod toxic;
+mod traffic;
+
+pub use counters::{Counters, StreamCounters};
+pub use error::ProxyError;
+pub use listener::reserve_port;
+pub use registry::{ProxyChange, Registry};
+pub use relay::{accept_connections, join_connections};
+pub use toxic::{ProxyInfo, Stream, Toxic, ToxicKind, check_name, default_name};
+pub use traffic::{Symptom, Traffic};
