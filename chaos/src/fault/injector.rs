@@ -310,7 +310,10 @@ mod tests {
                     - kill: { target: leader, at: 5s, for: 4s }\n- kill: { target: n2, at: 6s, for: 1s }\n";
         let scenario = Scenario::parse("kills.yaml", text).unwrap_or_else(|error| panic!("{error}"));
         let mut testbed = Fake::new(3);
-        testbed.monitor().note(1, NodeSample::bare("n2", 0, Role::Leader));
+        testbed
+            .monitor()
+            .log()
+            .note(1, NodeSample::bare("n2", 0, Role::Leader));
         let mut injector = Injector::new(1);
         for (number, fault) in scenario.expand().iter().enumerate() {
             run_now(injector.inject(&mut testbed, number, fault)).unwrap();

@@ -13,59 +13,29 @@
 //! real runs, an `oracle` checks the internal state of the nodes. Faults stay within what the protocol tolerates: the scenario linter
 //! ensures it.
 //!
+//! The world is the package `simulator`. This module connects it to scenarios, faults and the verdict.
+//!
 //! The gRPC layer, the real transport with its handshakes, and clients that watch and scan are left to the process engine. Half of all
 //! runs write in sessions, and half of all runs with correct clocks serve reads under a leader lease.
 
-mod clients;
-mod clock;
-mod coverage;
-mod disk;
-mod durable_state;
-mod event_queue;
-mod incarnations;
-mod joining;
-mod links;
-mod machine;
-mod message_log;
-mod network;
-mod node;
-mod node_selector;
-mod oracle;
-mod peer_messages;
-mod processes;
-mod requests;
-mod response_checker;
-mod sessions;
 mod testbed;
-mod world;
 
 #[cfg(test)]
 mod tests;
 
 use std::time::Duration;
 
-use reports::record::{Event, Halt, Load, Nanos, NodeInfo, Outcome, RecordError, RunFolder, Verdict};
+use record::{Nanos, NodeInfo, Outcome, RecordError, RunFolder, Verdict};
+pub use simulator::Coverage;
+use simulator::{Setup, Simulation, Summary};
 use tokio::sync::watch;
 
-use self::clients::Clients;
-pub use self::coverage::Coverage;
-use self::message_log::MessageLog;
 use self::testbed::SimulatedCluster;
-use self::world::World;
-use crate::checker::IndexOrder;
 use crate::fault::{FaultRunner, PlannedFault};
 use crate::monitor::Monitor;
 use crate::scenario::{Demands, Reads, Refusal, Scenario, admit};
 use crate::testbed::{Engine, run_now};
 use crate::verdict::{LoadPeriod, Measured, RunRecord, measure, verdict};
-
-const SECOND: Nanos = 1_000_000_000;
-/// Time for a new cluster to elect its first leader.
-const STARTUP_TIMEOUT: Nanos = 10 * SECOND;
-/// Time for operations in flight to complete after the load.
-const DRAIN_TIMEOUT: Nanos = 5 * SECOND;
-/// Time for each of the final steps: to read all keys, to write once more, and to let the nodes converge.
-const FINAL_CHECK_TIMEOUT: Nanos = 15 * SECOND;
 
 /// The result of a simulated run.
 #[derive(Debug)]
@@ -121,38 +91,16 @@ pub(crate) fn simulate_demanding(
     }
     let scenario = &scenario.for_run(demands, None, seed);
     let names = names(scenario);
-    let mut run = Run::prepare(scenario, seed, None);
-    run.testbed.world.keep_going = keep_going;
-    run.run();
-    let (coverage, trace, length) = (
-        run.testbed.world.coverage,
-        run.testbed.world.trace,
-        run.testbed.world.now,
-    );
-    let inside = run
-        .testbed
-        .world
-        .violation
-        .as_ref()
-        .and_then(|violation| violation.check);
-    let mut record = run.into_record();
+    let (mut record, summary) = Run::new(scenario, (seed, keep_going), None).finish();
     let measured: Measured = measure(&names, &mut record);
     Simulated {
         verdict: verdict((scenario, demands), &names, &record, &measured).verdict,
-        inside: inside.map(|check| check.to_string()),
-        coverage,
-        trace: record.events.iter().fold(trace, with_event),
-        length,
+        inside: record.halt.and_then(|halt| halt.invariant),
+        coverage: summary.coverage,
+        trace: summary.trace(record.events),
+        length: summary.length,
         acknowledged: record.load.load.counts.ok,
     }
-}
-
-/// Adds an event of the history to the trace of a run.
-fn with_event(trace: u64, event: &Event) -> u64 {
-    let value = event.time ^ event.process << 40 ^ event.index.unwrap_or(0) << 20 ^ event.kind as u64;
-    (trace ^ value)
-        .wrapping_mul(0x0000_0100_0000_01b3)
-        .rotate_left(17)
 }
 
 /// Simulates a scenario whose random choices are already drawn. Writes the history, the last messages and the disks of all nodes to
@@ -163,31 +111,28 @@ pub(crate) fn simulate_and_record(
     folder: &RunFolder,
     interrupt: watch::Receiver<bool>,
 ) -> Result<RunRecord, RecordError> {
-    let mut run = Run::prepare(scenario, seed, Some(interrupt));
-    run.testbed.world.message_log = Some(MessageLog::default());
-    run.testbed.world.keep_going = keep_going;
-    run.run();
-    let message_log = run.testbed.world.message_log.take().unwrap_or_default();
-    let messages = message_log.into_messages();
-    folder.write_messages(&messages)?;
-    for machine in &run.testbed.world.machines {
-        let data = folder.node_dir(&machine.name).join("data");
-        machine.disk.copy_to(&data).map_err(|source| RecordError::Io {
-            what: "write",
-            path: data,
-            source,
-        })?;
+    let run = Run::new(scenario, (seed, keep_going), Some(interrupt));
+    let simulation = &run.testbed.simulation;
+    for node in 0..simulation.node_count() {
+        let data = folder.node_dir(&simulation.name(node)).join("data");
+        simulation
+            .copy_disk(node, &data)
+            .map_err(|source| RecordError::Io {
+                what: "write",
+                path: data,
+                source,
+            })?;
     }
-    let record = run.into_record();
+    let (record, _) = run.finish();
+    if let Some(messages) = &record.messages {
+        folder.write_messages(messages)?;
+    }
     let mut history = folder.history_writer()?;
     for event in &record.events {
         history.append(event)?;
     }
     history.finish()?;
-    Ok(RunRecord {
-        messages: Some(messages),
-        ..record
-    })
+    Ok(record)
 }
 
 /// The nodes of a simulated run.
@@ -205,139 +150,77 @@ fn names(scenario: &Scenario) -> Vec<String> {
         .collect()
 }
 
+/// A simulation that has run.
 struct Run {
     testbed: SimulatedCluster,
     faults: FaultRunner,
     plan: Vec<PlannedFault>,
-    length: Duration,
-    final_reads_from: Option<Nanos>,
-    last_write: Option<bool>,
-    ended: Nanos,
     interrupted: bool,
 }
 
 impl Run {
-    fn prepare(scenario: &Scenario, seed: u64, interrupt: Option<watch::Receiver<bool>>) -> Run {
-        let names = names(scenario);
-        let stale_reads = scenario.workload.reads == Reads::Serializable;
-        let clients = Clients::new(&scenario.load_config(seed), names.clone(), stale_reads);
-        let monitor = Monitor::of(names.len(), Box::new(|_| {}));
-        let index_order = scenario.wants_fresh_answers().then(IndexOrder::default);
+    /// Runs a scenario. Only a recorded run has an `interrupt`, and keeps its last messages.
+    fn new(
+        scenario: &Scenario,
+        (seed, keep_going): (u64, bool),
+        interrupt: Option<watch::Receiver<bool>>,
+    ) -> Run {
+        let nodes = names(scenario);
+        let monitor = Monitor::of(nodes.len(), Box::new(|_| {}));
         let plan = scenario.expand();
-        let clocks_are_right = !plan.iter().any(|fault| fault.action.node_effects().skews_clocks);
-        let world = World::new(
-            names.len(),
-            clients,
-            monitor,
-            index_order,
-            (seed, clocks_are_right),
-        );
-        Run {
-            testbed: SimulatedCluster::new(world, interrupt),
+        let simulation = Simulation::new(Setup {
+            nodes,
+            load: scenario.load_config(seed),
+            stale_reads: scenario.workload.reads == Reads::Serializable,
+            checks_index_order: scenario.wants_fresh_answers(),
+            clocks_are_right: !plan.iter().any(|fault| fault.action.node_effects().skews_clocks),
+            keep_going,
+            logs_messages: interrupt.is_some(),
+            seed,
+            samples: monitor.log().clone(),
+            interrupt: interrupt
+                .map(|interrupt| -> Box<dyn Fn() -> bool> { Box::new(move || *interrupt.borrow()) }),
+        });
+        let mut run = Run {
+            testbed: SimulatedCluster { simulation, monitor },
             faults: FaultRunner::new(seed),
             plan,
-            length: scenario.duration.0,
-            final_reads_from: None,
-            last_write: None,
-            ended: 0,
             interrupted: false,
-        }
-    }
-
-    fn run(&mut self) {
-        processes::silence_node_panics();
+        };
         // Nodes log every injected fault, which is of no interest here.
         let no_logs = tracing::subscriber::NoSubscriber::default();
-        tracing::subscriber::with_default(no_logs, || self.run_phases());
+        tracing::subscriber::with_default(no_logs, || run.run_phases(scenario.duration.0));
+        run
     }
 
-    fn run_phases(&mut self) {
-        if self.warm_up() {
-            self.load();
-            self.heal_and_check();
-        } else {
-            let no_leader = "the new cluster elected no leader within ten seconds";
-            self.testbed.world.crashes.push(no_leader.to_owned());
+    fn run_phases(&mut self, length: Duration) {
+        let testbed = &mut self.testbed;
+        if testbed.simulation.start_load() {
+            run_now(self.faults.run(testbed, &self.plan, (0, length), |_| {}));
+            self.interrupted = testbed.simulation.end_load(length);
+            run_now(self.faults.heal_all(testbed));
+            testbed.simulation.run_final_checks();
         }
     }
 
-    /// Waits for a leader that can serve, and starts the load. Returns false after a timeout.
-    fn warm_up(&mut self) -> bool {
-        let world = &mut self.testbed.world;
-        world.queue.schedule(0, world::SimEvent::Poll);
-        while world.now < STARTUP_TIMEOUT && world.violation.is_none() {
-            world.run_until(world.now + SECOND / 20);
-            if world.has_ready_leader() {
-                world.start_load();
-                return true;
-            }
-        }
-        false
-    }
-
-    /// Runs the load and injects the faults.
-    fn load(&mut self) {
-        let end = self.testbed.world.load_start + self.length.as_nanos() as Nanos;
-        run_now(
-            self.faults
-                .run(&mut self.testbed, &self.plan, (0, self.length), |_| {}),
-        );
-        self.testbed.advance(end);
-        self.ended = self.testbed.world.load_time();
-    }
-
-    /// Heals all faults, lets operations in flight complete, and runs the final reads and writes.
-    fn heal_and_check(&mut self) {
-        self.interrupted = self.testbed.is_interrupted();
-        self.testbed.ignore_interrupts();
-        self.testbed.world.clients.drop_backlog();
-        run_now(self.faults.heal_all(&mut self.testbed));
-        let world = &mut self.testbed.world;
-        let until = world.now + DRAIN_TIMEOUT;
-        while !world.clients.is_idle() && world.now < until && world.violation.is_none() {
-            world.run_until(world.now + SECOND / 20);
-        }
-        self.ended = world.load_time();
-        if world.violation.is_some() {
-            return;
-        }
-        self.final_reads_from = Some(world.load_time());
-        world.read_every_key(FINAL_CHECK_TIMEOUT);
-        if world.violation.is_none() {
-            self.last_write = Some(world.final_write(FINAL_CHECK_TIMEOUT));
-            world.wait_for_convergence(FINAL_CHECK_TIMEOUT);
-        }
-    }
-
-    fn into_record(self) -> RunRecord {
-        let mut world = self.testbed.world;
-        let halt = world.violation.take().map(|violation| Halt {
-            seen: violation.at,
-            frozen: violation.at,
-            sentence: violation.sentence,
-            invariant: violation.check.map(|check| check.to_string()),
-        });
-        let load = Load {
-            counts: world.clients.counts,
-            planned: world.clients.planned,
-            integrity_errors: world.clients.corrupt_values,
-            ..Load::default()
-        };
+    fn finish(self) -> (RunRecord, Summary) {
+        let observed = self.testbed.simulation.finish();
         let load = LoadPeriod {
-            load,
+            load: observed.load,
             started: 0,
-            ended: self.ended,
+            ended: observed.ended,
         };
         let mut record = RunRecord {
-            events: world.take_events(),
-            samples: world.monitor.samples(),
-            final_reads_from: self.final_reads_from,
-            final_write_acknowledged: self.last_write,
+            events: observed.events,
+            samples: self.testbed.monitor.log().take_samples(),
+            final_reads_from: observed.final_reads_from,
+            final_write_acknowledged: observed.final_write_acknowledged,
             interrupted: self.interrupted,
-            halt,
+            halt: observed.halt,
+            messages: observed.messages,
             ..RunRecord::after_load(load, self.faults, &self.plan)
         };
-        record.errors.crashes = world.crashes;
-        record
+        record.errors.crashes = observed.crashes;
+        (record, observed.summary)
     }
 }

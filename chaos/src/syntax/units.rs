@@ -36,8 +36,7 @@ impl Drift {
     /// Combines drifts by multiplying the speeds. The result is limited to between 0.01 and 11 times normal speed, so
     /// the clock never stops.
     pub fn together(drifts: impl IntoIterator<Item = Drift>) -> Drift {
-        let speed: f64 = drifts.into_iter().map(|drift| 1.0 + drift.0 / 100.0).product();
-        Drift((speed.clamp(0.01, 11.0) - 1.0) * 100.0)
+        Drift(simulator::combined_drift(drifts.into_iter().map(|drift| drift.0)))
     }
 }
 

@@ -35,9 +35,7 @@ pub(crate) use power::PowerCut;
 pub(crate) use proxy::{Symptom, Traffic};
 pub(crate) use record::{evidence_of, neutral_evidence};
 pub(crate) use service::{Freeze, Service};
-
-/// A membership change that takes longer has failed, whatever other faults are in force.
-pub(crate) const MEMBERSHIP_TIMEOUT: Duration = Duration::from_secs(10);
+pub(crate) use simulator::MEMBERSHIP_TIMEOUT;
 
 /// The result of an operation on a cluster.
 pub(crate) type Result<T = ()> = std::result::Result<T, ClusterError>;

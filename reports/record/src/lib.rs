@@ -3,6 +3,7 @@
 //! The types at the top are the record of a run: [`Event`]s of a history, [`Observation`]s, the [`Timeline`], the [`Verdict`], and the
 //! other files of a [`RunFolder`]. Beside them are interval logs ([`hlog`]), [`percentiles`] and [`statistics`], and helpers for text:
 //! [`mod@format`] for numbers, [`text_file`] for what users write, [`OutputFile`] for what commands write.
+//! A [`sample_log`] collects the samples of nodes during a run.
 //!
 //! The run folder, logs, percentiles and statistics need the feature `runs`. `checker` leaves it out, to build few crates.
 //!
@@ -24,6 +25,7 @@ mod output_file;
 pub mod percentiles;
 #[cfg(feature = "runs")]
 mod run_folder;
+pub mod sample_log;
 #[cfg(feature = "runs")]
 pub mod statistics;
 pub mod text_file;

@@ -31,10 +31,11 @@ pub(super) async fn take(
     evidence: &mut Vec<Evidence>,
 ) -> Result<(), ClusterError> {
     for &node in nodes {
-        let before = monitor.last_sample(node);
+        let before = monitor.log().last_sample(node);
         let copy = Some(cluster.node_mut(node).copy_data().await?);
         monitor.wait_for_samples_of(&[node]).await;
         let after = monitor
+            .log()
             .last_sample(node)
             .filter(|after| Some(after) != before.as_ref());
         let name = cluster.nodes()[node].name();
@@ -75,11 +76,11 @@ pub(super) async fn restore(
         monitor.wait_for_samples_of(&[backup.node]).await;
         let (name, last) = (
             cluster.nodes()[backup.node].name(),
-            monitor.last_sample(backup.node),
+            monitor.log().last_sample(backup.node),
         );
         evidence.push(data_loss(name, last.as_ref(), backup.after.as_ref()));
         let left = backup.before.as_ref().and_then(|before| before.log.clone());
-        monitor.note_restored_data(NodeSample {
+        monitor.log().note_restored_data(NodeSample {
             // If the node had not reported its log before the copy, nothing can be expected of it.
             log: last.and_then(|last| last.log).map(|_| left.unwrap_or_default()),
             ..NodeSample::bare(name, clock.now(), Role::Down)

@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use proto::raft::Consistency;
-use reports::record::{Nanos, NodeLog, NodeSample, Role};
+use record::{Nanos, NodeLog, NodeSample, Role};
 use server::kv::{Frozen, Store, Versioned};
 use server::raft::{
     Change, Config, Core, Epoch, Index, Io, IoSeq, Message, NodeId, RoleKind, SnapshotMeta, Term, Violation,
@@ -158,7 +158,7 @@ impl Node {
         config: NodeConfig,
         batches: bool,
     ) -> Result<(Node, RecoveryInfo), String> {
-        let explain = |error: &dyn std::error::Error| reports::with_causes(error);
+        let explain = |error: &dyn std::error::Error| record::with_causes(error);
         let disk: Arc<SimDisk> = Arc::new(disk.clone());
         let (snapshots, found) =
             SnapshotDir::open(disk.clone(), Path::new(SNAPSHOTS)).map_err(|error| explain(&error))?;

@@ -1,7 +1,7 @@
 //! Which incarnations of each other nodes know, as in `server::transport`. A node that does not know the incarnation that a peer met
 //! last runs on an older copy of its disk. Peers refuse its connections until it has recorded that it lost data.
 
-use reports::record::{NodeLog, NodeSample, Role};
+use record::{NodeLog, NodeSample, Role};
 
 use super::disk::Image;
 use super::machine::Machine;
@@ -42,7 +42,7 @@ impl World {
     /// Restores the backup of a node that is down.
     pub(super) fn restore_backup(&mut self, number: usize) {
         let log = self.machines[number].restore();
-        self.monitor.note_restored_data(NodeSample {
+        self.samples.note_restored_data(NodeSample {
             log,
             ..NodeSample::bare(&self.machines[number].name, self.load_time(), Role::Unreachable)
         });

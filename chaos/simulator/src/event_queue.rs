@@ -5,7 +5,7 @@
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
 
-use reports::record::Nanos;
+use record::Nanos;
 
 /// Events by time.
 #[derive(Debug)]

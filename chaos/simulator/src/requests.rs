@@ -1,16 +1,15 @@
 //! Requests and responses between clients and nodes.
 
-use loadgen::outcome::Disposition;
-use record::CheckName;
-use reports::record::{EventKind, Nanos, OutcomeKind};
+use proxy::Stream;
+use record::{CheckName, EventKind, Nanos, OutcomeKind};
 use server::raft::Term;
+use stores::outcome::Disposition;
 
 use super::clients::{BACKOFF, ClientAction, Request};
 use super::network::Delivery;
 use super::node::{Reply, Ticket};
 use super::oracle::Violation;
 use super::world::{MESSAGE_OVERHEAD_BYTES, SimEvent, World};
-use crate::proxy::Stream;
 
 /// How often the final reads and writes check for progress.
 const POLL_INTERVAL: Nanos = 5_000_000;

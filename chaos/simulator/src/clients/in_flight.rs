@@ -2,10 +2,10 @@
 
 use std::collections::VecDeque;
 
-use loadgen::Call;
-use loadgen::history::EventTemplate;
+use engine::history::EventTemplate;
 use proto::storage::Stamp;
-use reports::record::Nanos;
+use record::Nanos;
+use stores::call::Call;
 
 use super::{Request, Ticket};
 

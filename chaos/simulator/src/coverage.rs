@@ -69,7 +69,7 @@ impl fmt::Display for Coverage {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let counts = self
             .labeled()
-            .map(|(label, count)| format!("{label} {}", reports::grouped(count)));
+            .map(|(label, count)| format!("{label} {}", record::format::grouped(count)));
         f.write_str(&counts.join(", "))
     }
 }

@@ -6,8 +6,7 @@ use std::sync::Once;
 use std::time::Duration;
 
 use rand::RngExt;
-use record::CheckName;
-use reports::record::Nanos;
+use record::{CheckName, Nanos};
 use server::clock::{TICK, next_tick};
 use server::faults::{DiskFaults, Loss};
 use server::raft::{HardState, Message, NodeId, Position, RoleKind};
@@ -360,7 +359,7 @@ impl World {
                 if !is_injected {
                     let name = &self.machines[node].name;
                     self.crashes
-                        .push(format!("{name} ended: {}", reports::with_causes(&error)));
+                        .push(format!("{name} ended: {}", record::with_causes(&error)));
                 }
                 self.end(node);
                 self.machines[node].ended_by_disk = is_injected;
@@ -487,7 +486,7 @@ impl World {
     /// The watch observes only the initial members.
     fn update_watch(&self, node: usize, down: bool) {
         if node < self.clients.nodes {
-            self.monitor.set_down(node, down);
+            self.samples.set_down(node, down);
         }
     }
 

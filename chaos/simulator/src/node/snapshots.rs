@@ -9,20 +9,20 @@ use super::{Actions, AdminRequest, Node, SnapshotError, Tickets};
 
 impl Node {
     /// Requests a snapshot of everything applied so far.
-    pub(in crate::sim) fn request_snapshot(&mut self, actions: &mut Actions) {
+    pub(crate) fn request_snapshot(&mut self, actions: &mut Actions) {
         let _ = self.replica.request_snapshot(AdminRequest);
         self.after_input(actions);
     }
 
     /// The newest snapshot and its bytes, for a follower that needs it.
-    pub(in crate::sim) fn newest_snapshot(&self) -> Option<(Stored, Bytes)> {
+    pub(crate) fn newest_snapshot(&self) -> Option<(Stored, Bytes)> {
         let newest = self.newest.as_ref()?;
         let reader = self.snapshots.reader(newest).ok()?;
         let bytes = reader.read(0, newest.bytes as usize).ok()?;
         Some((newest.clone(), bytes))
     }
 
-    pub(in crate::sim) fn snapshot_sent(
+    pub(crate) fn snapshot_sent(
         &mut self,
         peer: NodeId,
         term: Term,
@@ -38,7 +38,7 @@ impl Node {
 
     /// Receives the first `arrived` bytes of a snapshot, and skips those that an earlier attempt has stored. Returns whether the
     /// snapshot was installed.
-    pub(in crate::sim) fn snapshot_arrived(
+    pub(crate) fn snapshot_arrived(
         &mut self,
         from: NodeId,
         term: Term,
@@ -48,14 +48,14 @@ impl Node {
     ) -> Result<bool, SnapshotError> {
         let last = sent.meta.last;
         let arrived = Incoming::begin(&self.snapshots, last, sent.id, sent.bytes)
-            .map_err(|error| reports::with_causes(&error))
+            .map_err(|error| record::with_causes(&error))
             .and_then(|mut incoming| {
                 let offset = incoming.offset();
                 let piece = &bytes[offset as usize..arrived.max(offset as usize)];
                 let written = incoming.write(offset, piece, crc32c::crc32c(piece));
                 written
                     .and_then(|()| incoming.finish())
-                    .map_err(|error| reports::with_causes(&error))
+                    .map_err(|error| record::with_causes(&error))
             });
         let (stored, loaded) = arrived.map_err(|_| SnapshotError::Disk)?;
         let meta = stored.meta.clone();
@@ -87,7 +87,7 @@ impl Node {
     }
 
     /// Writes the pending snapshot, unless the disk fails.
-    pub(in crate::sim) fn snapshot_taken(&mut self, actions: &mut Actions) {
+    pub(crate) fn snapshot_taken(&mut self, actions: &mut Actions) {
         let Some((frozen, meta)) = self.pending_snapshot.take() else {
             return;
         };
@@ -112,7 +112,7 @@ impl Node {
     }
 
     /// The last entry in the newest snapshot.
-    pub(in crate::sim) fn snapshot_index(&self) -> Index {
+    pub(crate) fn snapshot_index(&self) -> Index {
         self.replica.newest_snapshot().index
     }
 }

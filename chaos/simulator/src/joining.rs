@@ -1,12 +1,15 @@
 //! A node that joins a running cluster as a learner, becomes a voter, and is removed again.
 
-use record::CheckName;
-use reports::record::{Evidence, Nanos};
+use std::time::Duration;
+
+use record::{CheckName, Evidence, Nanos, evidence_of};
 use server::raft::{Change, NodeId, RoleKind, Term};
 
 use super::node::NodeConfig;
 use super::world::World;
-use crate::testbed::{MEMBERSHIP_TIMEOUT, evidence_of};
+
+/// A membership change that takes longer has failed, whatever other faults are in force.
+pub const MEMBERSHIP_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// How far its membership change has come.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

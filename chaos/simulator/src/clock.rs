@@ -1,6 +1,6 @@
 //! The clock of a simulated machine, which can jump and drift.
 
-use reports::record::Nanos;
+use record::Nanos;
 
 /// What a clock shows at time 0, so that it can be set back.
 const CLOCK_START: i64 = 1 << 50;
@@ -43,4 +43,10 @@ impl SimClock {
     pub(super) fn sim_duration(&self, duration: Nanos) -> Nanos {
         ((duration as f64 / (1.0 + self.drift)) as Nanos).max(1)
     }
+}
+
+/// Combines drifts in per cent by multiplying the speeds, limited to between 0.01 and 11 times normal speed.
+pub fn combined_drift(drifts: impl Iterator<Item = f64>) -> f64 {
+    let speed: f64 = drifts.map(|drift| 1.0 + drift / 100.0).product();
+    (speed.clamp(0.01, 11.0) - 1.0) * 100.0
 }

@@ -8,8 +8,7 @@
 
 use std::collections::BTreeMap;
 
-use record::CheckName;
-use reports::record::Nanos;
+use record::{CheckName, Nanos};
 use server::raft::{
     AppendResult, Configuration, Core, Entry, EntryKind, Index, Message, NodeId, Position, Term, VoteRequest,
 };

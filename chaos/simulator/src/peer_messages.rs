@@ -2,16 +2,15 @@
 
 use std::sync::Arc;
 
+use proxy::Stream;
 use rand::RngExt;
-use record::CheckName;
-use reports::record::Nanos;
+use record::{CheckName, Nanos};
 use server::raft::{AppendResult, Epoch, HardState, Index, Message, NodeId, Term, VoteRequest};
 use server::snapshot::Stored;
 
 use super::network::{Delivery, LOSS_DETECTION_TIME};
 use super::node::{Node, SnapshotError};
 use super::world::{MESSAGE_OVERHEAD_BYTES, ProcessEvent, SimEvent, World};
-use crate::proxy::Stream;
 
 /// Upper bound for the time that a follower takes to store a snapshot, in disk writes.
 const SNAPSHOT_SYNCS_MAX: u64 = 50;

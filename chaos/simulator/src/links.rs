@@ -2,32 +2,49 @@
 
 use std::time::Duration;
 
-use reports::record::{Evidence, Nanos};
+use proxy::{Stream, Symptom, ToxicKind};
+use record::{Evidence, Nanos, evidence_of, neutral_evidence};
 
 use super::network::Delivery;
 use super::world::World;
-use crate::proxy::Stream;
-use crate::testbed::{Injection, LinkFault, Symptom, directions, evidence_of, neutral_evidence};
+
+/// What a fault does to the links that it affects.
+#[derive(Debug, Clone, Copy)]
+pub struct LinkFault {
+    /// Applied to the traffic; without a toxic, connections are refused.
+    pub toxic: Option<ToxicKind>,
+    /// The effect that a request should show.
+    pub symptom: Symptom,
+}
+
+/// The directions in which a fault affects the link from a node (`None` for clients) to another.
+pub type Directions<'a> = &'a dyn Fn((Option<usize>, usize)) -> &'static [Stream];
 
 /// Links of a fault that are probed.
 const LINKS_PROBED_MAX: usize = 2;
 
 impl World {
     /// Applies a fault to the links of its nodes, and probes some of them.
-    pub(super) fn disturb_links(&mut self, fault: &LinkFault, injection: &mut Injection<'_>) {
+    pub(super) fn disturb_links(
+        &mut self,
+        number: usize,
+        fault: &LinkFault,
+        directions: Directions<'_>,
+        evidence: &mut Vec<Evidence>,
+    ) {
         let mut affected = Vec::new();
         for wire in 0..self.network.wires.len() {
             let link = &self.network.wires[wire].link;
-            let streams = directions((link.from, link.to), fault.route, injection.nodes);
+            let streams = directions((link.from, link.to));
             affected.extend(streams.last().map(|stream| (wire, *stream)));
             for stream in streams {
-                if self.network.begin_fault(injection.number, wire, *stream, fault) {
+                if self.network.begin_fault(number, wire, *stream, fault) {
                     self.disconnect(wire);
                 }
             }
         }
         if affected.is_empty() {
-            injection.add_evidence(false, "no link matches; nothing was done");
+            evidence.push(evidence_of(false, "no link matches; nothing was done".to_owned()));
         }
         // Without a running node at both ends, a link does not respond, whatever the fault does.
         affected.retain(|(wire, _)| self.is_alive(*wire));
@@ -35,8 +52,8 @@ impl World {
             let (shows, what) = self.probe_link(fault.symptom, wire, stream);
             let what = format!("on {}, {what}", self.network.wires[wire].link.name);
             // With several faults on a link, the result may be the effect of another one.
-            let is_unsure = !shows && self.network.has_other_fault(wire, injection.number);
-            injection.evidence.push(match is_unsure {
+            let is_unsure = !shows && self.network.has_other_fault(wire, number);
+            evidence.push(match is_unsure {
                 true => neutral_evidence(what),
                 false => evidence_of(shows, what),
             });
@@ -92,7 +109,7 @@ impl World {
     }
 
     /// Removes a fault from all links, releases the messages that it alone has held, and reports its effect on the traffic.
-    pub(super) fn heal_links(&mut self, fault: &LinkFault, number: usize) -> Evidence {
+    pub(super) fn heal_links(&mut self, symptom: Symptom, number: usize) -> Evidence {
         let links = self.network.links_of(number);
         let (traffic, lossy, slow) = self.network.end_fault(number);
         self.expedite(&slow);
@@ -105,11 +122,11 @@ impl World {
         for (_, event) in released {
             self.queue.schedule(at, event);
         }
-        let evidence = traffic.evidence(fault.symptom, links.len());
+        let evidence = traffic.evidence(symptom, links.len());
         // Real nodes exchange pings on idle connections. Without them, silence between running nodes is no sign against a cut.
         let may_be_idle =
             |wire: &usize| self.network.wires[*wire].link.from.is_some() && self.is_alive(*wire);
-        let is_unsure = match fault.symptom {
+        let is_unsure = match symptom {
             Symptom::Dropped | Symptom::Held => links.iter().any(may_be_idle),
             // Perhaps no connection ended during the fault. A probe shows whether the end is delayed.
             Symptom::ClosesLate(_) => true,

@@ -10,12 +10,16 @@ mod in_flight;
 use std::collections::VecDeque;
 
 use bytes::Bytes;
-use loadgen::history::{EventTemplate, Processes};
-use loadgen::outcome::Disposition;
-use loadgen::{Call, Failure, KnownKeys, LoadConfig, Outcome, Schedule, Workload};
+use engine::KnownKeys;
+use engine::history::{EventTemplate, Processes};
+use engine::run::LoadConfig;
+use engine::schedule::Schedule;
+use engine::workload::Workload;
 use proto::storage::command::Kind;
 use proto::storage::{OpenSession, Put, Stamp};
-use reports::record::{Counts, Event, Nanos, OutcomeKind};
+use record::{Counts, Event, Nanos, OutcomeKind};
+use stores::call::Call;
+use stores::outcome::{Disposition, Failure, Outcome};
 
 pub(super) use self::calls::Request;
 use self::in_flight::{InFlight, Pending, Recorded};

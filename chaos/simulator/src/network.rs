@@ -9,10 +9,11 @@ use std::collections::BTreeMap;
 
 use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
-use reports::record::Nanos;
+use record::Nanos;
 
-use crate::proxy::{Stream, ToxicKind};
-use crate::testbed::{LinkFault, Symptom, Traffic};
+use proxy::{Stream, Symptom, ToxicKind, Traffic};
+
+use super::links::LinkFault;
 
 const MICROSECOND: Nanos = 1_000;
 const MILLISECOND: Nanos = 1_000 * MICROSECOND;
@@ -426,8 +427,6 @@ mod tests {
     use std::time::Duration;
 
     use super::*;
-    use crate::syntax::Links;
-    use crate::testbed::Route;
 
     #[test]
     fn slow_close_delays_the_end_of_connections_and_counts_all_but_probes() {
@@ -443,7 +442,6 @@ mod tests {
         network.add_node(1);
         let wire = network.find(Some(0), 1);
         let slow_close = LinkFault {
-            route: Route::All(Links::Peers),
             toxic: Some(ToxicKind::SlowClose { delay_ms: 500 }),
             symptom: Symptom::ClosesLate(Duration::from_millis(500)),
         };

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use reports::record::Nanos;
+use record::Nanos;
 use server::faults::{DiskFaults, Loss};
 use server::raft::{HardState, Index, NodeId, Term};
 

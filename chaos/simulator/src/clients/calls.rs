@@ -3,19 +3,19 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use loadgen::outcome::Disposition;
-use loadgen::{Answer, Call};
 use prost::Message as _;
 use proto::storage::command::Kind;
 use proto::storage::{Command, CompareAndSwap, Delete, Put, Stamp};
-use reports::record::OutcomeKind;
+use record::OutcomeKind;
 use server::kv::{Applied, Reply as KvReply, Versioned};
+use stores::call::Call;
+use stores::outcome::{Answer, Disposition};
 
 use super::Reply;
 
 /// A request to a node.
 #[derive(Debug, Clone)]
-pub(in crate::sim) enum Request {
+pub(crate) enum Request {
     Write(Bytes),
     Read(Arc<str>),
     /// Served from the local state of any node, which may be stale.

@@ -2,7 +2,7 @@
 
 use std::collections::VecDeque;
 
-use reports::record::{Messages, Nanos, PassedMessage};
+use record::{Messages, Nanos, PassedMessage};
 use server::raft::{AppendResult, Message};
 
 const MESSAGES_KEPT_MAX: usize = 2000;

@@ -4,11 +4,12 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use checker::IndexOrder;
 use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::SeedableRng;
-use record::CheckName;
-use reports::record::{Event, Nanos, NodeSample, Role};
+use record::sample_log::{SAMPLE_INTERVAL, SampleLog};
+use record::{CheckName, Event, Nanos, NodeSample, Role};
 use server::faults::Loss;
 use server::raft::{Epoch, HardState, Message, NodeId, Term};
 use server::snapshot::Stored;
@@ -24,8 +25,6 @@ use super::message_log::MessageLog;
 use super::network::{Network, NetworkProfile};
 use super::node::{Actions, Node, NodeConfig, Reply, Ticket};
 use super::oracle::{Oracle, Violation};
-use crate::checker::IndexOrder;
-use crate::monitor::{Monitor, SAMPLE_INTERVAL};
 
 /// No healthy cluster comes near this, even at thousands of operations per second.
 const EVENTS_PER_SECOND_MAX: u32 = 300_000;
@@ -122,7 +121,7 @@ pub(super) struct World {
     /// Messages on blocked links, each with its wire.
     pub(super) held_messages: Vec<(usize, SimEvent)>,
     pub(super) clients: Clients,
-    pub(super) monitor: Monitor,
+    pub(super) samples: SampleLog,
     /// Whether nodes are sampled, which begins with the load.
     pub(super) sampling: bool,
     /// The current second, and the number of events in it so far.
@@ -156,7 +155,7 @@ impl World {
     pub(super) fn new(
         nodes: usize,
         clients: Clients,
-        monitor: Monitor,
+        samples: SampleLog,
         index_order: Option<IndexOrder>,
         (seed, clocks_are_right): (u64, bool),
     ) -> World {
@@ -172,7 +171,7 @@ impl World {
             held_messages: Vec::new(),
             machines: Vec::new(),
             clients,
-            monitor,
+            samples,
             sampling: false,
             events_this_second: (0, 0),
             oracle: Oracle::default(),
@@ -401,10 +400,10 @@ impl World {
         super::joining::request_change_at_deposed_leaders(self);
         self.write_down_moves();
         let time = self.load_time();
-        let compared = self.monitor.comparison(time);
+        let compared = self.samples.comparison(time);
         for number in 0..self.machines.len().min(self.clients.nodes) {
             let sample = self.sample(number, time, compared);
-            self.monitor.note(number, sample);
+            self.samples.note(number, sample);
             let node = self.machines[number].node.as_ref();
             let checked = node.map(|node| self.oracle.check_membership(number, node.core()));
             if let Some(Err(failure)) = checked {

@@ -1,0 +1,421 @@
+//! The operations that faults use. They take simulated time: while one waits for a process to end, the simulation continues.
+//!
+//! `number` identifies an injection of a fault until it is healed. What an operation observes is added to `evidence`.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use proxy::Symptom;
+use record::format::count;
+use record::{Evidence, Nanos, evidence_of, neutral_evidence};
+use server::faults::{DamageKind, DiskFaults, Loss};
+use server::raft::Index;
+
+use super::clock::combined_drift;
+use super::disk::DiskStats;
+use super::joining::{self, JoiningNode};
+use super::links::{Directions, LinkFault};
+use super::machine::Machine;
+use super::node::Node;
+use super::simulation::{SECOND, Simulation};
+use super::world::World;
+
+/// How long a fault waits for a node to do what was requested.
+const RESPONSE_TIMEOUT: Nanos = 2 * SECOND;
+const POLL_INTERVAL: Nanos = SECOND / 200;
+/// Probability that an unsynced sector survives a torn power cut.
+const SECTOR_SURVIVAL: f64 = 0.5;
+
+/// What a fault does to a clock.
+#[derive(Debug, Clone, Copy)]
+pub struct ClockSkew {
+    /// The jump in milliseconds.
+    pub jump_ms: i64,
+    /// The drift in per cent.
+    pub drift: f64,
+}
+
+/// The active faults by the number of their injection.
+#[derive(Default)]
+pub(super) struct ActiveFaults {
+    disks: BTreeMap<usize, Vec<MachineFault<DiskFaults>>>,
+    clocks: BTreeMap<usize, Vec<MachineFault<ClockSkew>>>,
+    pub(super) joining_nodes: BTreeMap<usize, JoiningNode>,
+}
+
+/// A disk or clock fault on a machine, with the counters of the machine when it began.
+struct MachineFault<T> {
+    node: usize,
+    /// The process that it affects, and with which it ends.
+    incarnation: u32,
+    fault: T,
+    disk_stats: DiskStats,
+    write_delay_total: Nanos,
+    syncs_held: u64,
+    wrong_clock_reads: u64,
+}
+
+impl<T> MachineFault<T> {
+    fn of(node: usize, machine: &Machine, fault: T) -> MachineFault<T> {
+        MachineFault {
+            node,
+            incarnation: machine.incarnation,
+            fault,
+            disk_stats: machine.disk.stats(),
+            write_delay_total: machine.write_delay_total,
+            syncs_held: machine.syncs_held,
+            wrong_clock_reads: machine.wrong_clock_reads,
+        }
+    }
+}
+
+impl Simulation {
+    /// Runs the simulation until `condition` holds. Returns false after a timeout.
+    fn wait_for(&mut self, condition: impl Fn(&World) -> bool) -> bool {
+        let until = self.world.now + RESPONSE_TIMEOUT;
+        while !condition(&self.world) {
+            if self.world.now >= until || self.world.violation.is_some() || self.is_interrupted() {
+                return false;
+            }
+            self.advance(self.world.now + POLL_INTERVAL);
+        }
+        true
+    }
+
+    /// Waits until the processes of these nodes have ended.
+    fn wait_for_end(&mut self, nodes: &[usize]) {
+        self.wait_for(|world| nodes.iter().all(|node| world.machines[*node].node.is_none()));
+    }
+
+    /// Starts the nodes that are down, and waits until they run.
+    pub fn restart(&mut self, nodes: &[usize], evidence: &mut Vec<Evidence>) {
+        let down = |node: &usize| self.world.machines[*node].node.is_none();
+        let down: Vec<usize> = nodes.iter().copied().filter(down).collect();
+        for &node in &down {
+            self.world.start(node);
+        }
+        self.wait_for(|world| down.iter().all(|node| world.machines[*node].node.is_some()));
+        for &node in &down {
+            let name = self.name(node);
+            match self.world.machines[node].node.is_some() {
+                true => evidence.push(evidence_of(
+                    true,
+                    format!("{name} restarted at {}", self.address(node)),
+                )),
+                false => evidence.push(evidence_of(false, format!("{name} did not restart"))),
+            }
+        }
+    }
+
+    fn address(&self, node: usize) -> String {
+        self.world.machines[node].address()
+    }
+
+    /// Applies the combined disk and clock faults to every machine.
+    fn apply_machine_faults(&mut self) {
+        for number in 0..self.world.machines.len() {
+            let machine = &self.world.machines[number];
+            if machine.node.is_none() {
+                continue;
+            }
+            let process = (number, machine.incarnation);
+            let disks = self.faults.disks.values().flatten();
+            let troubles = disks.filter(|disk| (disk.node, disk.incarnation) == process);
+            let trouble = troubles.fold(DiskFaults::default(), |all, disk| all.and(disk.fault));
+            let clocks = self.faults.clocks.values().flatten();
+            let clocks: Vec<ClockSkew> = clocks
+                .filter(|clock| (clock.node, clock.incarnation) == process)
+                .map(|clock| clock.fault)
+                .collect();
+            let offset = clocks.iter().map(|skew| skew.jump_ms * 1_000_000).sum();
+            let drift = combined_drift(clocks.iter().map(|skew| skew.drift)) / 100.0;
+            self.world.set_disk(number, trouble);
+            let now = self.world.now;
+            self.world.machines[number].set_clock(now, (offset, drift));
+        }
+    }
+
+    /// Kills processes.
+    pub fn kill(&mut self, nodes: &[usize], evidence: &mut Vec<Evidence>) {
+        for &node in nodes {
+            self.world.kill(node);
+            evidence.push(evidence_of(true, format!("{} was killed", self.name(node))));
+        }
+    }
+
+    /// Asks processes to stop, and waits until they have.
+    pub fn stop(&mut self, nodes: &[usize], evidence: &mut Vec<Evidence>) {
+        for &node in nodes {
+            self.world.request_stop(node);
+        }
+        self.wait_for_end(nodes);
+        for &node in nodes {
+            let name = self.name(node);
+            match self.world.machines[node].node.is_none() {
+                true => evidence.push(evidence_of(true, format!("{name} stopped on request"))),
+                false => evidence.push(evidence_of(false, format!("{name} did not stop on request"))),
+            }
+        }
+    }
+
+    /// Suspends processes.
+    pub fn pause(&mut self, nodes: &[usize], evidence: &mut Vec<Evidence>) {
+        for &node in nodes {
+            self.world.machines[node].paused = true;
+            evidence.push(evidence_of(true, format!("{} was paused", self.name(node))));
+        }
+    }
+
+    /// Resumes processes.
+    pub fn resume(&mut self, nodes: &[usize]) {
+        for &node in nodes {
+            self.world.resume(node);
+        }
+    }
+
+    /// Like [`restart`](Self::restart), but at another address.
+    pub fn restart_elsewhere(&mut self, nodes: &[usize], evidence: &mut Vec<Evidence>) {
+        for &node in nodes {
+            let machine = &mut self.world.machines[node];
+            machine.moves += u32::from(machine.node.is_none());
+        }
+        self.restart(nodes, evidence);
+    }
+
+    /// Cuts the power, and returns what each node has lost. With `torn`, some unsynced sectors survive.
+    pub fn cut_power(&mut self, torn: bool, nodes: &[usize]) -> Vec<Loss> {
+        for &node in nodes {
+            self.world
+                .cut_power(node, if torn { SECTOR_SURVIVAL } else { 0.0 });
+        }
+        self.wait_for_end(nodes);
+        let loss = |node: &usize| self.world.machines[*node].power_loss;
+        nodes.iter().map(loss).collect()
+    }
+
+    /// Kills processes, and damages their logs.
+    pub fn corrupt_logs(&mut self, kind: DamageKind, nodes: &[usize], evidence: &mut Vec<Evidence>) {
+        for &node in nodes {
+            self.world.kill(node);
+            let name = self.name(node);
+            let machine = &mut self.world.machines[node];
+            machine.log_damaged = true;
+            match machine.disk.damage(&Node::log_dir(), kind, &mut self.world.rng) {
+                Ok(damaged) => evidence.push(evidence_of(
+                    damaged.before != damaged.after,
+                    format!(
+                        "byte {} of {} of {name} was {:#04x} and is now {:#04x}; the node was killed",
+                        damaged.offset,
+                        damaged.file.display(),
+                        damaged.before,
+                        damaged.after
+                    ),
+                )),
+                Err(error) => evidence.push(evidence_of(false, format!("{name} was not damaged: {error}"))),
+            }
+        }
+    }
+
+    /// Starts a node on its damaged log. Returns whether it has noticed the damage.
+    pub fn restart_damaged(&mut self, node: usize) -> bool {
+        self.world.boot(node);
+        self.world.machines[node].noticed_damage
+    }
+
+    /// Injects disk faults, in addition to those of other faults.
+    pub fn inject_disk_fault(&mut self, number: usize, trouble: DiskFaults, nodes: &[usize]) {
+        let machines = &self.world.machines;
+        let fault = |node: &usize| MachineFault::of(*node, &machines[*node], trouble);
+        let faults = nodes.iter().map(fault).collect();
+        self.faults.disks.insert(number, faults);
+        self.apply_machine_faults();
+        if trouble.full {
+            // The log preallocates its files and may need no space for minutes. A snapshot needs some at once.
+            for &node in nodes {
+                self.world
+                    .with(node, |node, actions| node.request_snapshot(actions));
+            }
+        }
+    }
+
+    /// Removes them, and restarts the nodes that have exited because of them.
+    pub fn heal_disk_fault(&mut self, number: usize, evidence: &mut Vec<Evidence>) {
+        let disks = self.faults.disks.remove(&number).unwrap_or_default();
+        self.apply_machine_faults();
+        for before in &disks {
+            let (name, machine) = (self.name(before.node), &self.world.machines[before.node]);
+            let now = machine.disk.stats();
+            let affected =
+                |calls: u64, noun: &str, how: &str| (calls > 0, format!("{} {how}", count(calls, noun)));
+            let (took_effect, what) = match before.fault {
+                DiskFaults { io_errors: true, .. } => affected(
+                    now.syncs_failed - before.disk_stats.syncs_failed,
+                    "sync",
+                    "failed with EIO",
+                ),
+                DiskFaults { full: true, .. } => affected(
+                    now.out_of_space - before.disk_stats.out_of_space,
+                    "write",
+                    "failed with ENOSPC",
+                ),
+                DiskFaults { stall: true, .. } => {
+                    affected(machine.syncs_held - before.syncs_held, "sync", "stalled")
+                }
+                _ => {
+                    let delay = Duration::from_nanos(machine.write_delay_total - before.write_delay_total);
+                    (
+                        !delay.is_zero(),
+                        format!("writes took {delay:.1?} longer in total"),
+                    )
+                }
+            };
+            evidence.push(evidence_of(took_effect, format!("the disk of {name}: {what}")));
+        }
+        // A node that another fault has ended stays down until that one is healed.
+        let ended = disks
+            .iter()
+            .filter(|disk| disk.fault.io_errors && self.world.machines[disk.node].ended_by_disk);
+        let ended: Vec<usize> = ended.map(|disk| disk.node).collect();
+        self.restart(&ended, evidence);
+    }
+
+    /// Skews clocks, in addition to what other faults do to them.
+    pub fn skew_clocks(&mut self, number: usize, skew: ClockSkew, nodes: &[usize]) {
+        let machines = &self.world.machines;
+        let fault = |node: &usize| MachineFault::of(*node, &machines[*node], skew);
+        let faults = nodes.iter().map(fault).collect();
+        self.faults.clocks.insert(number, faults);
+        self.apply_machine_faults();
+    }
+
+    /// Removes this skew.
+    pub fn correct_clocks(&mut self, number: usize, evidence: &mut Vec<Evidence>) {
+        let clocks = self.faults.clocks.remove(&number).unwrap_or_default();
+        self.apply_machine_faults();
+        for before in clocks {
+            let machine = &self.world.machines[before.node];
+            let reads = machine.wrong_clock_reads - before.wrong_clock_reads;
+            let times = count(reads, "time");
+            let what = format!("{} read a wrong time from its clock {times}", machine.name);
+            evidence.push(evidence_of(reads > 0, what));
+        }
+    }
+
+    /// Copies disks while the nodes keep running.
+    pub fn copy_data(&mut self, nodes: &[usize], evidence: &mut Vec<Evidence>) {
+        for &node in nodes {
+            self.world.back_up(node);
+            evidence.push(neutral_evidence(format!(
+                "the data of {} was copied",
+                self.name(node)
+            )));
+        }
+    }
+
+    /// Kills processes, and restarts them on the copies.
+    pub fn restore_data(&mut self, nodes: &[usize], evidence: &mut Vec<Evidence>) {
+        for &node in nodes {
+            self.world.kill(node);
+            let before = self.world.machines[node].durable.end();
+            self.world.restore_backup(node);
+            self.world.boot(node);
+            let (name, after) = (self.name(node), self.world.machines[node].durable.end());
+            let what = format!(
+                "{name} had confirmed everything up to index {}, and was set back to {}",
+                before.index, after.index
+            );
+            evidence.push(evidence_of(after < before, what));
+        }
+    }
+
+    /// Applies a fault to links, and probes some of them.
+    pub fn inject_link_fault(
+        &mut self,
+        number: usize,
+        fault: &LinkFault,
+        directions: Directions<'_>,
+        evidence: &mut Vec<Evidence>,
+    ) {
+        self.world.disturb_links(number, fault, directions, evidence);
+    }
+
+    /// Removes it from the links.
+    pub fn heal_link_fault(&mut self, number: usize, symptom: Symptom, evidence: &mut Vec<Evidence>) {
+        evidence.push(self.world.heal_links(symptom, number));
+    }
+
+    /// Asks the leader to transfer leadership to each of these nodes in turn.
+    pub fn transfer_leadership(&mut self, nodes: &[usize], evidence: &mut Vec<Evidence>) {
+        for &node in nodes {
+            let (name, id) = (self.name(node), self.world.machines[node].id);
+            let leader = joining::leader(&self.world).map(|(leader, _)| leader);
+            let begun = leader.and_then(|leader| {
+                self.world
+                    .with(leader, |node, actions| node.transfer(id, actions))
+            });
+            if begun != Some(true) {
+                let what = match leader {
+                    Some(leader) if leader == node => {
+                        format!("{name} was already the leader; nothing was done")
+                    }
+                    Some(_) => format!("the leader did not transfer leadership to {name}"),
+                    None => "there was no leader to transfer from".to_owned(),
+                };
+                evidence.push(evidence_of(false, what));
+                continue;
+            }
+            let leads = |world: &World| joining::leader(world).is_some_and(|(leader, _)| leader == node);
+            let done = self.wait_for(leads);
+            let what = match done {
+                true => format!("leadership was transferred to {name}"),
+                false => format!("{name} did not become leader after a transfer request"),
+            };
+            evidence.push(evidence_of(done, what));
+        }
+    }
+
+    /// Requests snapshots, and waits for them.
+    pub fn take_snapshots(&mut self, nodes: &[usize], evidence: &mut Vec<Evidence>) {
+        let applied =
+            |world: &World, node: usize| world.machines[node].node.as_ref().map_or(0, Node::applied);
+        let requested: Vec<(usize, Index)> = nodes
+            .iter()
+            .map(|node| (*node, applied(&self.world, *node)))
+            .collect();
+        for (node, _) in &requested {
+            self.world
+                .with(*node, |node, actions| node.request_snapshot(actions));
+        }
+        let newest =
+            |world: &World, node: usize| world.machines[node].node.as_ref().map_or(0, Node::snapshot_index);
+        self.wait_for(|world| {
+            requested
+                .iter()
+                .all(|(node, applied)| newest(world, *node) >= *applied)
+        });
+        for (node, applied) in requested {
+            let index = newest(&self.world, node);
+            let what = format!("{} has a snapshot up to index {index}", self.name(node));
+            evidence.push(evidence_of(index >= applied, what));
+        }
+    }
+
+    /// Starts a new node, which then joins the cluster as a voter.
+    pub fn add_member(&mut self, number: usize) {
+        let joining_node = JoiningNode::start(&mut self.world);
+        self.faults.joining_nodes.insert(number, joining_node);
+    }
+
+    /// Removes that node again. Returns false while the removal is still in progress.
+    pub fn remove_member(&mut self, number: usize, evidence: &mut Vec<Evidence>) -> bool {
+        let Some(joining_node) = self.faults.joining_nodes.get_mut(&number) else {
+            return true;
+        };
+        if !joining_node.leave(&mut self.world) {
+            return false;
+        }
+        evidence.append(&mut joining_node.evidence);
+        self.faults.joining_nodes.remove(&number);
+        true
+    }
+}

@@ -1,0 +1,43 @@
+//! Internal: the simulated machines, network and clients that `chaos` runs the server's own replica, log and snapshots on. Other programs
+//! use `chaos::sim`; everything here may change with any release.
+//!
+//! A [`Simulation`] runs in one thread and in simulated time. Its [`Setup`] and the calls to it decide everything.
+//!
+//! * `world`: the event loop, with the `machine`s, the `network` and the `clients`.
+//! * `node`: the server's code on a `disk` that loses what was not synced.
+//! * `oracle`: invariants, checked after every step.
+//! * `faults`: the operations that faults use.
+//!
+//! This package knows no scenario and no verdict. Release builds optimise it but not `chaos`, so all code that runs for each simulated
+//! event belongs here.
+
+mod clients;
+mod clock;
+mod coverage;
+mod disk;
+mod durable_state;
+mod event_queue;
+mod faults;
+mod incarnations;
+mod joining;
+mod links;
+mod machine;
+mod message_log;
+mod network;
+mod node;
+mod node_selector;
+mod oracle;
+mod peer_messages;
+mod processes;
+mod requests;
+mod response_checker;
+mod sessions;
+mod simulation;
+mod world;
+
+pub use clock::combined_drift;
+pub use coverage::Coverage;
+pub use faults::ClockSkew;
+pub use joining::MEMBERSHIP_TIMEOUT;
+pub use links::{Directions, LinkFault};
+pub use simulation::{Observed, Setup, Simulation, Summary};

@@ -1,0 +1,255 @@
+//! One run from the first election to the final reads.
+
+use std::io;
+use std::path::Path;
+use std::time::Duration;
+
+use checker::IndexOrder;
+use engine::run::LoadConfig;
+use record::sample_log::SampleLog;
+use record::{Event, Halt, Load, Messages, Nanos};
+
+use super::clients::Clients;
+use super::coverage::Coverage;
+use super::faults::ActiveFaults;
+use super::message_log::MessageLog;
+use super::processes::silence_node_panics;
+use super::world::{SimEvent, World};
+
+pub(super) const SECOND: Nanos = 1_000_000_000;
+/// Time for a new cluster to elect its first leader.
+const STARTUP_TIMEOUT: Nanos = 10 * SECOND;
+/// Time for operations in flight to complete after the load.
+const DRAIN_TIMEOUT: Nanos = 5 * SECOND;
+/// Time for each of the final steps: to read all keys, to write once more, and to let the nodes converge.
+const FINAL_CHECK_TIMEOUT: Nanos = 15 * SECOND;
+/// How often joining and leaving nodes request their next membership change.
+const MEMBERSHIP_INTERVAL: Nanos = SECOND / 20;
+
+/// What is simulated.
+pub struct Setup {
+    /// The names of the nodes: `n1`, `n2` and so on.
+    pub nodes: Vec<String>,
+    /// What the clients do.
+    pub load: LoadConfig,
+    /// Clients read the local state of any node.
+    pub stale_reads: bool,
+    /// Responses are checked for freshness as they arrive.
+    pub checks_index_order: bool,
+    /// No fault will skew a clock, so that nodes may use leases.
+    pub clocks_are_right: bool,
+    /// Ignore violations that only the simulator can see, and judge the run as one of real processes.
+    pub keep_going: bool,
+    /// Keep the last messages between nodes.
+    pub logs_messages: bool,
+    /// Decides all random choices.
+    pub seed: u64,
+    /// Receives the samples of the nodes.
+    pub samples: SampleLog,
+    /// Tells whether the load is to end early.
+    pub interrupt: Option<Box<dyn Fn() -> bool>>,
+}
+
+/// A simulated cluster with its clients and its active faults. Its times count from the start of the load.
+pub struct Simulation {
+    pub(super) world: World,
+    pub(super) faults: ActiveFaults,
+    interrupt: Option<Box<dyn Fn() -> bool>>,
+    ended: Nanos,
+    final_reads_from: Option<Nanos>,
+    final_write_acknowledged: Option<bool>,
+}
+
+/// What a simulation has observed, beside its samples.
+pub struct Observed {
+    /// The history.
+    pub events: Vec<Event>,
+    /// The counts of the load.
+    pub load: Load,
+    /// When the last operation of the load ended.
+    pub ended: Nanos,
+    /// Start of the final reads; absent if the run ended before.
+    pub final_reads_from: Option<Nanos>,
+    /// Whether the write after the final reads was acknowledged; absent if there was none.
+    pub final_write_acknowledged: Option<bool>,
+    /// The violation that ended the run.
+    pub halt: Option<Halt>,
+    /// Nodes that ended unexpectedly, one sentence each.
+    pub crashes: Vec<String>,
+    /// The last messages between nodes, if they were kept.
+    pub messages: Option<Messages>,
+    /// What concerns only a simulated run.
+    pub summary: Summary,
+}
+
+/// The course of a simulation as a whole.
+#[derive(Debug, Clone, Copy)]
+pub struct Summary {
+    /// How often rare paths of the protocol were taken.
+    pub coverage: Coverage,
+    /// Simulated time, including that before the load.
+    pub length: Nanos,
+    trace: u64,
+}
+
+impl Summary {
+    /// The hash of all events, with those of the history. It takes them, because freeing them is a loop as well.
+    pub fn trace(&self, history: Vec<Event>) -> u64 {
+        history.iter().fold(self.trace, |trace, event| {
+            let value = event.time ^ event.process << 40 ^ event.index.unwrap_or(0) << 20 ^ event.kind as u64;
+            (trace ^ value)
+                .wrapping_mul(0x0000_0100_0000_01b3)
+                .rotate_left(17)
+        })
+    }
+}
+
+impl Simulation {
+    /// A cluster whose nodes are about to start.
+    pub fn new(setup: Setup) -> Simulation {
+        silence_node_panics();
+        let mut world = World::new(
+            setup.nodes.len(),
+            Clients::new(&setup.load, setup.nodes, setup.stale_reads),
+            setup.samples,
+            setup.checks_index_order.then(IndexOrder::default),
+            (setup.seed, setup.clocks_are_right),
+        );
+        world.keep_going = setup.keep_going;
+        world.message_log = setup.logs_messages.then(MessageLog::default);
+        Simulation {
+            world,
+            faults: ActiveFaults::default(),
+            interrupt: setup.interrupt,
+            ended: 0,
+            final_reads_from: None,
+            final_write_acknowledged: None,
+        }
+    }
+
+    /// Waits for a leader that can serve, and starts the load. Returns false after a timeout, which counts as a crash.
+    pub fn start_load(&mut self) -> bool {
+        let world = &mut self.world;
+        world.queue.schedule(0, SimEvent::Poll);
+        while world.now < STARTUP_TIMEOUT && world.violation.is_none() {
+            world.run_until(world.now + SECOND / 20);
+            if world.has_ready_leader() {
+                world.start_load();
+                return true;
+            }
+        }
+        let no_leader = "the new cluster elected no leader within ten seconds";
+        world.crashes.push(no_leader.to_owned());
+        false
+    }
+
+    /// The current time.
+    pub fn now(&self) -> Nanos {
+        self.world.load_time()
+    }
+
+    /// Runs the simulation up to `time`. Returns false if the run is to end.
+    pub fn run_until(&mut self, time: Nanos) -> bool {
+        self.advance(self.world.load_start + time);
+        self.world.violation.is_none() && !self.is_interrupted()
+    }
+
+    /// Runs the load to its end, and drops the operations that still wait for a client. Returns whether it was interrupted; from now on,
+    /// nothing ends early.
+    pub fn end_load(&mut self, length: Duration) -> bool {
+        self.run_until(length.as_nanos() as Nanos);
+        self.world.clients.drop_backlog();
+        self.interrupt.take().is_some_and(|interrupt| interrupt())
+    }
+
+    /// After all faults are healed: lets operations in flight complete, and runs the final reads and writes.
+    pub fn run_final_checks(&mut self) {
+        let world = &mut self.world;
+        let until = world.now + DRAIN_TIMEOUT;
+        while !world.clients.is_idle() && world.now < until && world.violation.is_none() {
+            world.run_until(world.now + SECOND / 20);
+        }
+        self.ended = world.load_time();
+        if world.violation.is_some() {
+            return;
+        }
+        self.final_reads_from = Some(world.load_time());
+        world.read_every_key(FINAL_CHECK_TIMEOUT);
+        if world.violation.is_none() {
+            self.final_write_acknowledged = Some(world.final_write(FINAL_CHECK_TIMEOUT));
+            world.wait_for_convergence(FINAL_CHECK_TIMEOUT);
+        }
+    }
+
+    /// The number of nodes so far, including those that have joined.
+    pub fn node_count(&self) -> usize {
+        self.world.machines.len()
+    }
+
+    /// The name of a node.
+    pub fn name(&self, node: usize) -> String {
+        self.world.machines[node].name.clone()
+    }
+
+    /// Whether each of the initial nodes has a process that is not paused.
+    pub fn running(&self) -> Vec<bool> {
+        (0..self.world.clients.nodes)
+            .map(|node| self.world.is_up(node))
+            .collect()
+    }
+
+    /// Writes the files on the disk of a node to a real directory.
+    pub fn copy_disk(&self, node: usize, directory: &Path) -> io::Result<()> {
+        self.world.machines[node].disk.copy_to(directory)
+    }
+
+    /// Ends the simulation.
+    pub fn finish(self) -> Observed {
+        let mut world = self.world;
+        Observed {
+            events: world.take_events(),
+            load: Load {
+                counts: world.clients.counts,
+                planned: world.clients.planned,
+                integrity_errors: world.clients.corrupt_values,
+                ..Load::default()
+            },
+            ended: self.ended,
+            final_reads_from: self.final_reads_from,
+            final_write_acknowledged: self.final_write_acknowledged,
+            halt: world.violation.map(|violation| Halt {
+                seen: violation.at,
+                frozen: violation.at,
+                sentence: violation.sentence,
+                invariant: violation.check.map(|check| check.to_string()),
+            }),
+            crashes: world.crashes,
+            messages: world.message_log.map(MessageLog::into_messages),
+            summary: Summary {
+                coverage: world.coverage,
+                length: world.now,
+                trace: world.trace,
+            },
+        }
+    }
+
+    pub(super) fn is_interrupted(&self) -> bool {
+        self.interrupt.as_ref().is_some_and(|interrupt| interrupt())
+    }
+
+    /// Runs the simulation up to `until` on the clock of the world, including membership changes in progress.
+    pub(super) fn advance(&mut self, until: Nanos) {
+        while self.world.now < until && self.world.violation.is_none() && !self.is_interrupted() {
+            let joining_nodes = &mut self.faults.joining_nodes;
+            let step = if joining_nodes.is_empty() {
+                SECOND
+            } else {
+                MEMBERSHIP_INTERVAL
+            };
+            self.world.run_until((self.world.now + step).min(until));
+            for joining_node in joining_nodes.values_mut() {
+                joining_node.step(&mut self.world);
+            }
+        }
+    }
+}
