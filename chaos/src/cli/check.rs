@@ -4,6 +4,8 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
+use analysis::coverage;
+use analysis::history::{Events, Judged, Terms, is_violation, judge};
 use clap::Args;
 use indicatif::{ProgressBar, ProgressStyle};
 use record::CheckName;
@@ -20,8 +22,7 @@ use crate::history::read::{Format, ReadError};
 use crate::history::{History, LoadError, export, is_same_file, load};
 use crate::runner::SCENARIO_FILE;
 use crate::scenario::{Demands, Scenario};
-use crate::verdict::history::{Events, Judged, Terms, is_violation, judge};
-use crate::verdict::{Judgement, coverage, history_options, recorded_settings, replicas};
+use crate::verdict::{Judgement, history_options, recorded_settings, replicas};
 
 #[derive(Debug, Args)]
 pub(super) struct CheckArgs {

@@ -3,13 +3,13 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 
+use analysis::history::Demanded;
 use record::CheckName;
 use reports::record::{Manifest, RunFolder};
 use serde_json::json;
 
 use super::parse::Written;
 use super::{LostWrites, Scenario};
-use crate::store::{Allows, Guarantees};
 
 /// The checks that a manual may excuse, each with its line in a scenario that demands it.
 pub(super) const CHECKS: [(CheckName, &str); 3] = [
@@ -103,29 +103,15 @@ impl Demands {
     pub(super) fn names(&self, check: CheckName) -> bool {
         self.checks.contains(&check)
     }
+}
 
-    /// What demands a check, as the user wrote it.
-    pub(crate) fn source(&self, check: CheckName) -> Option<String> {
+impl Demanded for Demands {
+    fn source(&self, check: CheckName) -> Option<String> {
         let line = CHECKS
             .iter()
             .find(|(name, _)| *name == check && self.names(check));
         let line = line.map(|(_, line)| format!("`{line}` in the scenario"));
         line.or_else(|| self.is_strict.then(|| "`--strict`".to_owned()))
-    }
-
-    /// What forbids an anomaly. Every one contradicts linearizability.
-    pub(crate) fn against(&self, allows: Allows) -> Option<String> {
-        let loss = self.source(CheckName::LostWrites).filter(|_| allows.is_loss());
-        loss.or_else(|| self.source(CheckName::Linearizable))
-    }
-
-    /// The guarantees without the allowances that are forbidden.
-    pub(crate) fn tighten(&self, guarantees: &Guarantees) -> Guarantees {
-        let mut guarantees = guarantees.clone();
-        guarantees
-            .allowances
-            .retain(|allowance| self.against(allowance.allows).is_none());
-        guarantees
     }
 }
 

@@ -15,9 +15,8 @@ use stores::store::StoreInfo;
 use stores::target::Installed;
 
 pub(crate) use stores::store::{
-    Allowance, Allows, Capability, Crashed, Guarantees, Introduction, NodeOptions, Observer, POWER_LOSS,
-    ProbeConnection, Protocol, QuotaGauge, QuotaUsage, SAMPLE_TIMEOUT, Settings, Setup, ShownCertificate,
-    Statement, StoreError, StoreKind, channel, settings,
+    Capability, Guarantees, Introduction, NodeOptions, Observer, ProbeConnection, Protocol, QuotaGauge,
+    QuotaUsage, SAMPLE_TIMEOUT, Settings, Setup, ShownCertificate, StoreError, StoreKind, channel, settings,
 };
 pub use stores::store::{Feature, Placeholder};
 

@@ -2,9 +2,9 @@
 
 use std::collections::BTreeSet;
 
+use analysis::writes::Writes;
 use record::{FaultWindow, Nanos, NodeSample, Role};
 
-use super::writes::Writes;
 use crate::fault::{Data, Impact, PlannedFault};
 
 /// Maximum age of a node's last sample before a fault: two samples that both took until their timeout.

@@ -3,12 +3,12 @@
 
 use std::time::Duration;
 
+use analysis::seconds;
+use analysis::writes::Writes;
 use record::format::count;
 use record::{Check, CheckName, CheckStatus, FaultWindow, Nanos, Recovery};
 
 use super::availability::Availability;
-use super::seconds;
-use super::writes::Writes;
 use crate::testbed::{Stall, stalled};
 
 /// After each fault, as soon as a quorum is available, a new write is acknowledged within `within`. While there is a
@@ -202,7 +202,7 @@ mod tests {
     use crate::fault::{Fault, PlannedFault};
     use crate::scenario::{Scenario, Target};
     use crate::verdict::tests::window;
-    use crate::verdict::writes::AckedWrite;
+    use analysis::writes::AckedWrite;
 
     const SECOND: Nanos = 1_000_000_000;
 

@@ -1,21 +1,23 @@
 //! Turns the record of a run into its verdict.
 
 mod availability;
-pub(crate) mod history;
 mod liveness;
 mod reason;
-mod recovery;
 mod run_record;
-mod throughput;
 mod validity;
-mod writes;
 
+#[cfg(test)]
+mod history_tests;
 #[cfg(test)]
 mod tests;
 
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use analysis::coverage;
+use analysis::history::{self, Events, Judged, Terms, is_violation};
+use analysis::recovery::{self, Leaders};
+use analysis::writes::Writes;
 use record::hlog::IntervalLog;
 use record::{
     Check, CheckName, CheckStatus, Event, FaultWindow, Halt, Load, Manifest, Messages, Nanos, NodeSample,
@@ -23,10 +25,7 @@ use record::{
 };
 
 use self::availability::Availability;
-use self::history::{Events, Judged, Terms, is_violation};
-pub(crate) use self::reason::{Judgement, coverage};
-use self::recovery::Leaders;
-use self::writes::Writes;
+pub(crate) use self::reason::Judgement;
 use crate::checker::history::History;
 use crate::checker::{self, Invariants, Options};
 use crate::fault::{Data, PlannedFault, Process};
@@ -147,8 +146,9 @@ pub(crate) fn measure(nodes: &[String], record: &mut RunRecord) -> Measured {
     let availability = Availability::new(nodes, &record.windows, &record.plan, &record.samples, &writes);
     recovery::measure(
         &mut record.windows,
-        &availability,
+        &|window| availability.requires_progress(window),
         &record.events,
+        &writes,
         &record.samples,
         end,
     );
@@ -260,7 +260,7 @@ pub(crate) fn history_options(scenario: &Scenario, final_reads_from: Option<Nano
     }
 }
 
-/// Checks of the history and the observations, and the [`coverage`] of a pass.
+/// Checks of the history and the observations, and the [`coverage()`] of a pass.
 fn history_checks(scenario: &Scenario, record: &RunRecord, terms: Terms<'_>) -> (Judged, Option<String>) {
     let from = record.final_reads_from;
     let (mut judged, coverage) = match History::new(&record.events) {
@@ -499,9 +499,4 @@ pub(crate) fn invariants(
 ) -> Invariants {
     let nodes = scenario.cluster.nodes.value as usize;
     Invariants::of_cluster(nodes, scenario.checks.one_leader_per_term).without(unsupported_checks)
-}
-
-/// A time in a sentence.
-fn seconds(time: Nanos) -> String {
-    format!("{:.2} s", time as f64 / 1e9)
 }

@@ -1,14 +1,9 @@
 //! The outcome of a run and its reason: a headline, and a line for each further statement.
 
-use std::collections::{BTreeSet, HashSet};
+use std::collections::BTreeSet;
 
-use record::format::{grouped, plural};
-use record::{
-    Anomaly, AnomalyKind, Check, CheckName, CheckStatus, EventKind, Nanos, Outcome, Value, Verdict,
-};
+use record::{Anomaly, AnomalyKind, Check, CheckName, CheckStatus, Outcome, Verdict};
 
-use crate::checker;
-use crate::checker::history::{Function, History};
 use crate::scenario::Reads;
 
 /// A verdict, and the anomalies behind it.
@@ -123,40 +118,4 @@ pub(super) fn distinct(errors: &[String]) -> Vec<&str> {
         .map(String::as_str)
         .filter(|error| seen.insert(*error))
         .collect()
-}
-
-/// How many acknowledged writes were looked for, and how many of them the final reads returned, if none was lost.
-pub(crate) fn coverage(history: &History, final_reads_from: Option<Nanos>) -> Option<String> {
-    let from = final_reads_from?;
-    let acknowledged = || {
-        (0..)
-            .zip(history.operations())
-            .filter(|(_, one)| one.outcome == EventKind::Ok)
-    };
-    let finals = acknowledged().filter(|(_, one)| one.f == Function::Read && one.start >= from);
-    let finals: HashSet<_> = finals
-        .filter_map(|(number, read)| Some((read.key, history.both_ends(number).1?.value)))
-        .collect();
-    let writes: Vec<_> = acknowledged()
-        .filter(|(_, one)| one.f != Function::Read)
-        .collect();
-    let mut found = HashSet::new();
-    for (number, write) in writes.iter().rev() {
-        if found.contains(&write.key) {
-            continue;
-        }
-        let value = match history.both_ends(*number).0.value {
-            Value::Pair(_, Some(new)) => Value::One(new),
-            value => value,
-        };
-        if finals.contains(&(write.key, value)) {
-            found.insert(write.key);
-        }
-    }
-    let all = plural(writes.len() as u64, "acknowledged write");
-    let overwritten = grouped((writes.len() - found.len()) as u64);
-    Some(format!(
-        "none of {all} lost: {} read back, {overwritten} overwritten",
-        grouped(found.len() as u64)
-    ))
 }

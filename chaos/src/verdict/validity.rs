@@ -1,10 +1,10 @@
 //! Whether a run is conclusive: its faults took effect, and clients sent enough traffic to notice.
 
+use analysis::writes::Writes;
 use record::format::count_all;
 use record::{Check, CheckName, CheckStatus, FaultWindow, LoadVerdict, Nanos, Phase};
 
 use super::RunRecord;
-use super::writes::Writes;
 use crate::scenario::Scenario;
 
 /// Minimum number of acknowledged operations, unless the scenario sets another.

@@ -6,13 +6,13 @@
 use std::convert::Infallible;
 use std::time::{Duration, Instant};
 
+use analysis::history::FIRST_STRONG_READER;
 use loadgen::history::EventTemplate;
 use loadgen::{Call, Client, Workload};
 use reports::record::EventKind;
 use tokio::time::sleep;
 
 use crate::clients::EventSink;
-use crate::verdict::history::FIRST_STRONG_READER;
 
 const PAUSE: Duration = Duration::from_millis(25);
 

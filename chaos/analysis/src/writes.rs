@@ -4,26 +4,29 @@ use std::collections::HashMap;
 
 use record::{Event, EventKind, Function, Nanos};
 
+/// A write that was acknowledged.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct AckedWrite {
-    pub(super) started: Nanos,
-    pub(super) acked: Nanos,
+pub struct AckedWrite {
+    /// When it was invoked.
+    pub started: Nanos,
+    /// When it was acknowledged.
+    pub acked: Nanos,
 }
 
 /// The writes of a run, with their times in order.
 #[derive(Debug, Default)]
-pub(super) struct Writes {
+pub struct Writes {
     /// Ordered by time of acknowledgement.
-    pub(super) acked: Vec<AckedWrite>,
+    pub acked: Vec<AckedWrite>,
     /// Start times of all writes.
-    pub(super) started: Vec<Nanos>,
+    pub started: Vec<Nanos>,
     /// End times of all writes, whatever their outcome.
-    pub(super) ended: Vec<Nanos>,
+    pub ended: Vec<Nanos>,
 }
 
 impl Writes {
     /// The writes in a history.
-    pub(super) fn from_events(events: &[Event]) -> Writes {
+    pub fn from_events(events: &[Event]) -> Writes {
         let mut open: HashMap<u64, Nanos> = HashMap::new();
         let mut writes = Writes::default();
         for event in events.iter().filter(|event| event.f != Function::Read) {
@@ -45,7 +48,7 @@ impl Writes {
     }
 
     /// The first acknowledgement at or after `from` of a write that also started then.
-    pub(super) fn first_ack_from(&self, from: Nanos) -> Option<Nanos> {
+    pub fn first_ack_from(&self, from: Nanos) -> Option<Nanos> {
         let after = self.acked.partition_point(|write| write.acked < from);
         let mut after = self.acked[after..].iter();
         after.find(|write| write.started >= from).map(|write| write.acked)
@@ -53,7 +56,7 @@ impl Writes {
 
     /// The first time at or after `from` at which a write is pending. Without one, a missing acknowledgement is no
     /// sign of an outage.
-    pub(super) fn first_pending_from(&self, from: Nanos) -> Option<Nanos> {
+    pub fn first_pending_from(&self, from: Nanos) -> Option<Nanos> {
         let started = self.started.partition_point(|started| *started <= from);
         let ended = self.ended.partition_point(|ended| *ended <= from);
         match started > ended {
@@ -63,7 +66,7 @@ impl Writes {
     }
 
     /// The longest time in `from..until` without an acknowledgement.
-    pub(super) fn longest_gap(&self, from: Nanos, until: Nanos) -> Option<Nanos> {
+    pub fn longest_gap(&self, from: Nanos, until: Nanos) -> Option<Nanos> {
         let first = self.acked.partition_point(|write| write.acked < from);
         let inside = self.acked[first..].iter().map(|write| write.acked);
         let inside = inside.take_while(|acked| *acked < until);

@@ -2,10 +2,10 @@
 
 use record::{Event, EventKind, Function, Nanos, Value, Witness};
 
-use crate::checker::history::History;
+use checker::history::History;
 
 /// Processes from this one on read in the strongest way that the store has.
-pub(crate) const FIRST_STRONG_READER: u64 = 1 << 42;
+pub const FIRST_STRONG_READER: u64 = 1 << 42;
 
 /// The content of a key; `None` if it is absent.
 pub(super) type Content<'a> = Option<&'a str>;

@@ -1,47 +1,50 @@
 //! Holds a history to the guarantees of its store, and to the demands of the user.
 //!
-//! The recorded history is checked first. If it fails, the [`excuses`] of the run [`weaken()`] it, and it is checked again. A check that
+//! The recorded history is checked first. If it fails, the `excuses` of the run `weaken` it, and it is checked again. A check that
 //! fails both times is a violation; one that only fails the first time has found an allowed anomaly.
 
 mod anomalies;
+mod demands;
 mod excuses;
 mod operation;
 mod weaken;
 
-#[cfg(test)]
-mod tests;
-
 use std::cell::LazyCell;
 
+use checker::Options;
+use checker::history::History;
 use record::{Anomaly, AnomalyKind, Check, CheckName, CheckStatus, Citation, FaultWindow, Nanos, Witness};
+use stores::store::{Allows, Guarantees, Statement};
 
 use self::anomalies::Search;
-pub(crate) use self::excuses::Events;
+pub use self::demands::Demanded;
+pub use self::excuses::Events;
 use self::excuses::Excuse;
-pub(crate) use self::operation::FIRST_STRONG_READER;
+pub use self::operation::FIRST_STRONG_READER;
 use self::operation::{Operation, history_of, witness};
 use self::weaken::weaken;
-use crate::checker::history::History;
-use crate::checker::{self, Options};
-use crate::scenario::Demands;
-use crate::store::{Allows, Guarantees, Statement};
 
 /// What a history is held to.
 #[derive(Clone, Copy)]
-pub(crate) struct Terms<'a> {
-    pub(crate) guarantees: &'a Guarantees,
-    pub(crate) demands: &'a Demands,
-    pub(crate) events: Events<'a>,
+pub struct Terms<'a> {
+    /// What the store documents.
+    pub guarantees: &'a Guarantees,
+    /// What the user demands beyond that.
+    pub demands: &'a dyn Demanded,
+    /// The possible causes of anomalies.
+    pub events: Events<'a>,
 }
 
 /// The checks of a history, and the anomalies that make them fail; a violation comes first.
-pub(crate) struct Judged {
-    pub(crate) checks: Vec<Check>,
-    pub(crate) anomalies: Vec<Anomaly>,
+pub struct Judged {
+    /// The checks.
+    pub checks: Vec<Check>,
+    /// The anomalies.
+    pub anomalies: Vec<Anomaly>,
 }
 
 /// Runs the checks of `options`, and those of what a weaker store still guarantees.
-pub(crate) fn judge(history: &History, options: &Options, terms: Terms<'_>) -> Judged {
+pub fn judge(history: &History, options: &Options, terms: Terms<'_>) -> Judged {
     let mut checks = checker::check(history, options);
     let guarantees = terms.guarantees;
     let recorded = LazyCell::new(|| Operation::all(history));
@@ -160,7 +163,7 @@ fn faults_that_need_a_read(history: &History, faults: &[FaultWindow]) -> Option<
 }
 
 /// The moments at which a node may have lost what it had not synced, as far as the guarantees allow that.
-pub(crate) fn unsynced_losses(terms: Terms<'_>) -> Vec<Nanos> {
+pub fn unsynced_losses(terms: Terms<'_>) -> Vec<Nanos> {
     let guarantees = terms.demands.tighten(terms.guarantees);
     let kinds = guarantees
         .allowances
@@ -178,7 +181,8 @@ pub(crate) fn unsynced_losses(terms: Terms<'_>) -> Vec<Nanos> {
     faults.filter_map(|fault| fault.injected).collect()
 }
 
-pub(crate) fn is_violation(check: &Check) -> bool {
+/// Whether a check has found a violation.
+pub fn is_violation(check: &Check) -> bool {
     check.status == CheckStatus::Violation
 }
 

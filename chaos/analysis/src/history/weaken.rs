@@ -9,10 +9,10 @@
 use std::collections::{HashMap, HashSet};
 
 use record::{EventKind, Function, Nanos};
+use stores::store::Allows;
 
 use super::excuses::Excuse;
 use super::operation::{Content, FIRST_STRONG_READER, Operation};
-use crate::store::Allows;
 
 /// What is left of the `recorded` operations.
 pub(super) fn weaken(

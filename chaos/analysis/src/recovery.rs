@@ -4,20 +4,19 @@ use std::collections::BTreeMap;
 
 use record::{Event, FaultWindow, Nanos, NodeSample, Recovery, Role};
 
-use super::availability::Availability;
 use super::throughput::Throughput;
 use super::writes::Writes;
 
 /// Fills in the recovery of every fault. `end` is the end of the load.
-pub(super) fn measure(
+pub fn measure(
     windows: &mut [FaultWindow],
-    availability: &Availability,
+    requires_progress: &dyn Fn(&FaultWindow) -> Option<bool>,
     events: &[Event],
+    writes: &Writes,
     samples: &[NodeSample],
     end: Nanos,
 ) {
-    let (writes, leaders, progress) = (
-        Writes::from_events(events),
+    let (leaders, progress) = (
         Leaders::from_samples(samples),
         NodeProgress::from_samples(samples),
     );
@@ -36,7 +35,7 @@ pub(super) fn measure(
                 .healed
                 .and_then(|healed| progress.converged(healed).map(|at| at - healed)),
             longest_write_gap: writes.longest_gap(from, until),
-            progress_required: availability.requires_progress(window),
+            progress_required: requires_progress(window),
             throughput_before: loss.map(|loss| loss.before as u64),
             throughput_back: loss.and_then(|loss| loss.recovered_after),
             lost_operations: loss.map(|loss| loss.operations),
@@ -54,20 +53,22 @@ fn attribution_period(window: &FaultWindow, all: &[FaultWindow], end: Nanos) -> 
 }
 
 /// The observed leaders, each with a later term than the one before.
-pub(super) struct Leaders<'a>(Vec<Leader<'a>>);
+pub struct Leaders<'a>(Vec<Leader<'a>>);
 
 /// A leader, as first observed.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Leader<'a> {
-    pub(super) at: Nanos,
+pub struct Leader<'a> {
+    /// When it was first observed.
+    pub at: Nanos,
     /// May be a joining node, which only other nodes have reported.
-    pub(super) node: &'a str,
-    pub(super) term: u64,
+    pub node: &'a str,
+    /// Its term.
+    pub term: u64,
 }
 
 impl<'a> Leaders<'a> {
     /// From samples in order of time.
-    pub(super) fn from_samples(samples: &'a [NodeSample]) -> Leaders<'a> {
+    pub fn from_samples(samples: &'a [NodeSample]) -> Leaders<'a> {
         let mut leaders: Vec<Leader<'_>> = Vec::new();
         for sample in samples {
             let node = match sample.role {
@@ -85,7 +86,7 @@ impl<'a> Leaders<'a> {
     }
 
     /// The first leader with a later term than any at `from`; nothing if there had been no leader until then.
-    pub(super) fn next(&self, from: Nanos) -> Option<Leader<'a>> {
+    pub fn next(&self, from: Nanos) -> Option<Leader<'a>> {
         let later = self.0.partition_point(|leader| leader.at <= from);
         (later > 0).then(|| self.0.get(later).copied()).flatten()
     }

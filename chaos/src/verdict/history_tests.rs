@@ -2,10 +2,15 @@
 
 #![allow(clippy::unwrap_used)]
 
-use record::{Event, EventKind, FaultWindow, Function, Nanos, NodeSample, Role, Value};
+use analysis::history::{Events, FIRST_STRONG_READER, Judged, Terms, is_violation, judge};
+use checker::Options;
+use checker::history::History;
+use record::{
+    AnomalyKind, CheckName, CheckStatus, Event, EventKind, FaultWindow, Function, Nanos, NodeSample, Role,
+    Value,
+};
 
-use super::*;
-use crate::scenario::{Scenario, Store};
+use crate::scenario::{Demands, Scenario, Store};
 use crate::verdict::tests::window;
 
 const MILLISECOND: Nanos = 1_000_000;

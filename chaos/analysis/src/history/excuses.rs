@@ -5,10 +5,10 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use record::{FaultWindow, Nanos, NodeSample, Role};
+use stores::store::{Allowance, Allows, Crashed, Guarantees, POWER_LOSS};
 
 use super::operation::Operation;
-use crate::store::{Allowance, Allows, Crashed, Guarantees, POWER_LOSS};
-use crate::verdict::seconds;
+use crate::seconds;
 
 const SECOND: Nanos = 1_000_000_000;
 /// How far a healthy replica, or the sync of a healthy node, may lag.
@@ -22,12 +22,13 @@ const OUTAGES: [&str; 5] = ["kill", "stop", "pause", "power-loss", "backup-resto
 
 /// What happened to the nodes.
 #[derive(Clone, Copy)]
-pub(crate) struct Events<'a> {
-    pub(crate) faults: &'a [FaultWindow],
+pub struct Events<'a> {
+    /// The faults of the run.
+    pub faults: &'a [FaultWindow],
     /// In order of time.
-    pub(crate) samples: &'a [NodeSample],
+    pub samples: &'a [NodeSample],
     /// The nodes that hold the data.
-    pub(crate) replicas: &'a [String],
+    pub replicas: &'a [String],
 }
 
 /// An allowance with its cause.

@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, HashMap};
 use record::{Anomaly, AnomalyKind, Function, Nanos};
 
 use super::operation::{Content, Operation, witness};
-use crate::verdict::seconds;
+use crate::seconds;
 
 /// Some operations of a history, by key.
 pub(super) struct Search<'a> {
