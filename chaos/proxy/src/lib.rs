@@ -8,7 +8,8 @@
 //!                                     └─ downstream: write ◄─ toxic ◄─ toxic ◄─ read
 //! ```
 //!
-//! [`Symptom`] and [`Traffic`] tell whether a link fault took effect. [`join_connections`] forwards a connection without faults.
+//! [`Symptom`] and [`Traffic`] tell whether a link fault took effect. [`join_connections`] forwards a connection without faults,
+//! and a [`tunnel`] does so through an agent.
 //!
 //! Release builds optimise this package but not `chaos`, so all code that runs for each byte belongs here.
 
@@ -25,6 +26,7 @@ mod seed;
 mod stage;
 mod toxic;
 mod traffic;
+pub mod tunnel;
 
 pub use counters::{Counters, StreamCounters};
 pub use error::ProxyError;
@@ -33,3 +35,6 @@ pub use registry::{ProxyChange, Registry};
 pub use relay::{accept_connections, join_connections};
 pub use toxic::{ProxyInfo, Stream, Toxic, ToxicKind, check_name, default_name};
 pub use traffic::{Symptom, Traffic};
+
+/// A future that is compiled in this package, whoever awaits it.
+pub type BoxFuture<T> = std::pin::Pin<Box<dyn Future<Output = T> + Send>>;

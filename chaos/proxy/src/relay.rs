@@ -2,13 +2,14 @@
 
 use std::io;
 use std::net::SocketAddr;
-use std::pin::Pin;
 use std::time::Duration;
 
 use tokio::io::copy_bidirectional;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::task::JoinSet;
 use tokio::time::sleep;
+
+use crate::BoxFuture;
 
 /// Pause after a failed accept, for example while there are no free file descriptors.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(50);
@@ -38,11 +39,7 @@ where
 
 /// Forwards a connection until both directions have ended, or one side fails, which resets the other. A
 /// `callee` that could not be reached resets the caller.
-pub fn join_connections(
-    caller: TcpStream,
-    callee: io::Result<TcpStream>,
-) -> Pin<Box<dyn Future<Output = ()> + Send>> {
-    // Boxed, so that the loop is compiled in this package.
+pub fn join_connections(caller: TcpStream, callee: io::Result<TcpStream>) -> BoxFuture<()> {
     Box::pin(join(caller, callee))
 }
 

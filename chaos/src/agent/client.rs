@@ -9,24 +9,20 @@ use std::sync::Arc;
 use std::task::{Context, Waker};
 use std::time::Duration;
 
-use hosts::place::connection::{HostProcess, NoAgent, connect};
-use hosts::sockets::Callers;
+use hosts::place::connection::{HostProcess, NoAgent};
 use proto::chaos::host_service_client::HostServiceClient;
-use proto::chaos::{FetchRequest, FilePart, Segment};
-use proxy::accept_connections;
+use proto::chaos::{FetchRequest, FilePart};
+use proxy::{accept_connections, tunnel};
 use serde::de::{DeserializeOwned, IgnoredAny};
-use tokio::net::{TcpListener, TcpStream};
+use tokio::net::TcpListener;
 use tokio::process::Command;
 use tokio::runtime::Handle;
-use tokio::sync::mpsc;
 use tokio::task::JoinSet;
 use tokio::task::coop::unconstrained;
 use tokio::time::timeout;
-use tonic::codegen::tokio_stream::wrappers::ReceiverStream;
 use tonic::transport::Channel;
 use tonic::{Code, Status};
 
-use super::tunnel::{SEGMENTS_QUEUED_MAX, carry};
 use super::{AgentError, Request, version};
 use crate::node::FreezeHost;
 
@@ -55,7 +51,7 @@ impl Agent {
             host: host.to_owned(),
             source,
         })?;
-        let client = match connect(pipes).await {
+        let client = match tunnel::connect(pipes).await {
             // The log of a node can have many megabytes.
             Ok(channel) => Client::new(channel).max_decoding_message_size(usize::MAX),
             Err(problem) => return Err(start_error(host.to_owned(), problem, &process).await),
@@ -114,7 +110,7 @@ impl Agent {
         })?;
         let mut work = JoinSet::new();
         let client = self.client.clone();
-        let forward = move |caller, _| forward_connection(caller, port, client.clone());
+        let forward = move |caller, _| tunnel::forward(caller, port, client.clone());
         work.spawn(accept_connections(listener, forward));
         Ok(ForwardedPort { _work: work })
     }
@@ -194,24 +190,6 @@ async fn start_error(host: String, problem: NoAgent, process: &HostProcess) -> A
 #[derive(Debug)]
 pub(crate) struct ForwardedPort {
     _work: JoinSet<()>,
-}
-
-async fn forward_connection(caller: TcpStream, port: u16, mut client: Client) {
-    if !Callers::restricted().admit(&caller) {
-        return;
-    }
-    let (sender, segments) = mpsc::channel(SEGMENTS_QUEUED_MAX);
-    let first = Segment {
-        port: port.into(),
-        ..Segment::default()
-    };
-    // The queue is empty and its other end exists.
-    let _ = sender.try_send(first);
-    match client.tunnel(ReceiverStream::new(segments)).await {
-        Ok(answer) => carry(caller, sender, answer.into_inner()).await,
-        // Makes closing the connection reset it.
-        Err(_) => _ = caller.set_zero_linger(),
-    }
 }
 
 /// `None` if the path leads out of the directory.

@@ -25,7 +25,6 @@ mod protocol;
 mod remote_node;
 mod request_queue;
 mod server;
-mod tunnel;
 mod version;
 
 pub(crate) use self::server::{Proxies, kill_nodes, main};
@@ -34,5 +33,4 @@ pub(crate) use hosts::place::AgentError;
 pub(crate) use network::own_network;
 pub(crate) use protocol::*;
 pub(crate) use remote_node::RemoteNode;
-pub(crate) use tunnel::{SEGMENTS_QUEUED_MAX, carry};
 pub(crate) use version::with_version;

@@ -4,7 +4,6 @@ use std::error::Error;
 use std::fs;
 use std::io::{self, Write};
 use std::path::PathBuf;
-use std::pin::pin;
 use std::process::ExitCode;
 use std::sync::Arc;
 use std::time::Duration;
@@ -12,6 +11,7 @@ use std::time::Duration;
 use hosts::place::connection::AGENT_LINE;
 use hosts::place::stdio::{self, Connection};
 use loadgen::target::TemporaryFolder;
+use proxy::tunnel::{self, Duplex};
 use reports::with_causes;
 use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt};
 use tokio::signal::unix::{SignalKind, signal};
@@ -20,7 +20,7 @@ use tokio::time::timeout;
 
 use super::consent::Consent;
 use super::nodes::Nodes;
-use super::service::{self, Host, NewProxies};
+use super::service::{Host, NewProxies};
 use super::{init, leftovers};
 
 /// Time for the last reply to reach the other side.
@@ -140,7 +140,7 @@ pub(super) async fn serve<T>(
 where
     T: AsyncRead + AsyncWrite + Send + Unpin + 'static,
 {
-    let (connection, end) = Connection::new(stream);
+    let (connection, end) = Connection::<Box<dyn Duplex>>::new(Box::new(stream));
     let (job_sender, jobs) = mpsc::unbounded_channel();
     let (exit_sender, mut exits) = mpsc::unbounded_channel();
     // Errors of nodes name their files in this form.
@@ -155,10 +155,7 @@ where
     let ports = host.network.node_ports().clone();
     let mut nodes = Nodes::new(node_command, path, host.freezer.clone(), ports);
     let (stop, stopped) = oneshot::channel::<()>();
-    let mut serving = pin!(service::serve(Arc::clone(&host), connection, async {
-        // Also completes if the sender is dropped.
-        let _ = stopped.await;
-    }));
+    let mut serving = tunnel::serve(host.clone(), connection, stopped);
 
     let mut served = Ok(());
     let exit = tokio::select! {

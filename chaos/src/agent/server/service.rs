@@ -1,28 +1,19 @@
 //! The service of an agent.
 
-use std::io;
 use std::net::{Ipv4Addr, TcpListener};
 use std::path::PathBuf;
-use std::pin::Pin;
-use std::sync::{Arc, OnceLock};
+use std::sync::OnceLock;
 use std::time::{SystemTime, UNIX_EPOCH};
 
-use hosts::place::connection::{CONNECTION_WINDOW, KEEP_ALIVE_INTERVAL, KEEP_ALIVE_TIMEOUT, STREAM_WINDOW};
-use hosts::place::stdio::Connection;
 use hosts::sockets::Callers;
 use loadgen::RunClock;
-use proto::chaos::host_service_server::{HostService, HostServiceServer};
-use proto::chaos::{self as wire, FetchRequest, FilePart, Segment};
+use proto::chaos::{self as wire, FetchRequest};
+use proxy::tunnel::{AgentCalls, FileParts};
 use reports::with_causes;
 use serde::Serialize;
 use serde_json::Value;
-use tokio::io::{AsyncRead, AsyncWrite};
-use tokio::net::TcpStream;
 use tokio::sync::{mpsc, oneshot};
-use tonic::codegen::tokio_stream::wrappers::ReceiverStream;
-use tonic::codegen::tokio_stream::{Stream, StreamExt, once, pending};
-use tonic::transport::Server;
-use tonic::{Response, Status, Streaming};
+use tonic::{Response, Status};
 
 use super::consent::Consent;
 use super::fetch::read_files;
@@ -30,33 +21,10 @@ use super::gateway::{Network, host_addresses};
 use super::nodes::Job;
 use super::packet_filter::PacketFilter;
 use super::run_lock::RunLock;
-use crate::agent::{FoundStore, Request, SEGMENTS_QUEUED_MAX, carry, with_version};
+use crate::agent::{FoundStore, Request, with_version};
 use crate::node::Freezer;
 use crate::node::external::check_store;
 use crate::stalls::StallMonitor;
-
-/// Clients may give up many connections at once. By default, 20 of them end the connection of the agent.
-const RESETS_MAX: usize = 1 << 20;
-
-/// Serves this connection only, until `stop` completes and all calls have ended.
-pub(super) async fn serve<T>(
-    host: Arc<Host>,
-    connection: Connection<T>,
-    stop: impl Future<Output = ()>,
-) -> Result<(), tonic::transport::Error>
-where
-    T: AsyncRead + AsyncWrite + Send + Unpin + 'static,
-{
-    Server::builder()
-        .http2_keepalive_interval(Some(KEEP_ALIVE_INTERVAL))
-        .http2_keepalive_timeout(Some(KEEP_ALIVE_TIMEOUT))
-        .http2_max_pending_accept_reset_streams(Some(RESETS_MAX))
-        .initial_stream_window_size(STREAM_WINDOW)
-        .initial_connection_window_size(CONNECTION_WINDOW)
-        .add_service(HostServiceServer::from_arc(host))
-        .serve_with_incoming_shutdown(once(Ok::<_, io::Error>(connection)).chain(pending()), stop)
-        .await
-}
 
 /// The fault proxies of a host. The module `proxy` implements this, and is also a client of the agent.
 #[tonic::async_trait]
@@ -201,12 +169,9 @@ impl Host {
 }
 
 #[tonic::async_trait]
-impl HostService for Host {
-    type TunnelStream = Pin<Box<dyn Stream<Item = Result<Segment, Status>> + Send>>;
-    type FetchStream = ReceiverStream<Result<FilePart, Status>>;
-
-    async fn execute(&self, request: tonic::Request<wire::Order>) -> Result<Response<wire::Result>, Status> {
-        let request = serde_json::from_slice(&request.into_inner().json);
+impl AgentCalls for Host {
+    async fn execute(&self, request: wire::Order) -> Result<Response<wire::Result>, Status> {
+        let request = serde_json::from_slice(&request.json);
         let request = request.map_err(|error| unreadable(&error))?;
         let result = self.handle(request).await?;
         Ok(with_version(wire::Result {
@@ -214,30 +179,8 @@ impl HostService for Host {
         }))
     }
 
-    async fn tunnel(
-        &self,
-        request: tonic::Request<Streaming<Segment>>,
-    ) -> Result<Response<Self::TunnelStream>, Status> {
-        let mut incoming = request.into_inner();
-        let first = incoming.message().await?.unwrap_or_default();
-        let port = u16::try_from(first.port).unwrap_or_default();
-        let socket = TcpStream::connect((Ipv4Addr::LOCALHOST, port)).await;
-        let socket = socket.map_err(|error| {
-            Status::failed_precondition(format!("cannot connect to 127.0.0.1:{port}: {error}"))
-        })?;
-        let (outgoing, segments) = mpsc::channel(SEGMENTS_QUEUED_MAX);
-        tokio::spawn(carry(socket, outgoing, incoming));
-        Ok(Response::new(Box::pin(
-            ReceiverStream::new(segments).map(Ok::<_, Status>),
-        )))
-    }
-
-    async fn fetch(
-        &self,
-        request: tonic::Request<FetchRequest>,
-    ) -> Result<Response<Self::FetchStream>, Status> {
-        let logs_only = request.into_inner().logs_only;
-        Ok(Response::new(read_files(self.folder.clone(), logs_only)))
+    fn fetch(&self, request: FetchRequest) -> FileParts {
+        read_files(self.folder.clone(), request.logs_only)
     }
 }
 

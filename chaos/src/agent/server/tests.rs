@@ -13,20 +13,18 @@ use std::time::Duration;
 
 use hosts::proc::ProcessStat;
 use loadgen::target::{Ports, TemporaryFolder};
-use proto::chaos::Segment;
 use proto::chaos::host_service_client::HostServiceClient;
+use proxy::tunnel;
 use serde::de::DeserializeOwned;
 use serde_json::json;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
-use tokio::sync::mpsc;
 use tokio::time::{sleep, timeout};
 use tonic::Code;
-use tonic::codegen::tokio_stream::wrappers::ReceiverStream;
 use tonic::transport::{Channel, Endpoint};
 
 use super::{consent, run};
-use crate::agent::{Gateway, NodeReport, Request, carry};
+use crate::agent::{Gateway, NodeReport, Request};
 use crate::node::{ExternalStore, NodeAddresses, NodeConfig, NodeRequest, NodeResponse};
 use crate::proxy::for_agent;
 
@@ -141,18 +139,12 @@ async fn node() -> TcpListener {
 }
 
 /// Both ends of a new connection through the agent.
-async fn connect(client: &mut Client, node: &TcpListener) -> (TcpStream, TcpStream) {
+async fn connect(client: &Client, node: &TcpListener) -> (TcpStream, TcpStream) {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let caller = TcpStream::connect(listener.local_addr().unwrap()).await.unwrap();
     let (socket, _) = listener.accept().await.unwrap();
-    let (outgoing, segments) = mpsc::channel(1);
-    let first = Segment {
-        port: node.local_addr().unwrap().port().into(),
-        ..Segment::default()
-    };
-    outgoing.try_send(first).unwrap();
-    let answer = client.tunnel(ReceiverStream::new(segments)).await.unwrap();
-    tokio::spawn(carry(socket, outgoing, answer.into_inner()));
+    let port = node.local_addr().unwrap().port();
+    tokio::spawn(tunnel::forward(socket, port, client.clone()));
     (caller, node.accept().await.unwrap().0)
 }
 
@@ -295,9 +287,9 @@ async fn errors_tell_whether_a_proxy_is_missing() {
 
 #[tokio::test]
 async fn a_half_closed_connection_stays_open() {
-    with_agent(async |mut client, _| {
+    with_agent(async |client, _| {
         let node = node().await;
-        let (mut caller, mut callee) = connect(&mut client, &node).await;
+        let (mut caller, mut callee) = connect(&client, &node).await;
         let request: Vec<u8> = (0..3_000_000).map(|number| number as u8).collect();
         let (mut received, mut answer) = (Vec::new(), String::new());
         let ask = async {
@@ -318,10 +310,10 @@ async fn a_half_closed_connection_stays_open() {
 
 #[tokio::test]
 async fn a_reset_reaches_the_other_end() {
-    with_agent(async |mut client, _| {
+    with_agent(async |client, _| {
         let node = node().await;
         for is_reset_by_caller in [true, false] {
-            let (caller, callee) = connect(&mut client, &node).await;
+            let (caller, callee) = connect(&client, &node).await;
             let (gone, mut left) = match is_reset_by_caller {
                 true => (caller, callee),
                 false => (callee, caller),
@@ -337,9 +329,9 @@ async fn a_reset_reaches_the_other_end() {
 
 #[tokio::test]
 async fn a_caller_that_does_not_wait_for_the_answer_is_noticed() {
-    with_agent(async |mut client, _| {
+    with_agent(async |client, _| {
         let node = node().await;
-        let (mut caller, mut callee) = connect(&mut client, &node).await;
+        let (mut caller, mut callee) = connect(&client, &node).await;
         caller.shutdown().await.unwrap();
         assert_eq!(callee.read(&mut [0]).await.unwrap(), 0);
         drop(caller);

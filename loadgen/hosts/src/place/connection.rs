@@ -135,7 +135,8 @@ pub async fn connect(mut pipes: Pipes) -> Result<Channel, NoAgent> {
     Ok(channel(pipes))
 }
 
-/// Not part of the future, so that the client is compiled here and not in the crate of each caller.
+/// Inline, so that the client is compiled in the crate of the caller: a release does not optimise this one.
+#[inline]
 fn channel(pipes: Pipes) -> Channel {
     Endpoint::from_static("http://agent")
         .http2_keep_alive_interval(KEEP_ALIVE_INTERVAL)
