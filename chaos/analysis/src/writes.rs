@@ -65,6 +65,20 @@ impl Writes {
         }
     }
 
+    /// The number of acknowledgements in `from..=until`.
+    pub fn count_acked(&self, from: Nanos, until: Nanos) -> usize {
+        let later = &self.acked[self.acked.partition_point(|write| write.acked < from)..];
+        later.partition_point(|write| write.acked <= until)
+    }
+
+    /// The periods of more than `limit` from an acknowledgement to the next one, or to `end`.
+    pub fn gaps_longer_than(&self, limit: Nanos, end: Nanos) -> Vec<(Nanos, Nanos)> {
+        let acked = self.acked.iter().map(|write| write.acked);
+        let acked: Vec<Nanos> = acked.take_while(|acked| *acked < end).chain([end]).collect();
+        let gaps = acked.windows(2).map(|pair| (pair[0], pair[1]));
+        gaps.filter(|(from, until)| until - from > limit).collect()
+    }
+
     /// The longest time in `from..until` without an acknowledgement.
     pub fn longest_gap(&self, from: Nanos, until: Nanos) -> Option<Nanos> {
         let first = self.acked.partition_point(|write| write.acked < from);
@@ -109,6 +123,8 @@ mod tests {
         assert_eq!(pending(8), Some(8));
         assert_eq!(pending(9), None);
         assert_eq!(writes.acked.len(), 1);
+        assert_eq!(writes.count_acked(3 * SECOND, 3 * SECOND), 1, "both edges count");
+        assert_eq!(writes.count_acked(4 * SECOND, 9 * SECOND), 0);
         assert_eq!(writes.first_ack_from(SECOND), Some(3 * SECOND));
         assert_eq!(writes.first_ack_from(2 * SECOND), None, "it started before");
     }

@@ -107,10 +107,7 @@ fn first_outage(
     limit: Nanos,
     end: Nanos,
 ) -> Option<(Nanos, Nanos)> {
-    let acked = writes.acked.iter().map(|write| write.acked);
-    let acked: Vec<Nanos> = acked.take_while(|acked| *acked < end).chain([end]).collect();
-    let gaps = acked.windows(2).map(|pair| (pair[0], pair[1]));
-    for (silent_from, until) in gaps.filter(|(from, until)| until - from > limit) {
+    for (silent_from, until) in writes.gaps_longer_than(limit, end) {
         let mut from = silent_from;
         while let Some(quorum_at) = writes
             .first_pending_from(from)

@@ -21,7 +21,7 @@ use analysis::writes::Writes;
 use record::hlog::IntervalLog;
 use record::{
     Check, CheckName, CheckStatus, Event, FaultWindow, Halt, Load, Manifest, Messages, Nanos, NodeSample,
-    Observation, Outcome, RecordError, RunFolder, Timeline,
+    Observation, Outcome, Phase, RecordError, RunFolder, Timeline,
 };
 
 use self::availability::Availability;
@@ -75,9 +75,9 @@ pub(crate) struct RunRecord {
     pub(crate) messages: Option<Messages>,
 }
 
-/// What the verdict and the report are based on.
+/// What the verdict is based on, beside the record.
 pub(crate) struct Measured {
-    pub(crate) timeline: Timeline,
+    phases: Vec<Phase>,
     writes: Writes,
     availability: Availability,
     /// Whether the cluster is external.
@@ -111,9 +111,16 @@ pub(crate) fn judge(
     if let Some(load) = record.load_statistics() {
         folder.write_load(load)?;
     }
-    folder.write_timeline(&measured.timeline)?;
+    let timeline = Timeline {
+        phases: measured.phases.clone(),
+        faults: record.windows.clone(),
+        samples: record.samples.clone(),
+        final_reads_from: record.final_reads_from,
+        halt: record.halt.clone(),
+    };
+    folder.write_timeline(&timeline)?;
     let judgement = verdict((scenario, demands), &nodes, record, &measured);
-    Ok((judgement, measured.timeline))
+    Ok((judgement, timeline))
 }
 
 /// The settings in force during a recorded run.
@@ -157,15 +164,8 @@ pub(crate) fn measure(nodes: &[String], record: &mut RunRecord) -> Measured {
     if record.unsupported_checks.iter().all(has_terms) {
         leaders_replaced(&mut record.windows, &record.plan, &record.samples);
     }
-    let timeline = Timeline {
-        phases: validity::phases(&record.windows, record.load.started, end),
-        faults: record.windows.clone(),
-        samples: record.samples.clone(),
-        final_reads_from: record.final_reads_from,
-        halt: record.halt.clone(),
-    };
     Measured {
-        timeline,
+        phases: validity::phases(&record.windows, record.load.started, end),
         writes,
         availability,
         // Only the manifest knows otherwise.
@@ -208,12 +208,7 @@ pub(crate) fn verdict(
         checks.push(validity::faults_effective(scenario, record));
     }
     if whole_load {
-        checks.push(validity::traffic(
-            scenario,
-            record,
-            &measured.timeline.phases,
-            writes,
-        ));
+        checks.push(validity::traffic(scenario, record, &measured.phases, writes));
     }
     if let Some(within) = scenario
         .checks

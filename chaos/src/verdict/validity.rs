@@ -67,10 +67,8 @@ pub(super) fn traffic(scenario: &Scenario, record: &RunRecord, phases: &[Phase],
         ));
     }
     let silent = phases.iter().filter(|phase| {
-        let inside = |at: Nanos| (phase.start..=phase.end).contains(&at);
-        let acked = writes.acked.iter().filter(|write| inside(write.acked));
         // `recovers_within` checks the writes during the faults.
-        phase.name != DURING && acked.take(PHASE_WRITES_MIN).count() < PHASE_WRITES_MIN
+        phase.name != DURING && writes.count_acked(phase.start, phase.end) < PHASE_WRITES_MIN
     });
     let silent: Vec<&str> = silent.map(|phase| phase.name.as_str()).collect();
     if !silent.is_empty() {
