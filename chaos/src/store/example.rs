@@ -3,6 +3,7 @@
 #[path = "../../../loadgen/src/target/example/program.rs"]
 mod program;
 
+#[cfg(test)]
 mod tests {
     #![allow(clippy::unwrap_used)]
 
