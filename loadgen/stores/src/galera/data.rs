@@ -15,7 +15,7 @@ use tokio::process::Command;
 use tokio::time::{sleep, timeout};
 
 use super::observe::Status;
-use super::{USER, is_root};
+use super::{TEMPORARY_FILES, USER, is_root};
 use crate::store::full_path;
 use crate::target::{Exit, NodeSpec, Plan};
 
@@ -51,7 +51,7 @@ pub(super) async fn prepare(plan: &Plan, first: std::process::Command) -> Result
         ])
         .arg(format!("--datadir={}/", link.display()));
     if is_root() {
-        create.arg(format!("--user={USER}"));
+        create.arg(format!("--user={USER}")).env_remove(TEMPORARY_FILES);
     }
     run(create).await?;
     found_cluster(node_spec, first.into()).await?;
@@ -93,8 +93,7 @@ async fn run(mut command: Command) -> Result<(), String> {
 async fn found_cluster(node_spec: &NodeSpec, mut command: Command) -> Result<(), String> {
     let failed = |what: &str| {
         format!(
-            "{} {what}; last lines of its log: {}",
-            node_spec.name,
+            "the first node {what}; last lines of its log: {}",
             node_spec.log_tail()
         )
     };

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use super::client::Galera;
 use super::observe::Status;
-use super::{FLUSH, PACKAGES, PROGRAM, USER, data, is_root, usual_name};
+use super::{FLUSH, PACKAGES, PROGRAM, TEMPORARY_FILES, USER, data, is_root, usual_name};
 use crate::store::{Answer, Attempt, Settings, full_path, settings};
 use crate::target::{Installed, Launch, LocalError, NodeCommand, NodeSpec, Package, Plan, Program};
 
@@ -154,7 +154,7 @@ impl Launch for Galera {
             program: Program::Installed {
                 name,
                 package: Package::Debian(package),
-                withheld: |_| false,
+                withheld: |name| name == TEMPORARY_FILES && is_root(),
             },
             arguments: arguments
                 .chain(paths.map(|path| path.display().to_string()))

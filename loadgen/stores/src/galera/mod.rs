@@ -37,6 +37,9 @@ const PROGRAM: &str = "mariadbd";
 const PACKAGES: Package = Package::Debian("mariadb-server galera-4 rsync");
 /// The user as whom the servers of root run.
 const USER: &str = "mysql";
+/// The variable for the directory of temporary files. That user may not be allowed to write to the one of root.
+const TEMPORARY_FILES: &str = "TMPDIR";
+
 /// The setting that says when servers write and sync their log of commits.
 const FLUSH: &str = "innodb_flush_log_at_trx_commit";
 /// The seconds between syncs, if not every commit is synced.
