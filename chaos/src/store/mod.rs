@@ -77,7 +77,7 @@ impl Store {
     }
 
     /// The names of the stores whose external clusters can be tested.
-    pub(crate) fn testable_if_running() -> Vec<&'static str> {
+    pub(crate) fn testable_if_external() -> Vec<&'static str> {
         let all = Store::NAMED.iter().map(Store::info);
         let testable = all.filter(|info| !info.usual_ports.is_empty());
         testable.map(|info| info.name).collect()
@@ -121,7 +121,7 @@ impl Store {
     }
 
     /// Why a setting may not do what the user expects, although the store takes it.
-    pub(crate) fn doubt(&self, name: &str, value: &str) -> Option<String> {
+    pub(crate) fn setting_warning(&self, name: &str, value: &str) -> Option<String> {
         (self.info().setting_warning)(name, value)
     }
 
@@ -287,7 +287,7 @@ mod tests {
 
     #[test]
     fn each_port_of_an_external_node_has_a_usual_one() {
-        let names = Store::testable_if_running();
+        let names = Store::testable_if_external();
         assert_eq!(names, ["raft", "etcd"]);
         for name in names {
             let store: Store = name.parse().unwrap();

@@ -4,11 +4,11 @@ use std::fs;
 use std::io::{self, Write};
 
 use engine::run::stop_signal;
+use stores::target::stop_all;
 use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio::sync::{oneshot, watch};
 
 use super::{CommandError, INTERRUPTED};
-use crate::target::stop_all;
 
 /// Signal handlers of a whole command, which may run several measurements.
 pub(super) struct Interrupts {

@@ -5,10 +5,10 @@ use std::io::{self, Write};
 use std::process::ExitCode;
 
 use clap::Args;
+use stores::echo::server::serve_echo;
 use tokio::signal::unix::{SignalKind, signal};
 
 use super::{CommandError, ENVIRONMENT};
-use crate::target::serve_echo;
 
 /// Run the echo server.
 #[derive(Debug, Args)]

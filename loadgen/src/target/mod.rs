@@ -42,6 +42,3 @@ pub use stores::zookeeper::client::Zookeeper;
 
 #[doc(hidden)]
 pub use crate::compat::target::*;
-pub(crate) use stores::echo::server::serve_echo;
-pub(crate) use stores::endpoints::schemes;
-pub(crate) use stores::target::stop_all;

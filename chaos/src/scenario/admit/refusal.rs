@@ -87,7 +87,7 @@ impl Refusal {
                 USE_PROCESSES,
             ),
             Refusal::NotExternal(store) => {
-                let testable = Store::testable_if_running().join(" or ");
+                let testable = Store::testable_if_external().join(" or ");
                 let why = format!("only external clusters of {testable} can be tested");
                 (not_here(store, &why), NAME_THE_STORE)
             }

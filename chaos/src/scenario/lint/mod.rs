@@ -86,7 +86,7 @@ fn check_settings(scenario: &Scenario, problems: &mut Vec<Problem>) {
         return problems.push(Problem::error(place, message));
     }
     for (name, value) in &cluster.with {
-        let doubt = store.doubt(name, &value.to_string());
+        let doubt = store.setting_warning(name, &value.to_string());
         problems.extend(doubt.map(|doubt| Problem::warning(value.location(), doubt)));
     }
 }

@@ -5,10 +5,11 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::{ArgGroup, Args};
+use stores::endpoints::schemes;
 
 use super::super::units;
 use crate::client::{ClientOptions, Reads, Route, Security, SecurityFiles};
-use crate::target::{Endpoints, InvalidEndpoints, schemes};
+use crate::target::{Endpoints, InvalidEndpoints};
 use crate::wire::WireSecurityError;
 
 /// The node that an operation tries first.

@@ -9,7 +9,7 @@
 //! supported, and a mix with them is refused.
 //!
 //! This file is also the example for new targets with gRPC, because it has everything that is needed and no more: see
-//! [`super`].
+//! [`crate`].
 
 pub mod server;
 

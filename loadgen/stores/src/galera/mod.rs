@@ -46,6 +46,7 @@ const FLUSH: &str = "innodb_flush_log_at_trx_commit";
 const FLUSH_INTERVAL: &str = "innodb_flush_log_at_timeout";
 /// The setting with which a transaction fails if a row has changed since it was read.
 const SNAPSHOT_ISOLATION: &str = "innodb_snapshot_isolation";
+
 /// What is known of the store before anything is started.
 pub const INFO: StoreInfo = StoreInfo {
     program: Some((PROGRAM, PACKAGES)),

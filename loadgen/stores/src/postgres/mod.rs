@@ -39,6 +39,7 @@ const PORTS: &[&str] = &["", "-patroni", "-etcd", "-etcd-peer"];
 
 /// The Debian packages with all programs.
 const PACKAGES: Package = Package::Debian("postgresql patroni etcd-server python3-etcd");
+
 /// What is known of the store before anything is started.
 pub const INFO: StoreInfo = StoreInfo {
     // Its version is that of the server. Debian keeps the server itself outside of the search path.

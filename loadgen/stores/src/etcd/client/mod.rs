@@ -10,7 +10,7 @@
 //! * An answer identifies its member by number only. Formatting it for each answer would be too expensive, so the probe
 //!   does it once per connection.
 //!
-//! [`disposition`] classifies errors, based on those that etcd 3.4 to 3.6 returns (`api/v3rpc/rpctypes/error.go`) and
+//! `disposition` classifies errors, based on those that etcd 3.4 to 3.6 returns (`api/v3rpc/rpctypes/error.go`) and
 //! the places in its code that return them. An unlisted error is ambiguous.
 
 use prost::Message;
