@@ -304,7 +304,7 @@
   class: liveness
   source: our release 6301846
   needs: two restarts while a link carries nothing, whose handshakes then arrive in the wrong order
-  test: transport/members/tests
+  test: transport/members/tests/mod
 - id: M52
   class: liveness
   source: our release 6301846

@@ -99,7 +99,10 @@ fn a_file_or_folder_with_the_name_of_a_built_in_scenario_is_noted() {
     fs::remove_dir(&path).unwrap();
     fs::write(&path, BROKEN).unwrap();
     let printed = refused(&scratch);
-    assert!(printed.starts_with(&note.replace("folder", "file")), "{printed}");
+    assert!(
+        printed.starts_with(&note.replace("directory", "file")),
+        "{printed}"
+    );
 }
 
 #[test]

@@ -1,5 +1,5 @@
 //! Properties of the whole crate: every statistic appears in every output that its entry names, and every format can be
-//! found by name. The list has two extra entries in tests ([`statistic`]) that no other code knows of.
+//! found by name.
 
 #![allow(clippy::unwrap_used)]
 
@@ -13,7 +13,6 @@ use record::{
     Counts, FaultWindow, Interval, LATENCY_FILE, Load, LoadPhase, LoadVerdict, LoopKind, Operation,
     OperationLoad, Percentiles, ProcessRole, ProcessUse, Recovery, Resources, Run, RunFolder, Timeline,
 };
-use serde_json::Value;
 
 use crate::compare::{NOISE, Trial, compare};
 use crate::detail::Detail;
@@ -195,42 +194,19 @@ fn every_statistic_is_in_every_output_of_its_entry() {
 }
 
 #[test]
-fn a_new_percentile_is_recorded_beside_the_older_ones_with_its_interval() {
-    let root = tempfile::tempdir().unwrap();
-    let folder = recorded_run(&root.path().join("run"));
-    let document: Value = serde_json::from_slice(&std::fs::read(folder.file("load.json")).unwrap()).unwrap();
-    let all = &document["total"]["response"];
-    assert!(all["p99"].is_u64() && all["confidence"]["p99"].is_array());
-    let mut further = all["further"].as_array().unwrap().iter();
-    let further = further.find(|further| further["name"] == "p95").unwrap();
-    assert_eq!(further["quantile"], 0.95);
-    let value = further["value"].as_u64().unwrap() as f64;
-    assert!((value / 19e6 - 1.0).abs() < 0.001, "{value}");
-    let (low, high) = (further["interval"][0].as_f64(), further["interval"][1].as_f64());
-    assert!(low.unwrap() < value && value < high.unwrap(), "{further}");
-    let mut latencies = Latencies::default();
-    (1..=20_000).for_each(|n| latencies.record(n));
-    assert_eq!(latencies.percentiles().interval(Point::Percentile(950_000)), None);
-    // Records of older tools do not have it.
-    let older: Percentiles = serde_json::from_str(r#"{"count":1,"p50":5}"#).unwrap();
-    assert_eq!(older.at(Point::Percentile(950_000)), None);
-    assert_eq!(older.at(Point::Percentile(500_000)), Some(5));
-}
-
-#[test]
 fn outputs_do_not_blame_the_sample_for_what_an_older_record_lacks() {
     let root = tempfile::tempdir().unwrap();
     let folder = recorded_run(&root.path().join("run"));
     let mut load = folder.read_load().unwrap().unwrap();
     let get = load.operations.get_mut(&Operation::Get).unwrap();
     for percentiles in [&mut get.response, &mut get.service] {
-        percentiles.as_mut().unwrap().further.clear();
+        percentiles.as_mut().unwrap().p99 = None;
     }
     folder.write_load(&load).unwrap();
     let page = rendered(Output::Page, &folder);
     assert!(page.contains(">not recorded</td>") && !page.contains(">too few samples</td>"));
     let text = rendered(Output::Terminal, &folder);
-    assert!(text.contains("  p95 not recorded  "), "{text}");
+    assert!(text.contains("  p99 not recorded  "), "{text}");
     let text = brief_summary(&Run::read(&folder).unwrap(), &[]);
     assert!(
         text.contains("  n/a  ") && !text.contains("too few samples"),

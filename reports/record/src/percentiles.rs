@@ -212,6 +212,27 @@ mod tests {
     }
 
     #[test]
+    fn a_new_percentile_is_recorded_beside_the_older_ones_with_its_interval() {
+        let all = latencies((1..=100_000).map(|n| n * 200)).percentiles_with_intervals(1.0);
+        let all = serde_json::to_value(all).unwrap();
+        assert!(all["p99"].is_u64() && all["confidence"]["p99"].is_array());
+        let mut further = all["further"].as_array().unwrap().iter();
+        let further = further.find(|further| further["name"] == "p95").unwrap();
+        assert_eq!(further["quantile"], 0.95);
+        let value = further["value"].as_u64().unwrap() as f64;
+        assert!((value / 19e6 - 1.0).abs() < 0.001, "{value}");
+        let (low, high) = (further["interval"][0].as_f64(), further["interval"][1].as_f64());
+        assert!(low.unwrap() < value && value < high.unwrap(), "{further}");
+        let mut latencies = Latencies::default();
+        (1..=20_000).for_each(|n| latencies.record(n));
+        assert_eq!(latencies.percentiles().interval(Point::Percentile(950_000)), None);
+        // Records of older tools do not have it.
+        let older: Percentiles = serde_json::from_str(r#"{"count":1,"p50":5}"#).unwrap();
+        assert_eq!(older.at(Point::Percentile(950_000)), None);
+        assert_eq!(older.at(Point::Percentile(500_000)), Some(5));
+    }
+
+    #[test]
     fn percentiles_match_the_sorted_values() {
         let p = latencies((1..=10_000).map(|n| n * 1000)).percentiles();
         let close = |found: Option<Nanos>, expected: f64| {

@@ -416,7 +416,7 @@ fn short_gaps_are_no_outages_and_the_longest_is_always_listed() {
         &[
             ("unavailable:longest<900ms", Fail, "was 1.00 s"),
             ("unavailable:longest<=1s", Pass, "was 1.00 s"),
-            ("unavailable:count<5", Fail, "at least 10001"),
+            ("unavailable:count<5", Fail, "at least 10,001"),
             ("unavailable:count<20k", Fail, "only shows that it was between"),
         ],
     );

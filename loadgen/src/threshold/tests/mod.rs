@@ -94,7 +94,7 @@ fn latencies_are_compared_with_their_limits() {
             ("response:min>1us", Pass, "20"),
             ("response:mean<11ms", Pass, ""),
             ("response:mean<10.01ms", Inconclusive, ""),
-            ("response:count>=10k", Pass, "10000"),
+            ("response:count>=10k", Pass, "10,000"),
             (
                 "response:p99.99<1s",
                 Fail,

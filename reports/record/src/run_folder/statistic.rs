@@ -102,17 +102,6 @@ pub const STATISTICS: &[Statistic] = &[
         |run| Some(run.resources.as_ref()?.cpu_us_per_ok(ProcessRole::Server)? * 1e3),
         &[Output::Compare],
     ),
-    #[cfg(test)]
-    Statistic::of_run(
-        "retry_rate",
-        "retries",
-        (ThresholdUnit::PerSecond, Better::Lower),
-        |run| {
-            let load = run.load.as_ref().filter(|load| load.retries > 0)?;
-            Some(load.retries as f64 / (load.length()? as f64 / 1e9))
-        },
-        EVERYWHERE,
-    ),
     Statistic::of_faults("new_leader", "time to new leader", Recovery::to_new_leader),
     Statistic::of_faults("first_write", "time to first write", Recovery::to_first_write),
     Statistic::of_faults("write_gap", "longest write gap", |recovery| {

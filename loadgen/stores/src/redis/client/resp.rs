@@ -304,9 +304,9 @@ mod tests {
             b"+OK\r\n:2\r\n+OK\r\n:0\r\n-READONLY no\r\n:0\r\n+OK\r\n-NOPERM no\r\n",
         );
         assert_eq!(results[0], (0, Ok("+OK\r\n".into())));
-        assert!(results[1].1.as_ref().unwrap_err().starts_with(NOT_REPLICATED));
+        assert!(results[1].1.as_ref().unwrap_err().starts_with("NOTREPLICATED "));
         assert_eq!(results[2], (2, Err("READONLY no".into())));
-        assert_eq!(results[3], (3, Err(format!("{NOT_REPLICATED} NOPERM no"))));
+        assert_eq!(results[3], (3, Err("NOTREPLICATED NOPERM no".into())));
     }
 
     #[test]
