@@ -67,9 +67,10 @@ fn status(outcome: Outcome) -> Option<CheckStatus> {
 impl fmt::Display for Symptom {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(self.outcome.name())?;
-        match self.checks.is_empty() {
-            true => Ok(()),
-            false => write!(f, " ({})", self.checks.join(", ")),
+        if self.checks.is_empty() {
+            Ok(())
+        } else {
+            write!(f, " ({})", self.checks.join(", "))
         }
     }
 }

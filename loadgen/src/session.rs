@@ -301,9 +301,10 @@ impl Session {
 /// Number of nodes that will be connected.
 fn node_count(endpoints: &Endpoints) -> usize {
     let local = endpoints.target().launch().map(|launch| launch.nodes().0);
-    match endpoints.wants_local_cluster() {
-        true => local.unwrap_or(1),
-        false => endpoints.addresses().len(),
+    if endpoints.wants_local_cluster() {
+        local.unwrap_or(1)
+    } else {
+        endpoints.addresses().len()
     }
 }
 
@@ -337,17 +338,18 @@ fn missing_leader(target: &dyn Target, answers: &[&NodeStatus], dials_hints: boo
     if is_named || !target.only_leaders_write() {
         return None;
     }
-    match target.gives_leader_hints() {
-        true => (!dials_hints).then(|| {
+    if target.gives_leader_hints() {
+        (!dials_hints).then(|| {
             format!(
                 "the leader {leader} is not among the endpoints, and the other nodes refuse writes: add it to the \
                  endpoints, or pass --dial-hints"
             )
-        }),
-        false => Some(
+        })
+    } else {
+        Some(
             "the primary is not among the endpoints, and its replicas refuse writes: add its address to --target"
                 .to_owned(),
-        ),
+        )
     }
 }
 

@@ -22,9 +22,10 @@ pub enum ColorMode {
 impl ColorMode {
     /// Colours a summary if standard output is to have colours.
     pub fn paint(self, summary: String) -> String {
-        match self.on_stdout() {
-            true => coloured(&summary),
-            false => summary,
+        if self.on_stdout() {
+            coloured(&summary)
+        } else {
+            summary
         }
     }
 

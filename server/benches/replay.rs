@@ -100,9 +100,10 @@ fn timed<T>(rounds: u64, mut work: impl FnMut() -> T) -> Duration {
 fn replay(criterion: &mut Criterion) {
     let root = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).unwrap();
     let dir = root.path().join("wal");
-    let entries = match std::env::args().any(|argument| argument == "--test") {
-        true => ENTRIES_TESTED,
-        false => ENTRIES,
+    let entries = if std::env::args().any(|argument| argument == "--test") {
+        ENTRIES_TESTED
+    } else {
+        ENTRIES
     };
     write(&dir, entries);
     let mut group = criterion.benchmark_group("replay");

@@ -39,9 +39,10 @@ pub(crate) enum Outcome {
 impl Outcome {
     fn with(status: &Status) -> Outcome {
         let outcome = status.metadata().get(proto::metadata::OUTCOME);
-        match outcome.is_some_and(|outcome| outcome == proto::metadata::NOT_EXECUTED) {
-            true => Outcome::NotExecuted,
-            false => Outcome::Unknown,
+        if outcome.is_some_and(|outcome| outcome == proto::metadata::NOT_EXECUTED) {
+            Outcome::NotExecuted
+        } else {
+            Outcome::Unknown
         }
     }
 }

@@ -39,12 +39,13 @@ impl Token {
         let text = String::from_utf8_lossy(&text);
         let token = text.trim();
         let valid = !token.is_empty() && token.bytes().all(|byte| byte.is_ascii_graphic());
-        match valid {
-            true => Ok(Token(token.to_owned())),
-            false => Err(format!(
+        if valid {
+            Ok(Token(token.to_owned()))
+        } else {
+            Err(format!(
                 "{} holds no token: one line of visible ASCII characters",
                 file.display()
-            )),
+            ))
         }
     }
 

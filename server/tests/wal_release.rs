@@ -291,9 +291,8 @@ fn misdirect_sectors(disk: &MemDisk, entries: u64) -> usize {
             let (_, recovered, _) =
                 reopen(MemDisk::of(image)).unwrap_or_else(|error| panic!("{hint}: {error}"));
             assert_eq!(recovered.hard_state, whole.hard_state, "{hint}");
-            match recovered == whole {
-                true => {}
-                false => assert_eq!(recovered.suspect, Some(end(1, entries)), "{hint}"),
+            if !(recovered == whole) {
+                assert_eq!(recovered.suspect, Some(end(1, entries)), "{hint}");
             }
             known += usize::from(recovered.suspect.is_some());
         }

@@ -59,9 +59,10 @@ impl Writes {
     pub fn first_pending_from(&self, from: Nanos) -> Option<Nanos> {
         let started = self.started.partition_point(|started| *started <= from);
         let ended = self.ended.partition_point(|ended| *ended <= from);
-        match started > ended {
-            true => Some(from),
-            false => self.started.get(started).copied(),
+        if started > ended {
+            Some(from)
+        } else {
+            self.started.get(started).copied()
         }
     }
 

@@ -70,9 +70,10 @@ fn build_porcupine(folder: &Path) -> Result<PathBuf, Box<dyn Error>> {
                 "cannot run `go`, which builds porcupine; is Go installed? See https://go.dev/dl ({error})"
             )
         })?;
-    match status.success() {
-        true => Ok(program),
-        false => Err("`go build` failed".into()),
+    if status.success() {
+        Ok(program)
+    } else {
+        Err("`go build` failed".into())
     }
 }
 

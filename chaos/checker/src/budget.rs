@@ -41,11 +41,11 @@ impl Budget {
 
     /// The budget of a key with this many operations, after `taken` steps of earlier keys.
     pub(super) fn allowed(&self, operations: usize, taken: usize) -> usize {
-        match self.is_spent(taken) {
-            true => self
-                .per_key
-                .min(FREE_STEPS_PER_OPERATION.saturating_mul(operations)),
-            false => self.per_key,
+        if self.is_spent(taken) {
+            self.per_key
+                .min(FREE_STEPS_PER_OPERATION.saturating_mul(operations))
+        } else {
+            self.per_key
         }
     }
 

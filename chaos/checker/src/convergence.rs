@@ -106,15 +106,16 @@ fn agreement(nodes: &[String], index: u64, after: Nanos) -> Check {
 
 /// The result if nodes differ, and its reason. They are only to blame if they `had_time` until the deadline.
 fn no_agreement(had_time: bool, within: Nanos) -> (CheckStatus, String) {
-    match had_time {
-        true => (
+    if had_time {
+        (
             CheckStatus::Liveness,
             format!("no convergence within {}", seconds(within)),
-        ),
-        false => (
+        )
+    } else {
+        (
             CheckStatus::Inconclusive,
             String::from("sampling stopped before the deadline"),
-        ),
+        )
     }
 }
 

@@ -111,10 +111,13 @@ fn infer(history: &History) -> &'static str {
             values,
             others,
             ..
-        } => match values || others {
-            true => "text",
-            false => "list",
-        },
+        } => {
+            if values || others {
+                "text"
+            } else {
+                "list"
+            }
+        }
         // Registers are initially absent, not 0.
         Usage {
             values: true,

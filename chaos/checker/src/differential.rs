@@ -56,9 +56,10 @@ fn random_history(rng: &mut ChaCha8Rng, shape: Shape) -> Vec<Event> {
         let start = time[client] + rng.random_range(0..=step);
         let end = start + rng.random_range(0..=2 * step);
         time[client] = end;
-        let fresh = match shape.repeated {
-            true => format!("v{}", rng.random_range(0..3)),
-            false => format!("v{number}"),
+        let fresh = if shape.repeated {
+            format!("v{}", rng.random_range(0..3))
+        } else {
+            format!("v{number}")
         };
         let old = written[rng.random_range(0..written.len())].clone();
         let (f, asked) = match rng.random_range(0..10) {

@@ -167,11 +167,12 @@ pub(super) fn check_keys(history: &History, parameters: Parameters<'_>) -> Vec<K
         let is_spent = budget.is_spent(taken_before);
         taken_before = taken_before.saturating_add(taken);
         // This search started before earlier ones had finished, and took steps that were not left.
-        match is_spent && (taken > 0 || matches!(result, KeyResult::Unknown(_))) {
-            true => KeyResult::Unknown(format!(
+        if is_spent && (taken > 0 || matches!(result, KeyResult::Unknown(_))) {
+            KeyResult::Unknown(format!(
                 "the searches on earlier keys spent the budget; {RAISE_BUDGET}"
-            )),
-            false => result,
+            ))
+        } else {
+            result
         }
     });
     within.collect()

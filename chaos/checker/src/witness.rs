@@ -13,9 +13,10 @@ const VALUE_CHARS_MAX: usize = 40;
 
 /// A time in a message: `14.0 s`, or `event 12` if the history has no clock.
 pub(super) fn display_time(history: &History, time: Nanos) -> String {
-    match history.has_clock() {
-        true => seconds(time),
-        false => format!("event {time}"),
+    if history.has_clock() {
+        seconds(time)
+    } else {
+        format!("event {time}")
     }
 }
 

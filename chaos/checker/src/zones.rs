@@ -202,9 +202,10 @@ impl<'a> Graph<'a> {
             walk.block(&[swap])?;
             value = to;
         }
-        match walk.zone.is_forward() {
-            true => zones.forward.push(walk.zone),
-            false => zones.backward.push(walk.zone),
+        if walk.zone.is_forward() {
+            zones.forward.push(walk.zone)
+        } else {
+            zones.backward.push(walk.zone)
         }
         Ok(walk.length)
     }

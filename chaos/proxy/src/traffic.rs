@@ -104,10 +104,11 @@ impl Traffic {
                     "{} of cluster traffic {on_links} delayed by {waited:.1?} on average",
                     count(forwarded_bytes, "byte")
                 );
-                match waited >= average && waited_byte_us > 0 {
-                    true => evidence_of(true, what),
+                if waited >= average && waited_byte_us > 0 {
+                    evidence_of(true, what)
+                } else {
                     // A probe may still show the delay.
-                    false => neutral_evidence(what),
+                    neutral_evidence(what)
                 }
             }
             Symptom::ClosesLate(_) if closed_late > 0 => evidence_of(

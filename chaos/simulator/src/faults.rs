@@ -97,12 +97,13 @@ impl Simulation {
         self.wait_for(|world| down.iter().all(|node| world.machines[*node].node.is_some()));
         for &node in &down {
             let name = self.name(node);
-            match self.world.machines[node].node.is_some() {
-                true => evidence.push(evidence_of(
+            if self.world.machines[node].node.is_some() {
+                evidence.push(evidence_of(
                     true,
                     format!("{name} restarted at {}", self.address(node)),
-                )),
-                false => evidence.push(evidence_of(false, format!("{name} did not restart"))),
+                ))
+            } else {
+                evidence.push(evidence_of(false, format!("{name} did not restart")))
             }
         }
     }
@@ -151,9 +152,10 @@ impl Simulation {
         self.wait_for_end(nodes);
         for &node in nodes {
             let name = self.name(node);
-            match self.world.machines[node].node.is_none() {
-                true => evidence.push(evidence_of(true, format!("{name} stopped on request"))),
-                false => evidence.push(evidence_of(false, format!("{name} did not stop on request"))),
+            if self.world.machines[node].node.is_none() {
+                evidence.push(evidence_of(true, format!("{name} stopped on request")))
+            } else {
+                evidence.push(evidence_of(false, format!("{name} did not stop on request")))
             }
         }
     }
@@ -366,9 +368,10 @@ impl Simulation {
             }
             let leads = |world: &World| joining::leader(world).is_some_and(|(leader, _)| leader == node);
             let done = self.wait_for(leads);
-            let what = match done {
-                true => format!("leadership was transferred to {name}"),
-                false => format!("{name} did not become leader after a transfer request"),
+            let what = if done {
+                format!("leadership was transferred to {name}")
+            } else {
+                format!("{name} did not become leader after a transfer request")
             };
             evidence.push(evidence_of(done, what));
         }

@@ -135,9 +135,10 @@ impl JoiningNode {
                 world.report_violation((CheckName::Membership, sentence));
             }
         }
-        let what = match was_removed {
-            true => "was removed",
-            false => "never joined",
+        let what = if was_removed {
+            "was removed"
+        } else {
+            "never joined"
         };
         self.evidence
             .push(evidence_of(was_removed, format!("{} {what}", self.name)));

@@ -53,9 +53,10 @@ impl World {
             let what = format!("on {}, {what}", self.network.wires[wire].link.name);
             // With several faults on a link, the result may be the effect of another one.
             let is_unsure = !shows && self.network.has_other_fault(wire, number);
-            evidence.push(match is_unsure {
-                true => neutral_evidence(what),
-                false => evidence_of(shows, what),
+            evidence.push(if is_unsure {
+                neutral_evidence(what)
+            } else {
+                evidence_of(shows, what)
             });
         }
     }
@@ -82,10 +83,13 @@ impl World {
             Symptom::Held => probe(1, |delivery| delivery == Delivery::Held),
             Symptom::Reset => probe(1, |delivery| delivery == Delivery::Cut),
             Symptom::CutOff { bytes } => probe(bytes + 1, |delivery| delivery == Delivery::Cut),
-            Symptom::Refused => match self.network.can_connect(wire, Nanos::MAX) {
-                true => (false, "a new connection was accepted".to_owned()),
-                false => (true, "a new connection was refused".to_owned()),
-            },
+            Symptom::Refused => {
+                if self.network.can_connect(wire, Nanos::MAX) {
+                    (false, "a new connection was accepted".to_owned())
+                } else {
+                    (true, "a new connection was refused".to_owned())
+                }
+            }
             Symptom::ClosesLate(least) => {
                 // As on processes, the node hangs up on the probe.
                 let took = Duration::from_nanos(self.network.probe_close(wire, now) - now);
@@ -132,9 +136,10 @@ impl World {
             Symptom::ClosesLate(_) => true,
             _ => false,
         };
-        match is_unsure && !evidence.effective {
-            true => neutral_evidence(evidence.what),
-            false => evidence,
+        if is_unsure && !evidence.effective {
+            neutral_evidence(evidence.what)
+        } else {
+            evidence
         }
     }
 }

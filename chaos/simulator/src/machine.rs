@@ -103,11 +103,11 @@ impl Machine {
             _ => 1,
         };
         let is_in_turn = self.node.as_ref().is_some_and(Node::is_in_turn);
-        let position = match is_in_turn {
-            true => self
-                .backlog
-                .partition_point(|earlier| rank(earlier) <= rank(&event)),
-            false => self.backlog.len(),
+        let position = if is_in_turn {
+            self.backlog
+                .partition_point(|earlier| rank(earlier) <= rank(&event))
+        } else {
+            self.backlog.len()
         };
         self.backlog.insert(position, event);
     }

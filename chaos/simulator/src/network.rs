@@ -40,9 +40,12 @@ impl NetworkProfile {
     /// Each kind of disturbance occurs in a quarter of all runs, at a random rate.
     pub(super) fn draw(rng: &mut ChaCha8Rng) -> NetworkProfile {
         let delay = 50 * MICROSECOND * 2u64.pow(rng.random_range(0..4));
-        let mut sometimes = |max: f64| match rng.random_bool(0.25) {
-            true => max * rng.random::<f64>(),
-            false => 0.0,
+        let mut sometimes = |max: f64| {
+            if rng.random_bool(0.25) {
+                max * rng.random::<f64>()
+            } else {
+                0.0
+            }
         };
         NetworkProfile {
             delay,

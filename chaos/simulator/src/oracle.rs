@@ -72,12 +72,13 @@ impl Oracle {
         }
         let (leader, number) = (*self.leaders.entry(term).or_insert(process), process.0);
         if leader != process {
-            let sentence = match leader.0 == number {
-                true => format!(
+            let sentence = if leader.0 == number {
+                format!(
                     "n{} leads term {term} again after a restart: it has forgotten its vote",
                     number + 1
-                ),
-                false => format!("n{} and n{} both lead in term {term}", leader.0 + 1, number + 1),
+                )
+            } else {
+                format!("n{} and n{} both lead in term {term}", leader.0 + 1, number + 1)
             };
             return Err((CheckName::OneLeaderPerTerm, sentence));
         }
@@ -88,9 +89,10 @@ impl Oracle {
         };
         let found = node.core().term_at(needed.index);
         let is_compacted = node.core().base().index > needed.index;
-        match found == Some(needed.term) || is_compacted {
-            true => Ok(()),
-            false => Err((
+        if found == Some(needed.term) || is_compacted {
+            Ok(())
+        } else {
+            Err((
                 CheckName::LeaderCompleteness,
                 format!(
                     "n{} leads term {term} without the committed entry {} of term {}; its log ends at entry {}",
@@ -99,7 +101,7 @@ impl Oracle {
                     needed.term,
                     node.core().last().index
                 ),
-            )),
+            ))
         }
     }
 
@@ -161,12 +163,13 @@ impl Oracle {
         term: Term,
         candidate: NodeId,
     ) -> Result<(), CheckFailure> {
-        match *self.votes.entry((number, term)).or_insert(candidate) == candidate {
-            true => Ok(()),
-            false => Err((
+        if *self.votes.entry((number, term)).or_insert(candidate) == candidate {
+            Ok(())
+        } else {
+            Err((
                 CheckName::OneVotePerTerm,
                 format!("n{} voted for two candidates in term {term}", number + 1),
-            )),
+            ))
         }
     }
 
@@ -185,11 +188,12 @@ impl Oracle {
         }
         let count = self.configurations.partition_point(|(index, _)| *index <= commit);
         let expected = count.checked_sub(1).map(|last| &self.configurations[last].1);
-        match core.configuration_at(commit).map(|found| &**found) == expected {
-            true => Ok(()),
-            false => failure(format!(
+        if core.configuration_at(commit).map(|found| &**found) == expected {
+            Ok(())
+        } else {
+            failure(format!(
                 "uses another configuration at entry {commit} than the committed one"
-            )),
+            ))
         }
     }
 }
@@ -227,9 +231,10 @@ pub(super) fn check_vote_earned(
     durable: &DurableState,
 ) -> Result<(), CheckFailure> {
     let needed = last.max(durable.end_before_damage);
-    match request.last >= needed {
-        true => Ok(()),
-        false => Err((
+    if request.last >= needed {
+        Ok(())
+    } else {
+        Err((
             CheckName::LeaderCompleteness,
             format!(
                 "n{} voted in term {} for a candidate whose log ends with entry {} of term {}, behind its own entry {} of term {}",
@@ -240,7 +245,7 @@ pub(super) fn check_vote_earned(
                 needed.index,
                 needed.term
             ),
-        )),
+        ))
     }
 }
 
@@ -277,8 +282,9 @@ pub(super) fn check_commit(
         }
         None => is_majority(all.collect(), core.voters_told()),
     };
-    match is_safe {
-        true => Ok(()),
-        false => failure("before a majority had synced it"),
+    if is_safe {
+        Ok(())
+    } else {
+        failure("before a majority had synced it")
     }
 }

@@ -43,9 +43,10 @@ impl World {
 
     pub(super) fn send(&mut self, from: usize, to: usize, message: Message) {
         // A response goes back on the connection of the request.
-        let (wire, stream) = match message.is_response() {
-            true => (self.network.find(Some(to), from), Stream::Downstream),
-            false => (self.network.find(Some(from), to), Stream::Upstream),
+        let (wire, stream) = if message.is_response() {
+            (self.network.find(Some(to), from), Stream::Downstream)
+        } else {
+            (self.network.find(Some(from), to), Stream::Upstream)
         };
         let Some(epoch) = self.network.wires[wire].epoch else {
             return;
@@ -228,9 +229,10 @@ impl World {
         if self.network.wires[wire].epoch == Some(epoch) {
             // A snapshot has its own connection, which may break alone.
             let total = sent.1.len();
-            let arrived = match self.rng.random_bool(SNAPSHOT_LOSS) {
-                true => self.rng.random_range(0..total),
-                false => total,
+            let arrived = if self.rng.random_bool(SNAPSHOT_LOSS) {
+                self.rng.random_range(0..total)
+            } else {
+                total
             };
             let result = self.with(to, |node, actions| {
                 node.snapshot_arrived(peer, term, &sent.0, (&sent.1, arrived), actions)

@@ -136,9 +136,10 @@ impl World {
             self.write(node, bytes);
         }
         if std::mem::take(&mut actions.snapshot_begun) {
-            let syncs_max = match self.machines[node].disk.trouble().full {
-                true => FAILED_SNAPSHOT_SYNCS_MAX,
-                false => SNAPSHOT_SYNCS_MAX,
+            let syncs_max = if self.machines[node].disk.trouble().full {
+                FAILED_SNAPSHOT_SYNCS_MAX
+            } else {
+                SNAPSHOT_SYNCS_MAX
             };
             let takes = self.sync_latency * self.rng.random_range(1..syncs_max);
             self.schedule_for(node, self.now + takes, ProcessEvent::SnapshotTaken);
@@ -171,16 +172,17 @@ impl World {
         match message {
             Message::VoteResponse(vote) if vote.pre_vote => {
                 let earned = self.machines[node].pre_votes_earned.remove(&to).unwrap_or(true);
-                match earned || !vote.granted {
-                    true => Ok(()),
-                    false => Err((
+                if earned || !vote.granted {
+                    Ok(())
+                } else {
+                    Err((
                         CheckName::LeaderCompleteness,
                         format!(
                             "n{} grants {to} a pre-vote in term {}, although the log of {to} is behind its own",
                             node + 1,
                             vote.term
                         ),
-                    )),
+                    ))
                 }
             }
             Message::VoteResponse(vote) if vote.granted => self.oracle.check_vote(node, vote.term, to),

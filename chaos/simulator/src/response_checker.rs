@@ -46,9 +46,10 @@ impl ResponseChecker {
             return Ok(());
         };
         attempts.possible -= 1;
-        match attempts.applied <= attempts.possible {
-            true => Ok(()),
-            false => Err("a client was told that its write failed, but it was applied".to_owned()),
+        if attempts.applied <= attempts.possible {
+            Ok(())
+        } else {
+            Err("a client was told that its write failed, but it was applied".to_owned())
         }
     }
 
@@ -62,9 +63,10 @@ impl ResponseChecker {
             return Ok(());
         };
         attempts.applied += 1;
-        match attempts.applied <= attempts.possible {
-            true => Ok(()),
-            false => Err(applied_too_often(entry.index)),
+        if attempts.applied <= attempts.possible {
+            Ok(())
+        } else {
+            Err(applied_too_often(entry.index))
         }
     }
 }

@@ -82,9 +82,10 @@ fn parse_steps(text: &str) -> Result<usize, String> {
 pub(super) fn main(arguments: CheckArgs) -> ExitCode {
     let history = run_path(&arguments.history);
     let arguments = &CheckArgs { history, ..arguments };
-    let path = match arguments.history.is_dir() {
-        true => arguments.history.join("history.jsonl"),
-        false => arguments.history.clone(),
+    let path = if arguments.history.is_dir() {
+        arguments.history.join("history.jsonl")
+    } else {
+        arguments.history.clone()
     };
     if let Some(file) = &arguments.export
         && is_same_file(&path, file).unwrap_or(false)
@@ -153,19 +154,18 @@ pub(super) fn main(arguments: CheckArgs) -> ExitCode {
         judgement.explain_reads(scenario.workload.reads);
     }
     let Judgement { verdict, anomalies } = judgement;
-    let text = match arguments.json {
-        true => serde_json::to_string(&verdict.document(&anomalies)).expect("a verdict is plain data") + "\n",
-        false => {
-            let (checked, operations) = (started.elapsed() - read, history.operations().len());
-            let operations = reports::count(operations, "operation");
-            let took = format!("{operations} read in {read:.2?}, checked in {checked:.2?}\n");
-            let run = Run {
-                verdict: Some(verdict.clone()),
-                ..Run::default()
-            };
-            let opening = scenario.map(|_| JudgedRun::new(&run, anomalies).verdict_text() + "\n");
-            opening.unwrap_or_default() + &format_verdict(&verdict) + &took
-        }
+    let text = if arguments.json {
+        serde_json::to_string(&verdict.document(&anomalies)).expect("a verdict is plain data") + "\n"
+    } else {
+        let (checked, operations) = (started.elapsed() - read, history.operations().len());
+        let operations = reports::count(operations, "operation");
+        let took = format!("{operations} read in {read:.2?}, checked in {checked:.2?}\n");
+        let run = Run {
+            verdict: Some(verdict.clone()),
+            ..Run::default()
+        };
+        let opening = scenario.map(|_| JudgedRun::new(&run, anomalies).verdict_text() + "\n");
+        opening.unwrap_or_default() + &format_verdict(&verdict) + &took
     };
     if let Err(error) = print_stdout(text) {
         eprintln!("error: cannot print the verdict: {error}");
@@ -235,9 +235,10 @@ fn recorded_verdict(path: &Path) -> Result<Option<Verdict>, RecordError> {
         reason: "the run was killed before its verdict, so only its history was checked".to_owned(),
         checks: Vec::new(),
     };
-    match is_run {
-        true => Ok(Some(folder.read_verdict()?.unwrap_or_else(unfinished))),
-        false => Ok(None),
+    if is_run {
+        Ok(Some(folder.read_verdict()?.unwrap_or_else(unfinished)))
+    } else {
+        Ok(None)
     }
 }
 

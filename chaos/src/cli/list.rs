@@ -34,12 +34,11 @@ pub(super) fn main(folder: Option<PathBuf>, json: bool) -> ExitCode {
             Err(error) => code = usage_error(error),
         }
     }
-    let text = match json {
-        true => format!("{}\n", serde_json::Value::Array(rows)),
-        false => {
-            let gallery = lists_gallery.then(format_gallery);
-            rows.iter().map(format_scenario).chain(gallery).collect()
-        }
+    let text = if json {
+        format!("{}\n", serde_json::Value::Array(rows))
+    } else {
+        let gallery = lists_gallery.then(format_gallery);
+        rows.iter().map(format_scenario).chain(gallery).collect()
     };
     match print_stdout(&text) {
         Ok(()) => code,

@@ -44,18 +44,18 @@ pub(super) struct ManifestArgs {
 /// Names of users can contain nearly everything.
 fn parse_user(text: &str) -> Result<String, String> {
     let is_allowed = |letter: char| !letter.is_control() && !r#""\"#.contains(letter);
-    match !text.is_empty() && text.chars().all(is_allowed) {
-        true => Ok(text.to_owned()),
-        false => {
-            Err("allowed: a name without quotation marks, backslashes and control characters".to_owned())
-        }
+    if !text.is_empty() && text.chars().all(is_allowed) {
+        Ok(text.to_owned())
+    } else {
+        Err("allowed: a name without quotation marks, backslashes and control characters".to_owned())
     }
 }
 
 pub(super) fn main(arguments: &ManifestArgs) -> ExitCode {
-    let text = match arguments.store {
-        true => store(&arguments.namespace, &arguments.image),
-        false => namespace(arguments),
+    let text = if arguments.store {
+        store(&arguments.namespace, &arguments.image)
+    } else {
+        namespace(arguments)
     };
     match print_stdout(&text) {
         Ok(()) => ExitCode::SUCCESS,

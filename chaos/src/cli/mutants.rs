@@ -178,9 +178,10 @@ fn run(arguments: &MutantArgs, mut bench: Bench) -> Result<Outcome, Box<dyn Erro
         std::fs::write(file, table(&score, &cards()))?;
     }
     let unexpected_checks = unexpected_checks(&score);
-    print_stdout(&match arguments.json {
-        true => serde_json::to_string(&score)? + "\n",
-        false => summary(&score) + &format_missed(&score) + &unexpected_checks,
+    print_stdout(&if arguments.json {
+        serde_json::to_string(&score)? + "\n"
+    } else {
+        summary(&score) + &format_missed(&score) + &unexpected_checks
     })?;
     let has =
         |what: fn(&MutantTrials) -> bool| score.mutants.iter().flat_map(|runs| &runs.scenarios).any(what);
@@ -258,9 +259,10 @@ fn run_trials(
     let work = |number| bench.run(tasks[number as usize]);
     runs.run(work, |one| {
         ended.extend(one);
-        match should_stop() {
-            true => ControlFlow::Break(()),
-            false => ControlFlow::Continue(()),
+        if should_stop() {
+            ControlFlow::Break(())
+        } else {
+            ControlFlow::Continue(())
         }
     });
     ended

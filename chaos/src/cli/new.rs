@@ -23,9 +23,10 @@ pub(super) struct NewArgs {
 }
 
 fn parse_name(text: &str) -> Result<String, String> {
-    match Scenario::is_valid_name(text) {
-        true => Ok(text.to_owned()),
-        false => Err(format!("allowed: {}", Scenario::NAME_RULE)),
+    if Scenario::is_valid_name(text) {
+        Ok(text.to_owned())
+    } else {
+        Err(format!("allowed: {}", Scenario::NAME_RULE))
     }
 }
 

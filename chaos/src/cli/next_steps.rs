@@ -22,13 +22,15 @@ pub(super) fn describe(finished: &Finished, on: Option<&Path>) -> String {
     };
     let is_external = finished.manifest().is_external();
     let is_paused = !is_external && finished.halt().is_some();
-    let nodes = match is_paused {
-        true => "data and logs of the paused nodes:",
-        false => "data and logs of the nodes:",
+    let nodes = if is_paused {
+        "data and logs of the paused nodes:"
+    } else {
+        "data and logs of the nodes:"
     };
-    let place = match is_external {
-        true => "on their hosts".to_owned(),
-        false => format!("{path}/nodes"),
+    let place = if is_external {
+        "on their hosts".to_owned()
+    } else {
+        format!("{path}/nodes")
     };
     let lines = [
         (

@@ -84,21 +84,20 @@ fn replay(arguments: ReplayArgs, recorded: RecordedRun) -> ExitCode {
             }
             rate
         });
-        print_stdout(&match json {
-            true => {
-                // Lossy, because JSON strings are Unicode, but file names may not be.
-                let run = recorded.folder.path().to_string_lossy();
-                format!(
-                    "{}\n",
-                    json!({ "schema": 1, "kind": "replay", "of": run, "found": symptom, "again": rate })
-                )
-            }
-            false => match symptom.as_ref().zip(rate) {
+        print_stdout(&if json {
+            // Lossy, because JSON strings are Unicode, but file names may not be.
+            let run = recorded.folder.path().to_string_lossy();
+            format!(
+                "{}\n",
+                json!({ "schema": 1, "kind": "replay", "of": run, "found": symptom, "again": rate })
+            )
+        } else {
+            match symptom.as_ref().zip(rate) {
                 Some((symptom, rate)) => format_result(symptom, rate),
                 None => {
                     "recorded: no verdict, because the run was killed; nothing to compare with\n".to_owned()
                 }
-            },
+            }
         })?;
         Ok(result.outcome)
     }))

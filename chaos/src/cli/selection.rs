@@ -103,9 +103,10 @@ impl Conditions<'_> {
             let why = "power losses of this store need root and loop devices";
             return Err(Obstacle::Skip(why.to_owned()));
         }
-        match refusals.is_empty() {
-            true => Ok(scenario),
-            false => Err(Obstacle::Error(refusal_errors(source, &refusals))),
+        if refusals.is_empty() {
+            Ok(scenario)
+        } else {
+            Err(Obstacle::Error(refusal_errors(source, &refusals)))
         }
     }
 
@@ -128,9 +129,10 @@ fn find_sources(path: &Path) -> Result<Vec<ScenarioSource>, String> {
     let included = built_in().find(|included| path.to_str() == Some(included.name));
     // If even that is unknown, reading the file reports why.
     if path.try_exists().unwrap_or(true) {
-        let (what, sources) = match path.is_dir() {
-            true => ("directory", sources_in(path)),
-            false => ("file", Ok(vec![ScenarioSource::File(path.to_owned())])),
+        let (what, sources) = if path.is_dir() {
+            ("directory", sources_in(path))
+        } else {
+            ("file", Ok(vec![ScenarioSource::File(path.to_owned())]))
         };
         if let Some(Included { name, .. }) = included {
             print_stderr(&format!(
@@ -173,9 +175,10 @@ fn checkout_file(name: &Path) -> Option<PathBuf> {
 fn unknown_scenario(path: &Path) -> String {
     let file = path.with_extension("yaml");
     let name = path.file_stem().and_then(OsStr::to_str).unwrap_or_default();
-    let meant = match file.is_file() {
-        true => Some(file.display().to_string()),
-        false => nearest(name, built_in().map(|included| included.name)).map(str::to_owned),
+    let meant = if file.is_file() {
+        Some(file.display().to_string())
+    } else {
+        nearest(name, built_in().map(|included| included.name)).map(str::to_owned)
     };
     let question = meant.map(|meant| format!("did you mean `{meant}`? "));
     format!(
@@ -225,9 +228,10 @@ fn label(name: &str, others: &[SelectedScenario]) -> String {
     let taken = |label: &String| others.iter().any(|other| other.label == *label);
     let mut labels = (2..).map(|number| format!("{name}-{number}"));
     let plain = name.to_owned();
-    match taken(&plain) {
-        false => plain,
-        true => labels.find(|label| !taken(label)).unwrap_or(plain),
+    if taken(&plain) {
+        labels.find(|label| !taken(label)).unwrap_or(plain)
+    } else {
+        plain
     }
 }
 

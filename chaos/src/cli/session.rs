@@ -96,13 +96,14 @@ impl FolderLayout {
             entries.len() > 1,
             entries.iter().any(|entry| entry.seeds.len() > 1),
         );
-        Ok(match by_name || by_number {
-            false => FolderLayout::Run(root),
-            true => FolderLayout::Suite {
+        Ok(if by_name || by_number {
+            FolderLayout::Suite {
                 root,
                 by_name,
                 by_number,
-            },
+            }
+        } else {
+            FolderLayout::Run(root)
         })
     }
 
@@ -291,9 +292,10 @@ impl<'a> Session<'a> {
     /// The summary of a run, and where its report is.
     fn run_summary(&self, run: &JudgedRun<'_>, report: &str) -> String {
         let show = &self.arguments.show;
-        match show.verbose {
-            true => show.color.paint(run.full_summary()) + &format!("report: {report}\n"),
-            false => show.color.paint(run.brief_summary()) + &format!("  page:   {report}\n"),
+        if show.verbose {
+            show.color.paint(run.full_summary()) + &format!("report: {report}\n")
+        } else {
+            show.color.paint(run.brief_summary()) + &format!("  page:   {report}\n")
         }
     }
 
@@ -347,9 +349,10 @@ impl<'a> Session<'a> {
             text += &reports::suite::faults(only);
         }
         text += &format!("index: {}\n", root.join(SUITE_FILE).display());
-        print_stdout(&match self.arguments.json {
-            true => format!("{}\n", serde_json::to_string(suite)?),
-            false => text,
+        print_stdout(&if self.arguments.json {
+            format!("{}\n", serde_json::to_string(suite)?)
+        } else {
+            text
         })?;
         Ok(())
     }

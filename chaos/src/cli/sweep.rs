@@ -91,9 +91,10 @@ pub(super) fn run(
         });
         let took = started.elapsed();
         // Printed first, in case recording fails.
-        print_stdout(&match arguments.json {
-            true => format!("{}\n", to_json(selected, first, &tally, took)),
-            false => format_tally(arguments, selected, first, &tally, took)?,
+        print_stdout(&if arguments.json {
+            format!("{}\n", to_json(selected, first, &tally, took))
+        } else {
+            format_tally(arguments, selected, first, &tally, took)?
         })?;
         if let Some((outcome, found)) = tally.found.last_key_value()
             && *outcome >= Outcome::Error
@@ -148,9 +149,10 @@ fn try_seeds(
             stops |= arguments.fail_fast && one.verdict.outcome >= Outcome::Error;
             tally.add(seed, one);
         }
-        match stops {
-            true => ControlFlow::Break(()),
-            false => ControlFlow::Continue(()),
+        if stops {
+            ControlFlow::Break(())
+        } else {
+            ControlFlow::Continue(())
         }
     });
     tally

@@ -26,14 +26,16 @@ impl TrustArgs {
         let folder = recorded.folder.path().display();
         if io::stdin().is_terminal() && io::stderr().is_terminal() {
             let question = format!("repeating {folder} would\n{actions}go on? [y/N] ");
-            return match agrees(&question, io::stdin().lock()) {
-                true => Ok(recorded),
-                false => Err("error: not confirmed; nothing was started".to_owned()),
+            return if agrees(&question, io::stdin().lock()) {
+                Ok(recorded)
+            } else {
+                Err("error: not confirmed; nothing was started".to_owned())
             };
         }
-        let other_place = match recorded.names_place {
-            true => ", or name your own file with --on",
-            false => "",
+        let other_place = if recorded.names_place {
+            ", or name your own file with --on"
+        } else {
+            ""
         };
         Err(format!(
             "error: repeating {folder} would\n{actions}nothing was started; if you want all this, add --trust{other_place}"

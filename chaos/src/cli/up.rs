@@ -41,11 +41,12 @@ fn parse_store(text: &str) -> Result<Endpoints, String> {
     let endpoints: Endpoints = text
         .parse()
         .map_err(|error: InvalidEndpoints| error.to_string())?;
-    match endpoints.wants_local_cluster() {
-        true => Ok(endpoints),
-        false => Err(format!(
+    if endpoints.wants_local_cluster() {
+        Ok(endpoints)
+    } else {
+        Err(format!(
             "name a store that can be started, such as etcd, not {text}"
-        )),
+        ))
     }
 }
 
@@ -141,20 +142,19 @@ async fn up_local(arguments: &UpArgs, mut interrupt: watch::Receiver<bool>) -> R
 
 fn print_endpoints(arguments: &UpArgs, nodes: &[(String, String)]) {
     let endpoints: Vec<&str> = nodes.iter().map(|(_, address)| address.as_str()).collect();
-    let text = match arguments.json {
-        true => format!("{}\n", serde_json::json!({ "endpoints": endpoints })),
-        false => {
-            let nodes = nodes.iter().map(|(name, address)| format!("{name}  {address}\n"));
-            let endpoints = endpoints.join(",");
-            let target = match arguments.target.target().scheme() {
-                "raft" => format!("--endpoints {endpoints}"),
-                scheme => format!("--target {scheme}://{endpoints}"),
-            };
-            nodes.collect::<String>()
-                + &format!(
-                    "generate load:  loadgen run {target} --rate 500 --duration 10s\npress Ctrl-C to stop the cluster\n"
-                )
-        }
+    let text = if arguments.json {
+        format!("{}\n", serde_json::json!({ "endpoints": endpoints }))
+    } else {
+        let nodes = nodes.iter().map(|(name, address)| format!("{name}  {address}\n"));
+        let endpoints = endpoints.join(",");
+        let target = match arguments.target.target().scheme() {
+            "raft" => format!("--endpoints {endpoints}"),
+            scheme => format!("--target {scheme}://{endpoints}"),
+        };
+        nodes.collect::<String>()
+            + &format!(
+                "generate load:  loadgen run {target} --rate 500 --duration 10s\npress Ctrl-C to stop the cluster\n"
+            )
     };
     // The cluster keeps running even if standard output is closed.
     let _ = super::print_stdout(&text);

@@ -91,9 +91,10 @@ pub(super) fn main(arguments: &ValidateArgs) -> ExitCode {
     for selected in &selected {
         print_warnings(selected);
         let preview = Preview::new(selected, place.as_ref(), arguments.seed);
-        text += &match arguments.json {
-            true => format!("{}\n", serde_json::json!(preview)),
-            false => format!("{}\n", preview.describe()),
+        text += &if arguments.json {
+            format!("{}\n", serde_json::json!(preview))
+        } else {
+            format!("{}\n", preview.describe())
         };
     }
     if !arguments.json {
@@ -141,9 +142,10 @@ impl Preview {
 
     fn describe(&self) -> String {
         let nodes = format!("{} of {}", count(self.hosts.len(), "node"), self.store);
-        let cluster = match self.running {
-            true => format!("an external cluster, {nodes}; all its users would feel the faults"),
-            false => format!("{nodes} that the run starts"),
+        let cluster = if self.running {
+            format!("an external cluster, {nodes}; all its users would feel the faults")
+        } else {
+            format!("{nodes} that the run starts")
         };
         let mut lines = vec![format!("{}: {} s on {cluster}", self.name, self.seconds)];
         let hosts = self.hosts.iter().zip(1..);
@@ -229,9 +231,10 @@ impl FaultPreview {
         let mut hosts = self.hosts.clone();
         // All nodes may be on this machine.
         hosts.dedup();
-        match self.count < hosts.len() {
-            true => format!("{}: on {} of {}", self.what, self.count, hosts.join(", ")),
-            false => format!("{}: on {}", self.what, hosts.join(", ")),
+        if self.count < hosts.len() {
+            format!("{}: on {} of {}", self.what, self.count, hosts.join(", "))
+        } else {
+            format!("{}: on {}", self.what, hosts.join(", "))
         }
     }
 }

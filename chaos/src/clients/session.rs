@@ -261,9 +261,10 @@ impl Session {
                 let swap =
                     async |node: &mut super::nodes::Client, request| node.compare_and_swap(request).await;
                 let answer = self.nodes.call(request, swap).await?;
-                let reply = match answer.swapped {
-                    true => StampReply::Done(answer.index),
-                    false => StampReply::Mismatch(answer.index),
+                let reply = if answer.swapped {
+                    StampReply::Done(answer.index)
+                } else {
+                    StampReply::Mismatch(answer.index)
                 };
                 (answer.header, reply, answer.current)
             }

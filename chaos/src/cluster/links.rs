@@ -31,9 +31,10 @@ pub struct Link {
 impl Link {
     /// The stream of its proxy that carries bytes from `node` to the other end.
     pub fn stream_from(&self, node: usize) -> Stream {
-        match self.from == Some(node) {
-            true => Stream::Upstream,
-            false => Stream::Downstream,
+        if self.from == Some(node) {
+            Stream::Upstream
+        } else {
+            Stream::Downstream
         }
     }
 }

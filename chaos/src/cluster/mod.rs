@@ -155,9 +155,10 @@ impl Cluster {
             }
         };
         let mut plan = Plan::new(&spec.folder, spec.nodes, &taken);
-        let disks = match spec.own_disks {
-            true => disks::create(&mut plan)?,
-            false => Vec::new(),
+        let disks = if spec.own_disks {
+            disks::create(&mut plan)?
+        } else {
+            Vec::new()
         };
         Ok(Cluster {
             kind,
@@ -360,9 +361,10 @@ impl Cluster {
     pub(crate) fn protocol(&self, link: &Link) -> Option<Protocol> {
         let mut ports = self.plan.seats[link.to].ports.iter();
         let number = ports.position(|port| *port == link.port)?;
-        match self.encryption.ports.contains(&link.port) {
-            true => Some(Protocol::TLS),
-            false => self.kind.protocol(number),
+        if self.encryption.ports.contains(&link.port) {
+            Some(Protocol::TLS)
+        } else {
+            self.kind.protocol(number)
         }
     }
 

@@ -104,9 +104,10 @@ impl FaultKind for Disk {
     fn node_effects(&self) -> NodeEffects {
         let corrupts = self.effect.corruption().is_some();
         NodeEffects {
-            process: match corrupts || self.effect.value == Effect::IoError {
-                true => Process::Ends,
-                false => Process::Runs,
+            process: if corrupts || self.effect.value == Effect::IoError {
+                Process::Ends
+            } else {
+                Process::Runs
             },
             data: if corrupts { Data::Damaged } else { Data::Kept },
             needs_fault_injection: true,

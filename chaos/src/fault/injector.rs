@@ -74,9 +74,10 @@ impl Injector {
             "`{fault}` is aimed at {nodes:?} of {} nodes",
             running.len()
         );
-        let names: Vec<String> = match fault.action.node_effects().adds_member {
-            true => vec![testbed.next_name()],
-            false => nodes.iter().map(|node| testbed.name(*node)).collect(),
+        let names: Vec<String> = if fault.action.node_effects().adds_member {
+            vec![testbed.next_name()]
+        } else {
+            nodes.iter().map(|node| testbed.name(*node)).collect()
         };
         if names.is_empty() {
             let why = format!("no node matches `{}`; nothing was done", fault.target);
@@ -211,9 +212,10 @@ impl Injector {
         }
         let lasted = Duration::from_nanos(now.saturating_sub(window.injecting));
         // That the condition held does not prove that the fault had an effect.
-        window.evidence.push(match held {
-            true => neutral_evidence(format!("ended {lasted:.1?} after it began, when {until}")),
-            false => evidence_of(false, format!("{until} did not hold within {lasted:.1?}")),
+        window.evidence.push(if held {
+            neutral_evidence(format!("ended {lasted:.1?} after it began, when {until}"))
+        } else {
+            evidence_of(false, format!("{until} did not hold within {lasted:.1?}"))
         });
     }
 

@@ -38,9 +38,10 @@ impl FaultKind for Latency {
     const GROUP: ExclusionGroup = ExclusionGroup::Traffic;
 
     fn impact(&self) -> Impact {
-        match self.delay.0 + self.jitter() <= HARMLESS_DELAY_MAX {
-            true => Impact::None,
-            false => Impact::of_slow(self.links.value),
+        if self.delay.0 + self.jitter() <= HARMLESS_DELAY_MAX {
+            Impact::None
+        } else {
+            Impact::of_slow(self.links.value)
         }
     }
 

@@ -31,9 +31,10 @@ impl FaultKind for Membership {
 
     /// It has no target: the name of the new node is known only at injection.
     fn describe(&self, target: &str) -> String {
-        match target == Target::All.to_string() {
-            true => Self::NAME.to_owned(),
-            false => format!("{} {target}", Self::NAME),
+        if target == Target::All.to_string() {
+            Self::NAME.to_owned()
+        } else {
+            format!("{} {target}", Self::NAME)
         }
     }
 

@@ -121,9 +121,12 @@ impl<'a> FaultProfile<'a> {
         let kinds = named.unwrap_or(RandomKind::default_kinds());
         let mut rng = ChaCha8Rng::seed_from_u64(seed);
         rng.set_stream(SCHEDULE_RNG_STREAM);
-        let random_weight = |kind: &RandomKind| match kinds.contains(kind) && rng.random_bool(0.5) {
-            true => (*kind, rng.random_range(0.2..1.0)),
-            false => (*kind, 0.0),
+        let random_weight = |kind: &RandomKind| {
+            if kinds.contains(kind) && rng.random_bool(0.5) {
+                (*kind, rng.random_range(0.2..1.0))
+            } else {
+                (*kind, 0.0)
+            }
         };
         let mut weights: Vec<(RandomKind, f64)> = RandomKind::ALL.iter().map(random_weight).collect();
         for (kind, weight) in &mut weights {
@@ -132,9 +135,10 @@ impl<'a> FaultProfile<'a> {
             }
         }
         if weights.iter().all(|(_, weight)| *weight == 0.0) {
-            let fallback = match kinds.contains(&RandomKind::Kill) {
-                true => RandomKind::Kill,
-                false => kinds[0],
+            let fallback = if kinds.contains(&RandomKind::Kill) {
+                RandomKind::Kill
+            } else {
+                kinds[0]
             };
             weights = vec![(fallback, 1.0)];
         }
@@ -202,9 +206,10 @@ impl<'a> FaultProfile<'a> {
             ],
         };
         // Without a leader, it is unknown which node has to start first after all were stopped.
-        let candidates = match self.rng.random_bool(0.2) && has_leader {
-            true => &several[usize::from(self.nodes < 3)..],
-            false => single,
+        let candidates = if self.rng.random_bool(0.2) && has_leader {
+            &several[usize::from(self.nodes < 3)..]
+        } else {
+            single
         };
         *candidates.choose(&mut self.rng).expect("the list is not empty")
     }

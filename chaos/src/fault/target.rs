@@ -31,9 +31,10 @@ impl TargetPicker {
         if matches!(route, Some(Route::Cut(shape)) if shape.involves_all()) {
             return self.shuffled(runs.len());
         }
-        match fault.action.node_effects().adds_member {
-            true => Vec::new(),
-            false => self.resolve(fault.action.effective_target(fault.target), runs, monitor),
+        if fault.action.node_effects().adds_member {
+            Vec::new()
+        } else {
+            self.resolve(fault.action.effective_target(fault.target), runs, monitor)
         }
     }
 

@@ -90,17 +90,19 @@ pub(crate) fn copy_all(from: &Path, to: &Path) -> io::Result<()> {
 /// Gives a copy the owner of the original: nodes may run as another user than this process.
 fn keep_owner(from: &Path, to: &Path) -> io::Result<()> {
     let (original, copy) = (fs::metadata(from)?, fs::metadata(to)?);
-    match original.uid() == copy.uid() {
-        true => Ok(()),
-        false => chown(to, Some(original.uid()), Some(original.gid())),
+    if original.uid() == copy.uid() {
+        Ok(())
+    } else {
+        chown(to, Some(original.uid()), Some(original.gid()))
     }
 }
 
 /// Removes a directory or file if it exists.
 pub(crate) fn remove(path: &Path) -> io::Result<()> {
-    let result = match path.is_dir() {
-        true => fs::remove_dir_all(path),
-        false => fs::remove_file(path),
+    let result = if path.is_dir() {
+        fs::remove_dir_all(path)
+    } else {
+        fs::remove_file(path)
     };
     match result {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),

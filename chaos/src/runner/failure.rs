@@ -60,9 +60,10 @@ pub(crate) enum Failure {
 impl Failure {
     /// Adds other errors to the text.
     pub(super) fn with_others(self, others: Vec<String>) -> Failure {
-        match others.is_empty() {
-            true => self,
-            false => Failure::WithOthers(Box::new(self), others.join("\nalso: ")),
+        if others.is_empty() {
+            self
+        } else {
+            Failure::WithOthers(Box::new(self), others.join("\nalso: "))
         }
     }
 

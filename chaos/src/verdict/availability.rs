@@ -38,10 +38,12 @@ impl Availability {
         samples: &[NodeSample],
         writes: &Writes,
     ) -> Availability {
-        let joins = |window: &FaultWindow, fault: &PlannedFault| match fault.action.node_effects().adds_member
-        {
-            true => window.targets.len(),
-            false => 0,
+        let joins = |window: &FaultWindow, fault: &PlannedFault| {
+            if fault.action.node_effects().adds_member {
+                window.targets.len()
+            } else {
+                0
+            }
         };
         let faults = || windows.iter().zip(plan);
         let joining = faults().flat_map(|(window, fault)| &window.targets[..joins(window, fault)]);

@@ -431,9 +431,10 @@ fn crash_check(errors: &RunErrors, stalls: &[Stall]) -> Check {
 
 /// The check that all nodes reach the same state after the load. Others may go on writing to an external cluster.
 pub(crate) fn convergence_check(is_external: bool) -> fn(&[NodeSample], &[String], Nanos, Nanos) -> Check {
-    match is_external {
-        true => checker::converges_while_others_write,
-        false => checker::converges,
+    if is_external {
+        checker::converges_while_others_write
+    } else {
+        checker::converges
     }
 }
 
@@ -477,12 +478,13 @@ fn leaders_replaced(windows: &mut [FaultWindow], plan: &[PlannedFault], samples:
 }
 
 fn final_write(record: &RunRecord) -> Option<Check> {
-    let (status, detail) = match record.final_write_acknowledged? {
-        true => (CheckStatus::Pass, "a write after the run was acknowledged"),
-        false => (
+    let (status, detail) = if record.final_write_acknowledged? {
+        (CheckStatus::Pass, "a write after the run was acknowledged")
+    } else {
+        (
             CheckStatus::Liveness,
             "the write after the run was not acknowledged, although all faults were over",
-        ),
+        )
     };
     Some(CheckName::ServesAgain.check(status, detail.to_owned()))
 }

@@ -104,9 +104,10 @@ pub(super) fn traffic(scenario: &Scenario, record: &RunRecord, phases: &[Phase],
 fn without_writes(record: &RunRecord, writes: &Writes) -> Vec<String> {
     let faults = record.windows.iter().zip(&record.plan);
     let without_writes = faults.filter(|(window, fault)| {
-        let until = match fault.length.is_zero() {
-            true => window.injecting + INSTANT_FAULT_LENGTH,
-            false => window.healed.unwrap_or(Nanos::MAX),
+        let until = if fault.length.is_zero() {
+            window.injecting + INSTANT_FAULT_LENGTH
+        } else {
+            window.healed.unwrap_or(Nanos::MAX)
         };
         let write_at = writes.first_pending_from(window.injecting);
         window.injected.is_some() && write_at.is_none_or(|write_at| write_at > until)

@@ -266,9 +266,10 @@ impl KeptLatencies {
                 (sum, count + 1)
             }
         };
-        match count == self.merged_count {
-            true => self.kept.entries.extend(pack(&sum)),
-            false => self.open = Some((sum, count)),
+        if count == self.merged_count {
+            self.kept.entries.extend(pack(&sum))
+        } else {
+            self.open = Some((sum, count))
         }
     }
 

@@ -136,9 +136,10 @@ fn check_compatible(order: &Prepare) -> Result<(), Status> {
 /// A clock whose origin is at `origin` on `clock`.
 fn with_origin(clock: RunClock, origin: i64) -> Option<RunClock> {
     let away = Duration::from_nanos(origin.unsigned_abs());
-    let zero = match origin < 0 {
-        true => clock.origin().checked_sub(away),
-        false => clock.origin().checked_add(away),
+    let zero = if origin < 0 {
+        clock.origin().checked_sub(away)
+    } else {
+        clock.origin().checked_add(away)
     };
     zero.map(RunClock::at)
 }
@@ -153,9 +154,10 @@ async fn measure(prepared: Prepared, at: Nanos, orders: &mut Streaming<Order>) -
     } = prepared;
     load.begin_at = Some(at);
     let outputs = Outputs {
-        history: match keep_history {
-            true => HistoryTarget::Memory,
-            false => HistoryTarget::Discard,
+        history: if keep_history {
+            HistoryTarget::Memory
+        } else {
+            HistoryTarget::Discard
         },
         ..Outputs::in_memory()
     };

@@ -150,9 +150,10 @@ pub(super) fn run(args: &CompareArgs) -> Result<u8, CommandError> {
     // Two live targets are meant to differ; the result still lists the differences.
     let force = args.force || args.is_live();
     let blocked = differences.iter().any(|(_, difference)| difference.blocks) && !force;
-    let (base_trials, new_trials) = match blocked {
-        true => (Vec::new(), Vec::new()),
-        false => sides.trials()?,
+    let (base_trials, new_trials) = if blocked {
+        (Vec::new(), Vec::new())
+    } else {
+        sides.trials()?
     };
     let comparison = Comparison {
         trials: (sides.base.len(), sides.new.len()),
@@ -205,12 +206,11 @@ pub(super) fn run(args: &CompareArgs) -> Result<u8, CommandError> {
 
 /// The runs to compare: recorded ones, or those of new trials.
 fn sides(args: &CompareArgs, task: Option<&RatioTask<'_>>) -> Result<Sides, CommandError> {
-    let sides = match args.is_live() {
-        true => {
-            let (base, new) = live_folders(args, task)?;
-            Sides::read(&base, &new)?
-        }
-        false => args.sides.read()?,
+    let sides = if args.is_live() {
+        let (base, new) = live_folders(args, task)?;
+        Sides::read(&base, &new)?
+    } else {
+        args.sides.read()?
     };
     if let Some(task) = task {
         task.check_trial_count(sides.base.len().min(sides.new.len()))?;

@@ -114,13 +114,14 @@ fn check_intervals(load: &LoadConfig) -> Result<(), CommandError> {
         )));
     }
     let intervals_max = INTERVALS_KEPT_MAX as f64;
-    match load.duration.as_secs_f64() / load.interval.as_secs_f64() > intervals_max {
-        true => Err(CommandError::usage(format!(
+    if load.duration.as_secs_f64() / load.interval.as_secs_f64() > intervals_max {
+        Err(CommandError::usage(format!(
             "this run exceeds the limit of {INTERVALS_KEPT_MAX} intervals per agent: use an --interval of at \
              least {:.0}s",
             (load.duration.as_secs_f64() / intervals_max).ceil()
-        ))),
-        false => Ok(()),
+        )))
+    } else {
+        Ok(())
     }
 }
 

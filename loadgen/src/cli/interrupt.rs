@@ -22,9 +22,10 @@ impl Interrupts {
         let on = |kind| signal(kind).map_err(CommandError::environment);
         let (mut interrupts, mut terminations) = (on(SignalKind::interrupt())?, on(SignalKind::terminate())?);
         // Under nohup, the process must outlive the terminal.
-        let mut hangups = match ignores_hangup() {
-            true => None,
-            false => Some(on(SignalKind::hangup())?),
+        let mut hangups = if ignores_hangup() {
+            None
+        } else {
+            Some(on(SignalKind::hangup())?)
         };
         let (sender, received) = watch::channel(false);
         tokio::spawn(async move {

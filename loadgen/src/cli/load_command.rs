@@ -65,8 +65,8 @@ pub(super) fn run(args: &RecordsArgs) -> Result<u8, CommandError> {
         loaded?
     })?;
     let whole = verified.missing.is_empty() && verified.wrong.is_empty();
-    let text = match args.json {
-        true => format!(
+    let text = if args.json {
+        format!(
             "{:#}\n",
             json!({
                 "records": workload.key_count(),
@@ -76,8 +76,9 @@ pub(super) fn run(args: &RecordsArgs) -> Result<u8, CommandError> {
                 "seconds": took.as_secs_f64(),
                 "seed": seed,
             })
-        ),
-        false => result_text(&workload, &verified, took),
+        )
+    } else {
+        result_text(&workload, &verified, took)
     };
     summary::print(&text)?;
     Ok(if whole { 0 } else { CORRUPTION })

@@ -281,9 +281,10 @@ pub(super) fn format_nanos(value: Option<f64>) -> String {
 pub(super) fn format_rate(rate: f64) -> String {
     let digits = (3.0 - rate.max(1e-6).log10().floor()).clamp(0.0, 9.0) as usize;
     let text = format!("{rate:.digits$}");
-    match text.contains('.') {
-        true => text.trim_end_matches('0').trim_end_matches('.').to_owned(),
-        false => text,
+    if text.contains('.') {
+        text.trim_end_matches('0').trim_end_matches('.').to_owned()
+    } else {
+        text
     }
 }
 

@@ -163,11 +163,12 @@ impl RatioArgs {
 impl RatioTask<'_> {
     /// Rejects too few trials for an interval.
     pub(super) fn check_trial_count(&self, trials: usize) -> Result<(), CommandError> {
-        match trials < TRIALS_MIN {
-            true => Err(CommandError::usage(format!(
+        if trials < TRIALS_MIN {
+            Err(CommandError::usage(format!(
                 "ratios need at least {TRIALS_MIN} trials per side: a single trial cannot show run-to-run variation"
-            ))),
-            false => Ok(()),
+            )))
+        } else {
+            Ok(())
         }
     }
 

@@ -289,13 +289,12 @@ pub(super) fn finish_run(output: &OutputArgs, recorded: &mut Recorded) -> Result
         write_errors,
     } = recorded;
     let run = data.record(folder);
-    let page: Option<PathBuf> = match output.no_report {
-        true => None,
-        false => {
-            let closed = data.load.kind == LoopKind::Closed;
-            let detail = Detail::of(&data.latencies, closed, operations.take());
-            write_errors.ok_or_note(folder.write_file(REPORT_FILE, reports::render(&run, &detail).as_bytes()))
-        }
+    let page: Option<PathBuf> = if output.no_report {
+        None
+    } else {
+        let closed = data.load.kind == LoopKind::Closed;
+        let detail = Detail::of(&data.latencies, closed, operations.take());
+        write_errors.ok_or_note(folder.write_file(REPORT_FILE, reports::render(&run, &detail).as_bytes()))
     };
     let finished = summary::RunSummary {
         run: &run,

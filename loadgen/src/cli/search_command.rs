@@ -101,9 +101,10 @@ pub(super) fn run(args: &SearchArgs) -> Result<u8, CommandError> {
         json!({"slo": objectives, "seed": seed, "search": result})
     );
     let code = probed.record(&document, exit_code(&result.capacity));
-    let text = match args.probes.json {
-        true => document,
-        false => text(result, &objectives.join(", "), seed, args.max_probes),
+    let text = if args.probes.json {
+        document
+    } else {
+        text(result, &objectives.join(", "), seed, args.max_probes)
     };
     summary::print(&text)?;
     Ok(code)

@@ -26,12 +26,11 @@ pub(super) struct RunSummary<'a> {
 
 /// What fits a glance, or everything if `verbose`.
 pub(super) fn text(finished: &RunSummary<'_>, verbose: bool) -> String {
-    let mut text = match verbose {
-        true => {
-            let details = details(finished.run, Some(finished.data));
-            reports::full_summary(finished.run) + &details.join("\n") + "\n"
-        }
-        false => reports::brief_summary(finished.run, &remarks(finished.data)),
+    let mut text = if verbose {
+        let details = details(finished.run, Some(finished.data));
+        reports::full_summary(finished.run) + &details.join("\n") + "\n"
+    } else {
+        reports::brief_summary(finished.run, &remarks(finished.data))
     };
     text += &format!("  record: {}\n", finished.folder.display());
     if let Some(page) = finished.page {

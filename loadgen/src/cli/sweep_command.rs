@@ -64,9 +64,10 @@ pub(super) fn run(args: &SweepArgs) -> Result<u8, CommandError> {
     let document = format!("{:#}\n", json!({"seed": seed, "sweep": sweep_json(result)}));
     let code = if result.interrupted { INTERRUPTED } else { 0 };
     let code = probed.record(&document, code);
-    let text = match args.probes.json {
-        true => document,
-        false => text(result, seed, limits.objectives.is_empty()),
+    let text = if args.probes.json {
+        document
+    } else {
+        text(result, seed, limits.objectives.is_empty())
     };
     summary::print(&text)?;
     Ok(code)

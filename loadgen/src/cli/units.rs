@@ -15,9 +15,10 @@ pub(super) use engine::units::{bytes, count};
 /// Operations per second, with or without `/s`; at least 0.001.
 pub(super) fn rate(text: &str) -> Result<Rate, String> {
     let rate: Rate = text.parse().map_err(|error: PlanError| error.to_string())?;
-    match rate.is_zero() {
-        true => Err("a rate must be above zero (the lowest is 0.001/s)".into()),
-        false => Ok(rate),
+    if rate.is_zero() {
+        Err("a rate must be above zero (the lowest is 0.001/s)".into())
+    } else {
+        Ok(rate)
     }
 }
 
@@ -25,9 +26,10 @@ pub(super) fn rate(text: &str) -> Result<Rate, String> {
 pub(super) fn duration(text: &str) -> Result<Duration, String> {
     let duration = humantime::parse_duration(text)
         .map_err(|error| format!("{error} (write for example 500us, 20ms, 30s, 5m or 1h)"))?;
-    match duration <= LENGTH_MAX {
-        true => Ok(duration),
-        false => Err("a duration must be at most a year".into()),
+    if duration <= LENGTH_MAX {
+        Ok(duration)
+    } else {
+        Err("a duration must be at most a year".into())
     }
 }
 

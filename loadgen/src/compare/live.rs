@@ -113,12 +113,13 @@ mod tests {
 
         async fn trial(&mut self, number: usize) -> Result<Trial, String> {
             self.numbers.push(number);
-            match self.fails_at == Some(number) {
-                true => Err(format!("trial {number} did not start")),
-                false => Ok(Trial {
+            if self.fails_at == Some(number) {
+                Err(format!("trial {number} did not start"))
+            } else {
+                Ok(Trial {
                     metrics: [(Metric::Throughput, self.rate - number as f64)].into(),
                     ..Trial::default()
-                }),
+                })
             }
         }
     }

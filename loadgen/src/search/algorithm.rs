@@ -318,9 +318,10 @@ impl<P: Prober, W: FnMut(Step<'_>)> Search<'_, P, W> {
         let Failure { rate, .. } = *lowest.filter(|failure| failure.cause == FailureCause::Undecided)?;
         let mut latest = self.probes.iter().rev();
         let probe = latest.find(|probe| probe.rate == rate && probe.verdict == ProbeVerdict::Marginal)?;
-        let option = match probe.has_open_interval() {
-            true => "--max-probe-length",
-            false => "--probe-length",
+        let option = if probe.has_open_interval() {
+            "--max-probe-length"
+        } else {
+            "--probe-length"
         };
         Some(format!(
             "{rate}/s neither passed nor failed for certain; longer probes may decide it ({option}): {}",
@@ -369,9 +370,10 @@ impl<P: Prober, W: FnMut(Step<'_>)> Search<'_, P, W> {
     }
 
     fn finish_or_confirm(&self, rate: f64, capacity: Capacity) -> Next {
-        match self.confirmed == Some(rate) {
-            true => Next::Done(capacity),
-            false => Next::Confirm(rate),
+        if self.confirmed == Some(rate) {
+            Next::Done(capacity)
+        } else {
+            Next::Confirm(rate)
         }
     }
 
@@ -480,15 +482,16 @@ impl<P: Prober, W: FnMut(Step<'_>)> Search<'_, P, W> {
             checks += 1;
             generator_bound += usize::from(record.verdict == ProbeVerdict::GeneratorBound);
         }
-        self.notes.push(match generator_bound < BLIND_LOOKS_MAX {
-            true => format!(
+        self.notes.push(if generator_bound < BLIND_LOOKS_MAX {
+            format!(
                 "the store had not recovered (at {rate}/s) after probe {after} and \
                  {RECOVERY_TRIES_MAX} checks: later results may be too low"
-            ),
-            false => format!(
+            )
+            } else {
+            format!(
                 "the generator fell behind in the recovery checks after probe {after}, so the store may not have \
                  recovered (at {rate}/s): later results may be too low"
-            ),
+            )
         });
         Ok(())
     }
@@ -497,9 +500,10 @@ impl<P: Prober, W: FnMut(Step<'_>)> Search<'_, P, W> {
     fn length(&self, rate: f64) -> Duration {
         let earlier = || self.probes.iter().filter(|probe| probe.rate == rate);
         let longest = earlier().map(|probe| probe.seconds).fold(0.0, f64::max);
-        let usual = match self.use_max_length || earlier().any(ProbeRecord::has_open_interval) {
-            true => self.config.length_max,
-            false => self.config.length(rate),
+        let usual = if self.use_max_length || earlier().any(ProbeRecord::has_open_interval) {
+            self.config.length_max
+        } else {
+            self.config.length(rate)
         };
         usual.max(Duration::from_secs_f64(longest))
     }

@@ -156,12 +156,13 @@ impl Requirement {
         // Round up for the message.
         let seconds = length.as_secs_f64();
         let rate_needed = config.conclusive_rate().ceil();
-        let advice = match config.length_max == *length {
-            true => format!(
+        let advice = if config.length_max == *length {
+            format!(
                 "raise --max-probe-length to {:.0}s, or --max-rate",
                 (seconds * rate_needed / rate).ceil()
-            ),
-            false => "use a longer `over`, or raise --max-rate".into(),
+            )
+        } else {
+            "use a longer `over`, or raise --max-rate".into()
         };
         format!(
             "{objective} needs {operations} operations, but {rate}/s gives about {:.0} in {seconds} s: \

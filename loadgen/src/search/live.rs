@@ -153,9 +153,10 @@ mod tests {
         recorder.load_ends_at(10 * S);
         for number in 0..2000_u64 {
             let (planned, is_put) = (number * 5 * MS, number % 4 == 0);
-            let took = match is_put {
-                true => (10 + (number % 500).abs_diff(250) / 5) * MS,
-                false => (1 + number % 7) * MS,
+            let took = if is_put {
+                (10 + (number % 500).abs_diff(250) / 5) * MS
+            } else {
+                (1 + number % 7) * MS
             };
             recorder.planned(planned, 0);
             recorder.ended(&Ended {

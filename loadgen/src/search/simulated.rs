@@ -139,9 +139,10 @@ impl Prober for Server {
         let degraded = self.generator_degrades && self.overloaded;
         self.overloaded |= capacity < rate;
         self.probes += 1;
-        self.recovering = match capacity < rate {
-            true => self.recovery_probes,
-            false => self.recovering.saturating_sub(1),
+        self.recovering = if capacity < rate {
+            self.recovery_probes
+        } else {
+            self.recovering.saturating_sub(1)
         };
         let seconds = length.as_secs_f64();
         let served = self.serve(rate, capacity, seconds);

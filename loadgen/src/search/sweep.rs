@@ -68,10 +68,13 @@ fn median_of_all(values: impl Iterator<Item = Option<u64>>) -> Option<f64> {
 pub fn geometric(low: f64, high: f64, count: usize) -> Vec<f64> {
     let steps = count.saturating_sub(1).max(1) as f64;
     (0..count)
-        .map(|i| match i + 1 == count && count > 1 {
-            // Avoids the rounding error of the power.
-            true => high,
-            false => low * (high / low).powf(i as f64 / steps),
+        .map(|i| {
+            if i + 1 == count && count > 1 {
+                // Avoids the rounding error of the power.
+                high
+            } else {
+                low * (high / low).powf(i as f64 / steps)
+            }
         })
         .collect()
 }

@@ -44,9 +44,12 @@ fn evaluate_all(threshold: &Threshold, evidence: &dyn Evidence, is_final: bool) 
             );
         }
     };
-    let decided = |reading: WindowResult| match is_final {
-        true => reading.decided(threshold),
-        false => reading,
+    let decided = |reading: WindowResult| {
+        if is_final {
+            reading.decided(threshold)
+        } else {
+            reading
+        }
     };
     let readings = time_windows
         .iter()
@@ -200,12 +203,13 @@ fn time_windows(threshold: &Threshold, evidence: &dyn Evidence) -> Result<Vec<Op
         }));
         windows.extend(rest.map(Some));
     }
-    match windows.is_empty() {
-        true => Err(format!(
+    if windows.is_empty() {
+        Err(format!(
             "the measured time is shorter than half of {}",
             quantity(over as f64, ThresholdUnit::Nanoseconds)
-        )),
-        false => Ok(windows),
+        ))
+    } else {
+        Ok(windows)
     }
 }
 
@@ -260,9 +264,12 @@ impl WindowResult {
     }
 
     fn is_worse_than(&self, other: &WindowResult, threshold: &Threshold) -> bool {
-        let badness = |reading: &WindowResult| match threshold.comparison.wants_little() {
-            true => reading.value.unwrap_or(f64::NEG_INFINITY),
-            false => -reading.value.unwrap_or(f64::INFINITY),
+        let badness = |reading: &WindowResult| {
+            if threshold.comparison.wants_little() {
+                reading.value.unwrap_or(f64::NEG_INFINITY)
+            } else {
+                -reading.value.unwrap_or(f64::INFINITY)
+            }
         };
         (self.verdict, badness(self)) > (other.verdict, badness(other))
     }
@@ -317,20 +324,20 @@ fn evaluate_window(
 
 fn compare_range(threshold: &Threshold, least: f64, most: f64, subject: &str) -> WindowResult {
     let (unit, limit) = (threshold.limit.measured_in(), threshold.limit.value());
-    let mut reason = match most.is_infinite() {
-        true => format!("{subject} was at least {}", quantity(least, unit)),
-        false => format!("{subject} was at most {}", quantity(most, unit)),
+    let mut reason = if most.is_infinite() {
+        format!("{subject} was at least {}", quantity(least, unit))
+    } else {
+        format!("{subject} was at most {}", quantity(most, unit))
     };
-    let verdict = match threshold.comparison.holds(least, limit) {
-        true => ThresholdVerdict::Pass,
-        false => {
-            reason += &format!(
-                ", which is not {} {}",
-                threshold.comparison,
-                quantity(limit, unit)
-            );
-            ThresholdVerdict::Fail
-        }
+    let verdict = if threshold.comparison.holds(least, limit) {
+        ThresholdVerdict::Pass
+    } else {
+        reason += &format!(
+            ", which is not {} {}",
+            threshold.comparison,
+            quantity(limit, unit)
+        );
+        ThresholdVerdict::Fail
     };
     WindowResult::without_value(verdict, reason)
 }
@@ -339,9 +346,10 @@ fn compare(threshold: &Threshold, value: f64, interval: Option<Interval>, subjec
     let (unit, limit) = (threshold.limit.measured_in(), threshold.limit.value());
     let holds = |value| threshold.comparison.holds(value, limit);
     let limit_in_interval = interval.is_some_and(|interval| holds(interval.low) != holds(interval.high));
-    let mut reason = match value.is_infinite() {
-        true => format!("{subject} is infinite, because too many operations failed"),
-        false => format!("{subject} was {}", quantity(value, unit)),
+    let mut reason = if value.is_infinite() {
+        format!("{subject} is infinite, because too many operations failed")
+    } else {
+        format!("{subject} was {}", quantity(value, unit))
     };
     if let Some(Interval { low, high }) = interval {
         reason += &format!(

@@ -360,9 +360,10 @@ impl fmt::Display for Selector {
             .into_iter()
             .filter_map(|(tag, text)| Some(format!("{}={}", tag.as_str(), text?)));
         let tags: Vec<String> = tags.collect();
-        match tags.is_empty() {
-            true => Ok(()),
-            false => write!(f, "{{{}}}", tags.join(",")),
+        if tags.is_empty() {
+            Ok(())
+        } else {
+            write!(f, "{{{}}}", tags.join(","))
         }
     }
 }

@@ -183,9 +183,12 @@ impl Measurements {
     fn achieved(&self, series: &Series, selected: &[&Slice]) -> (u64, Nanos) {
         let is_throughput = matches!(series.metric, Metric::Throughput | Metric::Goodput);
         let count = |tallies: &Tallies| tallies.get(series).map_or(0, |(count, _)| *count);
-        let counts = selected.iter().map(|slice| match is_throughput {
-            true => count(&slice.tallies).saturating_sub(count(&slice.late)),
-            false => count(&slice.tallies),
+        let counts = selected.iter().map(|slice| {
+            if is_throughput {
+                count(&slice.tallies).saturating_sub(count(&slice.late))
+            } else {
+                count(&slice.tallies)
+            }
         });
         let end = self.whole.stretch.end;
         let times = selected.iter().map(|slice| {

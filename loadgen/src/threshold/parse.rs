@@ -155,9 +155,10 @@ impl<'a> Parser<'a> {
             Tag::Phase => selector.phase.replace(text.to_owned()).is_some(),
             Tag::Endpoint => selector.endpoint.replace(text.to_owned()).is_some(),
         };
-        match is_duplicate {
-            true => Err(self.error(range, format!("`{name}` appears twice"))),
-            false => Ok(()),
+        if is_duplicate {
+            Err(self.error(range, format!("`{name}` appears twice")))
+        } else {
+            Ok(())
         }
     }
 
@@ -215,9 +216,10 @@ impl<'a> Parser<'a> {
             },
             MetricKind::Outages => matches!(aggregation, Aggregation::Longest | Aggregation::Count),
         };
-        match fits {
-            true => Ok(aggregation),
-            false => Err(self.error(range, format!("`{metric}` has no `{name}`, only {allowed}"))),
+        if fits {
+            Ok(aggregation)
+        } else {
+            Err(self.error(range, format!("`{metric}` has no `{name}`, only {allowed}")))
         }
     }
 
@@ -252,12 +254,11 @@ impl<'a> Parser<'a> {
         // Only a count has no unit and may be followed by a keyword. A duration such as `20 over 5s` still fails below,
         // because its unit is missing.
         let keyword_follows = matches!(suffix, "over" | "abort" | "allow" | "after");
-        let (suffix, range) = match keyword_follows {
-            true => {
-                self.at = range.start;
-                ("", number_range.clone())
-            }
-            false => (suffix, range),
+        let (suffix, range) = if keyword_follows {
+            self.at = range.start;
+            ("", number_range.clone())
+        } else {
+            (suffix, range)
         };
         let (allowed, help) = units(metric, aggregation);
         let Some((factor, unit)) = unit(suffix).filter(|(_, unit)| allowed.contains(unit)) else {
@@ -272,9 +273,10 @@ impl<'a> Parser<'a> {
             number: number * factor,
             unit,
         };
-        match limit.value().is_finite() {
-            true => Ok(limit),
-            false => Err(self.error(number_range, "the number is too large")),
+        if limit.value().is_finite() {
+            Ok(limit)
+        } else {
+            Err(self.error(number_range, "the number is too large"))
         }
     }
 
@@ -302,9 +304,10 @@ impl<'a> Parser<'a> {
                 return Err(self.error(range, message));
             }
         };
-        match is_duplicate {
-            true => Err(self.error(range, format!("`{name}` appears twice"))),
-            false => Ok(true),
+        if is_duplicate {
+            Err(self.error(range, format!("`{name}` appears twice")))
+        } else {
+            Ok(true)
         }
     }
 
@@ -338,9 +341,10 @@ impl<'a> Parser<'a> {
     }
 
     fn expect(&mut self, sign: char, what: &str) -> Result<(), ThresholdError> {
-        match self.take(sign) {
-            true => Ok(()),
-            false => Err(self.error(self.next(), format!("expected {what}"))),
+        if self.take(sign) {
+            Ok(())
+        } else {
+            Err(self.error(self.next(), format!("expected {what}")))
         }
     }
 
@@ -420,9 +424,10 @@ fn units(metric: Metric, aggregation: Aggregation) -> (&'static [Unit], &'static
 }
 
 fn article(what: &str) -> String {
-    match what.starts_with(['a', 'e', 'i', 'o', 'u']) {
-        true => format!("an {what}"),
-        false => format!("a {what}"),
+    if what.starts_with(['a', 'e', 'i', 'o', 'u']) {
+        format!("an {what}")
+    } else {
+        format!("a {what}")
     }
 }
 

@@ -66,9 +66,10 @@ impl CommandStore {
         let (name, arguments) = arguments
             .split_first()
             .expect("the linter refuses an empty command");
-        let program = match options.is_elsewhere {
-            true => Some(PathBuf::from(name)),
-            false => installed.find(OsStr::new(name)),
+        let program = if options.is_elsewhere {
+            Some(PathBuf::from(name))
+        } else {
+            installed.find(OsStr::new(name))
         };
         let program = program.ok_or_else(|| StoreError::NotInstalled {
             name: name.clone(),

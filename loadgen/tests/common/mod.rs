@@ -327,10 +327,11 @@ impl KeyValueService for Node {
 
     async fn get(&self, request: Request<GetRequest>) -> Result<Response<GetResponse>, Status> {
         let GetRequest { key, consistency } = request.into_inner();
-        match consistency == i32::from(Consistency::Stale) {
+        if consistency == i32::from(Consistency::Stale) {
             // Stale reads are served by any node.
-            true => drop(self.arrived.fetch_add(1, Ordering::SeqCst)),
-            false => self.admit().await?,
+            drop(self.arrived.fetch_add(1, Ordering::SeqCst))
+        } else {
+            self.admit().await?
         }
         let (mut value, index) = self.read(&key);
         if *self.cluster.fault.lock().unwrap() == Fault::WrongKey {

@@ -81,9 +81,10 @@ impl Latencies {
     /// Number of values above this one, to the precision of the histogram.
     pub fn above(&self, value: Nanos) -> u64 {
         let next = self.histogram.next_non_equivalent(value);
-        match next > self.max {
-            true => 0,
-            false => self.histogram.count_between(next, self.max),
+        if next > self.max {
+            0
+        } else {
+            self.histogram.count_between(next, self.max)
         }
     }
 

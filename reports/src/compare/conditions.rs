@@ -210,9 +210,10 @@ fn hosts(machine: &Machine) -> String {
     let hosts = machine.hosts.iter();
     let hosts = hosts.map(|host| format!("{} with cores: {}", text(&host.os), number(host.cores)));
     let hosts: Vec<String> = hosts.collect();
-    match hosts.is_empty() {
-        true => "none".to_owned(),
-        false => hosts.join(", "),
+    if hosts.is_empty() {
+        "none".to_owned()
+    } else {
+        hosts.join(", ")
     }
 }
 
@@ -296,9 +297,10 @@ pub fn differing_options<'a>(
     let is_uncounted = |options: &BTreeMap<String, Value>| {
         options.contains_key(ALLOW_UNREACHABLE) && !options.contains_key(UNREACHABLE_NODES)
     };
-    let ignored = match is_uncounted(one) || is_uncounted(other) {
-        true => UNREACHABLE_NODES,
-        false => ALLOW_UNREACHABLE,
+    let ignored = if is_uncounted(one) || is_uncounted(other) {
+        UNREACHABLE_NODES
+    } else {
+        ALLOW_UNREACHABLE
     };
     let names = one.keys().chain(other.keys()).map(String::as_str);
     names

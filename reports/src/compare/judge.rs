@@ -128,9 +128,10 @@ pub fn compare(base: &[Trial], new: &[Trial], noise: f64) -> Comparison {
     let decidable = smallest_p(base.len(), new.len()) * metrics.len() as f64 <= ALPHA;
     for (metric, p_adjusted) in metrics.iter_mut().zip(adjusted) {
         metric.p_adjusted = p_adjusted;
-        metric.change = match decidable || certain {
-            true => after_doubts(change(metric, noise, certain), base, new),
-            false => Change::Undecided,
+        metric.change = if decidable || certain {
+            after_doubts(change(metric, noise, certain), base, new)
+        } else {
+            Change::Undecided
         };
     }
     if !decidable && !certain && !metrics.is_empty() {
@@ -210,9 +211,10 @@ fn change(metric: &MetricComparison, noise: f64, certain: bool) -> Change {
     match (low > most, high < least) {
         (false, false) if metric.interval.is_some() && low >= least && high <= most => Change::Unchanged,
         (larger, smaller) if is_significant && (larger || smaller) => {
-            match larger == metric.metric.wants_much() {
-                true => Change::Improved,
-                false => Change::Regressed,
+            if larger == metric.metric.wants_much() {
+                Change::Improved
+            } else {
+                Change::Regressed
             }
         }
         _ => Change::Undecided,
@@ -254,9 +256,12 @@ fn left_out(metric: Metric, base: &[Trial], new: &[Trial]) -> Option<String> {
     let has = |trial: &&Trial| trial.metrics.contains_key(&metric);
     let with = base.iter().chain(new).filter(has).count();
     let all = base.len() + new.len();
-    (with > 0).then(|| match with == all {
-        true => format!("{metric} was skipped: it is zero in some runs"),
-        false => format!("{metric} was skipped: only {with} of {all} runs have it"),
+    (with > 0).then(|| {
+        if with == all {
+            format!("{metric} was skipped: it is zero in some runs")
+        } else {
+            format!("{metric} was skipped: only {with} of {all} runs have it")
+        }
     })
 }
 
@@ -270,9 +275,10 @@ fn too_few(base: &[Trial], new: &[Trial], metrics: usize) -> String {
             };
             let within: &BTreeMap<Metric, (f64, f64)> = &base.within_run;
             let differing: Vec<String> = within.iter().filter_map(differs).collect();
-            let differing = match differing.is_empty() {
-                true => String::new(),
-                false => format!(" (within the runs, {} differ)", differing.join(", ")),
+            let differing = if differing.is_empty() {
+                String::new()
+            } else {
+                format!(" (within the runs, {} differ)", differing.join(", "))
             };
             format!("one run a side cannot show run-to-run noise{differing}; use at least {needed} a side")
         }

@@ -26,9 +26,10 @@ pub fn text(comparison: &Comparison, differences: &[(String, Difference)], force
 /// Differences in the conditions of the runs, one per line.
 pub fn format_differences(differences: &[(String, Difference)], force: bool) -> String {
     let line = |(run, difference): &(String, Difference)| {
-        let kind = match difference.blocks && force {
-            true => "FORCED, different",
-            false => "not the same",
+        let kind = if difference.blocks && force {
+            "FORCED, different"
+        } else {
+            "not the same"
         };
         format!("  {kind}: {} (in {run})\n", printable(&difference.to_string()))
     };

@@ -82,9 +82,10 @@ fn text(benchmarks: &Benchmarks) -> String {
 
 /// Prefix of a run's benchmark names.
 fn prefix(name: &str) -> String {
-    match name.trim().is_empty() {
-        true => "run".into(),
-        false => name.chars().take(NAME_CHARS_MAX).collect(),
+    if name.trim().is_empty() {
+        "run".into()
+    } else {
+        name.chars().take(NAME_CHARS_MAX).collect()
     }
 }
 

@@ -95,9 +95,10 @@ fn finding(finding: &Finding<'_>) -> String {
         text += &format!("- **{label}:** {}\n", escaped(fact));
     }
     if let Some((label, guarantee)) = finding.guarantee {
-        let source = match format::is_link(&guarantee.source) {
-            true => format!("<{}>", guarantee.source),
-            false => escaped(&guarantee.source),
+        let source = if format::is_link(&guarantee.source) {
+            format!("<{}>", guarantee.source)
+        } else {
+            escaped(&guarantee.source)
         };
         text += &format!("- **{label}:** {} ({source})\n", escaped(&guarantee.words));
     }

@@ -106,9 +106,10 @@ impl FinishedRun {
         format: &dyn Format,
         selection: &Selection,
     ) -> Result<FinishedRun, FormatError> {
-        let histograms = match format.has_histograms() {
-            true => Some(selection.read(&folder)?),
-            false => None,
+        let histograms = if format.has_histograms() {
+            Some(selection.read(&folder)?)
+        } else {
+            None
         };
         Ok(FinishedRun {
             run: Run::read(&folder)?,

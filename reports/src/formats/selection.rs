@@ -86,9 +86,10 @@ impl Selection {
             let tags: Vec<&str> = log.tags().into_iter().flatten().collect();
             return Err(SelectionError::Tag {
                 tag: tag.clone(),
-                known: match tags.is_empty() {
-                    true => "none".into(),
-                    false => tags.join(", "),
+                known: if tags.is_empty() {
+                    "none".into()
+                } else {
+                    tags.join(", ")
                 },
             });
         }
@@ -98,9 +99,10 @@ impl Selection {
             let is_tagged = self.tag.is_none() || entry.tag == self.tag;
             is_tagged && (from..to).contains(&entry.start)
         });
-        match log.entries.is_empty() && (self.from.is_some() || self.to.is_some()) {
-            true => Err(SelectionError::Range),
-            false => Ok(log),
+        if log.entries.is_empty() && (self.from.is_some() || self.to.is_some()) {
+            Err(SelectionError::Range)
+        } else {
+            Ok(log)
         }
     }
 }

@@ -187,9 +187,10 @@ fn performance(comparison: &Comparison) -> (&'static str, &'static str, &'static
     match comparison.verdict {
         ComparisonVerdict::Improved => {
             let undecided = changed(Change::Undecided);
-            let undecided = match undecided.is_empty() {
-                true => undecided,
-                false => format!(" Undecided: {undecided}."),
+            let undecided = if undecided.is_empty() {
+                undecided
+                } else {
+                format!(" Undecided: {undecided}.")
             };
             let reason = format!("Better: {better}.{undecided}");
             ("good", "✓", "Improved", reason)

@@ -103,21 +103,25 @@ impl<'a> Finding<'a> {
     fn of(anomaly: &'a Anomaly) -> Finding<'a> {
         let is_excused = anomaly.allowed || anomaly.demand.is_some();
         Finding {
-            status: match anomaly.allowed {
-                true => CheckStatus::NotPromised,
-                false => CheckStatus::Violation,
+            status: if anomaly.allowed {
+                CheckStatus::NotPromised
+            } else {
+                CheckStatus::Violation
             },
             check: anomaly.checks.first().map_or("", String::as_str),
             headline: anomaly.headline(),
             detail: None,
             lost: (anomaly.kind == AnomalyKind::LostWrites).then_some((anomaly.count, anomaly.of)),
             witness: anomaly.witness.as_ref(),
-            cause: anomaly.cause.as_ref().map(|cause| match is_excused {
-                true => cause.clone(),
-                false => format!(
-                    "only {} of them are explained by {cause}",
-                    grouped(anomaly.excused)
-                ),
+            cause: anomaly.cause.as_ref().map(|cause| {
+                if is_excused {
+                    cause.clone()
+                } else {
+                    format!(
+                        "only {} of them are explained by {cause}",
+                        grouped(anomaly.excused)
+                    )
+                }
             }),
             guarantee: (anomaly.guarantee.as_ref())
                 .map(|guarantee| (if is_excused { "manual" } else { "guarantee" }, guarantee)),

@@ -15,12 +15,13 @@ pub(crate) fn notes(run: &Run) -> Vec<String> {
             None => "a response violated consistency".to_owned(),
             Some(check) => format!("the state of the nodes violated an invariant ({check})"),
         };
-        let nodes = match run.manifest.as_ref().is_some_and(Manifest::is_external) {
-            true => "The nodes went on, because the cluster is external".to_owned(),
-            false => format!(
+        let nodes = if run.manifest.as_ref().is_some_and(Manifest::is_external) {
+            "The nodes went on, because the cluster is external".to_owned()
+        } else {
+            format!(
                 "All nodes were frozen {} later, with their data and logs",
                 format::duration(halt.frozen.saturating_sub(halt.seen))
-            ),
+            )
         };
         notes.push(format!(
             "This run ended at {:.3} s, when {what}. {nodes}; the rest of the plan was skipped.",

@@ -98,11 +98,12 @@ impl Trio {
         while let Some(to) = self.inboxes.iter().position(|inbox| !inbox.is_empty()) {
             while let Some((from, message)) = self.inboxes[to].pop_front() {
                 let from = NodeId(from as u64);
-                match message.is_response() {
-                    true => self.cores[to].receive_response(from, 1, message),
-                    false => self.cores[to]
+                if message.is_response() {
+                    self.cores[to].receive_response(from, 1, message)
+                } else {
+                    self.cores[to]
                         .receive_request(from, message)
-                        .expect("no core breaks the protocol"),
+                        .expect("no core breaks the protocol")
                 }
             }
             self.turn(to);

@@ -226,9 +226,10 @@ async fn execute(args: CtlArgs) -> Result<Output, CtlError> {
     match args.command {
         Command::Status { wait } => {
             let health = check_health(&client, &endpoints, args.timeout, wait).await?;
-            let text = match json {
-                true => show::status_json(&health),
-                false => show::status(&health),
+            let text = if json {
+                show::status_json(&health)
+            } else {
+                show::status(&health)
             };
             let exit_code = ExitCode::from(u8::from(health.problem.is_some()));
             Ok(Output { text, exit_code })
@@ -244,10 +245,11 @@ async fn execute(args: CtlArgs) -> Result<Output, CtlError> {
             let taken = client.take_snapshot(TakeSnapshotRequest {}).await?;
             let node = taken.header.unwrap_or_default().node_id;
             let (index, bytes) = (taken.last_index, taken.bytes);
-            let text = match json {
-                true => json!({"node_id": node, "last_index": index, "last_term": taken.last_term, "bytes": bytes})
-                    .to_string(),
-                false => format!("{node} has a snapshot up to index {index}, {bytes} bytes"),
+            let text = if json {
+                json!({"node_id": node, "last_index": index, "last_term": taken.last_term, "bytes": bytes})
+                    .to_string()
+            } else {
+                format!("{node} has a snapshot up to index {index}, {bytes} bytes")
             };
             Ok(text.into())
         }
@@ -262,9 +264,10 @@ async fn execute(args: CtlArgs) -> Result<Output, CtlError> {
             });
             let done = done.await?;
             let (leader, term) = (done.leader_id, done.header.unwrap_or_default().term);
-            let text = match json {
-                true => json!({"leader_id": leader, "term": term}).to_string(),
-                false => format!("{leader} leads now, in term {term}"),
+            let text = if json {
+                json!({"leader_id": leader, "term": term}).to_string()
+            } else {
+                format!("{leader} leads now, in term {term}")
             };
             Ok(text.into())
         }
@@ -373,8 +376,9 @@ async fn change_member(client: &mut Client, member: Member, json: bool) -> Resul
             (done.await?, what)
         }
     };
-    Ok(match json {
-        true => json!({"index": changed.index}).to_string(),
-        false => format!("{what} (configuration at index {})", changed.index),
+    Ok(if json {
+        json!({"index": changed.index}).to_string()
+    } else {
+        format!("{what} (configuration at index {})", changed.index)
     })
 }

@@ -158,9 +158,10 @@ impl AdminService for AdminHandler {
     ) -> Result<Response<TransferLeadershipResponse>, Status> {
         let (request, deadline) = self.admit(request)?;
         let name = request.node_id;
-        let name = match name.is_empty() {
-            true => None,
-            false => Some(check_name(&name)?),
+        let name = if name.is_empty() {
+            None
+        } else {
+            Some(check_name(&name)?)
         };
         let transfer = Admin::Transfer { name };
         match self

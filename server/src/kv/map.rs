@@ -110,9 +110,10 @@ impl Map {
         &mut BTreeMap<String, Versioned>,
         &mut BTreeMap<String, Option<Versioned>>,
     )> {
-        match self.frozen {
-            true => None,
-            false => Some((Arc::get_mut(&mut self.keys)?, &mut self.overlay)),
+        if self.frozen {
+            None
+        } else {
+            Some((Arc::get_mut(&mut self.keys)?, &mut self.overlay))
         }
     }
 }

@@ -439,9 +439,10 @@ impl Store {
 /// Decides how to store a value, which is a slice of the entry's payload. A value that makes up most of the payload shares its
 /// memory with the log. A smaller one is copied, so that it does not keep the rest of the payload alive.
 fn compact_value(value: Bytes, payload_bytes: usize) -> Bytes {
-    match value.len() >= payload_bytes / 4 * 3 {
-        true => value,
-        false => Bytes::copy_from_slice(&value),
+    if value.len() >= payload_bytes / 4 * 3 {
+        value
+    } else {
+        Bytes::copy_from_slice(&value)
     }
 }
 

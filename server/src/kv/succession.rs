@@ -7,9 +7,10 @@ impl Store {
     /// The index of a change in the earlier of two states that the later one neither contains nor has overwritten. Then they
     /// come from different logs. Takes one pass over both.
     pub(crate) fn divergence(&self, other: &Store) -> Option<Index> {
-        let (earlier, later) = match self.applied <= other.applied {
-            true => (self, other),
-            false => (other, self),
+        let (earlier, later) = if self.applied <= other.applied {
+            (self, other)
+        } else {
+            (other, self)
         };
         let mut later_keys = later.map.range("").peekable();
         earlier.map.range("").find_map(|(key, version)| {

@@ -43,9 +43,10 @@ impl Driver {
             .keys()
             .map(|peer| self.parts.members.name_and_address(*peer).0)
             .collect();
-        let connected = match connected.is_empty() {
-            true => "no other node".to_owned(),
-            false => connected.join(", "),
+        let connected = if connected.is_empty() {
+            "no other node".to_owned()
+        } else {
+            connected.join(", ")
         };
         let seconds = WARN_AFTER.as_secs();
         tracing::warn!(

@@ -60,9 +60,10 @@ impl Driver {
             self.record_quarantine(why.clone());
             self.quarantine(&why);
         }
-        match self.replica.core().is_quarantined() {
-            true => quarantine_refusal(&self.parts.members),
-            false => Ok(()),
+        if self.replica.core().is_quarantined() {
+            quarantine_refusal(&self.parts.members)
+        } else {
+            Ok(())
         }
     }
 

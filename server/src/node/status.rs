@@ -73,9 +73,10 @@ impl Driver {
             *id == members.own_id || found.any(|(_, found)| found == id)
         };
         // If all members are known by name, an address without a name is only a leftover flag.
-        let unnamed = match configuration.is_some_and(|known| known.members.keys().all(is_found)) {
-            true => MemberRole::NotAMember,
-            false => MemberRole::Voter,
+        let unnamed = if configuration.is_some_and(|known| known.members.keys().all(is_found)) {
+            MemberRole::NotAMember
+        } else {
+            MemberRole::Voter
         };
         let peers = slots.into_iter().map(|(address, node)| {
             let id = node.as_ref().map(|(_, id)| *id);

@@ -179,12 +179,11 @@ impl Core {
             *voter == self.config.id || has_caught_up && self.responds(*voter)
         };
         let (working, missing): (Vec<NodeId>, Vec<NodeId>) = next.voters().partition(works);
-        match working.len() > missing.len() {
-            true => Ok(()),
-            false => {
-                let names = missing.iter().map(|id| Arc::clone(&next.members[id].name));
-                Err(ChangeRefused::NoMajority(names.collect()))
-            }
+        if working.len() > missing.len() {
+            Ok(())
+        } else {
+            let names = missing.iter().map(|id| Arc::clone(&next.members[id].name));
+            Err(ChangeRefused::NoMajority(names.collect()))
         }
     }
 

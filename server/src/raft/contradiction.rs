@@ -50,9 +50,10 @@ impl Core {
                 let position = entry.position();
                 let is_held = entry.index > self.log.base().index;
                 let own = is_held.then(|| &self.log.batch(entry.index, 0)[0]);
-                match own.is_some_and(|own| own.term == entry.term && own != entry) {
-                    true => Some(Contradiction::Command(position)),
-                    false => self.contradiction_at(append.term, position),
+                if own.is_some_and(|own| own.term == entry.term && own != entry) {
+                    Some(Contradiction::Command(position))
+                } else {
+                    self.contradiction_at(append.term, position)
                 }
             })
         })

@@ -201,9 +201,10 @@ impl Core {
         self.uptime_ticks = self.uptime_ticks.saturating_add(1);
         self.sticky_ticks_left = self.sticky_ticks_left.saturating_sub(1);
         self.recovery_delay_ticks = self.recovery_delay_ticks.saturating_sub(1);
-        self.disk_stalled_ticks = match self.io_durable < self.io_issued {
-            true => self.disk_stalled_ticks + 1,
-            false => 0,
+        self.disk_stalled_ticks = if self.io_durable < self.io_issued {
+            self.disk_stalled_ticks + 1
+        } else {
+            0
         };
         self.tick_forwarded_reads();
         match self.role {

@@ -103,9 +103,10 @@ impl Core {
 
     /// The lowest term in which a leader is accepted.
     fn min_leader_term(&self) -> Term {
-        match mutant!(M06) {
-            true => self.log.last().term,
-            false => self.hard_state.term,
+        if mutant!(M06) {
+            self.log.last().term
+        } else {
+            self.hard_state.term
         }
     }
 

@@ -87,9 +87,10 @@ impl Configuration {
                 return Err(NoConfiguration);
             }
         }
-        match configuration.members.values().any(|member| member.voter) {
-            true => Ok(configuration),
-            false => Err(NoConfiguration),
+        if configuration.members.values().any(|member| member.voter) {
+            Ok(configuration)
+        } else {
+            Err(NoConfiguration)
         }
     }
 

@@ -12,9 +12,10 @@ pub(crate) fn reached_by_quorum(configuration: &Configuration, reached: impl Fn(
         reached_by_majority(&mut values, voters)
     };
     let incoming = by_majority_of(&mut configuration.voters());
-    match configuration.joint {
-        true => incoming.min(by_majority_of(&mut configuration.outgoing_voters())),
-        false => incoming,
+    if configuration.joint {
+        incoming.min(by_majority_of(&mut configuration.outgoing_voters()))
+    } else {
+        incoming
     }
 }
 

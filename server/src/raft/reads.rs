@@ -85,9 +85,10 @@ impl Core {
         // After `TimeoutNow`, a successor can be elected before the lease ends.
         let is_exclusive =
             leadership.transfer.is_none() && !leadership.lease_disabled && self.voters_are_sticky();
-        let holds = match mutant!(M39) {
-            true => self.now_ms < from + 4 * self.config.lease_ms,
-            false => is_exclusive && self.now_ms < from + self.config.lease_ms,
+        let holds = if mutant!(M39) {
+            self.now_ms < from + 4 * self.config.lease_ms
+        } else {
+            is_exclusive && self.now_ms < from + self.config.lease_ms
         };
         let has_committed_in_term = self.log.commit() >= leadership.term_start_index;
         (holds && has_committed_in_term).then_some(self.log.commit())

@@ -9,10 +9,11 @@ use super::types::{NodeId, Position};
 
 impl Core {
     pub(super) fn tick_leader(&mut self) {
-        let timeout_ticks = match mutant!(M43) {
+        let timeout_ticks = if mutant!(M43) {
             // Rounded down to whole seconds.
-            true => self.config.election_ticks.end / 100 * 100,
-            false => self.config.election_ticks.end,
+            self.config.election_ticks.end / 100 * 100
+        } else {
+            self.config.election_ticks.end
         };
         let Role::Leader(leadership) = &mut self.role else {
             return;
@@ -272,12 +273,11 @@ impl Core {
             return;
         }
         // The sizes of compacted entries are gone, so count what remains.
-        leadership.pending_bytes = match leadership.pending_after < base {
-            true => self.log.range_bytes(pending_after + 1, self.log.last().index),
-            false => {
-                let freed = self.log.range_bytes(leadership.pending_after + 1, pending_after);
-                leadership.pending_bytes.saturating_sub(freed)
-            }
+        leadership.pending_bytes = if leadership.pending_after < base {
+            self.log.range_bytes(pending_after + 1, self.log.last().index)
+        } else {
+            let freed = self.log.range_bytes(leadership.pending_after + 1, pending_after);
+            leadership.pending_bytes.saturating_sub(freed)
         };
         leadership.pending_after = pending_after;
     }

@@ -31,10 +31,11 @@ impl Core {
             return Ok(false);
         }
         let is_news = known != Some(last.term) && !(mutant!(M23) && conflicts);
-        match is_news {
-            true => self.log.reset(snapshot),
+        if is_news {
+            self.log.reset(snapshot)
+        } else {
             // The log already has all of it and keeps any later entries.
-            false => self.log.commit_to(last.index),
+            self.log.commit_to(last.index)
         }
         // A snapshot does not carry the leader's commit index.
         self.finish_recovery(last.index, Index::MAX);

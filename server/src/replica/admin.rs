@@ -205,9 +205,10 @@ impl View {
     fn transfer_outcome(&self, to: Option<NodeId>, term: Term) -> Option<AdminOutcome> {
         if let Some(leader) = self.leader.filter(|_| self.term > term) {
             let is_target = to.map_or(leader != self.own_id, |to| leader == to);
-            return Some(match is_target {
-                true => AdminOutcome::Transferred(leader),
-                false => AdminOutcome::OtherLeader(leader),
+            return Some(if is_target {
+                AdminOutcome::Transferred(leader)
+            } else {
+                AdminOutcome::OtherLeader(leader)
             });
         }
         let still_leads = self.leads && self.term == term && !self.transferring;

@@ -20,9 +20,10 @@ struct Candidate<'a> {
 impl Candidate<'_> {
     fn describe(&self) -> String {
         let (path, last) = (self.path.display(), self.history.last);
-        let loss = match self.history.has_unknown_loss {
-            true => ", and has lost acknowledged data",
-            false => "",
+        let loss = if self.history.has_unknown_loss {
+            ", and has lost acknowledged data"
+        } else {
+            ""
         };
         format!("{path} ends at index {} of term {}{loss}", last.index, last.term)
     }
@@ -70,9 +71,10 @@ pub(super) fn choose(
     }
     for other in &candidates {
         check_agreement(&chosen, other)?;
-        let more = match chosen.history.contains(other.history.last) {
-            true => "",
-            false => "; it has entries that the chosen source lacks",
+        let more = if chosen.history.contains(other.history.last) {
+            ""
+        } else {
+            "; it has entries that the chosen source lacks"
         };
         state
             .warnings

@@ -36,9 +36,10 @@ impl<'a> Target<'a> {
         let is_empty = check_unused(dir)?;
         for source in sources {
             if source.is_dir() && is_inside(dir, source) || !is_empty && is_inside(source, dir) {
-                let (inner, outer) = match is_inside(dir, source) {
-                    true => (dir, source.as_path()),
-                    false => (source.as_path(), dir),
+                let (inner, outer) = if is_inside(dir, source) {
+                    (dir, source.as_path())
+                } else {
+                    (source.as_path(), dir)
                 };
                 return Err(RestoreError::Usage(format!(
                     "{} lies in {}, and a source must not be changed; choose another directory with --data-dir",
@@ -147,11 +148,12 @@ fn check_unused(dir: &Path) -> Result<bool, RestoreError> {
     };
     // Version 0.1.0 made no mark.
     let is_unfinished = is_marked || dir.join("snapshots").join(snapshot::UNFINISHED).exists();
-    match is_unfinished && top.iter().all(is_remnant) {
-        true => Ok(false),
-        false => Err(RestoreError::Usage(format!(
+    if is_unfinished && top.iter().all(is_remnant) {
+        Ok(false)
+    } else {
+        Err(RestoreError::Usage(format!(
             "{shown} is not empty; choose another directory with --data-dir"
-        ))),
+        )))
     }
 }
 

@@ -64,9 +64,10 @@ impl<S: AsyncWrite + Unpin> Corked<S> {
 
     /// Makes room for another write.
     fn poll_room(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        match self.buffer.len() < BUFFER_BYTES_MAX {
-            true => Poll::Ready(Ok(())),
-            false => self.poll_drain(cx),
+        if self.buffer.len() < BUFFER_BYTES_MAX {
+            Poll::Ready(Ok(()))
+        } else {
+            self.poll_drain(cx)
         }
     }
 }

@@ -42,9 +42,10 @@ impl Service<Request<Body>> for Dispatch {
         let service = path
             .and_then(|path| path.split_once('/'))
             .map(|(service, _)| service);
-        match service == Some(KeyValueServiceServer::<KeyValueHandler>::NAME) {
-            true => self.key_values.call(request),
-            false => Box::pin(self.others.call(request)),
+        if service == Some(KeyValueServiceServer::<KeyValueHandler>::NAME) {
+            self.key_values.call(request)
+        } else {
+            Box::pin(self.others.call(request))
         }
     }
 }

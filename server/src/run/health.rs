@@ -37,9 +37,10 @@ impl HealthPublisher {
     /// Publishes whether a leader is known.
     pub(super) async fn publish(self, mut leader_known: watch::Receiver<bool>) {
         loop {
-            let status = match *leader_known.borrow_and_update() {
-                true => ServingStatus::Serving,
-                false => ServingStatus::NotServing,
+            let status = if *leader_known.borrow_and_update() {
+                ServingStatus::Serving
+            } else {
+                ServingStatus::NotServing
             };
             self.0.set_service_status(KEY_VALUES, status).await;
             if leader_known.changed().await.is_err() {

@@ -14,14 +14,15 @@ use crate::wal::{Corruption, WalError};
 
 /// Refuses the directory of a restore that has not finished, whatever is in it by now.
 pub(super) fn check_restore_finished(home: &DataDir) -> Result<(), NodeError> {
-    match names(home, &home.dir)?.iter().any(|name| name == UNFINISHED_FILE) {
-        true => Err(refusal(
+    if names(home, &home.dir)?.iter().any(|name| name == UNFINISHED_FILE) {
+        Err(refusal(
             home,
             "`server restore` has not finished this directory: it was interrupted, or still runs. Nothing was changed. What to \
              do: wait for it, or run the same `server restore` again"
                 .to_owned(),
-        )),
-        false => Ok(()),
+        ))
+    } else {
+        Ok(())
     }
 }
 

@@ -374,18 +374,20 @@ impl Reader {
         &mut self,
         read: &mut impl FnMut(u64, usize) -> Result<Vec<u8>, E>,
     ) -> Result<(), E> {
-        match self.take(MAGIC.len(), read)? == MAGIC {
-            true => Ok(()),
-            false => Err(invalid("the file does not start like a snapshot", 0).into()),
+        if self.take(MAGIC.len(), read)? == MAGIC {
+            Ok(())
+        } else {
+            Err(invalid("the file does not start like a snapshot", 0).into())
         }
     }
 
     /// Verifies the last chunk, which begins at `at`, against the `id` of the bytes before it and the length.
     fn end(&self, at: u64, id: Id, payload: &[u8]) -> Result<(), BadSnapshot> {
         let expected = [id.number().to_le_bytes(), self.total.to_le_bytes()].concat();
-        match payload == expected && self.at == self.total {
-            true => Ok(()),
-            false => Err(invalid("the end does not match the data before it", at)),
+        if payload == expected && self.at == self.total {
+            Ok(())
+        } else {
+            Err(invalid("the end does not match the data before it", at))
         }
     }
 
@@ -426,9 +428,10 @@ impl Reader {
         }
         self.number += 1;
         let payload = self.take(len as usize, read)?;
-        match crc32c::crc32c(&payload) == number(16) {
-            true => Ok((kind, payload)),
-            false => Err(invalid("a chunk is damaged", at).into()),
+        if crc32c::crc32c(&payload) == number(16) {
+            Ok((kind, payload))
+        } else {
+            Err(invalid("a chunk is damaged", at).into())
         }
     }
 }

@@ -73,9 +73,10 @@ impl Incoming {
             }
         }
         let path = dir.dir.join(name);
-        let opened = match exists {
-            true => dir.disk.open(&path),
-            false => dir.disk.create(&path),
+        let opened = if exists {
+            dir.disk.open(&path)
+        } else {
+            dir.disk.create(&path)
         };
         let file = opened.map_err(SnapshotError::disk("open", &path))?;
         // After a power cut, lost bytes read as zeros or are missing; the final check of the id detects that.
@@ -159,9 +160,10 @@ impl Incoming {
                 found: loaded.id,
             });
         }
-        match loaded.meta.last == self.last {
-            true => Ok(loaded),
-            false => Err(IncomingError::AnotherEnd),
+        if loaded.meta.last == self.last {
+            Ok(loaded)
+        } else {
+            Err(IncomingError::AnotherEnd)
         }
     }
 

@@ -95,8 +95,9 @@ pub(crate) fn is_made_out_to(certificate: &CertificateDer<'_>, subject: &str) ->
 
 fn read(file: &Path, what: &str) -> Result<Vec<u8>, String> {
     let text = text_file::read(file).map_err(|error| format!("cannot read {}: {error}", file.display()))?;
-    match String::from_utf8_lossy(&text).contains(&format!("{what}-----")) {
-        true => Ok(text),
-        false => Err(format!("{} holds no {what} in PEM format", file.display())),
+    if String::from_utf8_lossy(&text).contains(&format!("{what}-----")) {
+        Ok(text)
+    } else {
+        Err(format!("{} holds no {what} in PEM format", file.display()))
     }
 }

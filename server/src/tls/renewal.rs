@@ -221,9 +221,10 @@ impl Files {
         roots.add_parsable_certificates(authorities);
         let roots = Arc::new(roots);
         let clients = WebPkiClientVerifier::builder(Arc::clone(&roots));
-        let clients = match self.client_auth {
-            true => clients.build(),
-            false => clients.allow_unauthenticated().build(),
+        let clients = if self.client_auth {
+            clients.build()
+        } else {
+            clients.allow_unauthenticated().build()
         };
         let clients = clients.map_err(|why| format!("{} makes no TLS: {why}", self.ca.display()))?;
         let server = ServerConfig::builder().with_client_cert_verifier(Arc::clone(&clients));

@@ -267,9 +267,10 @@ fn append_request(request: peer::AppendRequest) -> Result<AppendRequest, Status>
 }
 
 fn kind_of(entry: &peer::Entry) -> EntryKind {
-    match entry.configuration {
-        true => EntryKind::Configuration,
-        false => EntryKind::Command,
+    if entry.configuration {
+        EntryKind::Configuration
+    } else {
+        EntryKind::Command
     }
 }
 

@@ -388,9 +388,10 @@ fn not_accepted(members: &Members, welcome: &Welcome) -> LinkError {
     members.joined_cluster(welcome.cluster_id);
     let met = welcome.met_incarnation;
     if welcome.other_store {
-        return match members.knows_of_loss(&welcome.node_id, met) {
-            true => LinkError::NotIdentified,
-            false => LinkError::DataLost(DataLoss::OtherStore(met)),
+        return if members.knows_of_loss(&welcome.node_id, met) {
+            LinkError::NotIdentified
+        } else {
+            LinkError::DataLost(DataLoss::OtherStore(met))
         };
     }
     if !members.remembers(met) {

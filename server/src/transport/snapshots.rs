@@ -155,8 +155,9 @@ async fn read(reader: &Arc<Reader>, at: u64) -> Result<Bytes, SendError> {
     let reader = Arc::clone(reader);
     let read = spawn_blocking(move || reader.read(at, CHUNK_BYTES)).await;
     let bytes = read.map_err(std::io::Error::other)??;
-    match bytes.is_empty() {
-        true => Err(SendError::Read(std::io::ErrorKind::UnexpectedEof.into())),
-        false => Ok(bytes),
+    if bytes.is_empty() {
+        Err(SendError::Read(std::io::ErrorKind::UnexpectedEof.into()))
+    } else {
+        Ok(bytes)
     }
 }

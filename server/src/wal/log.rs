@@ -438,10 +438,7 @@ impl Wal {
             self.next_segment()?;
         }
         self.frame.open_with(self.lsn_next - 1, &self.written);
-        match self.frame_fits() {
-            true => Ok(()),
-            false => self.enlarge(),
-        }
+        if self.frame_fits() { Ok(()) } else { self.enlarge() }
     }
 
     fn opens_segment(&self) -> bool {

@@ -225,9 +225,10 @@ impl<'a> Scanner<'a> {
         Some(Err(match (own, found) {
             (Some(header), _) => {
                 let extent = header.frame_len().next_multiple_of(SECTOR_BYTES);
-                match zero_sectors(&rest[..extent]) > header.zero_sectors {
-                    true => Finding::Torn(header),
-                    false => Finding::Damaged(header),
+                if zero_sectors(&rest[..extent]) > header.zero_sectors {
+                    Finding::Torn(header)
+                } else {
+                    Finding::Damaged(header)
                 }
             }
             (None, Some(foreign)) => Finding::WrongFrame(foreign),

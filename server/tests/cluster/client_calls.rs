@@ -314,9 +314,10 @@ async fn a_follower_that_does_not_wait_as_long_leaves_its_leader_without_leases(
         cluster.kill(odd);
         cluster.launch_with(odd, flags);
         cluster.leader().await;
-        let wanted = match flags == lease {
-            true => Consistency::Lease,
-            false => Consistency::Linearizable,
+        let wanted = if flags == lease {
+            Consistency::Lease
+        } else {
+            Consistency::Linearizable
         };
         eventually("reads as they may be now", async || match read(&cluster).await {
             Ok(found) if found == wanted => Ok(()),

@@ -342,9 +342,10 @@ async fn a_transfer_that_breaks_off_leaves_nothing_behind() {
         })
         .await;
         assert!(!out.join("backup.snap").exists());
-        match node_ends {
-            true => node.kill(),
-            false => kill(Pid::from_raw(backup.id().unwrap() as i32), Signal::SIGTERM).unwrap(),
+        if node_ends {
+            node.kill()
+        } else {
+            kill(Pid::from_raw(backup.id().unwrap() as i32), Signal::SIGTERM).unwrap()
         }
         let output = backup.wait_with_output().await.unwrap();
         assert_eq!(output.status.code(), Some(1), "{}", said(&output));

@@ -72,9 +72,10 @@ async fn a_store_is_loaded_by_puts_and_gets_of_its_leader_and_a_follower_is_refu
 async fn echo_that_fails_once(bad: u64) -> u16 {
     let calls = Arc::new(AtomicU64::new(0));
     let answer = async move || -> Response {
-        let (status, message) = match calls.fetch_add(1, SeqCst) == bad {
-            true => ("8", &b""[..]),
-            false => ("0", &b"\0\0\0\0\x03\x0a\x01v"[..]),
+        let (status, message) = if calls.fetch_add(1, SeqCst) == bad {
+            ("8", &b""[..])
+        } else {
+            ("0", &b"\0\0\0\0\x03\x0a\x01v"[..])
         };
         let head = [("content-type", "application/grpc"), ("grpc-status", status)];
         (StatusCode::OK, head, message).into_response()

@@ -214,9 +214,10 @@ impl Cluster {
     pub(crate) fn launch_with(&mut self, at: usize, further: &str) {
         let peers = self.ports.iter().enumerate().filter(|(other, _)| *other != at);
         let peers: Vec<String> = peers.map(|(_, port)| format!("localhost:{port}")).collect();
-        let peers = match peers.is_empty() {
-            true => "--single-node".to_owned(),
-            false => format!("--peers {}", peers.join(",")),
+        let peers = if peers.is_empty() {
+            "--single-node".to_owned()
+        } else {
+            format!("--peers {}", peers.join(","))
         };
         let flags = format!("--port {} {peers} {further}", self.ports[at]);
         let name = format!("node{}", at + 1);
@@ -441,9 +442,10 @@ pub(crate) fn copy_dir(from: &Path, to: &Path) {
     for item in fs::read_dir(from).unwrap() {
         let item = item.unwrap();
         let to = to.join(item.file_name());
-        match item.file_type().unwrap().is_dir() {
-            true => copy_dir(&item.path(), &to),
-            false => drop(fs::copy(item.path(), &to).unwrap()),
+        if item.file_type().unwrap().is_dir() {
+            copy_dir(&item.path(), &to)
+        } else {
+            drop(fs::copy(item.path(), &to).unwrap())
         }
     }
 }

@@ -125,10 +125,12 @@ fn unsynced_since(events: Events<'_>, crash: &FaultWindow, age: Duration) -> Nan
         .filter(|fault| fault.injecting < crash.injecting)
         .collect();
     outages.sort_by_key(|fault| Reverse(fault.injecting));
-    let earlier = |from: Nanos, outage: &FaultWindow| match outage.healed.is_none_or(|healed| healed >= from)
-    {
-        true => outage.injecting.saturating_sub(age),
-        false => from,
+    let earlier = |from: Nanos, outage: &FaultWindow| {
+        if outage.healed.is_none_or(|healed| healed >= from) {
+            outage.injecting.saturating_sub(age)
+        } else {
+            from
+        }
     };
     outages
         .into_iter()
@@ -175,12 +177,11 @@ fn lost_by(
         .filter(|fault| cuts_off(fault))
         .filter(is_concurrent)
         .collect();
-    let (faults, since) = match are_enough(&crashed) {
-        true => (crashed, 0),
-        false => {
-            let first = lacking.iter().map(|fault| fault.injecting).min()?;
-            (lacking, first.saturating_sub(LAG))
-        }
+    let (faults, since) = if are_enough(&crashed) {
+        (crashed, 0)
+    } else {
+        let first = lacking.iter().map(|fault| fault.injecting).min()?;
+        (lacking, first.saturating_sub(LAG))
     };
     // A node cannot serve before it is back.
     let until = faults
@@ -252,9 +253,10 @@ fn failovers(events: Events<'_>, template: &Excuse) -> Vec<Excuse> {
                 seconds(new.from)
             );
             // Once the old leader is gone, the new one is seen within a sample.
-            let until = match old.until > new.from {
-                true => old.until.min(new.until).saturating_add(SAMPLING),
-                false => new.from,
+            let until = if old.until > new.from {
+                old.until.min(new.until).saturating_add(SAMPLING)
+            } else {
+                new.from
             };
             excuses.push(Excuse {
                 cause: Some(promotion + &after.unwrap_or_default()),

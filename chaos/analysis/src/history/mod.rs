@@ -135,9 +135,10 @@ fn classify(case: &Case<'_>, checks: Vec<Check>) -> Judged {
         .find(|one| one.kind == AnomalyKind::ReadsOfLostWrites);
     if let Some((loss, check)) = hidden.zip(passed_lost_writes(&mut checks)) {
         check.detail = loss.headline();
-        check.status = match loss.allowed {
-            true => CheckStatus::NotPromised,
-            false => CheckStatus::Violation,
+        check.status = if loss.allowed {
+            CheckStatus::NotPromised
+        } else {
+            CheckStatus::Violation
         };
         loss.checks.push(check.name.clone());
     }

@@ -59,9 +59,10 @@ pub(super) fn weaken(
         .copied()
         .filter(|one| is_final(one) || loss(one).is_none());
     let seen = Seen::by(outside);
-    let concurrent = match has(Allows::LostUpdatesOnOneNode) {
-        true => concurrent_on_one_node(recorded),
-        false => HashSet::new(),
+    let concurrent = if has(Allows::LostUpdatesOnOneNode) {
+        concurrent_on_one_node(recorded)
+    } else {
+        HashSet::new()
     };
     let weakened = kept
         .into_iter()

@@ -43,9 +43,10 @@ impl<'a> Scalar<'a> {
 
 /// Marks a text.
 pub(super) fn text(text: Cow<'_, str>) -> Cow<'_, str> {
-    match text.starts_with(MARK) {
-        true => [ESCAPE, &text].concat().into(),
-        false => text,
+    if text.starts_with(MARK) {
+        [ESCAPE, &text].concat().into()
+    } else {
+        text
     }
 }
 
@@ -69,12 +70,11 @@ pub(super) fn json_literal(spelling: &str) -> String {
 /// Marks an atom or keyword of EDN. As in Clojure, `1`, `+1` and `1N` are equal, but integers, doubles (`1.0`) and exact decimals (`1M`)
 /// differ from each other.
 pub(super) fn edn_literal(spelling: &str) -> String {
-    match is_plain_integer(spelling) {
-        true => literal(spelling),
-        false => {
-            let canonical = edn_number(spelling).or_else(|| edn_character(spelling));
-            literal(canonical.as_deref().unwrap_or(spelling))
-        }
+    if is_plain_integer(spelling) {
+        literal(spelling)
+    } else {
+        let canonical = edn_number(spelling).or_else(|| edn_character(spelling));
+        literal(canonical.as_deref().unwrap_or(spelling))
     }
 }
 

@@ -176,9 +176,10 @@ impl<W: Write> Writer<W> {
         if self.events == 0 {
             self.keyed = keyed;
         }
-        match keyed == self.keyed {
-            true => Ok(()),
-            false => Err(WriteError::MixedKeys { number, keyed }),
+        if keyed == self.keyed {
+            Ok(())
+        } else {
+            Err(WriteError::MixedKeys { number, keyed })
         }
     }
 }

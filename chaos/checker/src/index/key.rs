@@ -315,9 +315,10 @@ impl Key {
             if self.dropped_writes {
                 return Ok(None);
             }
-            let or = match self.dropped_versions {
-                true => ", or which had already been overwritten",
-                false => "",
+            let or = if self.dropped_versions {
+                ", or which had already been overwritten"
+            } else {
+                ""
             };
             let what = format!(
                 " and {}, which no client had tried to write{or}",
@@ -413,9 +414,10 @@ impl Key {
         }
         let Some(written) = self.values.get_mut(&expected) else {
             let what = " for a compare-and-swap of a value that had been overwritten or never written";
-            return match self.dropped_writes {
-                true => Ok(()),
-                false => Err(response.fault(what, before)),
+            return if self.dropped_writes {
+                Ok(())
+            } else {
+                Err(response.fault(what, before))
             };
         };
         if written.repeated {

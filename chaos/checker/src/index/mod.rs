@@ -252,9 +252,10 @@ pub(super) fn check(history: &History, initial: Option<&str>) -> Option<Check> {
     let mut event = history.blank_event();
     for (number, is_end) in history.in_order() {
         history.fill(number, is_end, &mut event);
-        match is_end {
-            true => faults.extend(order.complete(number as usize, &event).err()),
-            false => order.invoke(number as usize, &event),
+        if is_end {
+            faults.extend(order.complete(number as usize, &event).err())
+        } else {
+            order.invoke(number as usize, &event)
         }
     }
     let checked = format!(

@@ -29,9 +29,10 @@ impl Invariant for Applied {
     }
 
     fn coverage(&self) -> Coverage {
-        match self.has_applied {
-            false => Coverage::Nothing("no applied entry"),
-            true => Coverage::Enough("no uncommitted entry was applied".into()),
+        if self.has_applied {
+            Coverage::Enough("no uncommitted entry was applied".into())
+        } else {
+            Coverage::Nothing("no applied entry")
         }
     }
 }

@@ -192,9 +192,12 @@ fn in_order(earlier: (&u64, &TermRange), later: (&u64, &TermRange)) -> Result<()
         return Ok(());
     }
     let common = first.from.0.max(second.from.0);
-    let source = |range: &TermRange| match range.from.0 == common {
-        true => range.from.1.to_string(),
-        false => range.to.1.to_string(),
+    let source = |range: &TermRange| {
+        if range.from.0 == common {
+            range.from.1.to_string()
+        } else {
+            range.to.1.to_string()
+        }
     };
     if common <= first.to.0.min(second.to.0) {
         return Err(format!(

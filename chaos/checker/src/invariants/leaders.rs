@@ -46,8 +46,9 @@ impl Invariant for Leaders {
 
 /// A leader with its source, in a message.
 fn claim(leader: &str, source: &Source) -> String {
-    match *leader == *source.node {
-        true => source.to_string(),
-        false => format!("{leader} (as reported by {source})"),
+    if *leader == *source.node {
+        source.to_string()
+    } else {
+        format!("{leader} (as reported by {source})")
     }
 }

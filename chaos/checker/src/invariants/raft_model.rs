@@ -242,10 +242,7 @@ impl Cluster {
         NodeSample {
             time,
             node: name(number),
-            role: match node.leads {
-                true => Role::Leader,
-                false => Role::Follower,
-            },
+            role: if node.leads { Role::Leader } else { Role::Follower },
             term: node.term,
             leader: node.leader.map(name),
             commit: node.commit as u64,

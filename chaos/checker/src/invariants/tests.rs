@@ -326,9 +326,10 @@ fn samples_that_cannot_show_a_violation_are_inconclusive() {
     old.iter_mut().for_each(|sample| sample.log = None);
     for check in all(&old) {
         let about_logs = ["log_matching", "leader_completeness"].contains(&check.name.as_str());
-        let expected = match about_logs {
-            true => CheckStatus::Inconclusive,
-            false => CheckStatus::Pass,
+        let expected = if about_logs {
+            CheckStatus::Inconclusive
+        } else {
+            CheckStatus::Pass
         };
         assert_eq!(check.status, expected, "{}: {}", check.name, check.detail);
     }

@@ -62,9 +62,10 @@ mod tests {
     #[test]
     fn agrees_with_brute_force() {
         for amounts in [1..=1, -1..=2] {
-            let draw = |rng: &mut rand_chacha::ChaCha8Rng| match rng.random_bool(0.5) {
-                true => Op::Add(rng.random_range(amounts.clone())),
-                false => Op::Read(rng.random_range(0..4)),
+            let draw = |rng: &mut rand_chacha::ChaCha8Rng| if rng.random_bool(0.5) {
+                Op::Add(rng.random_range(amounts.clone()))
+                } else {
+                Op::Read(rng.random_range(0..4))
             };
             compare(&Counter, draw, check);
         }

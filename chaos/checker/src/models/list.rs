@@ -131,12 +131,11 @@ mod tests {
 
     #[test]
     fn agrees_with_brute_force() {
-        let draw = |rng: &mut rand_chacha::ChaCha8Rng| match rng.random_bool(0.5) {
-            true => Op::Append(rng.random_range(0..2)),
-            false => {
-                let length = rng.random_range(0..=3);
+        let draw = |rng: &mut rand_chacha::ChaCha8Rng| if rng.random_bool(0.5) {
+            Op::Append(rng.random_range(0..2))
+            } else {
+            let length = rng.random_range(0..=3);
                 Op::Read((0..length).map(|_| rng.random_range(0..2)).collect())
-            }
         };
         compare(&ReferenceModel, draw, check);
         compare(&ReferenceModel, draw, |calls, budget| {

@@ -141,9 +141,10 @@ impl<'a> Pieces<'a> {
                 let origin = self.origin(calls, seen).ok_or_else(|| vec![read])?;
                 let lineage = lineages.entry(origin).or_default();
                 let longer = seen.len() >= lineage.text.len();
-                let (short, long) = match longer {
-                    true => (lineage.text, seen.as_bytes()),
-                    false => (seen.as_bytes(), lineage.text),
+                let (short, long) = if longer {
+                    (lineage.text, seen.as_bytes())
+                } else {
+                    (seen.as_bytes(), lineage.text)
                 };
                 if !long.starts_with(short) {
                     return Err(vec![read, lineage.read]);

@@ -151,9 +151,10 @@ impl<'a> KnownChanges<'a> {
                 "{by} reported {}, which was never written",
                 display_reported(change)
             );
-            return match self.keys.contains(change.key.as_str()) {
-                true => Err(self.witness(&change.key, sentence, &[])),
-                false => Ok(()),
+            return if self.keys.contains(change.key.as_str()) {
+                Err(self.witness(&change.key, sentence, &[]))
+            } else {
+                Ok(())
             };
         };
         let operation = &self.history.operations()[writer.operation as usize];

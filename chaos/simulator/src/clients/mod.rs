@@ -263,9 +263,10 @@ impl Clients {
             }
             Err(Disposition::Redirect) => {
                 self.selector.set_leader(op.process, leader);
-                match op.was_redirected {
-                    true => self.retry(ticket),
-                    false => self.failed(ticket, Disposition::Redirect, now),
+                if op.was_redirected {
+                    self.retry(ticket)
+                } else {
+                    self.failed(ticket, Disposition::Redirect, now)
                 }
             }
             Err(error) => self.failed(ticket, error, now),
@@ -296,9 +297,10 @@ impl Clients {
         let op = self.in_flight.get_mut(ticket)?;
         let (place, detail) = (String::new(), String::new());
         let failure = Failure { kind, place, detail };
-        let outcome = match op.is_write() && (op.is_pending || op.maybe_executed) {
-            true => Outcome::Unknown(failure),
-            false => Outcome::Failed(failure),
+        let outcome = if op.is_write() && (op.is_pending || op.maybe_executed) {
+            Outcome::Unknown(failure)
+        } else {
+            Outcome::Failed(failure)
         };
         Some(self.end(ticket, outcome, None, now))
     }

@@ -394,9 +394,10 @@ impl Node {
 
     /// Processes the input at once, unless the node batches.
     fn after_input(&mut self, actions: &mut Actions) {
-        match self.batches || self.in_turn {
-            true => self.in_turn = true,
-            false => self.process_turn(actions),
+        if self.batches || self.in_turn {
+            self.in_turn = true
+        } else {
+            self.process_turn(actions)
         }
     }
 

@@ -19,9 +19,10 @@ pub(super) enum Consent {
 impl Consent {
     /// `is_seen` is set for an agent that need not look for the file.
     pub(super) fn new(is_seen: bool) -> Consent {
-        match is_seen {
-            true => Consent::Seen,
-            false => Consent::File(FILE.into()),
+        if is_seen {
+            Consent::Seen
+        } else {
+            Consent::File(FILE.into())
         }
     }
 

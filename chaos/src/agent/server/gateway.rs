@@ -329,9 +329,10 @@ mod tests {
         let route = Route::open().await;
         for is_reset_by_caller in [true, false] {
             let (caller, callee) = route.connect().await;
-            let (left, mut other) = match is_reset_by_caller {
-                true => (caller, callee),
-                false => (callee, caller),
+            let (left, mut other) = if is_reset_by_caller {
+                (caller, callee)
+            } else {
+                (callee, caller)
             };
             left.set_zero_linger().unwrap();
             drop(left);

@@ -35,9 +35,10 @@ pub(crate) fn main(
     is_allowed: bool,
     new_proxies: NewProxies,
 ) -> ExitCode {
-    let result = match init::is_pid_1() {
-        true => init::run_agent_as_child().map_err(Into::into),
-        false => run_to_end(node_command, folder, is_allowed, new_proxies).map(|()| ExitCode::SUCCESS),
+    let result = if init::is_pid_1() {
+        init::run_agent_as_child().map_err(Into::into)
+    } else {
+        run_to_end(node_command, folder, is_allowed, new_proxies).map(|()| ExitCode::SUCCESS)
     };
     result.unwrap_or_else(|error| {
         // Nobody may be there any more to read this.

@@ -314,9 +314,10 @@ async fn a_reset_reaches_the_other_end() {
         let node = node().await;
         for is_reset_by_caller in [true, false] {
             let (caller, callee) = connect(&client, &node).await;
-            let (gone, mut left) = match is_reset_by_caller {
-                true => (caller, callee),
-                false => (callee, caller),
+            let (gone, mut left) = if is_reset_by_caller {
+                (caller, callee)
+            } else {
+                (callee, caller)
             };
             gone.set_zero_linger().unwrap();
             drop(gone);

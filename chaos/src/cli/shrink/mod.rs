@@ -160,9 +160,10 @@ async fn shrink(
     folder.write_file("shrink.json", format!("{document:#}\n").as_bytes())?;
     let interrupted = trials.is_interrupted();
     let example = trials.finish(result.smallest.example.as_deref())?;
-    print_stdout(&match arguments.json {
-        true => format!("{document}\n"),
-        false => format_result(original, &result, &symptom, &command, example.as_deref()),
+    print_stdout(&if arguments.json {
+        format!("{document}\n")
+    } else {
+        format_result(original, &result, &symptom, &command, example.as_deref())
     })?;
     Ok(if interrupted {
         Outcome::Interrupted

@@ -88,9 +88,10 @@ impl ChildNode {
             child: None,
             control: None,
             command_sent_at: Duration::ZERO,
-            pid: match kind.has_several_processes() {
-                true => SharedPid::with_children(),
-                false => SharedPid::default(),
+            pid: if kind.has_several_processes() {
+                SharedPid::with_children()
+            } else {
+                SharedPid::default()
             },
             exit: None,
             allowed_exit_code: None,
@@ -157,9 +158,10 @@ impl ChildNode {
     }
 
     fn check_not_held(&self) -> Result<(), NodeError> {
-        match self.pid.is_held() {
-            true => Err(self.process_error("must not run again, so that its data stays as it is".to_owned())),
-            false => Ok(()),
+        if self.pid.is_held() {
+            Err(self.process_error("must not run again, so that its data stays as it is".to_owned()))
+        } else {
+            Ok(())
         }
     }
 
@@ -305,10 +307,11 @@ impl Node for ChildNode {
         let log = self.open_log()?;
         let copy = log.try_clone().map_err(|source| self.log_error(source))?;
         self.command.stderr(log);
-        match self.kind.is_reference_store() {
+        if self.kind.is_reference_store() {
             // For fault commands and replies: see `control`.
-            true => self.command.stdin(Stdio::piped()).stdout(Stdio::piped()),
-            false => self.command.stdin(Stdio::null()).stdout(copy),
+            self.command.stdin(Stdio::piped()).stdout(Stdio::piped())
+        } else {
+            self.command.stdin(Stdio::null()).stdout(copy)
         };
         self.oom_kills_at_start = oom_kills();
         let spawned = Child::spawn(&mut self.command, self.kind.has_several_processes());
@@ -367,17 +370,19 @@ impl Node for ChildNode {
 
     async fn stop(&mut self) -> Result<i32, NodeError> {
         let is_other_store = !self.kind.is_reference_store();
-        let limit = match is_other_store {
-            true => OTHER_STORE_STOP_TIMEOUT,
-            false => STOP_TIMEOUT,
+        let limit = if is_other_store {
+            OTHER_STORE_STOP_TIMEOUT
+        } else {
+            STOP_TIMEOUT
         };
         let child = self.child_for(Signal::SIGTERM)?;
         let (pid, stopped) = (child.pid().as_raw(), child.terminate(limit).await);
         let exit = self.reaped(stopped)?;
         let is_expected = exit.is_success() || exit.code() == Some(self.kind.stop_code());
-        match is_expected || (is_other_store && exit.is_due_to(Signal::SIGTERM)) {
-            true => Ok(pid),
-            false => Err(self.crashed(format!("ended with {exit} after SIGTERM"), Some(exit))),
+        if is_expected || (is_other_store && exit.is_due_to(Signal::SIGTERM)) {
+            Ok(pid)
+        } else {
+            Err(self.crashed(format!("ended with {exit} after SIGTERM"), Some(exit)))
         }
     }
 

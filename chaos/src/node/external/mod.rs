@@ -337,9 +337,10 @@ impl Node for ExternalNode {
             if Instant::now() > deadline {
                 let address = silent.unwrap_or(self.addresses[0]);
                 let what = format!("did not respond at {address} within {limit:?}");
-                return Err(match self.has_responded {
-                    true => self.crash(&what),
-                    false => self.error(&what),
+                return Err(if self.has_responded {
+                    self.crash(&what)
+                } else {
+                    self.error(&what)
                 });
             }
             sleep(POLL_INTERVAL).await;

@@ -71,9 +71,10 @@ impl ExternalProcess {
         let is_done = |state: Option<char>| matches!(state, Some('T') | None);
         self.wait_until(is_done, Signal::SIGSTOP, REACTION_TIMEOUT)
             .await?;
-        match self.is_there() {
-            true => Ok(()),
-            false => Err(ProcessError::Gone { pid: self.pid }),
+        if self.is_there() {
+            Ok(())
+        } else {
+            Err(ProcessError::Gone { pid: self.pid })
         }
     }
 

@@ -216,9 +216,12 @@ impl Driver<'_> {
             return self.online.event_hook();
         };
         let online = self.online.clone();
-        Some(Box::new(move |event| match quota.count(event) {
-            true => online.check_event(event),
-            false => ControlFlow::Break(()),
+        Some(Box::new(move |event| {
+            if quota.count(event) {
+                online.check_event(event)
+            } else {
+                ControlFlow::Break(())
+            }
         }))
     }
 
@@ -285,9 +288,10 @@ impl Driver<'_> {
             }
             load
         };
-        let mut faults = match self.run.is_external() {
-            true => FaultRunner::for_external_cluster(seed),
-            false => FaultRunner::new(seed),
+        let mut faults = if self.run.is_external() {
+            FaultRunner::for_external_cluster(seed)
+        } else {
+            FaultRunner::new(seed)
         };
         let plan = scenario.expand();
         let report = |told: FaultProgress| {
@@ -361,9 +365,12 @@ impl Driver<'_> {
 /// Waits until the cluster serves. If it is external, and the faults would end a majority at once, first finds out whether
 /// its members can be started again.
 async fn prepare(run: &Run<'_>, testbed: &mut Processes, client: &Client, key: &str) -> Result<(), Failure> {
-    let not_ready = |limit| match run.is_external() {
-        true => Failure::NotServing(limit),
-        false => Failure::NotReady(limit),
+    let not_ready = |limit| {
+        if run.is_external() {
+            Failure::NotServing(limit)
+        } else {
+            Failure::NotReady(limit)
+        }
     };
     if run.is_external() && needs_trial_restarts(run.scenario) {
         let what =
@@ -407,9 +414,10 @@ fn connect_with(
             .faults
             .iter()
             .any(|fault| fault.node_effects().adds_member),
-        route: match service.serves_anywhere {
-            true => Route::RoundRobin,
-            false => Route::Leader,
+        route: if service.serves_anywhere {
+            Route::RoundRobin
+        } else {
+            Route::Leader
         },
         // Only reads from all nodes can reveal that one of them is behind.
         read_route: (reads == Reads::Serializable).then_some(Route::RoundRobin),

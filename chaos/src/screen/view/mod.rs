@@ -107,9 +107,10 @@ impl Canvas<'_> {
     }
 
     fn style(&self, color: Color) -> Style {
-        match self.color {
-            true => Style::new().fg(color),
-            false => Style::new(),
+        if self.color {
+            Style::new().fg(color)
+        } else {
+            Style::new()
         }
     }
 

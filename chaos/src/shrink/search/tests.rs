@@ -39,10 +39,7 @@ fn search(plan: Plan, broken_at: Option<Duration>, mut shows: impl FnMut(&Plan) 
     let mut tried = 0;
     let found = run(smallest(plan, broken_at, async |plan: &Plan| {
         tried += 1;
-        match shows(plan) {
-            true => Answer::Yes,
-            false => Answer::No,
-        }
+        if shows(plan) { Answer::Yes } else { Answer::No }
     }));
     (found, tried)
 }

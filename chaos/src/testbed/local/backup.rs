@@ -107,17 +107,18 @@ fn data_loss(name: &str, last: Option<&NodeSample>, copied: Option<&NodeSample>)
         let what = format!("{name} did not report its progress, so it is unknown whether it lost anything");
         return evidence_of(false, what);
     };
-    match last > copied {
-        true => evidence_of(
+    if last > copied {
+        evidence_of(
             true,
             format!(
                 "{name} had confirmed everything up to index {last}, and was set back to {copied} at most"
             ),
-        ),
-        false => evidence_of(
+        )
+    } else {
+        evidence_of(
             false,
             format!("{name} had confirmed nothing since the copy, so it has lost nothing"),
-        ),
+        )
     }
 }
 

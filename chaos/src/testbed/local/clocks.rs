@@ -133,21 +133,23 @@ async fn correct_one(
     let what = format!("{name} read its clock {times} while it was skewed");
     evidence.push(evidence_of(reads > 0, what));
     let is_last = !faults_on(others, &now).any(|_| true);
-    let command = match is_last {
-        true => Command::ClockRight,
-        false => Command::Clock {
+    let command = if is_last {
+        Command::ClockRight
+    } else {
+        Command::Clock {
             by_ms: -clock.jump.ms,
             drift: others_drift.0 / 100.0,
-        },
+        }
     };
     let after = send_commands(cluster, vec![(node, command)]).await?.remove(0);
     restart_observations(others, &name, &now, &after, all_drift);
-    evidence.push(match is_last {
-        true => evidence_of(
+    evidence.push(if is_last {
+        evidence_of(
             after.answer.clock.is_right(),
             format!("the clock of {name} is right again"),
-        ),
-        false => neutral_evidence(format!("the clock of {name} is left to its other faults")),
+        )
+    } else {
+        neutral_evidence(format!("the clock of {name} is left to its other faults"))
     });
     Ok(())
 }
@@ -192,9 +194,10 @@ fn drift_evidence(observations: &[ClockObservation]) -> impl Iterator<Item = Evi
     let shown = observations.iter().any(ClockObservation::proves_fault);
     observations.iter().map(move |observation| {
         let what = observation.what.clone();
-        match observation.matches_fault && observation.matches_correct_clock && shown {
-            true => neutral_evidence(what),
-            false => evidence_of(observation.proves_fault(), what),
+        if observation.matches_fault && observation.matches_correct_clock && shown {
+            neutral_evidence(what)
+        } else {
+            evidence_of(observation.proves_fault(), what)
         }
     })
 }

@@ -143,9 +143,10 @@ async fn end_on_node(
         shown,
         format!("the disk of {name}: {counts}{ineligible}"),
     ));
-    let state = match remaining == DiskFaults::default() {
-        true => "works again",
-        false => "is still affected by other faults",
+    let state = if remaining == DiskFaults::default() {
+        "works again"
+    } else {
+        "is still affected by other faults"
     };
     evidence.push(evidence_of(
         after.trouble == remaining,

@@ -107,9 +107,10 @@ impl JoiningNode {
         self.leave();
         let result = (&mut self.result).await.unwrap_or_default();
         evidence.extend(result.evidence);
-        match result.is_removed {
-            true => cluster.end_newcomer(&self.name).await,
-            false => Ok(()),
+        if result.is_removed {
+            cluster.end_newcomer(&self.name).await
+        } else {
+            Ok(())
         }
     }
 }

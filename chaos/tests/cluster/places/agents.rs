@@ -77,9 +77,10 @@ fn a_library_that_an_image_lacks_is_named() {
     // It has the C library, as that of Debian does.
     let (lab, scratch) = (Lab::with_image_of(&["sh"]), Scratch::new());
     let printed = printed(&lab.run(ALL, &scratch, &["leader-kill"]).output().unwrap(), 5);
-    let library = match cfg!(feature = "toxiproxy") {
-        true => "libssl",
-        false => "lib",
+    let library = if cfg!(feature = "toxiproxy") {
+        "libssl"
+    } else {
+        "lib"
     };
     assert!(
         printed.contains(&format!("needs the library {library}")),

@@ -206,9 +206,10 @@ fn gap_at_most(parts: &[(String, RunData)]) -> Option<Nanos> {
         at_most = at_most.min(longest);
     }
     let complete = |(_, part): &(String, RunData)| part.load.write_gaps.len() < GAPS_MAX;
-    Some(match parts.iter().all(complete) {
-        true => at_most.min(GAP_MIN - 1),
-        false => at_most,
+    Some(if parts.iter().all(complete) {
+        at_most.min(GAP_MIN - 1)
+    } else {
+        at_most
     })
 }
 

@@ -101,8 +101,11 @@ impl EssRatios {
 
 /// Ratios from another process may be anything.
 fn valid(ratio: EssRatio) -> EssRatio {
-    ratio.map(|ratio| match ratio.is_finite() {
-        true => ratio.clamp(0.0, 1.0),
-        false => 0.0,
+    ratio.map(|ratio| {
+        if ratio.is_finite() {
+            ratio.clamp(0.0, 1.0)
+        } else {
+            0.0
+        }
     })
 }

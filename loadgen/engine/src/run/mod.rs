@@ -357,9 +357,10 @@ pub fn stop_signal(stop: oneshot::Receiver<()>) -> BoxFuture<'static, ()> {
 pub fn check(config: &LoadConfig) -> Result<(), LoadError> {
     let zero = |setting| Err(LoadError::Zero { setting });
     if config.duration.is_zero() {
-        return match config.warmup.is_zero() {
-            true => zero("the duration"),
-            false => Err(LoadError::OnlyWarmUp),
+        return if config.warmup.is_zero() {
+            zero("the duration")
+        } else {
+            Err(LoadError::OnlyWarmUp)
         };
     }
     if config.timeout.is_zero() {

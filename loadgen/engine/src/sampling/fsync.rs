@@ -80,9 +80,10 @@ fn subtract(now: &[(u64, u64)], base: &[(u64, u64)]) -> Vec<(u64, u64)> {
 /// Adds two cumulative histograms; if their bounds differ, returns only the newer one.
 fn add(older: &[(u64, u64)], newer: &[(u64, u64)]) -> Vec<(u64, u64)> {
     let same = older.len() == newer.len() && older.iter().zip(newer).all(|(a, b)| a.0 == b.0);
-    match same {
-        true => older.iter().zip(newer).map(|(a, b)| (a.0, a.1 + b.1)).collect(),
-        false => newer.to_vec(),
+    if same {
+        older.iter().zip(newer).map(|(a, b)| (a.0, a.1 + b.1)).collect()
+    } else {
+        newer.to_vec()
     }
 }
 

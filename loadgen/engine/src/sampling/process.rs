@@ -160,9 +160,10 @@ impl ProcessTotals {
         if stat.started != running.started {
             return Err(Missing::Ended);
         }
-        let processes = match self.is_tree {
-            true => sampled_tree(reader, pid, stat),
-            false => vec![(pid, stat)],
+        let processes = if self.is_tree {
+            sampled_tree(reader, pid, stat)
+        } else {
+            vec![(pid, stat)]
         };
         let each = processes
             .iter()

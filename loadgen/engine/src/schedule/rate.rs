@@ -68,12 +68,13 @@ impl FromStr for Rate {
         let number = text.strip_suffix("/s").unwrap_or(text);
         let thousandths = scaled(number, 1000, 1000).map_err(|reason| PlanError::text(text, reason))?;
         let rate = Rate::per_1000_seconds(thousandths);
-        match rate <= RATE_MAX {
-            true => Ok(rate),
-            false => Err(PlanError::text(
+        if rate <= RATE_MAX {
+            Ok(rate)
+        } else {
+            Err(PlanError::text(
                 text,
                 format!("is above the highest rate, {RATE_MAX} (m is a million)"),
-            )),
+            ))
         }
     }
 }

@@ -47,16 +47,17 @@ impl TryFrom<SerializedReplay> for Replay {
     fn try_from(serialized: SerializedReplay) -> Result<Replay, PlanError> {
         let replay = Replay::read(&serialized.file)?;
         let count = replay.offsets.len() as u64;
-        match count == serialized.arrivals {
-            true => Ok(replay),
-            false => Err(PlanError::text(
+        if count == serialized.arrivals {
+            Ok(replay)
+        } else {
+            Err(PlanError::text(
                 &serialized.file.display().to_string(),
                 format!(
                     "has {} here and {} elsewhere; use the same file",
                     record::format::count(count, "arrival"),
                     serialized.arrivals
                 ),
-            )),
+            ))
         }
     }
 }

@@ -26,9 +26,12 @@ impl Evidence {
             lateness: lag
                 .map(|lag| if scheduler_only { &lag.pacer } else { &lag.total })
                 .cloned(),
-            late: lag.map(|_| match scheduler_only {
-                true => data.latency_totals.noticed_later_than(limit),
-                false => data.latency_totals.started_later_than(limit),
+            late: lag.map(|_| {
+                if scheduler_only {
+                    data.latency_totals.noticed_later_than(limit)
+                } else {
+                    data.latency_totals.started_later_than(limit)
+                }
             }),
             lateness_limit: diagnostics.lateness_limit,
             service_p50,

@@ -11,9 +11,12 @@ pub(super) fn worst(combined: LoadVerdict, parts: &[(String, LoadVerdict)], ok: 
     let thin = ok < OK_MIN;
     let each = each.filter(|verdict| thin || !matches!(verdict, LoadVerdict::TooThin(_)));
     // On a tie, the combined verdict wins.
-    each.fold(combined, |worst, next| match severity(&next) > severity(&worst) {
-        true => next,
-        false => worst,
+    each.fold(combined, |worst, next| {
+        if severity(&next) > severity(&worst) {
+            next
+        } else {
+            worst
+        }
     })
 }
 

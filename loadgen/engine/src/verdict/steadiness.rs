@@ -133,9 +133,10 @@ fn no_interval(steadiness: &Steadiness, independent: f64) -> Option<String> {
     if are_similar(&steadiness.latency) {
         return None;
     }
-    let cause = match full_intervals(steadiness).len() < SLICES_MIN {
-        true => "the run was too short",
-        false => "the latency drifted or jumped too much",
+    let cause = if full_intervals(steadiness).len() < SLICES_MIN {
+        "the run was too short"
+    } else {
+        "the latency drifted or jumped too much"
     };
     (count >= OK_MIN).then(|| {
         format!(

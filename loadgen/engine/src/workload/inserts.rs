@@ -167,9 +167,10 @@ mod tests {
             for _ in &fates {
                 inserts.start();
             }
-            let open: Vec<usize> = match fates.is_empty() {
-                true => Vec::new(),
-                false => open.iter().map(|at| at.index(fates.len())).collect(),
+            let open: Vec<usize> = if fates.is_empty() {
+                Vec::new()
+                } else {
+                open.iter().map(|at| at.index(fates.len())).collect()
             };
             let mut order: Vec<usize> = (0..fates.len()).filter(|at| !open.contains(at)).collect();
             order.sort_by_key(|at| fates[*at].1);

@@ -74,9 +74,10 @@ impl Sampler {
             }
             Kind::Sequential => number % self.records,
             Kind::Exponential { gamma, records_mass } => {
-                let mass = match known == self.records {
-                    true => *records_mass,
-                    false => mass_below(*gamma, known),
+                let mass = if known == self.records {
+                    *records_mass
+                } else {
+                    mass_below(*gamma, known)
                 };
                 // A truncated exponential sample. YCSB repeats sampling until the result is in range, which is
                 // equivalent.
@@ -169,9 +170,12 @@ mod tests {
             if records == 1 {
                 continue;
             }
-            assert_fits(&choice, &seen, |key| match (key as u64) < hot {
-                true => operations / hot as f64,
-                false => (1.0 - operations) / (records - hot) as f64,
+            assert_fits(&choice, &seen, |key| {
+                if (key as u64) < hot {
+                    operations / hot as f64
+                } else {
+                    (1.0 - operations) / (records - hot) as f64
+                }
             });
         }
         assert_eq!(counts("hotspot:0.2/1", 10, 10)[2..], [0; 8]);

@@ -37,9 +37,10 @@ pub(super) fn failed(host: &str, output: &Output, advice: &str) -> PlaceError {
 /// What to do if a host cannot run this program.
 fn unfit_program(code: Option<i32>, stderr: &str) -> Option<String> {
     if let Some(library) = missing_library(stderr) {
-        let package = match library.starts_with("libssl.") || library.starts_with("libcrypto.") {
-            true => " (OpenSSL; Debian: libssl3)",
-            false => "",
+        let package = if library.starts_with("libssl.") || library.starts_with("libcrypto.") {
+            " (OpenSSL; Debian: libssl3)"
+        } else {
+            ""
         };
         return Some(format!(
             "this program needs the library {library}{package}, which is missing there: install it, or build a program \

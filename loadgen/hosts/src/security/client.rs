@@ -104,9 +104,10 @@ fn token(file: &Path) -> Result<String, WireSecurityError> {
     };
     let text = text_file::read(file).map_err(|error| invalid(error.to_string()))?;
     let token = text.trim();
-    match !token.is_empty() && token.bytes().all(|byte| byte.is_ascii_graphic()) {
-        true => Ok(token.to_owned()),
-        false => Err(invalid("not one line of visible ASCII characters".to_owned())),
+    if !token.is_empty() && token.bytes().all(|byte| byte.is_ascii_graphic()) {
+        Ok(token.to_owned())
+    } else {
+        Err(invalid("not one line of visible ASCII characters".to_owned()))
     }
 }
 

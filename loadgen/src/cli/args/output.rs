@@ -14,11 +14,12 @@ use crate::threshold::Threshold;
 
 fn sampling_period(text: &str) -> Result<Duration, String> {
     let period = units::duration(text)?;
-    match (PERIOD_MIN..=PERIOD_MAX).contains(&period) {
-        true => Ok(period),
-        false => Err(format!(
+    if (PERIOD_MIN..=PERIOD_MAX).contains(&period) {
+        Ok(period)
+    } else {
+        Err(format!(
             "the sampling interval must be from {PERIOD_MIN:?} to {PERIOD_MAX:?}; use --no-sampling to turn sampling off"
-        )),
+        ))
     }
 }
 

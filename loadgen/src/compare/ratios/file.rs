@@ -136,9 +136,10 @@ fn folder(path: &Path) -> PathBuf {
 }
 
 fn or_current_dir(folder: &Path) -> &Path {
-    match folder.as_os_str().is_empty() {
-        true => Path::new("."),
-        false => folder,
+    if folder.as_os_str().is_empty() {
+        Path::new(".")
+    } else {
+        folder
     }
 }
 
@@ -155,9 +156,10 @@ fn check_replaceable(path: &Path) -> Result<(), RatiosError> {
         Ok(found) if !found.is_file() => return occupied("it is not a regular file"),
         Ok(_) => {}
         Err(error) if error.kind() == ErrorKind::NotFound => {
-            return match path.as_os_str().as_encoded_bytes().ends_with(b"/") {
-                true => occupied("a path that ends with / is a directory"),
-                false => Ok(()),
+            return if path.as_os_str().as_encoded_bytes().ends_with(b"/") {
+                occupied("a path that ends with / is a directory")
+            } else {
+                Ok(())
             };
         }
         Err(error) => return Err(write_error(path)(error)),

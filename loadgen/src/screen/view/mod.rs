@@ -59,9 +59,10 @@ pub(super) struct Palette(pub(super) bool);
 
 impl Palette {
     fn of(self, color: Color) -> Style {
-        match self.0 {
-            true => Style::new().fg(color),
-            false => Style::new(),
+        if self.0 {
+            Style::new().fg(color)
+        } else {
+            Style::new()
         }
     }
 

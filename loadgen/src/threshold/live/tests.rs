@@ -57,9 +57,10 @@ fn aborted_by(texts: &[&str], slices: &[(Interval, IntervalHistograms)]) -> Opti
             // Counts and histograms arrive in any order.
             let mut aborted = None;
             for first in [second % 2 == 0, second % 2 != 0] {
-                match first {
-                    true => live_evidence.intervals(std::slice::from_ref(interval)),
-                    false => live_evidence.histograms(window_of(histograms), &histograms.tagged),
+                if first {
+                    live_evidence.intervals(std::slice::from_ref(interval))
+                } else {
+                    live_evidence.histograms(window_of(histograms), &histograms.tagged)
                 }
                 let found = live_evidence.aborting(elapsed);
                 aborted = aborted.or(found.map(|result| result.expression));
@@ -155,13 +156,19 @@ fn a_completely_bad_run_is_aborted_after_five_intervals() {
 #[test]
 fn a_bad_start_does_not_abort_a_run() {
     for seconds in [1, 4] {
-        let slow = slices(30, |second| match second < seconds {
-            true => (80 * MS, OutcomeKind::Ok),
-            false => (MS, OutcomeKind::Ok),
+        let slow = slices(30, |second| {
+            if second < seconds {
+                (80 * MS, OutcomeKind::Ok)
+            } else {
+                (MS, OutcomeKind::Ok)
+            }
         });
-        let failing = slices(30, |second| match second < seconds {
-            true => (MS, OutcomeKind::Unavailable),
-            false => (MS, OutcomeKind::Ok),
+        let failing = slices(30, |second| {
+            if second < seconds {
+                (MS, OutcomeKind::Unavailable)
+            } else {
+                (MS, OutcomeKind::Ok)
+            }
         });
         for (text, run) in [
             ("response:p50<50ms abort", &slow),

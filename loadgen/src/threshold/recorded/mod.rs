@@ -293,9 +293,10 @@ pub(super) fn add_histogram(
         }
         // Every planned operation has a response time, whatever its outcome.
         if measure == Measure::Response {
-            match outcome.is_good() {
-                true => add(of(Metric::Scheduled), values, 0),
-                false => add(of(Metric::Scheduled), &empty, values.len()),
+            if outcome.is_good() {
+                add(of(Metric::Scheduled), values, 0)
+            } else {
+                add(of(Metric::Scheduled), &empty, values.len())
             }
         }
     }

@@ -16,9 +16,10 @@ const S: Nanos = 1000 * MS;
 
 /// A put that was planned and sent at `planned` and took `took`.
 pub(in crate::threshold) fn put(planned: Nanos, took: Nanos, outcome: OutcomeKind) -> Ended {
-    let class = match outcome.is_good() {
-        true => Class::Ok,
-        false => Class::Failed,
+    let class = if outcome.is_good() {
+        Class::Ok
+    } else {
+        Class::Failed
     };
     Ended {
         operation: Operation::Put,
@@ -174,9 +175,10 @@ fn a_burst_of_errors_is_less_certain_than_scattered_ones() {
     let record = |fails: &dyn Fn(u64) -> bool| {
         let all: Vec<Ended> = (0..300)
             .map(|n| {
-                let outcome = match fails(n) {
-                    true => OutcomeKind::Unavailable,
-                    false => OutcomeKind::Ok,
+                let outcome = if fails(n) {
+                    OutcomeKind::Unavailable
+                } else {
+                    OutcomeKind::Ok
                 };
                 put(begins + n * 10 * MS, MS, outcome)
             })

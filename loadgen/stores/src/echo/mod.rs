@@ -116,9 +116,10 @@ impl Target for Echo {
     }
 
     fn probed(&self, body: &[u8]) -> Result<NodeStatus, Malformed> {
-        match payload(body)? == PROBE_PAYLOAD.as_bytes() {
-            true => Ok(NodeStatus::default()),
-            false => Err(Malformed("the echo differs from the request".into())),
+        if payload(body)? == PROBE_PAYLOAD.as_bytes() {
+            Ok(NodeStatus::default())
+        } else {
+            Err(Malformed("the echo differs from the request".into()))
         }
     }
 

@@ -79,13 +79,14 @@ async fn run(mut command: Command) -> Result<(), String> {
     let name = command.as_std().get_program().display().to_string();
     let output = command.stdin(Stdio::null()).kill_on_drop(true).output().await;
     let output = output.map_err(|error| format!("cannot run {name}: {error}"))?;
-    match output.status.success() {
-        true => Ok(()),
-        false => Err(format!(
+    if output.status.success() {
+        Ok(())
+    } else {
+        Err(format!(
             "{name} failed ({}): {}",
             Exit::from(output.status),
             String::from_utf8_lossy(&output.stderr).trim()
-        )),
+        ))
     }
 }
 

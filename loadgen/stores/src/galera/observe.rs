@@ -27,9 +27,10 @@ impl Observer for NodeObserver {
             // Fails before the first write, and without a majority.
             let digest = connection.ask(DIGEST).await.ok().flatten();
             self.connection = Some(connection);
-            let role = match status.is_ready {
-                true => Role::Follower,
-                false => Role::Candidate,
+            let role = if status.is_ready {
+                Role::Follower
+            } else {
+                Role::Candidate
             };
             Some(NodeSample {
                 commit: status.position,

@@ -119,9 +119,10 @@ impl StoreKind for Nats {
             let config = Status::ask(&mut Http::open(&page_address(address)).await.ok()?)
                 .await?
                 .config;
-            let interval = match config.sync_always {
-                true => ALWAYS.to_owned(),
-                false => humantime::format_duration(Duration::from_nanos(config.sync_interval?)).to_string(),
+            let interval = if config.sync_always {
+                ALWAYS.to_owned()
+            } else {
+                humantime::format_duration(Duration::from_nanos(config.sync_interval?)).to_string()
             };
             Some(Settings::from([(SYNC_INTERVAL.to_owned(), interval)]))
         })

@@ -44,10 +44,11 @@ pub(super) fn of(setup: &Setup<'_>, manual: &Manual) -> Guarantees {
         manual.persistence,
     );
     if switch_of(settings, "appendonly") != Some(true) {
-        let faults = match skips_last_snapshot(settings) {
-            true => &["kill", "power-loss", "backup-restore", "stop"][..],
+        let faults = if skips_last_snapshot(settings) {
+            &["kill", "power-loss", "backup-restore", "stop"][..]
+        } else {
             // A server that is stopped writes a snapshot.
-            false => &["kill", "power-loss", "backup-restore"],
+            &["kill", "power-loss", "backup-restore"]
         };
         let text =
             "without `appendonly`, a primary restarts with its last snapshot, and its replicas copy that";
@@ -68,11 +69,10 @@ pub(super) fn of(setup: &Setup<'_>, manual: &Manual) -> Guarantees {
         guarantees.allowances.push(restored_leader(manual.replication));
     }
     if setup.nodes > 1 {
-        let text = match settings.contains_key("wait") {
-            true => {
-                "`WAIT` does not make it strongly consistent: a failover may still lose acknowledged writes"
-            }
-            false => "replication is asynchronous, so a failover may lose acknowledged writes",
+        let text = if settings.contains_key("wait") {
+            "`WAIT` does not make it strongly consistent: a failover may still lose acknowledged writes"
+        } else {
+            "replication is asynchronous, so a failover may lose acknowledged writes"
         };
         guarantees.allow(Allows::LossInFailover, text, manual.replication);
         let text = "a primary that is cut off goes on serving while another one is promoted";

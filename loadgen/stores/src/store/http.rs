@@ -68,9 +68,10 @@ impl Http {
         let answer = self.sender.send_request(request).await.map_err(failed)?;
         let status = answer.status();
         let body = answer.into_body().collect().await.map_err(failed)?.to_bytes();
-        match status.is_success() {
-            true => Ok(body),
-            false => Err(format!("{status}: {}", String::from_utf8_lossy(&body))),
+        if status.is_success() {
+            Ok(body)
+        } else {
+            Err(format!("{status}: {}", String::from_utf8_lossy(&body)))
         }
     }
 }

@@ -190,15 +190,14 @@ pub trait StoreKind: fmt::Debug + Send + Sync {
     /// term is observed, and the run is inconclusive.
     fn unsupported_checks(&self) -> &'static [(&'static str, &'static str)] {
         const NO_LOG: &str = "only nodes of `target: raft` expose their log";
-        match self.is_reference_store() {
-            true => &[],
-            false => {
-                const {
-                    &[
-                        (CheckName::LogMatching.as_str(), NO_LOG),
-                        (CheckName::LeaderCompleteness.as_str(), NO_LOG),
-                    ]
-                }
+        if self.is_reference_store() {
+            &[]
+        } else {
+            const {
+                &[
+                    (CheckName::LogMatching.as_str(), NO_LOG),
+                    (CheckName::LeaderCompleteness.as_str(), NO_LOG),
+                ]
             }
         }
     }

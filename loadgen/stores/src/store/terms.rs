@@ -18,9 +18,10 @@ impl ObservedTerm {
     /// The term of a node that was just seen to lead or to follow.
     pub(crate) fn observe(&mut self, leads: bool) -> u64 {
         if leads != self.leads || self.term == 0 {
-            self.term = match leads {
-                true => self.promotions.fetch_add(1, Ordering::SeqCst) + 1,
-                false => self.promotions.load(Ordering::SeqCst),
+            self.term = if leads {
+                self.promotions.fetch_add(1, Ordering::SeqCst) + 1
+            } else {
+                self.promotions.load(Ordering::SeqCst)
             };
             self.leads = leads;
         }

@@ -176,14 +176,13 @@ mod tests {
         let config = ServerConfig::builder_with_provider(Arc::clone(&provider))
             .with_safe_default_protocol_versions()
             .unwrap();
-        let config = match is_mutual {
-            false => config.with_no_client_auth(),
-            true => {
-                let mut roots = RootCertStore::empty();
-                roots.add(issued.cert.der().clone()).unwrap();
-                let verifier = WebPkiClientVerifier::builder_with_provider(Arc::new(roots), provider);
-                config.with_client_cert_verifier(verifier.build().unwrap())
-            }
+        let config = if is_mutual {
+            let mut roots = RootCertStore::empty();
+            roots.add(issued.cert.der().clone()).unwrap();
+            let verifier = WebPkiClientVerifier::builder_with_provider(Arc::new(roots), provider);
+            config.with_client_cert_verifier(verifier.build().unwrap())
+        } else {
+            config.with_no_client_auth()
         };
         let config = config
             .with_single_cert(vec![issued.cert.der().clone()], key)

@@ -151,9 +151,10 @@ impl<R> Pipeline<R> {
                 let may_be_executed = sent.from < written && !self.codec.has_only_read(sent.number);
                 sink.done(
                     reply,
-                    Err(match may_be_executed {
-                        true => CallError::lost(reason),
-                        false => CallError::not_sent(reason),
+                    Err(if may_be_executed {
+                        CallError::lost(reason)
+                    } else {
+                        CallError::not_sent(reason)
                     }),
                 );
             }

@@ -92,10 +92,13 @@ impl Socket {
         };
         match tls.session.writer().write(bytes)? {
             // The session's buffer is full: send some of it first.
-            0 => match tls.flush(&self.stream)? {
-                true => Err(io::ErrorKind::WouldBlock.into()),
-                false => tls.session.writer().write(bytes),
-            },
+            0 => {
+                if tls.flush(&self.stream)? {
+                    Err(io::ErrorKind::WouldBlock.into())
+                } else {
+                    tls.session.writer().write(bytes)
+                }
+            }
             written => Ok(written),
         }
     }

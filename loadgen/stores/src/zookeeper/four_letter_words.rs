@@ -23,9 +23,10 @@ impl Ping for Address {
                 0 => b"srvr".to_vec(),
                 _ => resume_unknown_session(bytes),
             };
-            match exchange(&self.0, &request).await?.is_empty() {
-                true => Err("the node closed the connection without an answer".to_owned()),
-                false => Ok(()),
+            if exchange(&self.0, &request).await?.is_empty() {
+                Err("the node closed the connection without an answer".to_owned())
+            } else {
+                Ok(())
             }
         })
     }

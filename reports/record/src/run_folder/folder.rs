@@ -189,9 +189,10 @@ impl RunFolder {
     /// Reads the whole of `observations.jsonl`, if there is one.
     pub fn read_observations(&self) -> Result<Option<Lines<Observation>>, RecordError> {
         let path = self.file(OBSERVATIONS_FILE);
-        match path.is_file() {
-            true => LineReader::open(&path)?.read_all().map(Some),
-            false => Ok(None),
+        if path.is_file() {
+            LineReader::open(&path)?.read_all().map(Some)
+        } else {
+            Ok(None)
         }
     }
 

@@ -68,9 +68,10 @@ impl GalleryCell {
 
     /// Whether at least nine of ten runs showed an expected problem, or none showed an unexpected one; `None` without runs.
     pub fn is_as_expected(&self) -> Option<bool> {
-        (self.runs > 0).then_some(match self.expected {
-            true => self.found * 10 >= self.runs * 9,
-            false => self.found == 0,
+        (self.runs > 0).then_some(if self.expected {
+            self.found * 10 >= self.runs * 9
+        } else {
+            self.found == 0
         })
     }
 }

@@ -321,9 +321,10 @@ impl Measure {
 
     /// The main measure of a load. In a closed loop, nothing has a planned start.
     pub fn main(open_loop: bool) -> Measure {
-        match open_loop {
-            true => Measure::Response,
-            false => Measure::Service,
+        if open_loop {
+            Measure::Response
+        } else {
+            Measure::Service
         }
     }
 

@@ -382,9 +382,10 @@ impl PercentileEss {
             }
         };
         let trials = exceedances(quantile, &self.batches.iter().map(split).collect::<Vec<_>>());
-        match has_enough_hits(&trials) {
-            true => share_ess_ratio(&trials),
-            false => 0.0,
+        if has_enough_hits(&trials) {
+            share_ess_ratio(&trials)
+        } else {
+            0.0
         }
     }
 

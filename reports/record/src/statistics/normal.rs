@@ -40,9 +40,10 @@ pub fn two_sided_z(probability: f64) -> f64 {
     // 60 bisections reach the precision of an f64.
     for _ in 0..60 {
         let middle = (low + high) / 2.0;
-        match 2.0 * upper_tail(middle) > probability {
-            true => low = middle,
-            false => high = middle,
+        if 2.0 * upper_tail(middle) > probability {
+            low = middle
+        } else {
+            high = middle
         }
     }
     high

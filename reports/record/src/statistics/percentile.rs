@@ -64,9 +64,10 @@ pub fn percentile_interval_among<C: Counter>(
             ..1.0 => f64::NEG_INFINITY,
             _ => value_at_rank(sample, (low * scale).floor(), Edge::Low),
         },
-        high: match high > n {
-            true => f64::INFINITY,
-            false => value_at_rank(sample, (high * scale).ceil(), Edge::High),
+        high: if high > n {
+            f64::INFINITY
+        } else {
+            value_at_rank(sample, (high * scale).ceil(), Edge::High)
         },
     })
 }

@@ -168,9 +168,10 @@ impl Model {
 
     fn percentile(&self, quantile: f64) -> f64 {
         let fast_share = 1.0 - self.slow_share;
-        match quantile < fast_share {
-            true => 1024.0 * (1.0 + quantile / fast_share),
-            false => 2048.0 * (1.0 + (quantile - fast_share) / self.slow_share),
+        if quantile < fast_share {
+            1024.0 * (1.0 + quantile / fast_share)
+        } else {
+            2048.0 * (1.0 + (quantile - fast_share) / self.slow_share)
         }
     }
 }
@@ -184,9 +185,10 @@ struct MissTest {
 
 impl MissTest {
     fn add(&mut self, missed: bool) {
-        self.log_likelihood_ratio += match missed {
-            true => (0.10_f64 / 0.07).ln(),
-            false => (0.90_f64 / 0.93).ln(),
+        self.log_likelihood_ratio += if missed {
+            (0.10_f64 / 0.07).ln()
+        } else {
+            (0.90_f64 / 0.93).ln()
         };
     }
 

@@ -85,9 +85,10 @@ fn run_path_in(given: &Path, here: &Path, root: &Path) -> PathBuf {
         return resolved;
     }
     // An existing path has priority, because that is what a shell completes.
-    match path.exists() || !named.is_dir() {
-        true => path,
-        false => named,
+    if path.exists() || !named.is_dir() {
+        path
+    } else {
+        named
     }
 }
 
@@ -106,8 +107,9 @@ fn through_latest(path: &Path) -> Option<PathBuf> {
 
 fn below(run: PathBuf, rest: &Path) -> PathBuf {
     // Joining an empty path would leave a trailing slash.
-    match rest.as_os_str().is_empty() {
-        true => run,
-        false => run.join(rest),
+    if rest.as_os_str().is_empty() {
+        run
+    } else {
+        run.join(rest)
     }
 }

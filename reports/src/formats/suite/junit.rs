@@ -55,12 +55,13 @@ fn status(run: &SuiteRun) -> TestCaseStatus {
         Outcome::Error => TestCaseStatus::non_success(NonSuccessKind::Error),
         Outcome::Inconclusive | Outcome::Interrupted => TestCaseStatus::skipped(),
     };
-    let (message, kind) = match run.is_allowed_anomaly() {
-        true => (
+    let (message, kind) = if run.is_allowed_anomaly() {
+        (
             format!("{}: {}", word(run).to_uppercase(), reason(run)),
             word(run),
-        ),
-        false => (reason(run), run.outcome.name().to_owned()),
+        )
+    } else {
+        (reason(run), run.outcome.name().to_owned())
     };
     status.set_message(message);
     status.set_type(kind);

@@ -118,9 +118,10 @@ fn listed(suite: &Suite) -> Vec<&SuiteRun> {
 
 /// The word for the result of a run.
 fn word(run: &SuiteRun) -> String {
-    match run.is_allowed_anomaly() {
-        true => ALLOWED_ANOMALY.to_lowercase(),
-        false => short(run.outcome).to_owned(),
+    if run.is_allowed_anomaly() {
+        ALLOWED_ANOMALY.to_lowercase()
+    } else {
+        short(run.outcome).to_owned()
     }
 }
 

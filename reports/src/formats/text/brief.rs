@@ -111,9 +111,10 @@ fn table(run: &Run, traffic: &Traffic<'_>) -> Vec<String> {
 /// A cell of the table.
 fn latency(latencies: &Percentiles, point: Point) -> String {
     let Some(value) = latencies.at(point).map(format::duration) else {
-        let missing = match latencies.supports(point) {
-            true => NOT_RECORDED,
-            false => TOO_FEW,
+        let missing = if latencies.supports(point) {
+            NOT_RECORDED
+        } else {
+            TOO_FEW
         };
         return missing.to_owned();
     };

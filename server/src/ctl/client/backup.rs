@@ -109,9 +109,10 @@ impl Client {
             sleep(RETRY_DELAY).await;
         }
         let why = reasons(errors);
-        Err(match reached {
-            true => CtlError::Incomplete(format!("nothing was written; no node provided a backup: {why}")),
-            false => CtlError::Unreachable(why),
+        Err(if reached {
+            CtlError::Incomplete(format!("nothing was written; no node provided a backup: {why}"))
+        } else {
+            CtlError::Unreachable(why)
         })
     }
 
@@ -129,9 +130,10 @@ impl Client {
             Ok(answer) => answer.into_inner(),
             Err(status) => {
                 let permanent = [Code::Unauthenticated, Code::PermissionDenied, Code::Unimplemented];
-                return Err(match permanent.contains(&status.code()) {
-                    true => Failed::Permanent(self.refused(status, Purpose::Read)),
-                    false => Failed::Temporary(self.describe(&status)),
+                return Err(if permanent.contains(&status.code()) {
+                    Failed::Permanent(self.refused(status, Purpose::Read))
+                } else {
+                    Failed::Temporary(self.describe(&status))
                 });
             }
         };
@@ -167,12 +169,11 @@ impl Client {
             head = head.or(chunk.head);
         }
         let head: BackupHead = head.unwrap_or_default();
-        match received_bytes == head.total_bytes && received_bytes > 0 {
-            true => Ok(head),
-            false => {
-                let why = format!("it sent {received_bytes} of {} bytes", head.total_bytes);
-                Err(Failed::Temporary(why))
-            }
+        if received_bytes == head.total_bytes && received_bytes > 0 {
+            Ok(head)
+        } else {
+            let why = format!("it sent {received_bytes} of {} bytes", head.total_bytes);
+            Err(Failed::Temporary(why))
         }
     }
 }
@@ -267,9 +268,10 @@ impl PartialFile {
     /// Renames the file to its target, durably.
     fn put_in_place(self, args: &BackupArgs) -> Result<(), CtlError> {
         let file = &args.file;
-        let named = match args.overwrite {
-            true => fs::rename(&self.path, file),
-            false => name_new(&self.path, file),
+        let named = if args.overwrite {
+            fs::rename(&self.path, file)
+        } else {
+            name_new(&self.path, file)
         };
         let sync_name = || match File::open(directory_of(file))?.sync_all() {
             // Some file systems, such as directories shared with a virtual machine, cannot.
@@ -319,8 +321,8 @@ impl Backup {
         } = self;
         let node = head.header.clone().unwrap_or_default().node_id;
         let (index, term, bytes) = (head.last_index, head.last_term, head.total_bytes);
-        match json {
-            true => json!({
+        if json {
+            json!({
                 "file": file.display().to_string(),
                 "node_id": node,
                 "last_index": index,
@@ -330,13 +332,14 @@ impl Backup {
                 "state_digest": format!("{digest:016x}"),
                 "bytes": bytes,
             })
-            .to_string(),
-            false => format!(
+            .to_string()
+        } else {
+            format!(
                 "{} holds the state up to index {index} (term {term}), from {node}: {}, {}, {bytes} bytes",
                 file.display(),
                 plural(keys, "key"),
                 plural(sessions, "session")
-            ),
+            )
         }
     }
 }

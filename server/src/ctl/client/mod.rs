@@ -163,13 +163,12 @@ impl Client {
         }
         self.ask_all(health::overtaken_leaders(&answers), &mut answers, &mut reported)
             .await;
-        match answers.values().any(Result::is_ok) {
-            true => Ok((answers, reported)),
-            false => {
-                let silent = answers.into_iter();
-                let why = silent.filter_map(|(address, answer)| Some((address, answer.err()?)));
-                Err(CtlError::Unreachable(reasons(why)))
-            }
+        if answers.values().any(Result::is_ok) {
+            Ok((answers, reported))
+        } else {
+            let silent = answers.into_iter();
+            let why = silent.filter_map(|(address, answer)| Some((address, answer.err()?)));
+            Err(CtlError::Unreachable(reasons(why)))
         }
     }
 
@@ -327,9 +326,10 @@ impl Client {
     /// A hint for connections that break without a response.
     fn hint(&self, status: &Status) -> &'static str {
         let breaks = matches!(status.code(), Code::Unavailable | Code::Unknown | Code::Internal);
-        match self.tls.is_none() && breaks && outcome(status).is_none() {
-            true => "; if the node was started with --tls-cert, name its authority with --tls-ca",
-            false => "",
+        if self.tls.is_none() && breaks && outcome(status).is_none() {
+            "; if the node was started with --tls-cert, name its authority with --tls-ca"
+        } else {
+            ""
         }
     }
 

@@ -21,9 +21,10 @@ pub(super) fn contradiction(
         node.as_ref().ok().filter(|_| reports).map(name)
     });
     let reporters: Vec<&str> = reporters.collect();
-    let found = match reporters.is_empty() {
-        true => cluster?.divergence()?,
-        false => format!("see the problems of {}", reporters.join(", ")),
+    let found = if reporters.is_empty() {
+        cluster?.divergence()?
+    } else {
+        format!("see the problems of {}", reporters.join(", "))
     };
     Some(format!(
         "nodes contradict each other, so acknowledged writes may be missing: {found}. Delete no data directory, and follow \

@@ -32,14 +32,15 @@ pub(super) fn leader(asked: &[String], answers: &NodeStatuses) -> Result<String,
     if let Some(cluster) = best.as_ref().filter(|cluster| cluster.count(asked) > 0) {
         let unknown_nodes = asked.iter().filter(|address| !cluster.has(address));
         let unknown_nodes: Vec<&str> = unknown_nodes.map(String::as_str).collect();
-        return match unknown_nodes.is_empty() {
-            true => Ok(name(cluster.leader).to_owned()),
-            false => Err(format!(
+        return if unknown_nodes.is_empty() {
+            Ok(name(cluster.leader).to_owned())
+        } else {
+            Err(format!(
                 "{} leads a cluster that knows no node at {}; ask each cluster by itself, and use the addresses that \
                  `server ctl member list` shows",
                 name(cluster.leader),
                 unknown_nodes.join(", ")
-            )),
+            ))
         };
     }
     let mut why = "there is no leader: writes and linearizable reads are not served".to_owned();
@@ -300,9 +301,12 @@ mod tests {
 
     /// Parses statuses; an address alone is unreachable.
     pub(super) fn answers(lines: &[&str]) -> NodeStatuses {
-        let answer = |line: &&str| match line.contains('@') {
-            true => says(line),
-            false => ((*line).to_owned(), Err("no route".to_owned())),
+        let answer = |line: &&str| {
+            if line.contains('@') {
+                says(line)
+            } else {
+                ((*line).to_owned(), Err("no route".to_owned()))
+            }
         };
         lines.iter().map(answer).collect()
     }

@@ -112,9 +112,10 @@ impl Cluster<'_> {
                 Some(node) if !node.unfit.is_empty() => format!("reports that {}", node.unfit),
                 Some(_) => return None,
             };
-            let member = match peer.node_id.is_empty() {
-                true => &peer.address,
-                false => &peer.node_id,
+            let member = if peer.node_id.is_empty() {
+                &peer.address
+            } else {
+                &peer.node_id
             };
             Some(format!("{member} {why}"))
         });

@@ -373,9 +373,10 @@ fn a_voter_is_not_removed_before_the_others_have_a_majority_with_its_data() {
     while cluster.node(2).core.suspect().is_some() {
         steps.next().expect("node 2 never recovers");
         assert_eq!(refused(&mut cluster, Change::Remove(id(3))), node_2_is_missing);
-        match cluster.wire.is_empty() {
-            true => cluster.sync_one(id(2)),
-            false => cluster.deliver(0),
+        if cluster.wire.is_empty() {
+            cluster.sync_one(id(2))
+        } else {
+            cluster.deliver(0)
         }
     }
     cluster.settle();

@@ -99,19 +99,19 @@ fn read_data_dir(dir: &Path) -> Result<RestoredState, RestoreError> {
     let _lock = ReadOnlyDisk
         .lock(&log_dir.join("lock"))
         .map_err(|error| not_locked(dir, &error))?;
-    let (snapshot, damaged) = match snapshot_dir.is_dir() {
-        true => snapshot::read_newest(Arc::new(ReadOnlyDisk), &snapshot_dir)
-            .map_err(|error| RestoreError::environment(&error))?,
-        false => (None, Vec::new()),
+    let (snapshot, damaged) = if snapshot_dir.is_dir() {
+        snapshot::read_newest(Arc::new(ReadOnlyDisk), &snapshot_dir)
+            .map_err(|error| RestoreError::environment(&error))?
+    } else {
+        (None, Vec::new())
     };
     let end = snapshot
         .as_ref()
         .map_or(Position::default(), |loaded| loaded.meta.last);
-    let log = match log_dir.is_dir() {
-        true => {
-            Contents::read(&ReadOnlyDisk, &log_dir, end).map_err(|error| RestoreError::environment(&error))?
-        }
-        false => None,
+    let log = if log_dir.is_dir() {
+        Contents::read(&ReadOnlyDisk, &log_dir, end).map_err(|error| RestoreError::environment(&error))?
+    } else {
+        None
     };
     let damaged = damaged.iter().map(|error| format!("{error}{}", causes(error)));
     let mut state = replay(snapshot, &log.unwrap_or_default(), damaged.collect())?;

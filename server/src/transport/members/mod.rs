@@ -215,9 +215,10 @@ impl Members {
 
     /// The number of voters according to the command line, this node included; 0 if this node is joining a cluster.
     pub(crate) fn voters(&self) -> usize {
-        match self.joining {
-            true => 0,
-            false => self.lock().slots.iter().filter(|slot| !slot.configured).count() + 1,
+        if self.joining {
+            0
+        } else {
+            self.lock().slots.iter().filter(|slot| !slot.configured).count() + 1
         }
     }
 

@@ -206,9 +206,10 @@ impl Members {
     /// This node's address if it has changed, or an empty text.
     pub(in crate::transport) fn own_new_address(&self) -> String {
         let known = self.lock();
-        match known.identity.moved {
-            true => known.identity.address.clone(),
-            false => String::new(),
+        if known.identity.moved {
+            known.identity.address.clone()
+        } else {
+            String::new()
         }
     }
 

@@ -121,9 +121,10 @@ async fn follow(mut links: mpsc::Receiver<LinkEvent>, now: Arc<AtomicU64>) {
     while let Some(event) = links.recv().await {
         if let LinkEvent::SnapshotOffered { term, wanted, .. } = event {
             let before = now.fetch_max(term, SeqCst);
-            let verdict = match term < before {
-                true => Err(Status::aborted("that term has passed")),
-                false => Ok(()),
+            let verdict = if term < before {
+                Err(Status::aborted("that term has passed"))
+            } else {
+                Ok(())
             };
             let _ = wanted.send(verdict);
         }

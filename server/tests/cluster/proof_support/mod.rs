@@ -33,9 +33,10 @@ impl Known {
     /// Whether a read may say this: the last acknowledged write, or a later one that was never answered.
     pub(crate) fn allows(&self, found: bool, index: u64, value: &str) -> bool {
         let (acknowledged, last) = &self.acknowledged;
-        match index == *acknowledged {
-            true => value == last && found == (index > 0),
-            false => index > *acknowledged && found && self.perhaps.iter().any(|perhaps| perhaps == value),
+        if index == *acknowledged {
+            value == last && found == (index > 0)
+        } else {
+            index > *acknowledged && found && self.perhaps.iter().any(|perhaps| perhaps == value)
         }
     }
 }

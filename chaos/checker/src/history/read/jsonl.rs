@@ -148,9 +148,10 @@ fn untyped(part: &RawValue) -> Option<Cow<'_, str>> {
 /// A key or value with its type.
 fn marked(part: &RawValue) -> Option<Cow<'_, str>> {
     let text = untyped(part)?;
-    Some(match part.get().starts_with('"') {
-        true => scalar::text(text),
-        false => scalar::json_literal(&text).into(),
+    Some(if part.get().starts_with('"') {
+        scalar::text(text)
+    } else {
+        scalar::json_literal(&text).into()
     })
 }
 

@@ -77,9 +77,10 @@ impl Lines {
 
     /// The current line without its line end, or the offset of the first byte that is not text.
     pub(super) fn text(&self) -> Result<&str, usize> {
-        match self.is_last() && self.chunk.has_invalid_text {
-            true => Err(self.line().len()),
-            false => Ok(self.line()),
+        if self.is_last() && self.chunk.has_invalid_text {
+            Err(self.line().len())
+        } else {
+            Ok(self.line())
         }
     }
 
@@ -119,9 +120,12 @@ impl Lines {
 fn read(mut input: Input, sender: &SyncSender<io::Result<Option<Chunk>>>) {
     let mut number = 1;
     loop {
-        let chunk = input.chunk(number).map(|bytes| match bytes.is_empty() {
-            true => None,
-            false => Some(Chunk::of(bytes)),
+        let chunk = input.chunk(number).map(|bytes| {
+            if bytes.is_empty() {
+                None
+            } else {
+                Some(Chunk::of(bytes))
+            }
         });
         let (lines, more) = match &chunk {
             // Reading stops at invalid text.

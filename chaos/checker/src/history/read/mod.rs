@@ -62,9 +62,10 @@ pub enum Format {
 
 /// Opens a history, or standard input for `-`. Without `format`, the format is detected from the first line that is not empty.
 pub fn open(path: &Path, format: Option<Format>) -> Result<Reader, ReadError> {
-    let file = match path == Path::new("-") {
-        true => String::from("standard input"),
-        false => path.display().to_string(),
+    let file = if path == Path::new("-") {
+        String::from("standard input")
+    } else {
+        path.display().to_string()
     };
     match Input::open(path).and_then(Lines::of) {
         Ok(lines) => Ok(Reader::new(file, lines, format)),

@@ -108,9 +108,10 @@ impl Proof {
             let distance = probes.iter().filter_map(|probe| probe.link.round_trip).max();
             let probes = probes.into_iter().map(|probe| probe.repeat(symptom, timeout));
             for seen in probes.collect::<JoinSet<_>>().join_all().await {
-                evidence.push(match is_invalid.load(Ordering::Relaxed) {
-                    true => neutral_evidence(format!("while another fault started or ended: {}", seen.what)),
-                    false => seen,
+                evidence.push(if is_invalid.load(Ordering::Relaxed) {
+                    neutral_evidence(format!("while another fault started or ended: {}", seen.what))
+                } else {
+                    seen
                 });
             }
             // What the probes send while they close their connections is not cluster traffic.
@@ -157,9 +158,10 @@ impl Probe {
         };
         let seen = self.link.ask(self.kind, limit).await;
         let evidence = compare_with_baseline(symptom, &self, &seen, limit);
-        match self.link.is_alive() {
-            true => evidence,
-            false => neutral_evidence(format!("while a process at one end was down: {}", evidence.what)),
+        if self.link.is_alive() {
+            evidence
+        } else {
+            neutral_evidence(format!("while a process at one end was down: {}", evidence.what))
         }
     }
 }

@@ -62,12 +62,13 @@ pub(super) async fn join(
         });
     }
     let is_root = own_uid() == 0;
-    match is_root {
-        true => Ok(pipes),
-        false => Err(PlaceError::Refused(format!(
+    if is_root {
+        Ok(pipes)
+    } else {
+        Err(PlaceError::Refused(format!(
             "only root can enter the networks of the containers of an external cluster; run `{}` as root",
             program.name
-        ))),
+        )))
     }
 }
 

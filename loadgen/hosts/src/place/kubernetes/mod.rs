@@ -307,9 +307,10 @@ impl Kubernetes {
     /// Runs `kubectl`, and returns what it prints. `advice` is for an error.
     async fn ask(&self, mut kubectl: Command, advice: &str) -> Result<Vec<u8>, PlaceError> {
         let output = run(&mut kubectl).await?;
-        match output.status.success() {
-            true => Ok(output.stdout),
-            false => Err(self.error(last_lines(&output), advice)),
+        if output.status.success() {
+            Ok(output.stdout)
+        } else {
+            Err(self.error(last_lines(&output), advice))
         }
     }
 

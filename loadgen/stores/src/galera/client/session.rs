@@ -127,9 +127,10 @@ impl Session {
     fn read_answer(&mut self, packet: &Packet<'_>) -> Result<Option<Result<Returned, Report>>, CodecError> {
         if let Some(error) = packet.error() {
             self.row = None;
-            return Ok(Some(match error.code == DUPLICATE {
-                true => Ok(Returned::Changed(false)),
-                false => Err(error),
+            return Ok(Some(if error.code == DUPLICATE {
+                Ok(Returned::Changed(false))
+            } else {
+                Err(error)
             }));
         }
         match self.stage {
@@ -186,9 +187,10 @@ impl Session {
     /// Sends the first statement for the next step of a request.
     fn run(&mut self, exchange: Exchange, out: &mut Vec<u8>) {
         let database = &self.login.database;
-        self.transaction = match exchange.step == Step::Operation && self.options.swaps_in_transactions {
-            true => Transaction::of(&exchange.request, database),
-            false => None,
+        self.transaction = if exchange.step == Step::Operation && self.options.swaps_in_transactions {
+            Transaction::of(&exchange.request, database)
+        } else {
+            None
         };
         match self.transaction {
             Some(_) => packet::query(Transaction::BEGIN, out),
@@ -441,9 +443,10 @@ mod tests {
 
         #[test]
         fn any_packets_are_read_or_refused(connected: bool, packets in prop::collection::vec((prop::sample::select(&b"\x00\x01\x03\x0a\xfb\xfc\xfe\xff"[..]), prop::collection::vec(any::<u8>(), 0..12)), 0..12)) {
-            let mut session = match connected {
-                true => sent(&delete()),
-                false => Session::new(login(), OPTIONS),
+            let mut session = if connected {
+                sent(&delete())
+                } else {
+                Session::new(login(), OPTIONS)
             };
             for (first, rest) in packets {
                 let mut packet = Vec::new();

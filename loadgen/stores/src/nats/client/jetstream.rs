@@ -55,12 +55,13 @@ impl Reply {
     }
 
     fn refused(code: u32, reason: &str) -> Reply {
-        match NO_MESSAGE.contains(&code) {
-            true => Reply::Entry(Entry::default()),
-            false => Reply::Refused {
+        if NO_MESSAGE.contains(&code) {
+            Reply::Entry(Entry::default())
+        } else {
+            Reply::Refused {
                 code,
                 reason: reason.to_owned(),
-            },
+            }
         }
     }
 }
@@ -114,9 +115,10 @@ fn from_json(payload: &[u8]) -> Option<Reply> {
         return Some(Reply::Entry(Entry {
             written: false,
             sequence: seq,
-            value: match String::from_utf8_lossy(&headers).contains(MARKER) {
-                true => None,
-                false => Some(BASE64.decode(&*data).ok()?),
+            value: if String::from_utf8_lossy(&headers).contains(MARKER) {
+                None
+            } else {
+                Some(BASE64.decode(&*data).ok()?)
             },
         }));
     }

@@ -132,9 +132,10 @@ impl Target for Postgres {
         };
         let version = version.split(' ').next().unwrap_or_default();
         Ok(NodeStatus {
-            node: match is_standby {
-                true => address.to_owned(),
-                false => leader.clone(),
+            node: if is_standby {
+                address.to_owned()
+            } else {
+                leader.clone()
             },
             leader,
             software: format!("PostgreSQL {version}"),

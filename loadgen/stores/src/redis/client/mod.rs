@@ -162,14 +162,16 @@ impl Target for Redis {
         let is_current = is_primary || field("master_link_status") == "up";
         let valkey = field("valkey_version");
         Ok(NodeStatus {
-            node: match is_primary {
-                true => history.clone(),
-                false => short(field("run_id")),
+            node: if is_primary {
+                history.clone()
+            } else {
+                short(field("run_id"))
             },
             leader: if is_current { history } else { String::new() },
-            software: match valkey.is_empty() {
-                true => format!("Redis {}", field("redis_version")),
-                false => format!("Valkey {valkey}"),
+            software: if valkey.is_empty() {
+                format!("Redis {}", field("redis_version"))
+            } else {
+                format!("Valkey {valkey}")
             },
         })
     }

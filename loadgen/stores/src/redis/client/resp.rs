@@ -137,16 +137,13 @@ impl Codec for Resp {
             (_, Value::Error(message)) => Err(RpcStatus::of_store(String::from_utf8_lossy(message))),
             (_, _) => Ok(received[..length].to_vec()),
         };
-        let received = match std::mem::take(&mut pending.waits) {
-            true => {
-                pending.written = Some(result);
-                Received::Nothing
-            }
-            false => {
-                let number = pending.number;
-                self.pending.pop_front();
-                Received::Result { number, result }
-            }
+        let received = if std::mem::take(&mut pending.waits) {
+            pending.written = Some(result);
+            Received::Nothing
+        } else {
+            let number = pending.number;
+            self.pending.pop_front();
+            Received::Result { number, result }
         };
         Ok(Some((length, received)))
     }

@@ -45,9 +45,10 @@ impl Plan {
     /// If a directory or file cannot be created.
     pub fn prepare(&self, node: usize, files: Vec<(PathBuf, String)>) -> Result<(), LocalError> {
         let node_spec = &self.seats[node];
-        match files.is_empty() {
-            true => create_folder(&self.folder.join(&node_spec.name))?,
-            false => create_folder(&node_spec.data)?,
+        if files.is_empty() {
+            create_folder(&self.folder.join(&node_spec.name))?
+        } else {
+            create_folder(&node_spec.data)?
         }
         for (path, text) in files {
             fs::write(&path, text).map_err(|source| LocalError::Folder { path, source })?;
@@ -126,9 +127,10 @@ impl NodeSpec {
         let tail: Vec<String> = tail
             .map(|line| line.chars().take(LOG_LINE_CHARS_MAX).collect())
             .collect();
-        match tail.is_empty() {
-            true => "(empty)".to_owned(),
-            false => tail.join(" | "),
+        if tail.is_empty() {
+            "(empty)".to_owned()
+        } else {
+            tail.join(" | ")
         }
     }
 }

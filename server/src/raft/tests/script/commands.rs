@@ -239,9 +239,10 @@ impl Script {
                 });
             self.cluster.wire = rest;
             for envelope in votes {
-                let (candidate, voter) = match envelope.message.is_response() {
-                    true => (envelope.to, envelope.from),
-                    false => (envelope.from, envelope.to),
+                let (candidate, voter) = if envelope.message.is_response() {
+                    (envelope.to, envelope.from)
+                } else {
+                    (envelope.from, envelope.to)
                 };
                 if candidate == id(node) && participants.contains(&voter) {
                     self.cluster.receive(envelope);
@@ -291,9 +292,10 @@ impl Script {
             .map(|(at, _)| at)
             .take(limit)
             .collect();
-        match found.is_empty() {
-            true => Err("no such message on the wire".to_owned()),
-            false => Ok(found),
+        if found.is_empty() {
+            Err("no such message on the wire".to_owned())
+        } else {
+            Ok(found)
         }
     }
 
@@ -332,9 +334,10 @@ impl Script {
 
     pub(super) fn node(&self, word: &str) -> Outcome<u64> {
         let node = number(word)?;
-        match self.nodes().contains(&node) {
-            true => Ok(node),
-            false => Err(format!("there is no node {node}")),
+        if self.nodes().contains(&node) {
+            Ok(node)
+        } else {
+            Err(format!("there is no node {node}"))
         }
     }
 

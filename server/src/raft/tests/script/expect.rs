@@ -74,9 +74,10 @@ impl Script {
             }
             ["feeds-snapshot", leader, node] => {
                 let (leader, node) = (self.node(leader)?, self.node(node)?);
-                match self.cluster.node(leader).core.receives_snapshot(id(node)) {
-                    true => Ok(()),
-                    false => Err(format!("node {leader} is not sending a snapshot to node {node}")),
+                if self.cluster.node(leader).core.receives_snapshot(id(node)) {
+                    Ok(())
+                } else {
+                    Err(format!("node {leader} is not sending a snapshot to node {node}"))
                 }
             }
             ["recovered", node] => {
@@ -119,8 +120,9 @@ impl Script {
 }
 
 fn same(found: &str, wanted: &str) -> Outcome {
-    match found == wanted {
-        true => Ok(()),
-        false => Err(format!("got `{found}`, expected `{wanted}`")),
+    if found == wanted {
+        Ok(())
+    } else {
+        Err(format!("got `{found}`, expected `{wanted}`"))
     }
 }

@@ -241,9 +241,10 @@ impl<'a> Response<'a> {
         };
         Ok(Response {
             is_write,
-            index: match is_write || value.is_some() {
-                true => answer.stat()?.changed,
-                false => answer.zxid,
+            index: if is_write || value.is_some() {
+                answer.stat()?.changed
+            } else {
+                answer.zxid
             },
             value,
             term: answer.zxid >> 32,
