@@ -11,7 +11,7 @@ use record::percentiles::Latencies;
 use record::statistic::{Output, Point, STATISTICS, Source, Statistic};
 use record::{
     Counts, FaultWindow, Interval, LATENCY_FILE, Load, LoadPhase, LoadVerdict, LoopKind, Operation,
-    OperationLoad, Percentiles, ProcessRole, ProcessUse, Recovery, Resources, Run, RunFolder, Timeline,
+    OperationLoad, ProcessRole, ProcessUse, Recovery, Resources, Run, RunFolder, Timeline,
 };
 
 use crate::compare::{NOISE, Trial, compare};

@@ -329,9 +329,9 @@ impl KeyValueService for Node {
         let GetRequest { key, consistency } = request.into_inner();
         if consistency == i32::from(Consistency::Stale) {
             // Stale reads are served by any node.
-            drop(self.arrived.fetch_add(1, Ordering::SeqCst))
+            self.arrived.fetch_add(1, Ordering::SeqCst);
         } else {
-            self.admit().await?
+            self.admit().await?;
         }
         let (mut value, index) = self.read(&key);
         if *self.cluster.fault.lock().unwrap() == Fault::WrongKey {

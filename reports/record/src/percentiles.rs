@@ -205,6 +205,7 @@ mod tests {
     #![allow(clippy::unwrap_used)]
 
     use super::*;
+    use crate::statistic::Point;
 
     fn latencies(values: impl IntoIterator<Item = Nanos>) -> Latencies {
         let mut latencies = Latencies::default();

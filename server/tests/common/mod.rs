@@ -445,7 +445,7 @@ pub(crate) fn copy_dir(from: &Path, to: &Path) {
         if item.file_type().unwrap().is_dir() {
             copy_dir(&item.path(), &to)
         } else {
-            drop(fs::copy(item.path(), &to).unwrap())
+            fs::copy(item.path(), &to).unwrap();
         }
     }
 }
