@@ -74,7 +74,7 @@ impl Monitor {
 
     /// Records that the process of a node has ended or started. Samples from before its end no longer count.
     pub fn set_down(&self, node: usize, down: bool) {
-        self.log.set_down(node, down)
+        self.log.set_down(node, down);
     }
 
     /// Replaces the observer of a node that has moved to another address.

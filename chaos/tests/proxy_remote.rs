@@ -199,9 +199,9 @@ async fn a_shared_server_keeps_proxies_of_others() {
         proxy.create("ours", "127.0.0.1:9").await.unwrap();
         assert_eq!(names().await, ["ours", "theirs"]);
         if ended {
-            proxy.shutdown().await
+            proxy.shutdown().await;
         } else {
-            proxy.delete_all().await.unwrap()
+            proxy.delete_all().await.unwrap();
         }
         assert_eq!(names().await, ["theirs"]);
     }

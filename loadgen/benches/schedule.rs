@@ -36,7 +36,7 @@ fn plans(criterion: &mut Criterion) {
         let plan = plan.expect("an open loop has a plan");
         let mut cursor = plan.clone();
         criterion.bench_function(name, |bencher| {
-            bencher.iter(|| black_box(following(&mut cursor, &plan)))
+            bencher.iter(|| black_box(following(&mut cursor, &plan)));
         });
     }
 }

@@ -463,7 +463,7 @@ fn invalid_trials_do_not_pass_and_are_not_recorded() {
         load.verdict = LoadVerdict::GeneratorBound("busy".into());
     });
     let damaged = two(root, "damaged", "raft://", 2.0, |_, load| {
-        load.integrity_errors = 2
+        load.integrity_errors = 2;
     });
     let not = ["NOT RECORDED: raft / echo", "too thin: 3 operations"];
     ends(&["--base", &thin, "--new", &echo, "--record", &file], 98, &not);

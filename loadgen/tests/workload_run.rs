@@ -34,7 +34,7 @@ async fn inserted_keys_are_read_only_after_their_acknowledgement() {
     for event in &outcome.history {
         match (event.f, event.kind) {
             (Function::Write, EventKind::Invoke) => {
-                assert!(inserted.insert(event.key.clone()), "{}", event.key)
+                assert!(inserted.insert(event.key.clone()), "{}", event.key);
             }
             (Function::Write, EventKind::Ok) => {
                 acknowledged.insert(event.key.clone());

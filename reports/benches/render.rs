@@ -13,7 +13,7 @@ use criterion::{Criterion, criterion_group, criterion_main};
 fn render(c: &mut Criterion) {
     let run = common::ten_minutes();
     c.bench_function("render", |b| {
-        b.iter(|| reports::render(&run, &reports::detail::Detail::default()))
+        b.iter(|| reports::render(&run, &reports::detail::Detail::default()));
     });
     c.bench_function("summary", |b| b.iter(|| reports::summary(&run)));
 }

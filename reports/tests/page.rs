@@ -353,7 +353,7 @@ fn unusual_runs() -> Vec<(&'static str, Run)> {
                 samples: samples.clone(),
                 final_reads_from: None,
                 halt: None,
-            })
+            });
         })
     };
     let backwards = FaultWindow {

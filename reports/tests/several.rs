@@ -53,7 +53,7 @@ fn slower(value: &mut Value, factor: f64) {
             for (name, field) in fields {
                 match field.as_u64() {
                     Some(time) if TIMES.contains(&name.as_str()) => {
-                        *field = ((time as f64 * factor) as u64).into()
+                        *field = ((time as f64 * factor) as u64).into();
                     }
                     _ => slower(field, factor),
                 }

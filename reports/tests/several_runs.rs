@@ -77,7 +77,7 @@ fn violations_come_before_performance() {
         "{both}"
     );
     changed(&folder.path().join("b6"), "manifest.json", |manifest| {
-        manifest["machine"]["cores"] = 64.into()
+        manifest["machine"]["cores"] = 64.into();
     });
     let unlike = headline(folder.path(), "a1", "b6");
     assert!(

@@ -48,7 +48,7 @@ impl Forge {
         });
         let at = self.at;
         self.state.damage(&segment(1), |data| {
-            data[at..at + bytes.len()].copy_from_slice(bytes)
+            data[at..at + bytes.len()].copy_from_slice(bytes);
         });
         self.at += bytes.len();
         self.prev_crc = header.crc;

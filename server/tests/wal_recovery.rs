@@ -169,7 +169,7 @@ fn a_damaged_length_is_damage_and_not_the_end_of_the_file() {
         let mut image = state.clone();
         let length_at = at + 36;
         image.damage(&segment(1), |data| {
-            data[length_at..length_at + 4].copy_from_slice(&length.to_le_bytes())
+            data[length_at..length_at + 4].copy_from_slice(&length.to_le_bytes());
         });
         assert_eq!(
             open(&MemDisk::of(image.clone()), &options).unwrap().1,

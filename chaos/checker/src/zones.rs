@@ -203,9 +203,9 @@ impl<'a> Graph<'a> {
             value = to;
         }
         if walk.zone.is_forward() {
-            zones.forward.push(walk.zone)
+            zones.forward.push(walk.zone);
         } else {
-            zones.backward.push(walk.zone)
+            zones.backward.push(walk.zone);
         }
         Ok(walk.length)
     }

@@ -101,9 +101,9 @@ impl Simulation {
                 evidence.push(evidence_of(
                     true,
                     format!("{name} restarted at {}", self.address(node)),
-                ))
+                ));
             } else {
-                evidence.push(evidence_of(false, format!("{name} did not restart")))
+                evidence.push(evidence_of(false, format!("{name} did not restart")));
             }
         }
     }
@@ -153,9 +153,9 @@ impl Simulation {
         for &node in nodes {
             let name = self.name(node);
             if self.world.machines[node].node.is_none() {
-                evidence.push(evidence_of(true, format!("{name} stopped on request")))
+                evidence.push(evidence_of(true, format!("{name} stopped on request")));
             } else {
-                evidence.push(evidence_of(false, format!("{name} did not stop on request")))
+                evidence.push(evidence_of(false, format!("{name} did not stop on request")));
             }
         }
     }

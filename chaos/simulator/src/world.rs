@@ -343,7 +343,7 @@ impl World {
                 let (from, to) = self.endpoints(wire);
                 let peer = self.machines[to].id;
                 self.with(from, |node, actions| {
-                    node.snapshot_sent(peer, term, last, actions)
+                    node.snapshot_sent(peer, term, last, actions);
                 });
             }
             SimEvent::Disconnect { wire, epoch } => {

@@ -107,7 +107,7 @@ impl DisplayKind {
             )),
             RunEvent::Ready { proxy_api: None } => self.line("  cluster is up".to_owned()),
             RunEvent::Fault { at, step, what, .. } => {
-                self.line(format!("  {:6.2} s  {}", at as f64 / 1e9, step.describe(&what)))
+                self.line(format!("  {:6.2} s  {}", at as f64 / 1e9, step.describe(&what)));
             }
             // Too frequent for lines: the observer takes twenty samples a second of every node.
             RunEvent::Role { .. } => {}

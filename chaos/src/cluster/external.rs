@@ -305,7 +305,7 @@ mod tests {
                         stores.extend(forwards.into_iter().filter_map(|forward| match forward.to {
                             Destination::Address(store) => Some(store),
                             _ => None,
-                        }))
+                        }));
                     }
                     _ => {}
                 }

@@ -196,7 +196,7 @@ impl FaultRunner {
                 match action {
                     // A node that has crashed before the fault could hit it is a finding.
                     FaultAction::Inject if self.aborts && error.is_crash() => {
-                        testbed.errors().add(&error, &doing)
+                        testbed.errors().add(&error, &doing);
                     }
                     _ if self.aborts => testbed
                         .errors()

@@ -267,9 +267,9 @@ impl KeptLatencies {
             }
         };
         if count == self.merged_count {
-            self.kept.entries.extend(pack(&sum))
+            self.kept.entries.extend(pack(&sum));
         } else {
-            self.open = Some((sum, count))
+            self.open = Some((sum, count));
         }
     }
 

@@ -144,7 +144,7 @@ mod tests {
         let (mut base, mut new) = (Simulated::new(5000.0), Simulated::new(4000.0));
         let mut seen = Vec::new();
         let finished = now(interleave(&mut base, &mut new, 8, |side, number| {
-            seen.push((side, number))
+            seen.push((side, number));
         }))
         .unwrap();
         assert_eq!(

@@ -164,7 +164,7 @@ mod tests {
         check(
             On,
             |options, environment| {
-                (options.json, environment.ci, environment.stdout_is_terminal) = (true, true, false)
+                (options.json, environment.ci, environment.stdout_is_terminal) = (true, true, false);
             },
             SCREEN,
         );

@@ -30,7 +30,7 @@ pub(super) fn figure(slices: &Slices, faults: &[FaultWindow], time: &TimeAxis) -
     let mut points = vec![0u8; ROWS * columns.len()];
     for (x, slice) in columns.iter().enumerate() {
         paint(slice, &axis, |row, opacity| {
-            points[row * columns.len() + x] = opacity
+            points[row * columns.len() + x] = opacity;
         });
     }
     let span = Spanned::new(time, from, to);

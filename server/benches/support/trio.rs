@@ -99,11 +99,11 @@ impl Trio {
             while let Some((from, message)) = self.inboxes[to].pop_front() {
                 let from = NodeId(from as u64);
                 if message.is_response() {
-                    self.cores[to].receive_response(from, 1, message)
+                    self.cores[to].receive_response(from, 1, message);
                 } else {
                     self.cores[to]
                         .receive_request(from, message)
-                        .expect("no core breaks the protocol")
+                        .expect("no core breaks the protocol");
                 }
             }
             self.turn(to);

@@ -32,13 +32,13 @@ impl Driver {
         let (members, cluster_id) = (&self.parts.members, self.replica.store().cluster_id());
         if cluster_id != 0 && members.cluster_id() != cluster_id {
             if members.set_cluster_id(cluster_id) {
-                members.save_soon()
+                members.save_soon();
             } else {
                 tracing::error!(
                     "the log belongs to cluster {}, but this node to cluster {}: the data directory mixes files of two clusters",
                     format_id(cluster_id),
                     format_id(members.cluster_id())
-                )
+                );
             }
         }
         let suspect = self.replica.core().suspect();

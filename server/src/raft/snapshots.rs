@@ -32,10 +32,10 @@ impl Core {
         }
         let is_news = known != Some(last.term) && !(mutant!(M23) && conflicts);
         if is_news {
-            self.log.reset(snapshot)
+            self.log.reset(snapshot);
         } else {
             // The log already has all of it and keeps any later entries.
-            self.log.commit_to(last.index)
+            self.log.commit_to(last.index);
         }
         // A snapshot does not carry the leader's commit index.
         self.finish_recovery(last.index, Index::MAX);

@@ -269,7 +269,7 @@ impl SnapshotDir {
                     file = %aside.display(),
                     { damage_report::FIELD } = %DamageReport::SnapshotSetAside,
                     "renamed a damaged snapshot; look at the disk"
-                )
+                );
             }
             Err(error) if error.kind() == io::ErrorKind::NotFound => {}
             Err(error) => return Err(SnapshotError::disk("set aside", path)(error)),

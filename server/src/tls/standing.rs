@@ -70,7 +70,7 @@ impl CertificateReporter {
                 (None, _) => {}
                 (Some(text), Standing::Expires(_)) => tracing::warn!("this node {text}; {advice}"),
                 (Some(text), _) => {
-                    tracing::error!("this node {text}. Clients and other nodes may refuse it; {advice}")
+                    tracing::error!("this node {text}. Clients and other nodes may refuse it; {advice}");
                 }
             }
         }

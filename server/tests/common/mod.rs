@@ -443,7 +443,7 @@ pub(crate) fn copy_dir(from: &Path, to: &Path) {
         let item = item.unwrap();
         let to = to.join(item.file_name());
         if item.file_type().unwrap().is_dir() {
-            copy_dir(&item.path(), &to)
+            copy_dir(&item.path(), &to);
         } else {
             fs::copy(item.path(), &to).unwrap();
         }

@@ -92,7 +92,7 @@ impl<'a> Seen<'a> {
             let key = operation.key();
             match operation.read().or(operation.replaced()) {
                 Some(Some(value)) => {
-                    *seen.values.entry((key, value)).or_default() |= operation.outcome() != EventKind::Info
+                    *seen.values.entry((key, value)).or_default() |= operation.outcome() != EventKind::Info;
                 }
                 Some(None) => seen.absences.entry(key).or_default().push(operation),
                 None => {}

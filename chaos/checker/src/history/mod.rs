@@ -259,7 +259,7 @@ impl History {
                 text.push_str(one);
             }
             (value, one) => {
-                *value = one.map_or(record::Value::Absent, |one| record::Value::One(one.to_owned()))
+                *value = one.map_or(record::Value::Absent, |one| record::Value::One(one.to_owned()));
             }
         }
     }

@@ -253,9 +253,9 @@ pub(super) fn check(history: &History, initial: Option<&str>) -> Option<Check> {
     for (number, is_end) in history.in_order() {
         history.fill(number, is_end, &mut event);
         if is_end {
-            faults.extend(order.complete(number as usize, &event).err())
+            faults.extend(order.complete(number as usize, &event).err());
         } else {
-            order.invoke(number as usize, &event)
+            order.invoke(number as usize, &event);
         }
     }
     let checked = format!(

@@ -395,9 +395,9 @@ impl Node {
     /// Processes the input at once, unless the node batches.
     fn after_input(&mut self, actions: &mut Actions) {
         if self.batches || self.in_turn {
-            self.in_turn = true
+            self.in_turn = true;
         } else {
-            self.process_turn(actions)
+            self.process_turn(actions);
         }
     }
 

@@ -99,7 +99,7 @@ impl Sampler {
                 if reset {
                     accumulators.reset();
                 }
-                accumulators.sample(clock.now())
+                accumulators.sample(clock.now());
             },
         )?;
         Ok(Sampler {

@@ -189,7 +189,7 @@ fn the_client() {
     );
     // A tenth of the median service time is accepted, too.
     check_no_bottleneck(|_, evidence| {
-        (evidence.lateness_p99, evidence.service_p50) = (Some(2 * MS), Some(20 * MS))
+        (evidence.lateness_p99, evidence.service_p50) = (Some(2 * MS), Some(20 * MS));
     });
     check_no_bottleneck(|resources, _| resources.processes[0].cores_used = Some(CPU_SHARE_MAX));
     check(

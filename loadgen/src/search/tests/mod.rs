@@ -98,9 +98,9 @@ fn long_proof_md1_capacity_is_found_within_five_percent() {
     while high - low > 0.1 {
         let middle = f64::midpoint(low, high);
         if late(middle) < 0.01 {
-            low = middle
+            low = middle;
         } else {
-            high = middle
+            high = middle;
         }
     }
     assert_capacity(&run(&mut server, &config(400)), low, 0.05);

@@ -58,9 +58,9 @@ fn aborted_by(texts: &[&str], slices: &[(Interval, IntervalHistograms)]) -> Opti
             let mut aborted = None;
             for first in [second % 2 == 0, second % 2 != 0] {
                 if first {
-                    live_evidence.intervals(std::slice::from_ref(interval))
+                    live_evidence.intervals(std::slice::from_ref(interval));
                 } else {
-                    live_evidence.histograms(window_of(histograms), &histograms.tagged)
+                    live_evidence.histograms(window_of(histograms), &histograms.tagged);
                 }
                 let found = live_evidence.aborting(elapsed);
                 aborted = aborted.or(found.map(|result| result.expression));

@@ -294,9 +294,9 @@ pub(super) fn add_histogram(
         // Every planned operation has a response time, whatever its outcome.
         if measure == Measure::Response {
             if outcome.is_good() {
-                add(of(Metric::Scheduled), values, 0)
+                add(of(Metric::Scheduled), values, 0);
             } else {
-                add(of(Metric::Scheduled), &empty, values.len())
+                add(of(Metric::Scheduled), &empty, values.len());
             }
         }
     }

@@ -111,7 +111,7 @@ impl Target for Echo {
 
     fn encode_probe(&self, body: &mut Vec<u8>) {
         put_message(PAYLOAD, body, |payload| {
-            payload.extend_from_slice(PROBE_PAYLOAD.as_bytes())
+            payload.extend_from_slice(PROBE_PAYLOAD.as_bytes());
         });
     }
 

@@ -228,7 +228,7 @@ mod tests {
     fn anything_else_is_an_error() {
         let status = |code: u32, message: &str, result: Result<Answer, CallError>| match result {
             Err(CallError::Status(status)) => {
-                assert_eq!((status.code, status.message.as_str()), (code, message))
+                assert_eq!((status.code, status.message.as_str()), (code, message));
             }
             other => panic!("{other:?}"),
         };

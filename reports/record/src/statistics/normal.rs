@@ -41,9 +41,9 @@ pub fn two_sided_z(probability: f64) -> f64 {
     for _ in 0..60 {
         let middle = (low + high) / 2.0;
         if 2.0 * upper_tail(middle) > probability {
-            low = middle
+            low = middle;
         } else {
-            high = middle
+            high = middle;
         }
     }
     high

@@ -53,7 +53,7 @@ fn mark_and_describe(run: &Path, top: &Path) -> Vec<String> {
         lines.push(format!(
             "note: {link} was not a link, and is now {}",
             to.display()
-        ))
+        ));
     };
     if let Err(error) = latest::mark(run, root, moved) {
         let (error, run) = (with_causes(&error), run.display());

@@ -287,7 +287,7 @@ mod tests {
                 |node| node.commit_index = 354,
             ),
             ("node1 and node3 have different states after entry 9", |node| {
-                node.state_digest = 7
+                node.state_digest = 7;
             }),
         ];
         for (told, change) in cases {

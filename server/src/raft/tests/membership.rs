@@ -374,9 +374,9 @@ fn a_voter_is_not_removed_before_the_others_have_a_majority_with_its_data() {
         steps.next().expect("node 2 never recovers");
         assert_eq!(refused(&mut cluster, Change::Remove(id(3))), node_2_is_missing);
         if cluster.wire.is_empty() {
-            cluster.sync_one(id(2))
+            cluster.sync_one(id(2));
         } else {
-            cluster.deliver(0)
+            cluster.deliver(0);
         }
     }
     cluster.settle();

@@ -312,7 +312,7 @@ fn long_proof_no_state_of_a_small_cluster_violates_safety() {
         for property in checked.model().properties() {
             match property.expectation {
                 Expectation::Sometimes => {
-                    reached.extend(checked.discovery(property.name).map(|_| property.name))
+                    reached.extend(checked.discovery(property.name).map(|_| property.name));
                 }
                 _ => checked.assert_no_discovery(property.name),
             }

@@ -65,7 +65,7 @@ impl Oracle {
                         assert_eq!(
                             known, entry,
                             "{context}: {node} applied a different entry at {at}"
-                        )
+                        );
                     }
                     None => self.committed.push(entry.clone()),
                 }
@@ -104,7 +104,7 @@ fn step(cluster: &mut Cluster, rng: &mut Rng, oracle: &mut Oracle, number: u64, 
             reached("snapshots delivered");
         }
         1022..1025 if !cluster.snapshots_in_flight.is_empty() => {
-            cluster.lose_snapshot(rng.below(cluster.snapshots_in_flight.len()))
+            cluster.lose_snapshot(rng.below(cluster.snapshots_in_flight.len()));
         }
         1025..1030 if cluster.node(one).core.transfer(None).is_ok() => {
             cluster.poll(node);
@@ -157,7 +157,7 @@ fn step(cluster: &mut Cluster, rng: &mut Rng, oracle: &mut Oracle, number: u64, 
             }
         }
         960..985 if node != peer && oracle.cut_off.is_none_or(|cut| cut != node && cut != peer) => {
-            cluster.connect(node, peer)
+            cluster.connect(node, peer);
         }
         985..995 if node != peer => cluster.disconnect(node, peer),
         995..997 if oracle.cut_off.is_none() => cluster.crash(node),

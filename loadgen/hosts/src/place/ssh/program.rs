@@ -315,7 +315,7 @@ mod tests {
             &|| {
                 fs::remove_file(&program)
                     .and(symlink(&elsewhere, &program))
-                    .unwrap()
+                    .unwrap();
             },
             &|| fs::remove_file(&program).and(fs::create_dir(&program)).unwrap(),
         ];

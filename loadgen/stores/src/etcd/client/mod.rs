@@ -186,7 +186,7 @@ fn transaction(key: &str, expected: Option<&str>, value: &str, body: &mut Vec<u8
         });
     });
     put_message(3, body, |failure| {
-        put_message(1, failure, |get| put_text(1, key, get))
+        put_message(1, failure, |get| put_text(1, key, get));
     });
 }
 

@@ -46,9 +46,9 @@ impl Plan {
     pub fn prepare(&self, node: usize, files: Vec<(PathBuf, String)>) -> Result<(), LocalError> {
         let node_spec = &self.seats[node];
         if files.is_empty() {
-            create_folder(&self.folder.join(&node_spec.name))?
+            create_folder(&self.folder.join(&node_spec.name))?;
         } else {
-            create_folder(&node_spec.data)?
+            create_folder(&node_spec.data)?;
         }
         for (path, text) in files {
             fs::write(&path, text).map_err(|source| LocalError::Folder { path, source })?;

@@ -270,7 +270,7 @@ impl Simulation {
             let acted = stream.is_some_and(|stream| stream <= self.last && !self.refused.contains(&stream));
             match (self.cancelled.get(&owner), self.ends.get(&owner)) {
                 (Some(Cancelled::NotSent), None) => {
-                    assert!(stream.is_none(), "cancelled call {owner} was sent")
+                    assert!(stream.is_none(), "cancelled call {owner} was sent");
                 }
                 (Some(_), None) => {}
                 (None, Some(Ok(answer))) => {
@@ -278,7 +278,7 @@ impl Simulation {
                     assert_eq!(answer.body(), message(stream.into(), self.answers[&stream]));
                 }
                 (None, Some(result)) if is_not_sent(result) => {
-                    assert!(!acted, "call {owner} may have been seen")
+                    assert!(!acted, "call {owner} may have been seen");
                 }
                 (None, Some(result)) => assert!(is_lost(result) && acted, "call {owner}: {result:?}"),
                 (cancelled, end) => panic!("call {owner}: {cancelled:?} and {end:?}"),
