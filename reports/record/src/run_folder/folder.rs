@@ -117,6 +117,7 @@ impl RunFolder {
     }
 
     /// Reads `manifest.json`, if there is one.
+    #[inline]
     pub fn read_manifest(&self) -> Result<Option<Manifest>, RecordError> {
         self.read_json(MANIFEST_FILE)
     }
@@ -127,6 +128,7 @@ impl RunFolder {
     }
 
     /// Reads `load.json`, if there is one.
+    #[inline]
     pub fn read_load(&self) -> Result<Option<Load>, RecordError> {
         self.read_json(LOAD_FILE)
     }
@@ -147,6 +149,7 @@ impl RunFolder {
     }
 
     /// Reads `verdict.json`, if there is one.
+    #[inline]
     pub fn read_verdict(&self) -> Result<Option<Verdict>, RecordError> {
         self.read_json(VERDICT_FILE)
     }
@@ -157,6 +160,7 @@ impl RunFolder {
     }
 
     /// Reads `messages.json`, if there is one.
+    #[inline]
     pub fn read_messages(&self) -> Result<Option<Messages>, RecordError> {
         self.read_json(MESSAGES_FILE)
     }
@@ -231,6 +235,8 @@ pub(super) fn write_document<T: Serialize>(path: &Path, value: &T) -> Result<(),
 }
 
 /// Reads a JSON document; `None` if it does not exist. A newer schema is an error.
+///
+/// Its callers are `#[inline]`, so that their large deserializers are compiled in the unoptimised packages that use them.
 pub(super) fn read_document<T: DeserializeOwned>(path: &Path) -> Result<Option<T>, RecordError> {
     let Some(text) = read_optional(path)? else {
         return Ok(None);

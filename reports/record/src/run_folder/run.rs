@@ -31,6 +31,7 @@ pub struct Run {
 
 impl Run {
     /// Reads a run folder.
+    #[inline]
     pub fn read(folder: &RunFolder) -> Result<Run, RecordError> {
         let mut run = Run {
             folder: folder.name(),
