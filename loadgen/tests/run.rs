@@ -139,7 +139,7 @@ async fn response_time_shows_a_stall_that_service_time_hides() {
         // The stall itself; a longer one only adds to the difference.
         tokio::time::sleep(Duration::from_millis(1000)).await;
         stub.freeze(false);
-        pending().await;
+        pending::<()>().await;
     };
     let outcome = loadgen::run(
         config,
