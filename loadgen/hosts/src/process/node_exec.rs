@@ -49,9 +49,9 @@ pub(super) fn fail(failure: &io::Error) -> ExitCode {
     ExitCode::from(ENVIRONMENT)
 }
 
-/// Lets the system kill this process when its parent ends.
-pub(super) fn end_with(parent: i32) -> io::Result<()> {
-    set_pdeathsig(Signal::SIGKILL)?;
+/// Lets the system send a signal to this process when its parent ends.
+pub(super) fn signal_at_end_of(parent: i32, signal: Signal) -> io::Result<()> {
+    set_pdeathsig(signal)?;
     // If the parent ended before `set_pdeathsig`, the signal will never arrive.
     if getppid() != Pid::from_raw(parent) {
         return Err(io::Error::other(format!(
@@ -62,7 +62,7 @@ pub(super) fn end_with(parent: i32) -> io::Result<()> {
 }
 
 fn replace_process(args: &ExecArgs) -> io::Result<Infallible> {
-    end_with(args.parent)?;
+    signal_at_end_of(args.parent, Signal::SIGKILL)?;
     let (program, arguments) = args.program.split_first().expect("clap requires a program");
     let error = Command::new(program).args(arguments).exec();
     Err(io::Error::other(format!(

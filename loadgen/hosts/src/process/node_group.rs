@@ -9,11 +9,11 @@ use nix::errno::Errno;
 use nix::sys::prctl::set_child_subreaper;
 use nix::sys::signal::{Signal, kill};
 use nix::sys::wait::{WaitStatus, wait};
-use nix::unistd::Pid;
+use nix::unistd::{Pid, getppid};
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
 
-use super::node_exec::{ENVIRONMENT, end_with, exec_command, fail};
+use super::node_exec::{ENVIRONMENT, exec_command, fail, signal_at_end_of};
 use crate::proc::process_tree;
 
 /// Exit code of a program that was ended by a signal, plus the signal's number, as in a shell.
@@ -39,7 +39,7 @@ pub fn group_command(executable: &Path, programs: &[Vec<String>]) -> Command {
     command
 }
 
-/// Runs the programs until one of them ends, or until SIGTERM.
+/// Runs the programs until one of them or the parent ends, or until SIGTERM.
 pub fn group(args: &GroupArgs) -> ExitCode {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
     let ended = runtime.and_then(|runtime| runtime.block_on(run(args)));
@@ -47,20 +47,44 @@ pub fn group(args: &GroupArgs) -> ExitCode {
 }
 
 async fn run(args: &GroupArgs) -> io::Result<ExitCode> {
-    end_with(args.parent)?;
+    let parent_ended = watch_parent(args.parent)?;
+    let ended = tokio::select! {
+        ended = supervise(&args.programs) => ended,
+        () = parent_ended => Ok(ExitCode::from(ENVIRONMENT)),
+    };
+    kill_children();
+    ended
+}
+
+/// Returns a future that is ready when the parent has ended.
+///
+/// The kernel announces that with SIGCONT: SIGKILL would leave no time to kill detached descendants, such as the PostgreSQL of
+/// Patroni, and no other signal reaches a suspended process. A suspended process group gets SIGHUP first.
+fn watch_parent(parent: i32) -> io::Result<impl Future<Output = ()>> {
+    let mut resumed = signal(SignalKind::from_raw(Signal::SIGCONT as i32))?;
+    let mut hangup = signal(SignalKind::hangup())?;
+    signal_at_end_of(parent, Signal::SIGCONT)?;
+    Ok(async move {
+        while getppid() == Pid::from_raw(parent) {
+            tokio::select! {
+                _ = resumed.recv() => {}
+                _ = hangup.recv() => {}
+            }
+        }
+    })
+}
+
+async fn supervise(commands: &[String]) -> io::Result<ExitCode> {
     // Orphans become children of this process, so that they can be found.
     set_child_subreaper(true)?;
     let mut terminate = signal(SignalKind::terminate())?;
     let mut programs = Vec::new();
-    for program in &args.programs {
+    for program in commands {
         programs.push(Pid::from_raw(start(program)?.id() as i32));
     }
     let mut ends = reap(programs.clone());
     tokio::select! {
-        end = ends.recv() => {
-            kill_children();
-            Ok(exit_code(end))
-        }
+        end = ends.recv() => Ok(exit_code(end)),
         _ = terminate.recv() => {
             for program in &programs {
                 // An error means that it has just ended.
@@ -69,7 +93,6 @@ async fn run(args: &GroupArgs) -> io::Result<ExitCode> {
             for _ in &programs {
                 ends.recv().await;
             }
-            kill_children();
             Ok(ExitCode::SUCCESS)
         }
     }

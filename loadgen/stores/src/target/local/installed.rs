@@ -1,7 +1,8 @@
 //! Builds the commands of nodes: this project's executable, and installed programs.
 //!
 //! A node does not outlive the thread that started it: the system then kills it, even if it is suspended
-//! (`PR_SET_PDEATHSIG`). So start it on a thread that lives as long as the node should.
+//! (`PR_SET_PDEATHSIG`). So start it on a thread that lives as long as the node should. A node of several programs ends only
+//! with this process.
 
 use std::ffi::{OsStr, OsString};
 use std::path::{Path, PathBuf};
