@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use thiserror::Error;
 
-use super::{Exit, Package, Ports};
+use super::{Exit, Package, Ports, Program};
 
 /// How the system says that a port is in use. Installed stores pass that on to their log, and have no exit code for it.
 const PORT_TAKEN: &str = "address already in use";
@@ -101,18 +101,24 @@ pub enum LocalError {
 
 /// An error, with the exit status of the node if it is about one.
 #[derive(Debug)]
-pub(super) struct ClusterError {
+pub(super) struct StartFailure {
     pub(super) error: LocalError,
     pub(super) exit: Option<Exit>,
 }
 
-impl From<LocalError> for ClusterError {
-    fn from(error: LocalError) -> ClusterError {
-        ClusterError { error, exit: None }
+impl From<LocalError> for StartFailure {
+    fn from(error: LocalError) -> StartFailure {
+        StartFailure { error, exit: None }
     }
 }
 
-impl ClusterError {
+impl StartFailure {
+    /// The same failure, for nodes that run this program. Only the exit codes of our own servers have a known meaning.
+    pub(super) fn of_program(self, program: Program) -> StartFailure {
+        let exit = self.exit.filter(|_| matches!(program, Program::Own));
+        StartFailure { exit, ..self }
+    }
+
     /// Whether a node may have ended because one of its ports was in use.
     pub(super) fn may_be_port_conflict(&self) -> bool {
         self.exit.is_some_and(Exit::blames_surroundings)
@@ -144,12 +150,22 @@ mod tests {
     fn a_port_conflict_shows_in_the_exit_code_or_in_the_error_of_the_system() {
         let ended = |code: i32, tail: &str| {
             let (node, how, tail) = (String::new(), String::new(), tail.to_owned());
-            ClusterError {
+            StartFailure {
                 error: LocalError::Ended { node, how, tail },
                 exit: Some(Exit::from_raw(code << 8)),
             }
         };
-        assert!(ended(5, "in any words").may_be_port_conflict());
+        let is_retried = |program| {
+            ended(5, "in any words")
+                .of_program(program)
+                .may_be_port_conflict()
+        };
+        assert!(is_retried(Program::Own));
+        assert!(!is_retried(Program::Installed {
+            name: "patroni",
+            package: Package::Debian("patroni"),
+            withheld: |_| false,
+        }));
         assert!(ended(1, "bind: Address already in use").may_be_port_conflict());
         assert!(!ended(1, "no such flag").may_be_port_conflict());
     }

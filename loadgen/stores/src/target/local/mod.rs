@@ -5,9 +5,8 @@
 //!
 //! - A started cluster is ready: every node answers, and all know the same leader.
 //! - Stopping or dropping a cluster leaves no process and no temporary directory behind.
-//! - If this process is killed, the system kills the nodes as well (`PR_SET_PDEATHSIG`), even suspended ones. The
-//!   temporary directory then remains until the next cluster is started. So do the servers of PostgreSQL, which Patroni detaches;
-//!   they stop within a minute after their data is gone.
+//! - If this process is killed, the nodes end as well (`PR_SET_PDEATHSIG`), even suspended ones, and so do the servers of
+//!   PostgreSQL, which Patroni detaches. The temporary directory then remains until the next cluster is started.
 //! - Nodes are never restarted.
 
 mod error;
@@ -27,7 +26,7 @@ use std::process::{Command, Stdio};
 use std::sync::Arc;
 
 use super::Target;
-use error::ClusterError;
+use error::StartFailure;
 use folder::{create_folder, prepare_folder, remove_node_folders};
 use ready::ReadinessProbe;
 pub use supervisor::stop_all;
@@ -147,7 +146,7 @@ impl LocalCluster {
     async fn start_once(
         target: &Arc<dyn Target>,
         options: &LocalOptions,
-    ) -> Result<LocalCluster, ClusterError> {
+    ) -> Result<LocalCluster, StartFailure> {
         let scheme = target.scheme();
         let launch = target.launch().ok_or(LocalError::NotLocal { scheme })?;
         let count = count(launch, options.nodes)?;
@@ -183,7 +182,8 @@ impl LocalCluster {
         }
         let (supervisor, pids) = Supervisor::start(starts, temporary).await?;
         let probe = ReadinessProbe::new(target, launch, &plan);
-        let status = probe.wait(&supervisor).await?;
+        let status = probe.wait(&supervisor).await;
+        let status = status.map_err(|failed| failed.of_program(launch.command(&plan, 0).program))?;
         let (filesystem, in_memory) = filesystem(&folder);
         Ok(LocalCluster {
             target: Arc::clone(target),

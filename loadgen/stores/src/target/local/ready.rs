@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use tokio::time::{Instant, sleep};
 
-use super::error::ClusterError;
+use super::error::StartFailure;
 use super::supervisor::Supervisor;
 use super::{Launch, LocalError, Plan};
 use crate::target::{NodeConnection, NodeStatus, Target};
@@ -46,7 +46,7 @@ impl<'a> ReadinessProbe<'a> {
     }
 
     /// Waits until the cluster is ready, or until a node exits. Returns the status of the first node.
-    pub(super) async fn wait(&self, supervisor: &Supervisor) -> Result<NodeStatus, ClusterError> {
+    pub(super) async fn wait(&self, supervisor: &Supervisor) -> Result<NodeStatus, StartFailure> {
         let waited = self.launch.ready_timeout();
         let deadline = Instant::now() + waited;
         loop {

@@ -18,7 +18,7 @@ use tokio::runtime::{Builder, Runtime};
 use tokio::sync::oneshot;
 use tokio::sync::oneshot::error::TryRecvError;
 
-use super::error::ClusterError;
+use super::error::StartFailure;
 use super::folder::TemporaryFolder;
 use super::{LocalError, NodeSpec};
 
@@ -32,7 +32,7 @@ pub(super) struct Start {
 }
 
 /// Where to report that all is well, or a process that has exited by itself.
-type Reply = oneshot::Sender<Result<(), ClusterError>>;
+type Reply = oneshot::Sender<Result<(), StartFailure>>;
 
 enum Request {
     Check(Reply),
@@ -114,7 +114,7 @@ impl Supervisor {
     }
 
     /// Fails if a process has exited by itself.
-    pub(super) async fn check(&self) -> Result<(), ClusterError> {
+    pub(super) async fn check(&self) -> Result<(), StartFailure> {
         self.request(Request::Check).await
     }
 
@@ -123,7 +123,7 @@ impl Supervisor {
         self.request(Request::Stop).await.map_err(|failed| failed.error)
     }
 
-    async fn request(&self, request: fn(Reply) -> Request) -> Result<(), ClusterError> {
+    async fn request(&self, request: fn(Reply) -> Request) -> Result<(), StartFailure> {
         let (reply, answer) = oneshot::channel();
         // If the thread is gone, the request is dropped, and the reply with it.
         let _ = self.requests.send(request(reply));
@@ -199,7 +199,7 @@ impl Children {
     }
 
     /// Fails if one of them has exited.
-    fn check(&mut self) -> Result<(), ClusterError> {
+    fn check(&mut self) -> Result<(), StartFailure> {
         for (node_spec, child) in &mut self.nodes {
             if let Some(exit) = child.try_wait() {
                 let error = LocalError::Ended {
@@ -207,7 +207,7 @@ impl Children {
                     how: exit.to_string(),
                     tail: node_spec.log_tail(),
                 };
-                return Err(ClusterError {
+                return Err(StartFailure {
                     error,
                     exit: Some(exit),
                 });
