@@ -11,7 +11,7 @@ use std::time::Duration;
 use engine::ProbeError;
 use nix::sys::resource::{Resource, getrlimit, setrlimit};
 use reports::with_causes;
-use stores::wire::{CallError, Refusal, speaks_tls};
+use stores::wire::{CallError, ConnectRefusal, speaks_tls};
 use thiserror::Error;
 use tokio::net::lookup_host;
 
@@ -266,7 +266,7 @@ impl Session {
                     .or_else(|| Some(format!("endpoint {endpoint} answers with an error: {reason}"))),
             },
             CallError::Lost { reason } | CallError::NotSent { reason }
-                if failed.refusal == Some(Refusal::Settings) =>
+                if failed.refusal == Some(ConnectRefusal::Settings) =>
             {
                 Some(format!(
                     "endpoint {endpoint} answers, but cannot be used with these settings: {reason}"
@@ -280,10 +280,15 @@ impl Session {
     }
 
     /// What to change if the connection failed because client and node have different TLS settings.
-    async fn tls_mismatch(&self, endpoint: &str, reason: &str, refusal: Option<Refusal>) -> Option<String> {
+    async fn tls_mismatch(
+        &self,
+        endpoint: &str,
+        reason: &str,
+        refusal: Option<ConnectRefusal>,
+    ) -> Option<String> {
         if self.endpoints.target().asks_for_tls() {
             // Such a store does not understand the question below.
-            return (refusal == Some(Refusal::Tls)).then(|| tls_failed(endpoint, reason));
+            return (refusal == Some(ConnectRefusal::Tls)).then(|| tls_failed(endpoint, reason));
         }
         match (self.uses_tls, speaks_tls(endpoint, STATUS_TIMEOUT).await?) {
             (false, true) => Some(format!(

@@ -4,6 +4,6 @@
 //! exactly once, and all queues are bounded. Streaming and retries are not supported.
 
 pub use stores::wire::{
-    Answer, CallError, CallId, Cancelled, Codec, Completion, Completions, Connection, Core, Method, NewCodec,
-    Options, Received, Request, RpcStatus, Security, Sink, StreamId, WireSecurityError,
+    Answer, CallError, CallId, Cancelled, Codec, CodecError, Completion, Completions, Connection, Core,
+    Method, NewCodec, Options, Received, Request, RpcStatus, Security, Sink, StreamId, WireSecurityError,
 };

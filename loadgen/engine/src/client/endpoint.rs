@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use record::EndpointLoad;
 use stores::target::{NodeConnection, NodeStatus, Target};
-use stores::wire::{CallError, Options, Refusal};
+use stores::wire::{CallError, ConnectRefusal, Options};
 use tokio::sync::Mutex;
 use tonic::codegen::http::Uri;
 
@@ -231,7 +231,7 @@ pub struct ProbeError {
     /// The error of the call.
     pub error: CallError,
     /// Why the node refuses this client, if it does.
-    pub refusal: Option<Refusal>,
+    pub refusal: Option<ConnectRefusal>,
 }
 
 /// Checks that an address is `host:port` and nothing else.

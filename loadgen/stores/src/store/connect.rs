@@ -1,18 +1,45 @@
 //! Direct connections to nodes, for probes and observers. Unlike those of the load, they never connect again by themselves.
 
 use std::fmt::Display;
+use std::io;
 
+use thiserror::Error;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 
-use crate::wire::{Codec, Received};
+use crate::wire::{Codec, CodecError, Received};
 
 const READ_BYTES: usize = 16 << 10;
 
 pub(crate) async fn connect(address: &str) -> Result<TcpStream, String> {
-    let stream = TcpStream::connect(address).await.map_err(failed)?;
-    stream.set_nodelay(true).map_err(failed)?;
+    open_stream(address).await.map_err(failed)
+}
+
+async fn open_stream(address: &str) -> io::Result<TcpStream> {
+    let stream = TcpStream::connect(address).await?;
+    stream.set_nodelay(true)?;
     Ok(stream)
+}
+
+/// Why a [`DirectConnection`] has no result.
+#[derive(Debug, Error)]
+pub(crate) enum DirectError {
+    #[error(transparent)]
+    Io(#[from] io::Error),
+    #[error(transparent)]
+    Codec(#[from] CodecError),
+    #[error("the server closed the connection")]
+    Closed,
+    /// The server has answered the request with this error.
+    #[error("{0}")]
+    Store(String),
+}
+
+/// For an [`Attempt`](super::Attempt), whose error is only shown.
+impl From<DirectError> for String {
+    fn from(error: DirectError) -> String {
+        error.to_string()
+    }
 }
 
 /// An error as text.
@@ -34,9 +61,9 @@ struct Transport {
 
 impl<C: Codec> DirectConnection<C> {
     /// Connects, and logs in.
-    pub(crate) async fn open(address: &str, mut codec: C) -> Result<DirectConnection<C>, String> {
+    pub(crate) async fn open(address: &str, mut codec: C) -> Result<DirectConnection<C>, DirectError> {
         let mut transport = Transport {
-            stream: connect(address).await?,
+            stream: open_stream(address).await?,
             received: Vec::new(),
             out: Vec::new(),
         };
@@ -47,7 +74,10 @@ impl<C: Codec> DirectConnection<C> {
     }
 
     /// Sends the request that `write` appends, and returns its result.
-    pub(crate) async fn ask(&mut self, write: impl FnOnce(&mut C, &mut Vec<u8>)) -> Result<Vec<u8>, String> {
+    pub(crate) async fn ask(
+        &mut self,
+        write: impl FnOnce(&mut C, &mut Vec<u8>),
+    ) -> Result<Vec<u8>, DirectError> {
         write(&mut self.codec, &mut self.transport.out);
         self.transport.run(&mut self.codec).await
     }
@@ -55,14 +85,14 @@ impl<C: Codec> DirectConnection<C> {
 
 impl Transport {
     /// Writes and reads until the server is ready, or has answered a request.
-    async fn run(&mut self, codec: &mut dyn Codec) -> Result<Vec<u8>, String> {
+    async fn run(&mut self, codec: &mut dyn Codec) -> Result<Vec<u8>, DirectError> {
         loop {
-            self.stream.write_all(&self.out).await.map_err(failed)?;
+            self.stream.write_all(&self.out).await?;
             self.out.clear();
-            let Some((length, meaning)) = codec.decode(&self.received, &mut self.out).map_err(failed)? else {
+            let Some((length, meaning)) = codec.decode(&self.received, &mut self.out)? else {
                 self.received.reserve(READ_BYTES);
-                if self.stream.read_buf(&mut self.received).await.map_err(failed)? == 0 {
-                    return Err("the server closed the connection".to_owned());
+                if self.stream.read_buf(&mut self.received).await? == 0 {
+                    return Err(DirectError::Closed);
                 }
                 continue;
             };
@@ -70,7 +100,9 @@ impl Transport {
             match meaning {
                 Received::Nothing => {}
                 Received::Ready => return Ok(Vec::new()),
-                Received::Result { result, .. } => return result.map_err(|status| status.message),
+                Received::Result { result, .. } => {
+                    return result.map_err(|status| DirectError::Store(status.message));
+                }
             }
         }
     }

@@ -8,7 +8,7 @@ use tokio::time::timeout;
 use super::{NodeStatus, Target};
 use crate::call::Call;
 use crate::wire::{
-    Answer, CallError, CallId, Completions, Connection, NewCodec, Options, Refusal, Request, Security,
+    Answer, CallError, CallId, Completions, ConnectRefusal, Connection, NewCodec, Options, Request, Security,
 };
 
 /// Speaks the protocol of the target, gRPC or another one.
@@ -59,7 +59,7 @@ impl NodeConnection {
     }
 
     /// Why the node has refused the connection, after a call that failed.
-    pub fn refusal(&self) -> Option<Refusal> {
+    pub fn refusal(&self) -> Option<ConnectRefusal> {
         self.wire.refusal()
     }
 

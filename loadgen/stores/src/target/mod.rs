@@ -58,6 +58,9 @@ pub trait Target: fmt::Debug + Send + Sync + 'static {
     /// The protocol of a new connection, for a store that does not speak gRPC. Requests are then encoded by the codec,
     /// and the methods below that encode gRPC requests are not called. `credential` is the value of
     /// [`Target::credential`].
+    ///
+    /// If the server refuses a connection, and another credential or other TLS settings may help, the error of the codec must
+    /// be [`CodecError::Settings`], or a text that names the options, such as `--token-file` or `--tls-ca`: the node is reachable then.
     fn codec(&self, _credential: Option<&str>) -> Option<Box<dyn Codec>> {
         None
     }

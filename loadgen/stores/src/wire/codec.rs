@@ -7,6 +7,7 @@ use thiserror::Error;
 
 use super::RpcStatus;
 use crate::call::Call;
+use crate::compat::codec_error;
 
 /// What a node is asked.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -40,6 +41,7 @@ pub enum Received {
 
 /// Why a codec gives up its connection. The text is for people.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
+#[non_exhaustive]
 pub enum CodecError {
     /// The server refuses this client, and another credential or other TLS settings may help. The text names the options.
     #[error("{0}")]
@@ -117,24 +119,30 @@ pub trait Codec: fmt::Debug + Send {
     }
 
     /// [`Codec::start_tls`] with a typed error. Connections call this one.
-    #[doc(hidden)]
+    ///
+    /// # Errors
+    /// If the server does not agree. By default, those of `start_tls`, classified as in [`Codec::decode`].
     fn negotiate_tls(
         &mut self,
         received: &[u8],
         plain: &mut Vec<u8>,
         out: &mut Vec<u8>,
     ) -> Result<bool, CodecError> {
-        self.start_tls(received, plain, out).map_err(CodecError::Protocol)
+        self.start_tls(received, plain, out).map_err(codec_error)
     }
 
-    /// [`Codec::receive`] with a typed error. Connections call this one.
-    #[doc(hidden)]
+    /// [`Codec::receive`] with a typed error. Connections call this one. A codec that overrides it can implement `receive`
+    /// as `self.decode(received, out).map_err(|error| error.to_string())`.
+    ///
+    /// # Errors
+    /// By default, those of `receive`: [`CodecError::Settings`] if the text names `--token-file` or an option that begins with
+    /// `--tls-`, otherwise [`CodecError::Protocol`].
     fn decode(
         &mut self,
         received: &[u8],
         out: &mut Vec<u8>,
     ) -> Result<Option<(usize, Received)>, CodecError> {
-        self.receive(received, out).map_err(CodecError::Protocol)
+        self.receive(received, out).map_err(codec_error)
     }
 }
 

@@ -54,24 +54,24 @@ struct State {
     wake_sent: bool,
     /// No new calls will use this link.
     closing: bool,
-    refusal: Option<Refusal>,
+    refusal: Option<ConnectRefusal>,
 }
 
 /// Why a connection failed although its server can be reached.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Refusal {
+pub enum ConnectRefusal {
     /// See [`CodecError::Settings`].
     Settings,
     /// The server speaks TLS, but not with this client.
     Tls,
 }
 
-impl Refusal {
-    fn of(error: &io::Error) -> Option<Refusal> {
+impl ConnectRefusal {
+    fn of(error: &io::Error) -> Option<ConnectRefusal> {
         let cause = error.get_ref()?;
         match cause.downcast_ref() {
-            Some(CodecError::Settings(_)) => Some(Refusal::Settings),
-            _ => cause.is::<TlsError>().then_some(Refusal::Tls),
+            Some(CodecError::Settings(_)) => Some(ConnectRefusal::Settings),
+            _ => cause.is::<TlsError>().then_some(ConnectRefusal::Tls),
         }
     }
 }
@@ -150,7 +150,7 @@ impl Connection {
     }
 
     /// Why the server has refused the latest link, if it has. Known before the calls of that link end.
-    pub(crate) fn refusal(&self) -> Option<Refusal> {
+    pub(crate) fn refusal(&self) -> Option<ConnectRefusal> {
         let current = self.shared.current.lock().unwrap_or_else(PoisonError::into_inner);
         current.as_ref().and_then(|link| link.state().refusal)
     }
@@ -383,7 +383,7 @@ async fn run_link(link: CloseOnDrop, address: String, options: Options, security
     let mut socket = match timeout(options.connect_timeout, connecting).await {
         Ok(Ok(socket)) => socket,
         Ok(Err(error)) => {
-            link.state().refusal = Refusal::of(&error);
+            link.state().refusal = ConnectRefusal::of(&error);
             return link.close(&format!("cannot connect to {address}: {error}"));
         }
         Err(_) => {
@@ -394,7 +394,7 @@ async fn run_link(link: CloseOnDrop, address: String, options: Options, security
         }
     };
     if let Err(error) = serve(link, &mut socket, options.keep_alive).await {
-        link.state().refusal = Refusal::of(&error);
+        link.state().refusal = ConnectRefusal::of(&error);
         link.close(&error.to_string());
     }
 }

@@ -29,7 +29,7 @@ use std::time::Duration;
 pub use self::core::{Cancelled, Core, Sink, StreamId};
 pub use codec::{Codec, CodecError, NewCodec, Received, Request};
 pub use completions::{Completion, Completions};
-pub use connection::{CallId, Connection, Refusal};
+pub use connection::{CallId, ConnectRefusal, Connection};
 pub use hosts::security::wire::{Security, WireSecurityError};
 pub use tls_check::speaks_tls;
 

@@ -3,6 +3,7 @@
 use super::packet::{self, NATIVE_PASSWORD, Packet};
 use super::transaction::{Progress, Transaction};
 use super::{Galera, statement};
+use crate::compat::with_text_error;
 use crate::target::sql::{Exchange, Login, REFUSED_BEFORE_TLS, Report, Returned, Step, refusal};
 use crate::wire::{Codec, CodecError, Received, Request};
 
@@ -201,10 +202,7 @@ impl Session {
 }
 
 impl Codec for Session {
-    fn start_tls(&mut self, received: &[u8], plain: &mut Vec<u8>, out: &mut Vec<u8>) -> Result<bool, String> {
-        self.negotiate_tls(received, plain, out)
-            .map_err(|error| error.to_string())
-    }
+    with_text_error!(start_tls);
 
     /// The request for TLS comes between the greeting and the login.
     fn negotiate_tls(
@@ -247,9 +245,7 @@ impl Codec for Session {
         self.run(Exchange::new(number, request), out);
     }
 
-    fn receive(&mut self, received: &[u8], out: &mut Vec<u8>) -> Result<Option<(usize, Received)>, String> {
-        self.decode(received, out).map_err(|error| error.to_string())
-    }
+    with_text_error!(receive);
 
     fn decode(
         &mut self,

@@ -20,7 +20,10 @@ impl Connection {
 
 impl Ping for Connection {
     fn ping(&mut self, bytes: usize) -> Attempt<'_, ()> {
-        Box::pin(async move { self.0.ask(|_, out| write_ping(bytes, out)).await.map(drop) })
+        Box::pin(async move {
+            self.0.ask(|_, out| write_ping(bytes, out)).await?;
+            Ok(())
+        })
     }
 }
 

@@ -1,31 +1,21 @@
 //! The login: trust, MD5, or SCRAM-SHA-256 without channel binding. With SCRAM, the server has to prove that it knows the password, too.
 
-use std::fmt;
-
+use bytes::BytesMut;
 use fallible_iterator::FallibleIterator;
 use postgres_protocol::authentication::md5_hash;
-use postgres_protocol::authentication::sasl::{ChannelBinding, SCRAM_SHA_256, ScramSha256};
 use postgres_protocol::message::backend::Message;
 use postgres_protocol::message::frontend;
 
 use super::message::append;
+use super::scram::{MECHANISM, Scram, UNPROVEN};
 use crate::target::sql::Login;
 use crate::wire::CodecError;
 
-const UNPROVEN: &str = "the server does not prove that it knows the password";
-
 /// A login in progress.
-#[derive(Default)]
+#[derive(Debug, Default)]
 pub(super) struct Authentication {
     /// From the beginning of a SASL exchange until the server's proof.
-    scram: Option<ScramSha256>,
-}
-
-/// Without the password.
-impl fmt::Debug for Authentication {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Authentication").finish_non_exhaustive()
-    }
+    scram: Option<Scram>,
 }
 
 impl Authentication {
@@ -34,6 +24,7 @@ impl Authentication {
         &mut self,
         message: &Message,
         login: &Login,
+        buffer: &mut BytesMut,
         out: &mut Vec<u8>,
     ) -> Result<(), CodecError> {
         let Login { user, password, .. } = login;
@@ -52,17 +43,13 @@ impl Authentication {
                 )));
             }
             (Message::AuthenticationSaslContinue(challenge), Some(scram)) => {
-                let invalid = |error| format!("the server's challenge for the password is invalid: {error}");
-                scram
-                    .update(challenge.data())
-                    .map_err(invalid)
-                    .map_err(CodecError::Protocol)?;
-                append(out, |buffer| frontend::sasl_response(scram.message(), buffer));
+                let proof = scram.prove(challenge.data())?;
+                append(buffer, out, |buffer| {
+                    frontend::sasl_response(proof.as_bytes(), buffer)
+                });
             }
             (Message::AuthenticationSaslFinal(proof), Some(scram)) => {
-                scram
-                    .finish(proof.data())
-                    .map_err(|_| CodecError::protocol(UNPROVEN))?;
+                scram.check(proof.data())?;
                 self.scram = None;
             }
             (
@@ -77,19 +64,21 @@ impl Authentication {
             }
             (Message::AuthenticationMd5Password(request), None) => {
                 let hash = md5_hash(user.as_bytes(), password.as_bytes(), request.salt());
-                append(out, |buffer| frontend::password_message(hash.as_bytes(), buffer));
+                append(buffer, out, |buffer| {
+                    frontend::password_message(hash.as_bytes(), buffer)
+                });
             }
             (Message::AuthenticationSasl(offer), None) => {
                 if !offer
                     .mechanisms()
-                    .any(|name| Ok(name == SCRAM_SHA_256))
+                    .any(|name| Ok(name == MECHANISM))
                     .unwrap_or(false)
                 {
                     return unsupported("SASL without SCRAM-SHA-256");
                 }
-                let scram = ScramSha256::new(password.as_bytes(), ChannelBinding::unsupported());
-                append(out, |buffer| {
-                    frontend::sasl_initial_response(SCRAM_SHA_256, scram.message(), buffer)
+                let scram = Scram::new(password)?;
+                append(buffer, out, |buffer| {
+                    frontend::sasl_initial_response(MECHANISM, scram.first().as_bytes(), buffer)
                 });
                 self.scram = Some(scram);
             }
@@ -142,9 +131,10 @@ mod tests {
                 data.as_bytes(),
             ]
             .concat();
-            let (request, _) = message::read(&bytes, false).unwrap().unwrap();
+            let mut buffer = BytesMut::new();
+            let (request, _) = message::read(&bytes, false, &mut buffer).unwrap().unwrap();
             let mut out = Vec::new();
-            self.0.answer(&request, &self.1, &mut out)?;
+            self.0.answer(&request, &self.1, &mut buffer, &mut out)?;
             Ok(String::from_utf8_lossy(out.get(5..).unwrap_or_default()).into_owned())
         }
 

@@ -1,5 +1,7 @@
 //! Reads and writes the messages of PostgreSQL's protocol with `postgres-protocol`:
 //! <https://www.postgresql.org/docs/current/protocol-message-formats.html>.
+//!
+//! That crate works only on a `BytesMut`, so every message passes through `buffer`, which a connection reuses.
 
 use std::io;
 
@@ -16,11 +18,13 @@ use crate::target::sql::Report;
 const LOGIN_BYTES_MAX: usize = 30_000;
 /// The format of parameters and results.
 const BINARY: i16 = 1;
-/// Room for the messages of most requests.
-const REQUEST_BYTES: usize = 512;
 
 /// Reads the message at the beginning, with its length; `None` if it is incomplete.
-pub(super) fn read(bytes: &[u8], logged_in: bool) -> Result<Option<(Message, usize)>, Malformed> {
+pub(super) fn read(
+    bytes: &[u8],
+    logged_in: bool,
+    buffer: &mut BytesMut,
+) -> Result<Option<(Message, usize)>, Malformed> {
     let foreign = || Malformed("the server does not speak the protocol of PostgreSQL".into());
     let Some(header) = Header::parse(bytes).map_err(|_| foreign())? else {
         return Ok(None);
@@ -39,7 +43,9 @@ pub(super) fn read(bytes: &[u8], logged_in: bool) -> Result<Option<(Message, usi
             char::from(header.tag())
         ))
     };
-    let message = Message::parse(&mut message.into()).map_err(invalid)?;
+    buffer.extend_from_slice(message);
+    // This takes the message out of the buffer, also if it is invalid.
+    let message = Message::parse(buffer).map_err(invalid)?;
     Ok(message.map(|message| (message, length)))
 }
 
@@ -68,40 +74,46 @@ pub(super) fn report(mut fields: ErrorFields<'_>) -> Report {
 }
 
 /// Appends the messages that `write` encodes.
-pub(super) fn append(out: &mut Vec<u8>, write: impl FnOnce(&mut BytesMut) -> io::Result<()>) {
-    let mut buffer = BytesMut::with_capacity(REQUEST_BYTES);
-    write(&mut buffer).expect("texts have no zero byte, and messages less than 2 GiB");
-    out.extend_from_slice(&buffer);
+pub(super) fn append(
+    buffer: &mut BytesMut,
+    out: &mut Vec<u8>,
+    write: impl FnOnce(&mut BytesMut) -> io::Result<()>,
+) {
+    write(buffer).expect("texts have no zero byte, and messages less than 2 GiB");
+    out.extend_from_slice(buffer);
+    buffer.clear();
 }
 
 /// Appends an `SSLRequest`.
-pub(super) fn ssl_request(out: &mut Vec<u8>) {
-    append(out, |buffer| {
+pub(super) fn ssl_request(buffer: &mut BytesMut, out: &mut Vec<u8>) {
+    append(buffer, out, |buffer| {
         frontend::ssl_request(buffer);
         Ok(())
     });
 }
 
 /// Appends a `StartupMessage`. A text ends with a zero, so a value ends early if it contains one.
-pub(super) fn startup(parameters: &[(&str, &str)], out: &mut Vec<u8>) {
+pub(super) fn startup(parameters: &[(&str, &str)], buffer: &mut BytesMut, out: &mut Vec<u8>) {
     let parameters = parameters
         .iter()
         .map(|(name, value)| (*name, value.split('\0').next().unwrap_or_default()));
-    append(out, |buffer| frontend::startup_message(parameters, buffer));
+    append(buffer, out, |buffer| {
+        frontend::startup_message(parameters, buffer)
+    });
 }
 
 /// Appends a `Parse`, which prepares a statement.
-pub(super) fn parse(name: &str, sql: &str, out: &mut Vec<u8>) {
-    append(out, |buffer| frontend::parse(name, sql, [], buffer));
+pub(super) fn parse(name: &str, sql: &str, buffer: &mut BytesMut, out: &mut Vec<u8>) {
+    append(buffer, out, |buffer| frontend::parse(name, sql, [], buffer));
 }
 
 /// Appends `Bind`, `Execute` and `Sync`, which run a prepared statement as one transaction.
-pub(super) fn execute(name: &str, parameters: &[&[u8]], out: &mut Vec<u8>) {
+pub(super) fn execute(name: &str, parameters: &[&[u8]], buffer: &mut BytesMut, out: &mut Vec<u8>) {
     let write = |parameter: &&[u8], buffer: &mut BytesMut| {
         buffer.extend_from_slice(parameter);
         Ok(IsNull::No)
     };
-    append(out, |buffer| {
+    append(buffer, out, |buffer| {
         let bound = frontend::bind("", name, [BINARY], parameters, write, [BINARY], buffer);
         bound.map_err(|_| io::ErrorKind::InvalidInput)?;
         frontend::execute("", 0, buffer)?;
@@ -117,6 +129,26 @@ mod tests {
     use proptest::prelude::*;
 
     use super::*;
+
+    fn read(bytes: &[u8], logged_in: bool) -> Result<Option<(Message, usize)>, Malformed> {
+        super::read(bytes, logged_in, &mut BytesMut::new())
+    }
+
+    #[test]
+    fn one_allocation_serves_all_messages() {
+        let mut buffer = BytesMut::with_capacity(256);
+        let allocation = buffer.as_ptr().addr()..=buffer.as_ptr().addr() + buffer.capacity();
+        let mut expected = Vec::new();
+        execute("get", &[b"key"], &mut BytesMut::new(), &mut expected);
+        for _ in 0..100 {
+            let mut out = Vec::new();
+            execute("get", &[b"key"], &mut buffer, &mut out);
+            assert_eq!(out, expected);
+            let row = b"D\0\0\0\x0c\0\x01\0\0\0\x02hi";
+            assert!(super::read(row, true, &mut buffer).unwrap().is_some());
+            assert!(buffer.is_empty() && allocation.contains(&buffer.as_ptr().addr()));
+        }
+    }
 
     #[test]
     fn messages_are_read_once_they_are_complete() {

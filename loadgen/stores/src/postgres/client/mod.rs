@@ -15,6 +15,7 @@
 mod authentication;
 pub(super) mod connection;
 mod message;
+mod scram;
 mod session;
 mod statement;
 

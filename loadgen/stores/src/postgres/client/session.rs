@@ -3,11 +3,13 @@
 //! A transaction is committed only after its statement is complete, so a result counts once the server is ready for the
 //! next one.
 
+use bytes::BytesMut;
 use postgres_protocol::message::backend::Message;
 
 use super::authentication::Authentication;
 use super::message;
 use super::statement::Statement;
+use crate::compat::with_text_error;
 use crate::target::sql::{Exchange, Login, REFUSED_BEFORE_TLS, Report, Returned, refusal};
 use crate::wire::{Codec, CodecError, Received, Request};
 
@@ -25,6 +27,8 @@ pub(super) struct Session {
     /// The one that it is about to know.
     preparing: Option<Statement>,
     running: Option<Exchange>,
+    /// For the message that is being read or written; empty in between.
+    buffer: BytesMut,
 }
 
 #[derive(Debug)]
@@ -42,6 +46,7 @@ impl Session {
             prepared: Vec::new(),
             preparing: None,
             running: None,
+            buffer: BytesMut::new(),
         }
     }
 
@@ -50,16 +55,21 @@ impl Session {
         let statement = Statement::of(exchange.step, &exchange.request);
         self.preparing = (!self.prepared.contains(&statement)).then_some(statement);
         if self.preparing.is_some() {
-            message::parse(statement.name(), statement.sql(), out);
+            message::parse(statement.name(), statement.sql(), &mut self.buffer, out);
         }
-        message::execute(statement.name(), &statement.parameters(&exchange.request), out);
+        message::execute(
+            statement.name(),
+            &statement.parameters(&exchange.request),
+            &mut self.buffer,
+            out,
+        );
         self.running = Some(exchange);
     }
 
     /// Asks for the value of a setting, as `SHOW` does.
     pub(super) fn show(&mut self, name: &str, out: &mut Vec<u8>) {
-        message::parse("", "SELECT current_setting($1)", out);
-        message::execute("", &[name.as_bytes()], out);
+        message::parse("", "SELECT current_setting($1)", &mut self.buffer, out);
+        message::execute("", &[name.as_bytes()], &mut self.buffer, out);
         (self.running, self.preparing) = (Some(Exchange::new(0, &Request::Status)), None);
     }
 
@@ -102,10 +112,7 @@ impl Session {
 }
 
 impl Codec for Session {
-    fn start_tls(&mut self, received: &[u8], plain: &mut Vec<u8>, out: &mut Vec<u8>) -> Result<bool, String> {
-        self.negotiate_tls(received, plain, out)
-            .map_err(|error| error.to_string())
-    }
+    with_text_error!(start_tls);
 
     fn negotiate_tls(
         &mut self,
@@ -115,7 +122,7 @@ impl Codec for Session {
     ) -> Result<bool, CodecError> {
         match received {
             b"" => {
-                message::ssl_request(plain);
+                message::ssl_request(&mut self.buffer, plain);
                 Ok(false)
             }
             b"S" => {
@@ -142,7 +149,7 @@ impl Codec for Session {
             // A write with a warning may be lost.
             ("client_min_messages", "warning"),
         ];
-        message::startup(&parameters, out);
+        message::startup(&parameters, &mut self.buffer, out);
         true
     }
 
@@ -154,9 +161,7 @@ impl Codec for Session {
         self.run(Exchange::new(number, request), out);
     }
 
-    fn receive(&mut self, received: &[u8], out: &mut Vec<u8>) -> Result<Option<(usize, Received)>, String> {
-        self.decode(received, out).map_err(|error| error.to_string())
-    }
+    with_text_error!(receive);
 
     fn decode(
         &mut self,
@@ -164,7 +169,7 @@ impl Codec for Session {
         out: &mut Vec<u8>,
     ) -> Result<Option<(usize, Received)>, CodecError> {
         let logged_in = !matches!(self.stage, Stage::LoggingIn(_));
-        let Some((message, length)) = message::read(received, logged_in)? else {
+        let Some((message, length)) = message::read(received, logged_in, &mut self.buffer)? else {
             return Ok(None);
         };
         if let Message::ErrorResponse(error) = &message {
@@ -181,7 +186,7 @@ impl Codec for Session {
         let is_ready = matches!(message, Message::ReadyForQuery(_));
         let meaning = match &mut self.stage {
             Stage::LoggingIn(authentication) => {
-                authentication.answer(&message, &self.login, out)?;
+                authentication.answer(&message, &self.login, &mut self.buffer, out)?;
                 if is_ready {
                     self.stage = Stage::Open;
                     Received::Ready

@@ -6,6 +6,7 @@
 use std::collections::VecDeque;
 
 use crate::call::Call;
+use crate::compat::with_text_error;
 use crate::target::Malformed;
 use crate::wire::{Codec, CodecError, Received, Request, RpcStatus};
 
@@ -98,9 +99,7 @@ impl Codec for Resp {
         });
     }
 
-    fn receive(&mut self, received: &[u8], out: &mut Vec<u8>) -> Result<Option<(usize, Received)>, String> {
-        self.decode(received, out).map_err(|error| error.to_string())
-    }
+    with_text_error!(receive);
 
     fn decode(
         &mut self,

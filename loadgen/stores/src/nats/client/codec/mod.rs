@@ -15,6 +15,7 @@ use super::jetstream::{
 };
 use super::message::{Message, publish};
 use crate::call::Call;
+use crate::compat::with_text_error;
 use crate::wire::{Codec, CodecError, Received, Request, RpcStatus};
 
 /// The metadata field of an error after which a write was certainly not executed. Its value says why.
@@ -107,9 +108,7 @@ impl Codec for Nats {
         }
     }
 
-    fn receive(&mut self, received: &[u8], out: &mut Vec<u8>) -> Result<Option<(usize, Received)>, String> {
-        self.decode(received, out).map_err(|error| error.to_string())
-    }
+    with_text_error!(receive);
 
     fn decode(
         &mut self,

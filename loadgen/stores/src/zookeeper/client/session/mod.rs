@@ -8,6 +8,7 @@ use super::errors::{self, BAD_VERSION, NO_NODE, OK};
 use super::message::{self, Answer, Message, PARENT};
 use super::operation::{NO_VERSION, Next, Operation};
 use super::srvr::Srvr;
+use crate::compat::with_text_error;
 use crate::target::Malformed;
 use crate::wire::{Codec, CodecError, NewCodec, Received, Request, RpcStatus};
 
@@ -180,9 +181,7 @@ impl Codec for Session {
         self.send(purpose, out);
     }
 
-    fn receive(&mut self, received: &[u8], out: &mut Vec<u8>) -> Result<Option<(usize, Received)>, String> {
-        self.decode(received, out).map_err(|error| error.to_string())
-    }
+    with_text_error!(receive);
 
     fn decode(
         &mut self,
