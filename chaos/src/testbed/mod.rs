@@ -9,8 +9,8 @@ mod errors;
 #[cfg(test)]
 pub(crate) mod fake;
 mod links;
-mod local;
 mod power;
+mod processes;
 mod service;
 
 use std::pin::pin;
@@ -30,8 +30,8 @@ pub(crate) use crate::stalls::{Stall, StallMonitor, stalled};
 pub use engine::Engine;
 pub(crate) use errors::{Abort, RunErrors};
 pub(crate) use links::{LinkFault, Route, directions};
-pub(crate) use local::{Processes, wait_for_interrupt};
 pub(crate) use power::PowerCut;
+pub(crate) use processes::{Processes, wait_for_interrupt};
 pub(crate) use proxy::{Symptom, Traffic};
 pub(crate) use record::{evidence_of, neutral_evidence};
 pub(crate) use service::{Freeze, Service};

@@ -95,7 +95,7 @@ trait PlaceKind {
     }
 
     /// Set for an external cluster: what the key `running` says about its nodes.
-    fn running(&self) -> Option<ExternalNodes> {
+    fn external(&self) -> Option<ExternalNodes> {
         None
     }
 
@@ -147,9 +147,9 @@ macro_rules! places {
                 }
             }
 
-            fn running(&self) -> Option<ExternalNodes> {
+            fn external(&self) -> Option<ExternalNodes> {
                 match self {
-                    $(InventoryFile::$name(place) => place.running(),)*
+                    $(InventoryFile::$name(place) => place.external(),)*
                 }
             }
 
@@ -265,7 +265,7 @@ impl Inventory {
 
     /// Set for an external cluster: what the key `running` says about its nodes.
     pub fn running(&self) -> Option<ExternalNodes> {
-        self.file.running()
+        self.file.external()
     }
 
     /// How clients connect to external nodes, if they accept only TLS.

@@ -3,7 +3,7 @@
 //! New ones need a network on which they reach each other. Podman has one by default only for root; others create
 //! one with `podman network create lab`, and add `options: [--network, lab]`.
 
-mod running;
+mod external;
 
 use std::ffi::OsStr;
 use std::path::Path;
@@ -60,7 +60,7 @@ impl PlaceKind for Containers {
             let tls = needless("tls", self.tls.as_ref().and_then(Tls::location), "new containers");
             return self.image_problem().into_iter().chain(ports).chain(tls).collect();
         };
-        let mut problems = running::problems(running);
+        let mut problems = external::problems(running);
         problems.extend(port_problems(ports.map(|ports| ports.as_slice())));
         let others = "the containers of an external cluster";
         problems.extend(needless("image", self.image.location(), others));
@@ -72,7 +72,7 @@ impl PlaceKind for Containers {
         self.running.as_ref().map(|containers| containers.len())
     }
 
-    fn running(&self) -> Option<ExternalNodes> {
+    fn external(&self) -> Option<ExternalNodes> {
         let ports = self.ports.as_ref().map(|ports| ports.as_slice());
         let nodes = |_| ExternalNodes::new(Restart::InNewNetwork, ports);
         self.running.as_ref().map(nodes)
@@ -122,7 +122,7 @@ impl PlaceKind for Containers {
     ) -> Result<Vec<HostPipe>, PlaceError> {
         if let Some(running) = &self.running {
             let containers = &running[..hosts.min(running.len())];
-            return running::join(self.engine().program(), containers, program).await;
+            return external::join(self.engine().program(), containers, program).await;
         }
         let file = std::env::current_exe().map_err(PlaceError::OwnProgram)?;
         let run_name = new_group_name();

@@ -4,11 +4,11 @@
 //! copy of this program. `kubectl exec` then starts the agent: unlike the output of the first program of a container, what it carries is not
 //! written to a log.
 
+mod external;
 mod jobs;
 mod names;
 mod pod;
 mod pods;
-mod running;
 
 use std::collections::BTreeSet;
 use std::fs::File;
@@ -94,7 +94,7 @@ impl PlaceKind for Kubernetes {
         let ports = self.ports.as_ref();
         match &self.running {
             Some(labels) => {
-                problems.extend(running::problem(labels));
+                problems.extend(external::problem(labels));
                 problems.extend(port_problems(ports.map(|ports| ports.as_slice())));
                 problems.extend(needless(
                     "user",
@@ -112,7 +112,7 @@ impl PlaceKind for Kubernetes {
         problems
     }
 
-    fn running(&self) -> Option<ExternalNodes> {
+    fn external(&self) -> Option<ExternalNodes> {
         let ports = self.ports.as_ref().map(|ports| ports.as_slice());
         let nodes = |_| ExternalNodes::new(Restart::OutOfReach, ports);
         self.running.as_ref().map(nodes)

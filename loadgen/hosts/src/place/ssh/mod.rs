@@ -1,8 +1,8 @@
 //! Machines that `ssh` reaches, each for one agent. Each gets a copy of this program (`program`).
 
+mod external;
 mod login;
 mod program;
-mod running;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -17,8 +17,8 @@ use serde::{Deserialize, Deserializer};
 use tokio::process::Command;
 use tokio::task::JoinSet;
 
+use self::external::Running;
 use self::login::Login;
-use self::running::Running;
 use super::{AgentProgram, ExternalNodes, HostPipe, HostSystem, PlaceError, PlaceKind, Preview, Tell, Tls};
 use crate::yaml::{Problem, Spanned};
 
@@ -90,7 +90,7 @@ impl PlaceKind for Ssh {
         Some(self.hosts.len())
     }
 
-    fn running(&self) -> Option<ExternalNodes> {
+    fn external(&self) -> Option<ExternalNodes> {
         self.running.as_ref().map(Running::nodes)
     }
 
@@ -107,9 +107,9 @@ impl PlaceKind for Ssh {
         ];
         let folder = self.folder.as_ref();
         steps.extend(folder.map(|folder| format!("keep its temporary files in `{}` there", folder.value)));
-        if let Some(running) = self.running() {
+        if let Some(external) = self.external() {
             steps.push("go on only if each host has the file `/etc/whitewater-allowed`".to_owned());
-            let restart = running.restart.command();
+            let restart = external.restart.command();
             steps.extend(restart.map(|command| format!("run `{command}` on a host whose node is down")));
         }
         Preview {
