@@ -22,10 +22,6 @@ use super::{next_steps, print_stderr, print_stdout};
 use crate::runner::{self, Finished};
 use crate::suite::{Collection, Ended};
 
-/// After a run on an external cluster whose results could not be written: it may have been aborted.
-const UNKNOWN_STATE: &str =
-    "no further run follows, because the state of the external cluster is unknown; check that it is healthy";
-
 /// A scenario and the seeds of its runs.
 pub(super) struct PlannedRuns {
     pub(super) selected: SelectedScenario,
@@ -192,13 +188,6 @@ impl<'a> Session<'a> {
             }
         }
         let finished = finished.as_ref().ok();
-        self.abort_notice = match finished {
-            Some(finished) => finished.abort_notice.clone(),
-            None => self
-                .place
-                .and_then(Inventory::running)
-                .map(|_| UNKNOWN_STATE.to_owned()),
-        };
         // A run that was stopped early has no complete recovery times.
         let complete = finished.filter(|finished| !finished.manifest().partial && finished.halt().is_none());
         let timeline = complete.and_then(|finished| finished.run.timeline.as_ref());
@@ -229,9 +218,9 @@ impl<'a> Session<'a> {
         }
     }
 
-    /// Returns the command that repeats the run, and its results.
+    /// Returns the command that repeats the run, and its results. Keeps its abort notice.
     async fn execute(
-        &self,
+        &mut self,
         selected: &SelectedScenario,
         folder: &Path,
         seed: u64,
@@ -252,7 +241,7 @@ impl<'a> Session<'a> {
         );
         let on_event = |event| display.event(event);
         let interrupt = self.interrupt.clone();
-        let result = runner::execute(
+        let executed = runner::execute(
             self.place,
             (&selected.scenario, &selected.demands),
             &options,
@@ -261,7 +250,8 @@ impl<'a> Session<'a> {
         )
         .await;
         display.finish();
-        (options.command, result.map_err(Into::into))
+        self.abort_notice = executed.abort_notice;
+        (options.command, executed.result.map_err(Into::into))
     }
 
     /// Prints the result; passes in a suite take only one line, unless all details are wanted.

@@ -22,14 +22,12 @@ pub(crate) struct Finished {
     pub(crate) plan: Vec<PlannedFault>,
     /// Its page, unless that could not be written.
     pub(crate) report: Option<PathBuf>,
-    /// Why it was aborted, and which members of an external cluster it has left down, one per line. No further run may follow it then.
-    pub(crate) abort_notice: Option<String>,
 }
 
 impl Finished {
     /// Checks what an engine has recorded, and writes the results.
     pub(super) fn judge(
-        run: Run<'_>,
+        run: &Run<'_>,
         demands: &Demands,
         mut manifest: Manifest,
         ended: Result<RunRecord, Failure>,
@@ -72,7 +70,6 @@ impl Finished {
             anomalies,
             plan: run.scenario.expand(),
             report: None,
-            abort_notice: run.abort_notice.into_inner(),
         };
         // A failure to write the report does not change the verdict.
         match folder.write_file(REPORT_FILE, finished.judged().page(&detail).as_bytes()) {

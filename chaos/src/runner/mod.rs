@@ -36,11 +36,12 @@ use std::path::PathBuf;
 use std::sync::OnceLock;
 
 use ::hosts::place::Inventory;
-use reports::record::{Outcome, RecordError, RunFolder, Verdict};
+use reports::record::{Manifest, Outcome, RecordError, RunFolder, Verdict};
 use tokio::sync::watch;
 
 use self::failure::Failure;
 use crate::scenario::{Demands, Refusal, RunOption, Scenario, admit, admit_options};
+use crate::verdict::RunRecord;
 
 pub use self::event::RunEvent;
 pub(crate) use self::finished::Finished;
@@ -101,6 +102,14 @@ pub enum RunError {
     Record(#[from] RecordError),
 }
 
+/// How a run has ended.
+pub(crate) struct Executed {
+    pub(crate) result: Result<Finished, RunError>,
+    /// Why it was aborted, and which members of an external cluster it has left down, one per line. No further run may follow it then.
+    /// It is there even if the results could not be written.
+    pub(crate) abort_notice: Option<String>,
+}
+
 /// A run that has started.
 pub(crate) struct Run<'a> {
     /// With all random choices drawn.
@@ -112,7 +121,7 @@ pub(crate) struct Run<'a> {
     /// Turns true when the run is to end early.
     interrupt: watch::Receiver<bool>,
     on_event: &'a (dyn Fn(RunEvent) + Send + Sync),
-    /// See [`Finished::abort_notice`].
+    /// See [`Executed::abort_notice`].
     abort_notice: OnceLock<String>,
 }
 
@@ -120,6 +129,21 @@ impl Run<'_> {
     /// Whether the cluster is external: it was running before the run, and keeps running afterwards.
     fn is_external(&self) -> bool {
         self.place.is_some_and(|place| place.running().is_some())
+    }
+
+    /// Checks what an engine has recorded, writes the results, and removes the data of a pass.
+    fn finish(self, demands: &Demands, manifest: Manifest, ended: Result<RunRecord, Failure>) -> Executed {
+        let result = Finished::judge(&self, demands, manifest, ended);
+        let has_passed = result
+            .as_ref()
+            .is_ok_and(|finished| finished.verdict().outcome == Outcome::Pass);
+        if has_passed && !self.options.keep_data {
+            cleanup::remove_data(self.folder);
+        }
+        Executed {
+            result: result.map_err(RunError::from),
+            abort_notice: self.abort_notice.into_inner(),
+        }
     }
 }
 
@@ -162,7 +186,9 @@ pub async fn run_demanding(
     interrupt: watch::Receiver<bool>,
     on_event: &(dyn Fn(RunEvent) + Send + Sync),
 ) -> Result<RunResult, RunError> {
-    let finished = execute(place, scenario, options, interrupt, on_event).await?;
+    let finished = execute(place, scenario, options, interrupt, on_event)
+        .await
+        .result?;
     Ok(RunResult {
         folder: options.folder.clone(),
         verdict: finished.verdict().clone(),
@@ -199,24 +225,21 @@ pub(crate) async fn execute(
     options: &RunOptions,
     interrupt: watch::Receiver<bool>,
     on_event: &(dyn Fn(RunEvent) + Send + Sync),
-) -> Result<Finished, RunError> {
+) -> Executed {
     let options = &effective_options(place, options);
     let scenario = scenario.with_clients_of(options.engine);
     let refusal = refusal(place, &scenario, options);
-    let folder = RunFolder::create(&options.folder)?;
     // The record contains all random choices, so that the run can be repeated as it is.
     let scenario = &scenario.for_run(demands, place, options.seed);
-    let mut manifest = manifest::begin(scenario, options, &folder);
-    demands.record(&mut manifest);
-    folder.write_manifest(&manifest)?;
-    folder.write_file(SCENARIO_FILE, scenario.to_yaml_with(demands).as_bytes())?;
-    origin::seal(
-        &folder,
-        &hazards(scenario, &options.node_arguments, options.toxiproxy.as_deref()),
-    )?;
-    if let Some(place) = place {
-        folder.write_file(PLACE_FILE, place.text().as_bytes())?;
-    }
+    let (folder, mut manifest) = match begin_record(place, (scenario, demands), options) {
+        Ok(begun) => begun,
+        Err(error) => {
+            return Executed {
+                result: Err(error.into()),
+                abort_notice: None,
+            };
+        }
+    };
 
     let run = Run {
         scenario,
@@ -233,11 +256,28 @@ pub(crate) async fn execute(
         (None, Engine::Process) => Box::pin(live::run(&run, &mut manifest)).await,
         (None, Engine::Sim) => simulator::run(&run, &mut manifest).await,
     };
-    let finished = Finished::judge(run, demands, manifest, ended)?;
-    if finished.verdict().outcome == Outcome::Pass && !options.keep_data {
-        cleanup::remove_data(&folder);
+    run.finish(demands, manifest, ended)
+}
+
+/// Creates the run folder, with all that is known before the run.
+fn begin_record(
+    place: Option<&Inventory>,
+    (scenario, demands): (&Scenario, &Demands),
+    options: &RunOptions,
+) -> Result<(RunFolder, Manifest), RecordError> {
+    let folder = RunFolder::create(&options.folder)?;
+    let mut manifest = manifest::begin(scenario, options, &folder);
+    demands.record(&mut manifest);
+    folder.write_manifest(&manifest)?;
+    folder.write_file(SCENARIO_FILE, scenario.to_yaml_with(demands).as_bytes())?;
+    origin::seal(
+        &folder,
+        &hazards(scenario, &options.node_arguments, options.toxiproxy.as_deref()),
+    )?;
+    if let Some(place) = place {
+        folder.write_file(PLACE_FILE, place.text().as_bytes())?;
     }
-    Ok(finished)
+    Ok((folder, manifest))
 }
 
 #[cfg(test)]
@@ -321,5 +361,30 @@ mod tests {
         };
         assert_eq!(effective_options(None, &options).toxiproxy, options.toxiproxy);
         assert_eq!(effective_options(Some(&place), &options).toxiproxy, None);
+    }
+
+    #[test]
+    fn the_abort_notice_survives_results_that_cannot_be_written() {
+        let root = tempfile::tempdir().unwrap();
+        let options = RunOptions::in_folder(root.path().join("run"));
+        let scenario = Scenario::parse("a.yaml", "name: a\nduration: 5s\n").unwrap();
+        let demands = Demands::default();
+        let (folder, manifest) = begin_record(None, (&scenario, &demands), &options).unwrap();
+        // Not even root can write below a file.
+        std::fs::remove_dir_all(folder.path()).unwrap();
+        std::fs::write(folder.path(), "").unwrap();
+        let notice = "n2 is down: start it there by hand";
+        let run = Run {
+            scenario: &scenario,
+            options: &options,
+            place: None,
+            folder: &folder,
+            interrupt: watch::channel(false).1,
+            on_event: &|_| {},
+            abort_notice: OnceLock::from(notice.to_owned()),
+        };
+        let executed = run.finish(&demands, manifest, Err(Failure::Aborted));
+        assert!(executed.result.is_err());
+        assert_eq!(executed.abort_notice.as_deref(), Some(notice));
     }
 }

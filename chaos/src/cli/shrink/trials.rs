@@ -155,13 +155,14 @@ impl TrialRunner {
                 self.show_progress(elapsed, total);
             }
         };
-        let finished = tokio::select! {
-            result = execute(self.place.as_ref(), (scenario, &self.demands), &options, stopped, &on_event) => result?,
+        let executed = tokio::select! {
+            executed = execute(self.place.as_ref(), (scenario, &self.demands), &options, stopped, &on_event) => executed,
             never = stopping => match never {},
         };
-        match finished.abort_notice {
-            Some(notice) => Err(notice.into()),
-            None => Ok(finished),
+        match (executed.result, executed.abort_notice) {
+            (result, None) => Ok(result?),
+            (Ok(_), Some(notice)) => Err(notice.into()),
+            (Err(error), Some(notice)) => Err(format!("{}\n{notice}", reports::with_causes(&error)).into()),
         }
     }
 
