@@ -9,10 +9,10 @@ use reports::record::{Manifest, RunFolder};
 use serde_json::json;
 
 use super::parse::Written;
-use super::{LostWrites, Scenario};
+use super::{Checks, LostWrites, Scenario};
 
 /// The checks that a manual may excuse, each with its line in a scenario that demands it.
-pub(super) const CHECKS: [(CheckName, &str); 3] = [
+const CHECKS: [(CheckName, &str); 3] = [
     (CheckName::Linearizable, "linearizable: true"),
     (CheckName::LostWrites, "lost_writes: none"),
     (CheckName::OneLeaderPerTerm, "one_leader_per_term: true"),
@@ -100,7 +100,20 @@ impl Demands {
         scenario
     }
 
-    pub(super) fn names(&self, check: CheckName) -> bool {
+    /// The checks that are on without being demanded. A file must not name them.
+    pub(super) fn implied_in(&self, checks: &Checks) -> Vec<CheckName> {
+        let all = [
+            (CheckName::Linearizable, checks.linearizable),
+            (CheckName::LostWrites, checks.lost_writes == LostWrites::None),
+            (CheckName::OneLeaderPerTerm, checks.one_leader_per_term),
+        ];
+        let implied = all
+            .into_iter()
+            .filter(|(check, is_on)| *is_on && !self.names(*check));
+        implied.map(|(check, _)| check).collect()
+    }
+
+    fn names(&self, check: CheckName) -> bool {
         self.checks.contains(&check)
     }
 }
@@ -145,6 +158,23 @@ mod tests {
             let written = scenario.to_yaml_with(&demands);
             assert_eq!(Demands::named_in(&written), demands, "{written}");
             assert_eq!(Scenario::parse("a.yaml", &written).unwrap(), scenario);
+        }
+    }
+
+    /// Run folders of all releases hold this text.
+    #[test]
+    fn a_written_scenario_lacks_only_the_lines_of_checks_that_are_not_demanded() {
+        for included in INCLUDED {
+            let scenario = Scenario::parse(included.name, included.text).unwrap();
+            let mut bytes = Vec::new();
+            let mut writer = serde_yaml::Serializer::new(&mut bytes);
+            serde_yaml::with::singleton_map_recursive::serialize(&scenario, &mut writer).unwrap();
+            drop(writer);
+            let mut expected = String::from_utf8(bytes).unwrap();
+            for (_, line) in CHECKS {
+                expected = expected.replace(&format!("\n  {line}\n"), "\n");
+            }
+            assert_eq!(scenario.to_yaml(), expected, "{}", included.name);
         }
     }
 

@@ -11,7 +11,6 @@ use schemars::generate::SchemaSettings;
 use serde::Deserialize;
 use serde_json::Value;
 
-use super::demands::CHECKS;
 use super::{
     Demands, LostWrites, Problem, Scenario, ScenarioError, Setting, Severity, Spanned, Store, Workload, lint,
 };
@@ -98,23 +97,17 @@ impl Scenario {
 
     /// The same with the checks that these demands name.
     pub(crate) fn to_yaml_with(&self, demands: &Demands) -> String {
-        let mut bytes = Vec::new();
-        let mut writer = serde_yaml::Serializer::new(&mut bytes);
         // Write a fault as a map with one entry. By default the library would use a YAML tag, `!kill {…}`.
-        serde_yaml::with::singleton_map_recursive::serialize(self, &mut writer)
-            .expect("all keys are strings, and writing to memory cannot fail");
-        drop(writer);
-        let text = String::from_utf8(bytes).expect("the YAML writer emits UTF-8");
-        let (before, checks) = text
-            .rsplit_once("\nchecks:\n")
-            .expect("the checks are the last field");
-        let is_default = |line: &str| {
-            CHECKS
-                .iter()
-                .any(|(name, on)| line.trim() == *on && !demands.names(*name))
-        };
-        let checks = checks.split_inclusive('\n').filter(|line| !is_default(line));
-        format!("{before}\nchecks:\n{}", checks.collect::<String>())
+        let mut document =
+            serde_yaml::with::singleton_map_recursive::serialize(self, serde_yaml::value::Serializer)
+                .expect("all keys are strings");
+        let checks = document["checks"]
+            .as_mapping_mut()
+            .expect("the checks are a struct");
+        for check in demands.implied_in(&self.checks) {
+            checks.shift_remove(check.as_str());
+        }
+        serde_yaml::to_string(&document).expect("writing to memory cannot fail")
     }
 }
 

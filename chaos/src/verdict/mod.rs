@@ -66,7 +66,7 @@ pub(crate) struct RunRecord {
     /// The violation that stopped the run early.
     pub(crate) halt: Option<Halt>,
     /// Checks that the store does not support, each with the reason.
-    pub(crate) unsupported_checks: &'static [(&'static str, &'static str)],
+    pub(crate) unsupported_checks: Vec<(CheckName, &'static str)>,
     /// The settings of the store: as a node has told them, or else as they were given.
     pub(crate) settings_in_force: Settings,
     /// For the page: the latencies of a load on real processes.
@@ -160,7 +160,7 @@ pub(crate) fn measure(nodes: &[String], record: &mut RunRecord) -> Measured {
         end,
     );
     // Without terms, a leader that was killed may come back as the leader.
-    let has_terms = |(check, _): &(&str, &str)| *check != CheckName::OneLeaderPerTerm.as_str();
+    let has_terms = |(check, _): &(CheckName, &str)| *check != CheckName::OneLeaderPerTerm;
     if record.unsupported_checks.iter().all(has_terms) {
         leaders_replaced(&mut record.windows, &record.plan, &record.samples);
     }
@@ -367,7 +367,7 @@ fn online_check(halt: &Halt) -> Check {
 
 /// The invariants of Raft. A node that may lose what it has not synced breaks them across that moment, but at no other.
 fn invariant_checks(scenario: &Scenario, record: &RunRecord, terms: Terms<'_>) -> Vec<Check> {
-    let judge = |samples| invariants(scenario, record.unsupported_checks).judge(samples);
+    let judge = |samples| invariants(scenario, &record.unsupported_checks).judge(samples);
     let mut checks = judge(&record.samples);
     let losses = history::unsynced_losses(terms);
     if losses.is_empty() || !checks.iter().any(is_violation) {
@@ -492,8 +492,12 @@ fn final_write(record: &RunRecord) -> Option<Check> {
 /// The Raft invariants to check, during the run and after it.
 pub(crate) fn invariants(
     scenario: &Scenario,
-    unsupported_checks: &[(&'static str, &'static str)],
+    unsupported_checks: &[(CheckName, &'static str)],
 ) -> Invariants {
     let nodes = scenario.cluster.nodes.value as usize;
-    Invariants::of_cluster(nodes, scenario.checks.one_leader_per_term).without(unsupported_checks)
+    let by_name: Vec<_> = unsupported_checks
+        .iter()
+        .map(|(check, reason)| (check.as_str(), *reason))
+        .collect();
+    Invariants::of_cluster(nodes, scenario.checks.one_leader_per_term).without(&by_name)
 }

@@ -31,7 +31,7 @@ impl RunRecord {
             interrupted: false,
             stalls: Vec::new(),
             halt: None,
-            unsupported_checks: &[],
+            unsupported_checks: Vec::new(),
             settings_in_force: Settings::default(),
             latencies: None,
             messages: None,

@@ -35,7 +35,7 @@ fn empty_record(scenario: &Scenario) -> RunRecord {
         interrupted: false,
         stalls: Vec::new(),
         halt: None,
-        unsupported_checks: &[],
+        unsupported_checks: Vec::new(),
         settings_in_force: Settings::new(),
         latencies: None,
         messages: None,

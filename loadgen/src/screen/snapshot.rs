@@ -61,6 +61,16 @@ pub struct OutcomeRow {
     pub count: u64,
 }
 
+impl OutcomeRow {
+    /// The name that identifies the row of successful operations.
+    const OK: &str = "ok";
+
+    /// Whether it counts any operations that did not succeed.
+    pub(super) fn has_failures(&self) -> bool {
+        self.name != OutcomeRow::OK && self.count > 0
+    }
+}
+
 /// Start delay of operations in nanoseconds.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct LagRow {
@@ -85,7 +95,7 @@ impl From<&Progress> for Snapshot {
     fn from(progress: &Progress) -> Snapshot {
         let counts = progress.counts;
         let outcomes = [
-            ("ok", counts.ok),
+            (OutcomeRow::OK, counts.ok),
             ("failed", counts.failed),
             ("unknown", counts.unknown),
             ("unsent", counts.unsent),

@@ -213,10 +213,9 @@ pub(crate) struct KeyNumber {
 /// The numbers that summarize the run, as far as they are recorded.
 pub(crate) fn key_numbers(run: &Run, traffic: Option<&Traffic<'_>>) -> Vec<KeyNumber> {
     let faults = run.timeline.as_ref().map_or(&[][..], |t| &t.faults);
-    let mut numbers = traffic.map_or_else(Vec::new, traffic_numbers);
+    // Recovery times matter more, so the median makes room for them.
+    let mut numbers = traffic.map_or_else(Vec::new, |t| traffic_numbers(t, faults.is_empty()));
     if !faults.is_empty() {
-        // Recovery times matter more here, so the median makes room for them.
-        numbers.retain(|n| n.name != "p50");
         numbers.extend(fault_numbers(run, faults));
     }
     numbers.extend(
@@ -237,7 +236,7 @@ pub(crate) fn key_numbers(run: &Run, traffic: Option<&Traffic<'_>>) -> Vec<KeyNu
     numbers
 }
 
-fn traffic_numbers(t: &Traffic<'_>) -> Vec<KeyNumber> {
+fn traffic_numbers(t: &Traffic<'_>, with_median: bool) -> Vec<KeyNumber> {
     let all = t.counts.total();
     let kinds = [
         (t.counts.failed, "failed"),
@@ -272,16 +271,18 @@ fn traffic_numbers(t: &Traffic<'_>) -> Vec<KeyNumber> {
         value: format::grouped(all.saturating_sub(t.counts.ok)),
         detail: not_acknowledged.collect::<Vec<_>>().join(", "),
     });
-    numbers.extend(latency_numbers(t));
+    numbers.extend(latency_numbers(t, with_median));
     numbers
 }
 
-fn latency_numbers(t: &Traffic<'_>) -> Vec<KeyNumber> {
+fn latency_numbers(t: &Traffic<'_>, with_median: bool) -> Vec<KeyNumber> {
+    const MEDIAN: Point = Point::Percentile(500_000);
     let Some((label, p)) = t.main_latency() else {
         return Vec::new();
     };
     let kind = t.measure.as_str();
-    let numbers = statistic::latencies(Output::Headline).filter_map(|(statistic, point)| {
+    let shown = statistic::latencies(Output::Headline).filter(|(_, point)| with_median || *point != MEDIAN);
+    let numbers = shown.filter_map(|(statistic, point)| {
         let value = p.at(point)?;
         let interval = match (point, p.interval(point)) {
             (Point::Percentile(_), Some((low, high))) => {

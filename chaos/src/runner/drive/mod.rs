@@ -90,7 +90,7 @@ pub(super) async fn drive(
         !run.options.keep_going && !guarantees.may_excuse(scenario.cuts_power()),
         scenario.wants_fresh_answers(),
     );
-    let on_sample = online.sample_hook(invariants(scenario, service.unsupported_checks));
+    let on_sample = online.sample_hook(invariants(scenario, &service.unsupported_checks));
     testbed.observe(clock, on_sample);
     let driver = Driver {
         run,
@@ -331,7 +331,7 @@ impl Driver<'_> {
         let record = RunRecord {
             // Neither says anything about liveness.
             interrupted: *self.run.interrupt.borrow() || self.abort.reason().is_some(),
-            unsupported_checks: self.service.unsupported_checks,
+            unsupported_checks: self.service.unsupported_checks.clone(),
             settings_in_force: self.settings_in_force.clone(),
             latencies: Some(load.latencies),
             ..RunRecord::after_load(period, faults, &plan)

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use crate::store::Settings;
 use loadgen::RunClock;
-use reports::record::NodeInfo;
+use record::{CheckName, NodeInfo};
 use tokio::sync::watch;
 
 use super::{HostMonitor, Processes, wait_for_interrupt};
@@ -52,7 +52,12 @@ impl Processes {
             target: self.cluster.target(),
             security: self.cluster.security().clone(),
             serves_anywhere: self.cluster.serves_anywhere(),
-            unsupported_checks: self.cluster.unsupported_checks(),
+            unsupported_checks: self
+                .cluster
+                .unsupported_checks()
+                .iter()
+                .filter_map(|(check, reason)| Some((CheckName::parse(check)?, *reason)))
+                .collect(),
         }
     }
 

@@ -334,11 +334,10 @@ fn lists(frame: &mut Frame<'_>, area: Rect, snapshot: &Snapshot, palette: Palett
     ])
     .areas(area);
     let outcomes = snapshot.outcomes.iter().map(|row| {
-        let good = row.name == "ok" || row.count == 0;
-        let style = if good {
-            Style::new()
-        } else {
+        let style = if row.has_failures() {
             palette.of(Color::Yellow)
+        } else {
+            Style::new()
         };
         (name(&row.name), count(row.count), style)
     });
