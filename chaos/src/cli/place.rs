@@ -15,6 +15,7 @@ pub(super) fn load_place(arguments: &RunArgs) -> Result<Option<Inventory>, Strin
         arguments.toxiproxy.as_ref().map(|_| RunOption::Toxiproxy),
         arguments.proxy_api.map(|_| RunOption::ProxyApi),
         arguments.node_arguments.first().map(|_| RunOption::NodeArguments),
+        arguments.results.is_set().then_some(RunOption::ResultFiles),
     ];
     let given: Vec<RunOption> = given.into_iter().flatten().collect();
     match admit_options(&given, place.as_ref(), arguments.engine).first() {
@@ -56,6 +57,17 @@ mod tests {
         assert!(
             error.contains("--on is not possible with --engine sim"),
             "{error}"
+        );
+    }
+
+    #[test]
+    fn a_sweep_writes_no_result_files() {
+        let junit = ["leader-kill", "--engine", "sim", "--junit", "junit.xml"];
+        assert!(load_place(&parse(&junit).unwrap()).is_ok());
+        let sweep = parse(&[&junit[..], &["--seeds", "2"]].concat()).unwrap();
+        assert_eq!(
+            load_place(&sweep).unwrap_err(),
+            "error: --junit and --summary do not support --seeds; use --repeat instead"
         );
     }
 

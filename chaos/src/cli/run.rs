@@ -173,9 +173,6 @@ pub(super) fn main(arguments: RunArgs) -> ExitCode {
     if !errors.is_empty() {
         return usage_error(errors.join("\n"));
     }
-    if arguments.seeds.is_some() && arguments.results.is_set() {
-        return usage_error("error: --junit and --summary do not support --seeds; use --repeat instead");
-    }
     if arguments.gallery {
         return super::exit_code(gallery::run(&arguments));
     }

@@ -13,7 +13,9 @@ use super::print_stderr;
 use crate::cluster::disks::check_rights;
 use crate::gallery;
 use crate::runner::Engine;
-use crate::scenario::{Demands, INCLUDED, Included, Refusal, Scenario, ScenarioError, Store, admit};
+use crate::scenario::{
+    Demands, INCLUDED, Included, Refusal, Scenario, ScenarioError, Store, admit, admit_machine,
+};
 
 /// A scenario to run.
 pub(super) struct SelectedScenario {
@@ -91,7 +93,7 @@ enum Obstacle {
 impl Conditions<'_> {
     fn load(&self, source: &ScenarioSource, in_folder: bool) -> Result<Scenario, Obstacle> {
         let scenario = source.load(self.store).map_err(|error| match error.lack() {
-            Some(lack) if in_folder && self.store.is_some() => Obstacle::Skip(lack.to_owned()),
+            Some(unsupported) if in_folder && self.store.is_some() => Obstacle::Skip(unsupported.to_owned()),
             _ => Obstacle::Error(error.to_string()),
         })?;
         let refusals = admit(&scenario, self.place, self.engine);
@@ -99,20 +101,18 @@ impl Conditions<'_> {
             let reasons: Vec<String> = refusals.iter().map(Refusal::why).collect();
             return Err(Obstacle::Skip(reasons.join("; ")));
         }
-        if in_folder && self.lacks_disks(&scenario) {
-            let why = "power losses of this store need root and loop devices";
-            return Err(Obstacle::Skip(why.to_owned()));
+        // Only if the chosen store is what needs the disks.
+        if in_folder
+            && self.store.is_some()
+            && let Some(refusal) = admit_machine(&scenario, &|| check_rights().is_ok())
+        {
+            return Err(Obstacle::Skip(refusal.why()));
         }
         if refusals.is_empty() {
             Ok(scenario)
         } else {
             Err(Obstacle::Error(refusal_errors(source, &refusals)))
         }
-    }
-
-    /// Whether a scenario needs disks for its nodes that cannot be created here, only because of the chosen store.
-    fn lacks_disks(&self, scenario: &Scenario) -> bool {
-        self.store.is_some() && scenario.needs_disks() && check_rights().is_err()
     }
 }
 

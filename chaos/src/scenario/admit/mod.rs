@@ -48,23 +48,25 @@ pub(crate) enum RunOption {
     Toxiproxy,
     ProxyApi,
     NodeArguments,
+    /// `--junit` or `--summary`.
+    ResultFiles,
 }
 
 /// Why a scenario cannot run with its store, in this place and on this engine; empty if it can. Without a place, the nodes run on this
 /// machine.
 pub(crate) fn admit(scenario: &Scenario, place: Option<&Inventory>, engine: Engine) -> Vec<Refusal> {
     let store = &scenario.cluster.target.value;
-    let running = place.and_then(Inventory::running);
+    let external = place.and_then(Inventory::running);
     // Other refusals may not apply to the store that is meant.
-    if running.is_some() && store.info().usual_ports.is_empty() {
+    if external.is_some() && store.info().usual_ports.is_empty() {
         return vec![Refusal::NotExternal(store.clone())];
     }
     if !engine.runs(store) {
         return vec![Refusal::NotSimulated(store.clone())];
     }
     let mut refusals = by_store(scenario);
-    match (place, running) {
-        (Some(place), Some(running)) => refusals.extend(by_external_cluster(scenario, place, &running)),
+    match (place, external) {
+        (Some(place), Some(external)) => refusals.extend(by_external_cluster(scenario, place, &external)),
         (Some(place), None) => refusals.extend(by_hosts(scenario, place)),
         (None, _) => {}
     }
@@ -85,6 +87,11 @@ pub(crate) fn admit_options(
     let refusal = |option: &RunOption| {
         // Only the simulator is fast enough for many seeds, and only real processes have the rest.
         let needed = match option {
+            RunOption::ResultFiles => {
+                return options
+                    .contains(&RunOption::Seeds)
+                    .then_some(Refusal::ResultFilesOfSeeds);
+            }
             RunOption::Seeds => Engine::Sim,
             RunOption::On | RunOption::Toxiproxy | RunOption::ProxyApi | RunOption::NodeArguments => {
                 Engine::Process
@@ -97,6 +104,12 @@ pub(crate) fn admit_options(
         (is_external && *option == RunOption::NodeArguments).then_some(Refusal::ArgumentsForExternal)
     };
     options.iter().filter_map(refusal).collect()
+}
+
+/// The part of admission that depends on this machine, which the caller probes. It is asked for the scenarios of a directory, which are
+/// skipped; a scenario that is named starts, and fails when its disks are created.
+pub(crate) fn admit_machine(scenario: &Scenario, can_create_disks: &dyn Fn() -> bool) -> Option<Refusal> {
+    (scenario.needs_disks() && !can_create_disks()).then_some(Refusal::NoDisks)
 }
 
 /// The part of [`admit`] that depends on the scenario alone: all that it needs, and its store does not offer.
@@ -147,14 +160,14 @@ fn by_hosts(scenario: &Scenario, place: &Inventory) -> Vec<Refusal> {
 }
 
 /// Why the external cluster in a place is not the one of the scenario.
-fn by_external_cluster(scenario: &Scenario, place: &Inventory, running: &ExternalNodes) -> Vec<Refusal> {
+fn by_external_cluster(scenario: &Scenario, place: &Inventory, external: &ExternalNodes) -> Vec<Refusal> {
     let (store, nodes) = (
         &scenario.cluster.target.value,
         scenario.cluster.nodes.value as usize,
     );
     let info = store.info();
     let other_size = place.hosts().filter(|hosts| *hosts != nodes);
-    let ports = running.ports(info.usual_ports).len();
+    let ports = external.ports(info.usual_ports).len();
     let refusals = [
         other_size.map(|hosts| Refusal::OtherSize { nodes, hosts }),
         (ports != info.usual_ports.len()).then(|| Refusal::WrongPorts(store.clone(), ports)),

@@ -40,6 +40,10 @@ pub(crate) enum Refusal {
     /// The option is only for this engine.
     OptionNeeds(RunOption, Engine),
     ArgumentsForExternal,
+    /// A sweep over seeds writes no suite.
+    ResultFilesOfSeeds,
+    /// This machine cannot create the disks that the nodes need.
+    NoDisks,
 }
 
 impl Refusal {
@@ -142,6 +146,14 @@ impl Refusal {
                 "use --engine process, or leave it out",
             ),
             Refusal::ArgumentsForExternal => (no_effect(&RunOption::NodeArguments), LEAVE_OUT),
+            Refusal::ResultFilesOfSeeds => (
+                format!("{} do not support {}", RunOption::ResultFiles, RunOption::Seeds),
+                "use --repeat instead",
+            ),
+            Refusal::NoDisks => (
+                "power losses of this store need root and loop devices".to_owned(),
+                "run it as root",
+            ),
         };
         (why, advice.to_owned())
     }
@@ -238,6 +250,7 @@ impl fmt::Display for RunOption {
             RunOption::Toxiproxy => "--toxiproxy",
             RunOption::ProxyApi => "--proxy-api",
             RunOption::NodeArguments => "--node-arg",
+            RunOption::ResultFiles => "--junit and --summary",
         })
     }
 }
