@@ -1,4 +1,4 @@
-//! Built-in scenarios, in folders without any scenario file.
+//! Built-in scenarios, in directories without any scenario file.
 
 use std::fs;
 use std::path::Path;
@@ -87,7 +87,7 @@ fn in_a_checkout_a_name_selects_the_file_that_is_listed() {
     assert!(!printed.contains("note: `alone`"), "{printed}");
 }
 
-/// The folder of an earlier run has its random faults written out, so another seed would not change them.
+/// The directory of an earlier run has its random faults written out, so another seed would not change them.
 #[test]
 fn a_file_or_folder_with_the_name_of_a_built_in_scenario_is_noted() {
     let scratch = Scratch::new();

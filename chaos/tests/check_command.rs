@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
-/// A history file in its own folder.
+/// A history file in its own directory.
 struct Saved {
     folder: tempfile::TempDir,
     file: PathBuf,

@@ -12,7 +12,7 @@ use crate::runs::{Scratch, chaos, printed};
 const RUNNING: &str =
     "ssh: { hosts: [db1, db2, db3], options: [-F, my lab.conf], running: { restart: systemctl start etcd } }";
 
-/// A folder in which all programs that lead to other machines only note that they were started.
+/// A directory in which all programs that lead to other machines only note that they were started.
 struct Desk(Scratch);
 
 impl Desk {
@@ -60,7 +60,7 @@ impl Desk {
         printed
     }
 
-    /// Writes the folder `sent` of a run that has found a violation elsewhere.
+    /// Writes the directory `sent` of a run that has found a violation elsewhere.
     fn receive_run(&self, cluster: &str, options: &[&str]) {
         let manifest = json!({
             "schema": SCHEMA_VERSION,

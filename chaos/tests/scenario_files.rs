@@ -68,8 +68,8 @@ fn a_written_scenario_parses_as_the_same_scenario() {
 fn included_scenarios_run_on_other_stores() {
     for file in included() {
         let own = Scenario::load(&file).unwrap();
-        let lacks = own.faults.iter().find_map(|fault| fault.needs());
-        let scenario = match (Scenario::load_for(&file, Some(&Store::Etcd)), lacks) {
+        let unsupported = own.faults.iter().find_map(|fault| fault.needs());
+        let scenario = match (Scenario::load_for(&file, Some(&Store::Etcd)), unsupported) {
             (Ok(scenario), None) => scenario,
             (Err(error), Some(feature)) => {
                 assert!(error.to_string().contains(&feature.to_string()), "{error}");

@@ -16,7 +16,7 @@ fn read(path: impl AsRef<Path>) -> String {
     fs::read_to_string(&path).unwrap_or_else(|error| panic!("{}: {error}", path.display()))
 }
 
-/// All files below the folders of the repository with this ending.
+/// All files below the directories of the repository with this ending.
 fn files(ending: &str) -> Vec<PathBuf> {
     let mut found = Vec::new();
     let mut folders: Vec<PathBuf> = [".github", "proto", "server", "loadgen", "chaos", "reports"]
@@ -465,7 +465,7 @@ fn imported(code: &str) -> BTreeSet<String> {
     found
 }
 
-/// A new kind of fault or of store is one file, and its names in the lists of its folder: nothing else in the suite knows which there are.
+/// A new kind of fault or of store is one file, and its names in the lists of its directory: nothing else in the suite knows which there are.
 #[test]
 fn faults_and_stores_are_known_to_their_own_folder_only() {
     // What a scenario is for that names no store.

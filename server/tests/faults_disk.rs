@@ -49,7 +49,7 @@ fn trouble(faults: &Faults, trouble: DiskFaults) -> Answer {
     faults.obey(Command::Disk(trouble)).unwrap()
 }
 
-/// A faulty disk over a folder of the real one.
+/// A faulty disk over a directory of the real one.
 fn on_real_disk() -> (TempDir, Faults, Arc<dyn Disk>) {
     let folder = tempfile::tempdir().unwrap();
     let faults = Faults::new(Arc::new(OsDisk), folder.path().to_owned());

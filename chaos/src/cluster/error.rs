@@ -375,6 +375,18 @@ mod tests {
             let error = ClusterError::from(error);
             assert_eq!((error.to_string(), error.is_crash()), before);
         }
+        for error in [
+            NodeError::ExternalCrash {
+                node: node(),
+                what: what(),
+            },
+            NodeError::Unsupported {
+                node: node(),
+                operation: "stop",
+            },
+        ] {
+            assert_eq!(error.is_crash(), ClusterError::from(error).is_crash());
+        }
     }
 
     #[test]

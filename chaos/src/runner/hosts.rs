@@ -47,12 +47,12 @@ pub(super) async fn open(run: &Run<'_>, place: &Inventory) -> Result<Arc<Hosts>,
 
 /// How to find the nodes of an external cluster; `None` for a managed one.
 fn external_store(run: &Run<'_>, place: &Inventory) -> Option<ExternalStore> {
-    let running = place.running()?;
+    let external = place.running()?;
     let usual = run.scenario.cluster.target.info().usual_ports;
     Some(ExternalStore {
-        ports: running.ports(usual),
-        restart: running.restart.command().map(str::to_owned),
-        is_out_of_reach: running.restart == Restart::OutOfReach,
+        ports: external.ports(usual),
+        restart: external.restart.command().map(str::to_owned),
+        is_out_of_reach: external.restart == Restart::OutOfReach,
     })
 }
 

@@ -36,10 +36,10 @@ impl ScenarioError {
         let errors = problems
             .iter()
             .filter(|problem| problem.severity == Severity::Error);
-        let all_lacks = errors.clone().all(|problem| problem.is_lack);
+        let all_unsupported = errors.clone().all(|problem| problem.is_lack);
         errors
             .take(1)
-            .filter(|_| all_lacks)
+            .filter(|_| all_unsupported)
             .map(|problem| &*problem.message)
             .next()
     }

@@ -28,7 +28,7 @@ fn has_evidence(fault: &FaultWindow, words: &str) -> bool {
     fault.evidence.iter().any(|seen| seen.what.contains(words))
 }
 
-/// Names of the data copies left in the folders of the nodes.
+/// Names of the data copies left in the directories of the nodes.
 fn data_copies(scratch: &Scratch) -> Vec<String> {
     let nodes = fs::read_dir(scratch.out().join("nodes")).into_iter().flatten();
     let inside = nodes

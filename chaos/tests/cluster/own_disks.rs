@@ -11,7 +11,7 @@ use crate::runs::{Scratch, chaos, faults, signal, text, wait_for_line};
 use nix::sys::signal::Signal;
 use reports::record::CheckStatus;
 
-/// The number of file systems that are mounted in this folder.
+/// The number of file systems that are mounted in this directory.
 fn disks(scratch: &Scratch) -> usize {
     let folder = scratch.folder.path().display().to_string();
     let mounts = fs::read_to_string("/proc/mounts").unwrap();

@@ -6,7 +6,7 @@ use std::os::unix::fs::PermissionsExt;
 use crate::runs::{Scratch, text};
 use reports::record::CheckStatus;
 
-/// As root, PostgreSQL runs as another user, who must be able to enter the folder.
+/// As root, PostgreSQL runs as another user, who must be able to enter the directory.
 fn open_scratch() -> Scratch {
     let scratch = Scratch::new();
     fs::set_permissions(scratch.folder.path(), Permissions::from_mode(0o755)).unwrap();

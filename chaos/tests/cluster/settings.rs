@@ -1,4 +1,4 @@
-//! A run on another store tests what its scenario says: its settings, its size, its demands, and in any folder.
+//! A run on another store tests what its scenario says: its settings, its size, its demands, and in any directory.
 
 use std::fs::{self, Permissions};
 use std::os::unix::fs::PermissionsExt;
@@ -7,7 +7,7 @@ use reports::record::RunFolder;
 
 use crate::runs::{Scratch, chaos, printed, without_deadlines};
 
-/// Runs a scenario in a folder with a blank in its name, which is returned with what was printed.
+/// Runs a scenario in a directory with a blank in its name, which is returned with what was printed.
 fn run(scratch: &Scratch, (cluster, rest): (&str, &str), more: &[&str], code: i32) -> (String, String) {
     // A store may run as another user.
     fs::set_permissions(scratch.folder.path(), Permissions::from_mode(0o755)).unwrap();

@@ -1,4 +1,4 @@
-//! Helpers to run the `chaos` program, each time in a new folder.
+//! Helpers to run the `chaos` program, each time in a new directory.
 
 pub(crate) mod toxiproxy;
 
@@ -55,7 +55,7 @@ pub(crate) fn printed(output: &Output, code: i32) -> String {
     printed
 }
 
-/// A temporary folder for one run and its scenario.
+/// A temporary directory for one run and its scenario.
 pub(crate) struct Scratch {
     pub(crate) folder: tempfile::TempDir,
 }
@@ -119,7 +119,7 @@ impl Scratch {
             .unwrap()
     }
 
-    /// Starts three nodes of the reference store in the folder of the run, without a run.
+    /// Starts three nodes of the reference store in the directory of the run, without a run.
     pub(crate) async fn cluster(&self) -> Cluster {
         let spec = ClusterSpec {
             nodes: 3,
@@ -136,7 +136,7 @@ impl Scratch {
         Cluster::start(&spec, FaultProxy::embedded(1)).await.unwrap()
     }
 
-    /// Command lines of the processes that refer to this folder.
+    /// Command lines of the processes that refer to this directory.
     pub(crate) fn processes(&self) -> Vec<String> {
         let needle = self.folder.path().display().to_string();
         let mut found = Vec::new();

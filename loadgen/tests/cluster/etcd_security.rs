@@ -34,7 +34,7 @@ struct AuthenticateResponse {
     token: String,
 }
 
-/// One member that accepts only TLS. Its certificate, `cert` in its folder, is also the authority and that of clients.
+/// One member that accepts only TLS. Its certificate, `cert` in its directory, is also the authority and that of clients.
 struct Member {
     _process: Child,
     address: String,
@@ -118,7 +118,7 @@ impl Member {
         AuthenticateResponse::decode(&answer.unwrap()[..]).unwrap().token
     }
 
-    /// Runs `loadgen` in its folder. Returns the exit code and the messages.
+    /// Runs `loadgen` in its directory. Returns the exit code and the messages.
     async fn run(&self, options: &str) -> (Option<i32>, String) {
         let line = format!(
             "run --target etcd://{} --rate 50 --arrival constant --duration 1s --timeout 1m --drain 1m \

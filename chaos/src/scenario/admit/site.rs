@@ -33,8 +33,8 @@ impl Site {
         let Some(place) = place else {
             return Site::ThisMachine;
         };
-        place.running().map_or(Site::OtherHosts, |running| {
-            Site::External(match running.restart {
+        place.running().map_or(Site::OtherHosts, |external| {
+            Site::External(match external.restart {
                 Restart::Command(_) => Control::Restart,
                 Restart::Unknown => Control::NoCommand,
                 Restart::InNewNetwork => Control::Container,

@@ -3,7 +3,7 @@
 //! * Built-in scenarios pass there, also on etcd (`matrix`), and a planted bug is found.
 //! * A killed run leaves nothing behind, nor does a killed agent or a broken connection (`agents`).
 //! * Machines that cannot be used are errors.
-//! * Clusters that somebody else has started survive all of this (`running`), and mistakes of those who test them (`no_harm`).
+//! * External clusters survive all of this (`running`), and mistakes of those who test them (`no_harm`).
 //! * The store that `chaos manifests` prints serves (`store_pods`).
 //!
 //! All of them are inside of this machine, in namespaces of their own. A stand-in for `kubectl` uses the hosts as pods,
@@ -28,7 +28,7 @@ use verdicts::expect_safe;
 
 /// All machines of a lab.
 const ALL: &str = "lab.yaml";
-/// The first three, with a folder for the data.
+/// The first three, with a directory for the data.
 const IN_FOLDER: &str = "folder.yaml";
 /// The hosts as pods.
 const PODS: &str = "pods.yaml";

@@ -1,4 +1,4 @@
-//! Runs on a cluster that somebody else has started, on hosts or in containers: etcd, or the reference store.
+//! Runs on an external cluster, on hosts or in containers: etcd, or the reference store.
 //!
 //! * Included scenarios pass there, and only the data that was there before is there afterwards.
 //! * However a run ends, the cluster serves again, and no connection is redirected.

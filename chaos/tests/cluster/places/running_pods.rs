@@ -1,4 +1,4 @@
-//! Runs on an etcd cluster that somebody else has started in pods of Kubernetes, for which the hosts of the lab stand in.
+//! Runs on an external etcd cluster in pods of Kubernetes, for which the hosts of the lab stand in.
 
 use nix::sys::signal::Signal;
 

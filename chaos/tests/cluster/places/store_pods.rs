@@ -72,7 +72,7 @@ fn write_pods(scratch: &Scratch, sets: &[Value]) -> PathBuf {
     file
 }
 
-/// Writes a token with the rights that Kubernetes would give it, and returns its folder.
+/// Writes a token with the rights that Kubernetes would give it, and returns its directory.
 fn write_token(scratch: &Scratch, set: &Value) -> PathBuf {
     let folder = scratch.folder.path().join("token");
     let file = folder.join("token");

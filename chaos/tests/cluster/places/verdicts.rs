@@ -18,7 +18,7 @@ const ACKNOWLEDGED_MIN: u64 = 100;
 /// The name and the status of each check that does not depend on the speed of the machine.
 pub(super) type Statuses = Vec<(String, CheckStatus)>;
 
-/// Expects that the faults of the run in this folder have proven their effect, and that all its checks have passed, except that
+/// Expects that the faults of the run in this directory have proven their effect, and that all its checks have passed, except that
 /// those of speed may be inconclusive. `output` is that of `chaos`.
 pub(super) fn expect_safe(run: &Path, output: &Output) -> Statuses {
     let printed = text(&output.stdout) + &text(&output.stderr);

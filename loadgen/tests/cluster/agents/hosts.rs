@@ -23,7 +23,7 @@ exec sh -c "$command"
 /// How many commands are run on each host before the load: to search for the program, to copy it, and to start it.
 const COMMANDS_PER_HOST: usize = 3;
 
-/// Two hosts, db1 and db2, with a common home folder.
+/// Two hosts, db1 and db2, with a common home directory.
 struct Lab {
     folder: TempDir,
 }
@@ -53,7 +53,7 @@ impl Lab {
         fs::write(self.path(name), text).unwrap();
     }
 
-    /// `loadgen coordinate` with these arguments, in the folder of the lab.
+    /// `loadgen coordinate` with these arguments, in the directory of the lab.
     fn coordinate(&self, arguments: &str) -> Command {
         let mut command = loadgen(&["coordinate"]);
         let path = std::env::var("PATH").unwrap();
@@ -74,7 +74,7 @@ impl Lab {
         noted.lines().map(str::to_owned).collect()
     }
 
-    /// Panics if one of them still runs. Another process may have its number by now, but does not name the folder.
+    /// Panics if one of them still runs. Another process may have its number by now, but does not name the directory.
     fn assert_none_is_left(&self) {
         let folder = self.folder.path().to_str().unwrap();
         for process in self.processes() {

@@ -1,4 +1,4 @@
-//! Database servers for tests: each in a folder and at a port of its own, which are gone after the test.
+//! Database servers for tests: each in a directory and at a port of its own, which are gone after the test.
 
 use std::ffi::OsStr;
 use std::fs::{self, Permissions};
@@ -119,7 +119,7 @@ impl Data {
 
     fn new() -> Data {
         let folder = tempfile::tempdir().unwrap();
-        // The user of the server creates its own folder inside.
+        // The user of the server creates its own directory inside.
         fs::set_permissions(folder.path(), Permissions::from_mode(0o777)).unwrap();
         let free = TcpListener::bind("127.0.0.1:0").unwrap();
         let port = free.local_addr().unwrap().port();

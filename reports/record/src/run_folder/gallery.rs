@@ -50,7 +50,7 @@ pub struct GalleryCell {
     pub sentence: Option<String>,
     /// The command that repeats the first run.
     pub command: Vec<String>,
-    /// Folder of the first run, relative to that of the gallery.
+    /// Directory of the first run, relative to that of the gallery.
     pub folder: String,
     /// Why there is no result, such as the command that installs the store.
     pub missing: Option<String>,

@@ -57,7 +57,7 @@ impl Cluster {
         cluster
     }
 
-    /// A shell script beside the cluster, in its folder, with this login and no other.
+    /// A shell script beside the cluster, in its directory, with this login and no other.
     fn command(&self, login: &str, script: &str) -> Command {
         let folder = self.folder.path();
         let path = format!("{}:{}", programs().display(), std::env::var("PATH").unwrap());
@@ -137,7 +137,7 @@ pub(super) fn kill_run(mut run: Child) {
     run.wait().unwrap();
 }
 
-/// The folder with `chaos`. The tests of the whole workspace also build `loadgen` and `server` there.
+/// The directory with `chaos`. The tests of the whole workspace also build `loadgen` and `server` there.
 fn programs() -> &'static Path {
     Path::new(env!("CARGO_BIN_EXE_chaos")).parent().unwrap()
 }

@@ -96,7 +96,7 @@ impl Lab {
 
     /// `loadgen coordinate` inside of the lab, like [`Lab::run`].
     pub(crate) fn coordinate(&self, place: &str, scratch: &Scratch) -> Command {
-        // `.ci/build-static` puts them into the same folder.
+        // `.ci/build-static` puts them into the same directory.
         let mut command = self.command(&static_chaos().with_file_name("loadgen"));
         command
             .args(["coordinate", "--on"])
@@ -129,7 +129,7 @@ impl Lab {
         text(&listed.stdout).lines().map(str::to_owned).collect()
     }
 
-    /// A command inside of the lab, in the folder `/`.
+    /// A command inside of the lab, in the directory `/`.
     fn command(&self, program: &Path) -> Command {
         let mut command = Command::new("nsenter");
         command
@@ -209,7 +209,7 @@ fn static_etcd() -> PathBuf {
     program.into()
 }
 
-/// The folder of the scripts that build labs.
+/// The directory of the scripts that build labs.
 fn scripts() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/cluster/places")
 }
