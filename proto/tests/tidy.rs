@@ -465,7 +465,8 @@ fn imported(code: &str) -> BTreeSet<String> {
     found
 }
 
-/// A new kind of fault or of store is one file, and its names in the lists of its directory: nothing else in the suite knows which there are.
+/// A new kind of fault or of store is one file, and its names in the lists of its directory: nothing else in the suite knows which there
+/// are.
 #[test]
 fn faults_and_stores_are_known_to_their_own_folder_only() {
     // What a scenario is for that names no store.

@@ -312,7 +312,7 @@ mod tests {
             ..RunOptions::in_folder(folder)
         };
         let (_sender, interrupt) = watch::channel(false);
-        let finished = execute(
+        let executed = execute(
             None,
             (&scenario, &Demands::default()),
             &options,
@@ -320,7 +320,7 @@ mod tests {
             &|_| {},
         )
         .await;
-        finished.unwrap()
+        executed.result.unwrap()
     }
 
     #[tokio::test]
