@@ -6,6 +6,9 @@
 use std::io::{self, IsTerminal};
 
 use clap::ValueEnum;
+use record::format::printable;
+
+use crate::view::Tone;
 
 /// `--color`.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, ValueEnum)]
@@ -20,13 +23,21 @@ pub enum ColorMode {
 }
 
 impl ColorMode {
-    /// Colours a summary if standard output is to have colours.
+    /// Colours a finished summary by the beginnings of its lines, if standard output is to have colours. Methods such as
+    /// [`JudgedRun::summary_in`](crate::JudgedRun::summary_in) know the colour of each line instead.
     pub fn paint(self, summary: String) -> String {
         if self.on_stdout() {
             coloured(&summary)
         } else {
             summary
         }
+    }
+
+    /// Joins lines, in their colours if standard output is to have them, and without the control characters that text from a record
+    /// may have.
+    pub(crate) fn joined(self, lines: &[Line]) -> String {
+        let is_coloured = self.on_stdout();
+        lines.iter().map(|line| line.text(is_coloured) + "\n").collect()
     }
 
     /// Whether to colour standard output (no-color.org).
@@ -44,7 +55,7 @@ impl ColorMode {
     }
 }
 
-/// The mark of a fault without effect, which is coloured wherever it stands.
+/// The mark of a fault without effect.
 pub(crate) const NO_EFFECT: &str = "NO EFFECT SHOWN";
 
 const GOOD: &str = "32";
@@ -53,7 +64,76 @@ const UNSURE: &str = "33";
 const ALLOWED: &str = "35";
 const FAINT: &str = "2";
 
-/// Prefixes of lines, and their colours.
+/// A line of a summary, of which one part may stand out.
+#[derive(Default)]
+pub(crate) struct Line {
+    before: String,
+    word: String,
+    after: String,
+    /// Parameters of the control sequence for `word`.
+    style: Option<String>,
+}
+
+impl Line {
+    /// A line with a word in the colour of a tone.
+    pub(crate) fn marked(before: &str, (word, tone): (&str, Tone), after: &str) -> Line {
+        let colour = match tone {
+            Tone::Good => Some(GOOD),
+            Tone::Allowed => Some(ALLOWED),
+            Tone::Warning => Some(UNSURE),
+            Tone::Bad => Some(BAD),
+            Tone::Neutral => None,
+        };
+        Line {
+            before: before.to_owned(),
+            word: word.to_owned(),
+            after: after.to_owned(),
+            style: colour.map(str::to_owned),
+        }
+    }
+
+    /// The first line: its word is bold too.
+    pub(crate) fn headline(word: (&str, Tone), after: &str) -> Line {
+        let mut line = Line::marked("", word, after);
+        line.style = line.style.map(|colour| format!("1;{colour}"));
+        line
+    }
+
+    /// An indented line with a faint label.
+    pub(crate) fn faint(label: &str, after: &str) -> Line {
+        Line {
+            style: Some(FAINT.to_owned()),
+            ..Line::marked("  ", (label, Tone::Neutral), after)
+        }
+    }
+
+    fn text(&self, is_coloured: bool) -> String {
+        let Line {
+            before,
+            word,
+            after,
+            style,
+        } = self;
+        match style {
+            Some(style) if is_coloured => {
+                let [before, word, after] = [before.as_str(), word.as_str(), after.trim_end()].map(printable);
+                format!("{before}\x1b[{style}m{word}\x1b[0m{after}")
+            }
+            _ => printable(format!("{before}{word}{after}").trim_end()),
+        }
+    }
+}
+
+impl From<String> for Line {
+    fn from(before: String) -> Line {
+        Line {
+            before,
+            ..Line::default()
+        }
+    }
+}
+
+/// For [`ColorMode::paint`], which has only the text: prefixes of lines, and their colours.
 const PREFIXES: [(&str, &str); 21] = [
     ("PASS", GOOD),
     ("ALLOWED ANOMALY", ALLOWED),
@@ -95,6 +175,23 @@ fn coloured(summary: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_line_has_the_colour_that_its_writer_gave_it_whatever_it_says() {
+        let lines = [
+            Line::headline(("VIOLATION", Tone::Bad), "  lost\x1b"),
+            Line::from(format!("  pass {NO_EFFECT} ")),
+            Line::marked("  ", ("note:", Tone::Warning), " late"),
+        ];
+        assert_eq!(
+            ColorMode::Always.joined(&lines),
+            "\x1b[1;31mVIOLATION\x1b[0m  lost\u{fffd}\n  pass NO EFFECT SHOWN\n  \x1b[33mnote:\x1b[0m late\n"
+        );
+        assert_eq!(
+            ColorMode::Never.joined(&lines),
+            "VIOLATION  lost\u{fffd}\n  pass NO EFFECT SHOWN\n  note: late\n"
+        );
+    }
 
     #[test]
     fn colouring_keeps_the_text() {

@@ -283,9 +283,9 @@ impl<'a> Session<'a> {
     fn run_summary(&self, run: &JudgedRun<'_>, report: &str) -> String {
         let show = &self.arguments.show;
         if show.verbose {
-            show.color.paint(run.full_summary()) + &format!("report: {report}\n")
+            run.full_summary_in(show.color) + &format!("report: {report}\n")
         } else {
-            show.color.paint(run.brief_summary()) + &format!("  page:   {report}\n")
+            run.brief_summary_in(show.color, &[]) + &format!("  page:   {report}\n")
         }
     }
 

@@ -305,7 +305,7 @@ pub(super) fn finish_run(output: &OutputArgs, recorded: &mut Recorded) -> Result
     if output.json {
         summary::print(&format!("{:#}\n", summary::json(&finished)))?;
     } else if !output.stream {
-        summary::print(&output.color.paint(summary::text(&finished, output.verbose)))?;
+        summary::print(&summary::text(&finished, output.verbose, output.color))?;
     }
     let failed = |result: &ThresholdResult| result.verdict.counts_as_failure(output.strict);
     let findings = Findings {

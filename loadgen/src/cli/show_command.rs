@@ -10,13 +10,13 @@ use reports::record::REPORT_FILE;
 use super::{CommandError, summary};
 
 pub(super) fn show(args: &ShowArgs) -> Result<u8, CommandError> {
-    args.run(|finished: &FinishedRun| {
+    args.run_in_color(|finished: &FinishedRun, color| {
         let mut lines = summary::details(&finished.run, None);
         lines.push(format!("  record: {}", finished.folder.path().display()));
         let page = finished.folder.file(REPORT_FILE);
         lines.extend(page.is_file().then(|| format!("  page:   {}", page.display())));
         let lines = lines.iter().map(|line| reports::printable(line) + "\n");
-        finished.judged().full_summary() + &lines.collect::<String>()
+        finished.judged().full_summary_in(color) + &lines.collect::<String>()
     })?;
     Ok(0)
 }

@@ -9,7 +9,7 @@ use reports::record::{
     ThresholdVerdict,
 };
 use reports::statistic::{self, Output};
-use reports::{count, duration};
+use reports::{ColorMode, JudgedRun, count, duration};
 use serde_json::{Value, json};
 
 use super::CommandError;
@@ -25,12 +25,13 @@ pub(super) struct RunSummary<'a> {
 }
 
 /// What fits a glance, or everything if `verbose`.
-pub(super) fn text(finished: &RunSummary<'_>, verbose: bool) -> String {
+pub(super) fn text(finished: &RunSummary<'_>, verbose: bool, color: ColorMode) -> String {
+    let judged = JudgedRun::new(finished.run, Vec::new());
     let mut text = if verbose {
         let details = details(finished.run, Some(finished.data));
-        reports::full_summary(finished.run) + &details.join("\n") + "\n"
+        judged.full_summary_in(color) + &details.join("\n") + "\n"
     } else {
-        reports::brief_summary(finished.run, &remarks(finished.data))
+        judged.brief_summary_in(color, &remarks(finished.data))
     };
     text += &format!("  record: {}\n", finished.folder.display());
     if let Some(page) = finished.page {

@@ -112,7 +112,9 @@ impl Command {
     fn run(self) -> Result<(), CommandError> {
         match self {
             Command::Render { run, out } => render_run(&run, out),
-            Command::Show(arguments) => arguments.run(|finished| finished.judged().summary()),
+            Command::Show(arguments) => {
+                arguments.run_in_color(|finished, color| finished.judged().summary_in(color))
+            }
             Command::List(arguments) => arguments.run(),
             Command::Export(arguments) => arguments.run(),
             Command::Compare(arguments) => arguments.run(),

@@ -29,6 +29,14 @@ pub struct ShowArgs {
 impl ShowArgs {
     /// Prints a run or suite. `summary` returns what to print of a run, unless the output is JSON or Markdown.
     pub fn run(&self, summary: impl FnOnce(&FinishedRun) -> String) -> Result<(), CommandError> {
+        self.run_in_color(|run, color| color.paint(summary(run)))
+    }
+
+    /// The same for a `summary` that colours its lines itself.
+    pub fn run_in_color(
+        &self,
+        summary: impl FnOnce(&FinishedRun, ColorMode) -> String,
+    ) -> Result<(), CommandError> {
         let name = match (self.json, self.markdown) {
             (true, _) => "summary",
             (_, true) => "markdown",
@@ -42,7 +50,7 @@ impl ShowArgs {
         }
         let run = FinishedRun::read(recorded::open(&self.run)?, format, &Selection::default())?;
         if name == "text" {
-            return Ok(print(self.color.paint(summary(&run)))?);
+            return Ok(print(summary(&run, self.color))?);
         }
         format.write(&run, &mut text)?;
         Ok(print(&text)?)

@@ -3,9 +3,8 @@
 use record::statistic::{self, Output, Point};
 use record::{FaultWindow, Nanos, Percentiles, Run, RunKind, format};
 
-use super::{
-    add_notes, effective_size_without_interval, joined, p99_with_failures, rates, rerun_command, verdict,
-};
+use super::{add_notes, effective_size_without_interval, p99_with_failures, rates, rerun_command, verdict};
+use crate::colour::{ColorMode, Line};
 use crate::view::{self, JudgedRun, Traffic};
 
 /// A run has fewer notes, unless its record contradicts itself.
@@ -31,17 +30,22 @@ const NOT_RECORDED: &str = "n/a";
 /// Summary of a run that fits a glance. `more` are lines that only the caller knows. The last line is the command that
 /// repeats the run.
 pub fn brief_summary(run: &Run, more: &[String]) -> String {
-    summary(&JudgedRun::of(run), more)
+    JudgedRun::of(run).brief_summary_in(ColorMode::Never, more)
 }
 
 impl JudgedRun<'_> {
     /// Like [`brief_summary`].
     pub fn brief_summary(&self) -> String {
-        summary(self, &[])
+        self.brief_summary_in(ColorMode::Never, &[])
+    }
+
+    /// The same with `more` lines, and in colours if standard output is to have them.
+    pub fn brief_summary_in(&self, color: ColorMode, more: &[String]) -> String {
+        color.joined(&summary(self, more))
     }
 }
 
-fn summary(judged: &JudgedRun<'_>, more: &[String]) -> String {
+fn summary(judged: &JudgedRun<'_>, more: &[String]) -> Vec<Line> {
     let run = judged.run;
     let mut lines = verdict::lines(&judged.opening());
     let manifest = run.manifest.as_ref();
@@ -49,12 +53,12 @@ fn summary(judged: &JudgedRun<'_>, more: &[String]) -> String {
         Some(RunKind::Chaos) => chaos_lines(run),
         Some(RunKind::Load) | None => load_lines(run),
     });
-    lines.extend_from_slice(more);
-    lines.extend(rerun_command(run).map(|command| format!("  rerun:  {command}")));
-    joined(&lines)
+    lines.extend(more.iter().cloned().map(Line::from));
+    lines.extend(rerun_command(run).map(|command| Line::faint("rerun:", &format!("  {command}"))));
+    lines
 }
 
-fn load_lines(run: &Run) -> Vec<String> {
+fn load_lines(run: &Run) -> Vec<Line> {
     let mut lines = Vec::new();
     let notes = view::notes(run);
     if let Some(traffic) = Traffic::of(run).filter(|traffic| !traffic.operations.is_empty()) {
@@ -69,6 +73,7 @@ fn load_lines(run: &Run) -> Vec<String> {
         lines.extend(missed.map(|text| format!("  {text}")));
         lines.push(String::new());
     }
+    let mut lines: Vec<Line> = lines.into_iter().map(Line::from).collect();
     add_notes(&mut lines, notes, NOTES_MAX);
     lines
 }
@@ -137,7 +142,7 @@ fn worse_with_failures(traffic: &Traffic<'_>) -> Option<String> {
 }
 
 /// Notes, and a line each for load and faults.
-fn chaos_lines(run: &Run) -> Vec<String> {
+fn chaos_lines(run: &Run) -> Vec<Line> {
     let mut lines = Vec::new();
     add_notes(&mut lines, view::notes_without_latencies(run), NOTES_MAX);
     let faults = faults_line(run);
@@ -146,9 +151,9 @@ fn chaos_lines(run: &Run) -> Vec<String> {
         let gap = traffic.longest_write_gap.filter(|_| faults.is_none());
         let gap = gap.filter(|(length, _)| *length >= LONG_WRITE_GAP);
         let gap = gap.map(|(length, _)| format!("; longest write gap: {}", format::duration(length)));
-        load_line(&traffic) + &gap.unwrap_or_default()
+        Line::from(load_line(&traffic) + &gap.unwrap_or_default())
     }));
-    lines.extend(faults);
+    lines.extend(faults.map(Line::from));
     lines
 }
 

@@ -19,8 +19,8 @@ use serde_json::{Value, json};
 
 use super::suite::{faults, table};
 use super::{FinishedRun, Format, FormatError};
-use crate::colour::NO_EFFECT;
-use crate::view::{self, JudgedRun, Opening, Traffic};
+use crate::colour::{ColorMode, Line, NO_EFFECT};
+use crate::view::{self, JudgedRun, Opening, Tone, Traffic};
 
 pub use brief::brief_summary;
 
@@ -108,6 +108,11 @@ pub fn full_summary(run: &Run) -> String {
 impl JudgedRun<'_> {
     /// Like [`summary`].
     pub fn summary(&self) -> String {
+        self.summary_in(ColorMode::Never)
+    }
+
+    /// The same in colours, if standard output is to have them.
+    pub fn summary_in(&self, color: ColorMode) -> String {
         let limits = Limits {
             lines: LINES_MAX,
             checks: CHECKS_MAX,
@@ -116,12 +121,22 @@ impl JudgedRun<'_> {
         let opening = self.opening();
         let mut lines = vec![verdict::first_line(&opening)];
         let facts = opening.leading.iter().flat_map(verdict::facts);
-        lines.extend(facts.chain(verdict::statements(&opening)).take(FACTS_MAX));
-        limited_summary(self.run, lines, &limits)
+        lines.extend(
+            facts
+                .chain(verdict::statements(&opening))
+                .take(FACTS_MAX)
+                .map(Line::from),
+        );
+        color.joined(&limited_summary(self.run, lines, &limits))
     }
 
     /// Like [`full_summary`].
     pub fn full_summary(&self) -> String {
+        self.full_summary_in(ColorMode::Never)
+    }
+
+    /// The same in colours, if standard output is to have them.
+    pub fn full_summary_in(&self, color: ColorMode) -> String {
         let limits = Limits {
             lines: usize::MAX,
             checks: usize::MAX,
@@ -132,12 +147,12 @@ impl JudgedRun<'_> {
             others: Vec::new(),
             ..self.opening()
         };
-        limited_summary(self.run, verdict::lines(&opening), &limits)
+        color.joined(&limited_summary(self.run, verdict::lines(&opening), &limits))
     }
 
     /// Only the verdict, as summaries begin.
     pub fn verdict_text(&self) -> String {
-        joined(&verdict::lines(&self.opening()))
+        ColorMode::Never.joined(&verdict::lines(&self.opening()))
     }
 
     /// Like [`summary_json`].
@@ -151,8 +166,8 @@ impl JudgedRun<'_> {
 }
 
 /// `lines` has the verdict.
-fn limited_summary(run: &Run, mut lines: Vec<String>, limits: &Limits) -> String {
-    lines.push(description(run));
+fn limited_summary(run: &Run, mut lines: Vec<Line>, limits: &Limits) -> Vec<Line> {
+    lines.push(description(run).into());
     add_notes(&mut lines, view::notes(run), limits.notes);
     let mut checks: Vec<_> = run.verdict.iter().flat_map(|v| &v.checks).collect();
     // Failed checks first, because not all may fit.
@@ -163,15 +178,15 @@ fn limited_summary(run: &Run, mut lines: Vec<String>, limits: &Limits) -> String
     });
     limited(&mut lines, checks, limits.checks, "check", check_line);
     if let Some(traffic) = Traffic::of(run) {
-        lines.push(load_line(&traffic) + &missed_reads(run) + &run_statistics(run));
+        lines.push((load_line(&traffic) + &missed_reads(run) + &run_statistics(run)).into());
         lines.extend(
             traffic
                 .operations
                 .iter()
-                .map(|(f, o)| operation_line(*f, o, traffic.measure)),
+                .map(|(f, o)| Line::from(operation_line(*f, o, traffic.measure))),
         );
     }
-    let rerun = rerun_command(run).map(|command| format!("  rerun: {command}"));
+    let rerun = rerun_command(run).map(|command| Line::faint("rerun:", &format!(" {command}")));
     let mut faults: Vec<_> = run.timeline.iter().flat_map(|t| &t.faults).enumerate().collect();
     // Ineffective faults first, because not all may fit and they affect the verdict.
     faults.sort_by_key(|(_, fault)| view::effective(fault));
@@ -182,20 +197,32 @@ fn limited_summary(run: &Run, mut lines: Vec<String>, limits: &Limits) -> String
         fault_line(n + 1, fault)
     });
     lines.extend(rerun);
-    joined(&lines)
+    lines
 }
 
-fn add_notes(lines: &mut Vec<String>, notes: Vec<String>, max: usize) {
-    limited(lines, notes, max, "note", |note| format!("  note: {note}"));
+fn add_notes(lines: &mut Vec<Line>, notes: Vec<String>, max: usize) {
+    limited(lines, notes, max, "note", |note| {
+        Line::marked("  ", ("note:", Tone::Warning), &format!(" {note}"))
+    });
 }
 
-fn check_line(check: &Check) -> String {
-    format!(
-        "  {:<12} {}: {}",
-        format::check_status(check.status),
-        check.name,
-        check.detail
-    )
+fn check_line(check: &Check) -> Line {
+    status_line(check.status, &format!("{}: {}", check.name, check.detail))
+}
+
+/// The status of a check or a finding, and a text in the column after it.
+fn status_line(status: CheckStatus, text: &str) -> Line {
+    const STATUS_WIDTH: usize = 12;
+    let tone = match status {
+        CheckStatus::Pass => Tone::Good,
+        CheckStatus::Violation | CheckStatus::Liveness => Tone::Bad,
+        CheckStatus::Inconclusive => Tone::Warning,
+        CheckStatus::NotPromised => Tone::Allowed,
+        CheckStatus::Skipped => Tone::Neutral,
+    };
+    let word = format::check_status(status);
+    let padding = " ".repeat(STATUS_WIDTH.saturating_sub(word.len()));
+    Line::marked("  ", (word, tone), &format!("{padding} {text}"))
 }
 
 /// The command that repeats the run, quoted for a shell.
@@ -204,18 +231,8 @@ pub(super) fn rerun_command(run: &Run) -> Option<String> {
     (!manifest.command.is_empty()).then(|| format::command(&manifest.command))
 }
 
-/// Joins lines, without the control characters that text from a record may have.
-fn joined(lines: &[String]) -> String {
-    let mut text = String::new();
-    for line in lines {
-        text += &format::printable(line.trim_end());
-        text.push('\n');
-    }
-    text
-}
-
 /// Adds at most `max` lines. If there are more items, the last line counts the rest.
-fn limited<T>(lines: &mut Vec<String>, items: Vec<T>, max: usize, noun: &str, line: impl Fn(T) -> String) {
+fn limited<T>(lines: &mut Vec<Line>, items: Vec<T>, max: usize, noun: &str, line: impl Fn(T) -> Line) {
     let total = items.len();
     let shown = if total <= max {
         total
@@ -224,10 +241,13 @@ fn limited<T>(lines: &mut Vec<String>, items: Vec<T>, max: usize, noun: &str, li
     };
     lines.extend(items.into_iter().take(shown).map(line));
     if total > shown && max > 0 {
-        lines.push(format!(
-            "  … {}",
-            format::plural((total - shown) as u64, &format!("more {noun}"))
-        ));
+        lines.push(
+            format!(
+                "  … {}",
+                format::plural((total - shown) as u64, &format!("more {noun}"))
+            )
+            .into(),
+        );
     }
 }
 
@@ -344,13 +364,13 @@ fn missed_reads(run: &Run) -> String {
     text.map_or_else(String::new, |text| format!("; {text}"))
 }
 
-fn fault_line(number: usize, fault: &FaultWindow) -> String {
-    let mut parts = Vec::new();
-    parts.push(match fault.doubt() {
-        None => "effective".to_owned(),
-        Some(_) if fault.evidence.is_empty() => "effect not measured".to_owned(),
-        Some(why) => format!("{NO_EFFECT} ({why})"),
-    });
+fn fault_line(number: usize, fault: &FaultWindow) -> Line {
+    let (effect, why) = match fault.doubt() {
+        None => (("effective", Tone::Neutral), String::new()),
+        Some(_) if fault.evidence.is_empty() => (("effect not measured", Tone::Neutral), String::new()),
+        Some(why) => ((NO_EFFECT, Tone::Warning), format!(" ({why})")),
+    };
+    let mut parts = vec![why];
     let r = &fault.recovery;
     for (name, time) in [
         ("new leader", r.new_leader),
@@ -370,12 +390,12 @@ fn fault_line(number: usize, fault: &FaultWindow) -> String {
     if fault.healed.is_none() {
         parts.push("never confirmed healed".to_owned());
     }
-    format!(
-        "  #{number} {} at {}: {}",
+    let before = format!(
+        "  #{number} {} at {}: ",
         fault.label,
-        format::timestamp(fault.injecting),
-        parts.join(", ")
-    )
+        format::timestamp(fault.injecting)
+    );
+    Line::marked(&before, effect, &parts.join(", "))
 }
 
 /// Summary of a run as JSON. `schema` is [`SUMMARY_VERSION`]; times are in nanoseconds.

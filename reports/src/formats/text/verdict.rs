@@ -2,6 +2,7 @@
 
 use record::format;
 
+use crate::colour::Line;
 use crate::view::{Finding, Opening, PROOF_COLUMNS, claim, is_number_in_proof, proof_rows};
 
 /// Minimum width of a label with its colon.
@@ -10,9 +11,12 @@ const LABEL_WIDTH: usize = 8;
 const OTHERS_MAX: usize = 5;
 
 /// The verdict and its reason.
-pub(super) fn first_line(opening: &Opening<'_>) -> String {
+pub(super) fn first_line(opening: &Opening<'_>) -> Line {
     let headline = &opening.headline;
-    format!("{}  {}", headline.word.to_uppercase(), headline.reason)
+    Line::headline(
+        (&headline.word.to_uppercase(), headline.tone),
+        &format!("  {}", headline.reason),
+    )
 }
 
 /// What the verdict states besides its headline.
@@ -24,17 +28,16 @@ pub(super) fn statements<'a>(opening: &'a Opening<'_>) -> impl Iterator<Item = S
 }
 
 /// The whole verdict, with a line for each further finding.
-pub(super) fn lines(opening: &Opening<'_>) -> Vec<String> {
+pub(super) fn lines(opening: &Opening<'_>) -> Vec<Line> {
     let mut lines = vec![first_line(opening)];
-    lines.extend(statements(opening));
+    lines.extend(statements(opening).map(Line::from));
     if let Some(leading) = &opening.leading {
-        lines.extend(proof(leading));
-        lines.extend(facts(leading));
+        lines.extend(proof(leading).into_iter().map(Line::from));
+        lines.extend(facts(leading).into_iter().map(Line::from));
     }
     let others: Vec<&Finding<'_>> = opening.others.iter().collect();
     super::limited(&mut lines, others, OTHERS_MAX, "finding", |finding| {
-        let status = format::check_status(finding.status);
-        format!("  {status:<12} {}", finding.listed())
+        super::status_line(finding.status, &finding.listed())
     });
     lines
 }
