@@ -7,9 +7,9 @@ use serde_json::json;
 
 use super::sides::{ComparisonArgs, RecordedRun};
 use super::{CommandError, print, print_path, write_page};
-use crate::compare::{NOISE, checks, compare};
+use crate::compare::{NOISE, Trial, checks, compare};
 use crate::detail::Detail;
-use crate::{ComparedRuns, render_comparison};
+use crate::html::{ComparedRuns, Note, comparison_page};
 
 /// Schema version of `compare --json`.
 const COMPARISON_VERSION: u32 = 1;
@@ -54,7 +54,7 @@ impl CompareArgs {
             doubts,
             noise: NOISE,
         };
-        write_page(&out, &render_comparison(&compared))?;
+        write_page(&out, &page(&compared, sides.base.iter().chain(&sides.new)))?;
         let headline = compared.headline();
         if self.json {
             let result = json!({
@@ -76,6 +76,24 @@ impl CompareArgs {
         eprintln!("{}: {}", headline.word, headline.reason);
         print_path(&out)
     }
+}
+
+/// The page, for which the warnings of these runs are told from the other notes.
+fn page<'a>(compared: &ComparedRuns<'_>, runs: impl Iterator<Item = &'a RecordedRun>) -> String {
+    let Some(comparison) = &compared.comparison else {
+        return comparison_page(compared, &[]);
+    };
+    let warnings: Vec<_> = runs
+        .map(|run| (run.label.as_str(), Trial::unlabelled_warnings(&run.run)))
+        .collect();
+    let mut notes: Vec<Note<'_>> = Vec::new();
+    for (label, warnings) in &warnings {
+        notes.extend(warnings.iter().map(|rest| (Some(*label), rest.as_str())));
+    }
+    // The notes of a comparison begin with the warnings of its trials.
+    let others = comparison.notes.iter().skip(notes.len());
+    notes.extend(others.map(|note| (None, note.as_str())));
+    comparison_page(compared, &notes)
 }
 
 fn details(runs: &[RecordedRun]) -> Vec<(String, Detail)> {

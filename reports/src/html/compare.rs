@@ -48,6 +48,35 @@ pub struct ComparisonHeadline {
 
 /// Renders a comparison page.
 pub fn render_comparison(compared: &ComparedRuns<'_>) -> String {
+    let notes = compared
+        .comparison
+        .iter()
+        .flat_map(|comparison| &comparison.notes);
+    let notes: Vec<Note<'_>> = notes.map(|note| split_note(compared, note)).collect();
+    comparison_page(compared, &notes)
+}
+
+/// A note of a comparison: the name of the run with which it begins, if it is about one, and the rest of it.
+pub(crate) type Note<'a> = (Option<&'a str>, &'a str);
+
+/// For [`render_comparison`], which has only the text of a note.
+fn split_note<'a>(compared: &'a ComparedRuns<'_>, note: &'a str) -> Note<'a> {
+    let runs = compared
+        .base
+        .iter()
+        .chain(&compared.new)
+        .map(|(name, _)| name.as_str());
+    let about = runs.filter(|run| {
+        note.strip_prefix(run)
+            .is_some_and(|rest| rest.starts_with([':', ' ']))
+    });
+    // The longest match: `run-1` is a prefix of `run-12`.
+    let about = about.max_by_key(|run| run.len());
+    (about, &note[about.map_or(0, str::len)..])
+}
+
+/// The page with these notes in place of those of the comparison.
+pub(crate) fn comparison_page(compared: &ComparedRuns<'_>, notes: &[Note<'_>]) -> String {
     let headline = compared.headline();
     let ComparisonHeadline {
         word,
@@ -61,7 +90,7 @@ pub fn render_comparison(compared: &ComparedRuns<'_>) -> String {
             h1 { (names(&compared.new)) " vs. " (names(&compared.base)) }
         }
         (super::banner_of(class, icon, word, reason))
-        @if let Some(comparison) = &compared.comparison { (super::caveats(&merged_notes(compared, &comparison.notes))) }
+        @if compared.comparison.is_some() { (super::caveats(&merged_notes(notes))) }
         @if let Some(comparison) = compared.comparison.as_ref().filter(|comparison| !comparison.metrics.is_empty()) {
             (metrics(comparison, compared.noise))
             (curves(compared).unwrap_or_default())
@@ -143,23 +172,9 @@ fn sentence(text: &str) -> String {
 }
 
 /// Merges notes that are the same for several runs.
-fn merged_notes(compared: &ComparedRuns<'_>, notes: &[String]) -> Vec<String> {
-    let runs = || {
-        compared
-            .base
-            .iter()
-            .chain(&compared.new)
-            .map(|(name, _)| name.as_str())
-    };
+fn merged_notes(notes: &[Note<'_>]) -> Vec<String> {
     let mut merged: Vec<(Vec<&str>, &str)> = Vec::new();
-    for note in notes {
-        // The longest match: `run-1` is a prefix of `run-12`.
-        let about = runs().filter(|run| {
-            note.strip_prefix(run)
-                .is_some_and(|rest| rest.starts_with([':', ' ']))
-        });
-        let about = about.max_by_key(|run| run.len());
-        let rest = &note[about.map_or(0, str::len)..];
+    for &(about, rest) in notes {
         match merged
             .iter_mut()
             .find(|(runs, text)| *text == rest && !runs.is_empty())

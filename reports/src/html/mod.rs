@@ -39,6 +39,7 @@ use record::{Outcome, Run, RunKind, Timeline};
 use self::axis::TimeAxis;
 use self::chart::Figure;
 pub use self::compare::{ComparedRuns, ComparisonHeadline, render_comparison};
+pub(crate) use self::compare::{Note, comparison_page};
 pub use self::gallery::render_gallery;
 pub use self::index::render_index;
 use self::load_charts::Slots;
