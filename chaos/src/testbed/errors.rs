@@ -54,8 +54,8 @@ pub(crate) struct RunErrors {
     pub(crate) notes: Vec<String>,
     /// Why the run was ended early, to spare an external cluster.
     pub(crate) abort: Abort,
-    /// The error that is part of that reason, so that it is not reported twice.
-    abort_cause: Option<String>,
+    /// The errors from the cause of the abort on. Each is reported once, however often the cleanup runs into it.
+    since_abort: BTreeSet<String>,
     /// What the owner of that cluster has to do after the run.
     pub(crate) repairs: Vec<String>,
 }
@@ -64,7 +64,7 @@ impl RunErrors {
     /// Aborts the run because of an error, unless it has been aborted before. The store is not blamed for errors that follow.
     pub(crate) fn abort_after(&mut self, what: &str, cause: &dyn Display) {
         if self.abort.request(format!("{what}: {cause}")) {
-            self.abort_cause = Some(cause.to_string());
+            self.since_abort.insert(cause.to_string());
         }
     }
 
@@ -118,7 +118,7 @@ impl RunErrors {
     /// Records the error if it says that a node has crashed or not come back. Returns whether it is on record now.
     fn add_outage(&mut self, error: &ClusterError) -> bool {
         if self.abort.reason().is_some() {
-            return self.abort_cause == Some(error.to_string());
+            return !self.since_abort.insert(error.to_string());
         }
         let outages = match error {
             ClusterError::NotReady { .. } => &mut self.late_starts,
@@ -170,6 +170,9 @@ mod tests {
         errors.add(&cause, "");
         errors.add(&other, "");
         assert_eq!(errors.outage_errors, [other.to_string()]);
+        errors.add(&other, "healing again");
+        errors.add_tool_error(&other, "");
+        assert_eq!((errors.outage_errors.len(), errors.tool_errors.len()), (1, 0));
     }
 
     #[test]
