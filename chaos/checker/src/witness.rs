@@ -1,6 +1,6 @@
 //! Descriptions of violations: a sentence, and at most four operations that prove it.
 
-use record::{BEFORE_CIRCUMSTANCES, Nanos, Witness};
+use record::{Nanos, Witness};
 
 use super::register::{Action, Op, Register};
 use super::zones::{Contradiction, Zone};
@@ -216,7 +216,7 @@ impl<'a> Explainer<'a> {
         );
         if let (Some(first), Some(began)) = (first_to_end(older), last_to_start(newer)) {
             sentence += &format!(
-                "{BEFORE_CIRCUMSTANCES}{}, and {}",
+                "; before that, {}, and {}",
                 self.had_completed(first),
                 self.only_began(began)
             );

@@ -7,8 +7,7 @@ use serde::{Deserialize, Serialize};
 pub struct Verdict {
     /// The most severe outcome of all checks.
     pub outcome: Outcome,
-    /// The reason. Its first line is the headline, after `CHECK: ` if it is the detail of a check; each further line is another
-    /// statement.
+    /// The reason. Its first line is the headline; each further line is another statement.
     pub reason: String,
     /// All requested checks.
     pub checks: Vec<Check>,
@@ -108,9 +107,6 @@ pub enum CheckStatus {
     /// The property does not hold, and the manual of the store allows that in this run.
     NotPromised,
 }
-
-/// In a [`Witness::sentence`], separates the claim from circumstances that the operations show as well. Stored verdicts have it.
-pub const BEFORE_CIRCUMSTANCES: &str = "; before that, ";
 
 /// A small set of operations that proves a violation.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]

@@ -75,7 +75,7 @@ fn finding(finding: &Finding<'_>) -> String {
         text += &format!(
             "**proof:** key {}: {}\n\n",
             escaped(&witness.key),
-            escaped(view::claim(witness))
+            escaped(&witness.sentence)
         );
         let rows = view::proof_rows(witness);
         if let Some(columns) = rows.first().map(Vec::len) {

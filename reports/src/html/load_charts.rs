@@ -234,7 +234,7 @@ pub(super) fn latency(
             }))
         }
         // Lower lines are on top.
-        @for (statistic, point) in lines.iter().rev() { path.(class(statistic)) d=(line(*point)) {} }
+        @for (_, point) in lines.iter().rev() { path.(class(*point)) d=(line(*point)) {} }
     };
     let measure = measure(traffic.measure);
     Some(Figure {
@@ -243,7 +243,7 @@ pub(super) fn latency(
         summary: latency_summary(traffic, all),
         legend: html! {
             div.legend {
-                @for (statistic, point) in &lines { (chart::line_key(class(statistic), &slots.label(statistic, *point).name())) }
+                @for (statistic, point) in &lines { (chart::line_key(class(*point), &slots.label(statistic, *point).name())) }
                 @if without_success().next().is_some() { (chart::key("never", "planned, none succeeded")) }
                 @if !faults.is_empty() { (chart::key("band", "fault")) }
             }
@@ -261,6 +261,7 @@ pub(super) fn latency(
     })
 }
 
+const P50: Point = Point::Percentile(500_000);
 const P90: Point = Point::Percentile(900_000);
 const P99: Point = Point::Percentile(990_000);
 
@@ -279,9 +280,12 @@ fn any_has(slots: &[Interval], point: Point) -> bool {
 }
 
 /// The common percentiles have a colour each.
-fn class(statistic: &Statistic) -> &'static str {
-    match statistic.name {
-        name @ ("p50" | "p90" | "p99" | "max") => name,
+fn class(point: Point) -> &'static str {
+    match point {
+        P50 => "p50",
+        P90 => "p90",
+        P99 => "p99",
+        Point::Max => "max",
         _ => "percentile",
     }
 }

@@ -86,7 +86,7 @@ fn with_code(text: &str) -> Markup {
     html! { @for (n, part) in text.split('`').enumerate() { @if n % 2 == 1 { code { (part) } } @else { (part) } } }
 }
 
-/// The claim, and the operations as a table.
+/// The sentence, and the operations as a table.
 fn proof(witness: &Witness) -> Markup {
     let rows = view::proof_rows(witness);
     let titles = PROOF_COLUMNS.into_iter().take(rows.first().map_or(0, Vec::len));
@@ -99,7 +99,7 @@ fn proof(witness: &Witness) -> Markup {
     };
     let columns: Vec<Column> = titles.enumerate().map(column).collect();
     html! {
-        p { "Key " code { (witness.key) } ": " (view::claim(witness)) }
+        p { "Key " code { (witness.key) } ": " (witness.sentence) }
         @if !rows.is_empty() {
             (chart::table("data proof", &columns, &html! {
                 @for row in &rows {

@@ -2,8 +2,8 @@
 
 use record::format::grouped;
 use record::{
-    Anomaly, AnomalyKind, BEFORE_CIRCUMSTANCES, Check, CheckName, CheckStatus, Citation, Event, EventKind,
-    Function, Outcome, Run, RunFolder, Value, Witness,
+    Anomaly, AnomalyKind, Check, CheckName, CheckStatus, Citation, Event, EventKind, Function, Outcome, Run,
+    RunFolder, Value, Witness,
 };
 
 use super::Tone;
@@ -131,7 +131,7 @@ impl<'a> Finding<'a> {
     }
 
     fn of_check(check: &'a Check) -> Finding<'a> {
-        let Shortened { headline, rest, .. } = Shortened::new(Some(&check.name), &check.detail);
+        let Shortened { headline, rest } = Shortened::of_check(check);
         Finding {
             status: check.status,
             check: &check.name,
@@ -168,50 +168,40 @@ impl<'a> Finding<'a> {
 /// A sentence within [`HEADLINE_MAX`].
 pub(crate) struct Shortened<'a> {
     pub(crate) headline: String,
-    /// The check that the sentence is about, if the headline has no room for its name.
-    pub(crate) omitted_check: Option<&'a str>,
     /// If the sentence was cut, what has to follow the headline: the part after a colon, or else all of it.
     pub(crate) rest: Option<&'a str>,
 }
 
 impl<'a> Shortened<'a> {
-    /// Leaves out the name of the `check`, and if that is not enough, ends with a clause or a word.
-    fn new(check: Option<&'a str>, text: &'a str) -> Shortened<'a> {
-        let fits = |text: &str| text.chars().count() <= HEADLINE_MAX;
-        let whole = with_check(check, text);
-        let (headline, omitted_check, rest) = if fits(&whole) {
-            (whole, None, None)
-        } else if fits(text) {
-            (text.to_owned(), check, None)
+    /// Ends a text that is too long with a clause or a word.
+    fn new(text: &'a str) -> Shortened<'a> {
+        let (headline, rest) = if fits(text) {
+            (text.to_owned(), None)
         } else {
             let (beginning, rest) = cut(text);
-            (beginning, check, Some(rest))
+            (beginning, Some(rest))
         };
-        Shortened {
-            headline,
-            omitted_check,
-            rest,
+        Shortened { headline, rest }
+    }
+
+    /// The detail of a check, after its name if there is room for both.
+    fn of_check(check: &'a Check) -> Shortened<'a> {
+        let headline = format!("{}: {}", check.name, check.detail);
+        if fits(&headline) {
+            Shortened { headline, rest: None }
+        } else {
+            Shortened::new(&check.detail)
         }
     }
 
-    /// The first line of a stored reason, in the form that [`record::Verdict::reason`] describes.
+    /// The first line of a [`record::Verdict::reason`].
     pub(crate) fn of_reason(reason: &'a str) -> Shortened<'a> {
-        let line = reason.lines().next().unwrap_or_default();
-        match line.split_once(": ") {
-            Some((check, detail)) if CheckName::parse(check).is_some() => Shortened::new(Some(check), detail),
-            _ => Shortened::new(None, line),
-        }
-    }
-
-    /// What the headline leaves out, as a sentence.
-    pub(crate) fn omitted(&self) -> Option<String> {
-        let rest = self.rest.map(|rest| with_check(self.omitted_check, rest));
-        rest.or_else(|| Some(format!("the check is `{}`", self.omitted_check?)))
+        Shortened::new(reason.lines().next().unwrap_or_default())
     }
 }
 
-fn with_check(check: Option<&str>, text: &str) -> String {
-    check.map_or_else(|| text.to_owned(), |check| format!("{check}: {text}"))
+fn fits(text: &str) -> bool {
+    text.chars().count() <= HEADLINE_MAX
 }
 
 /// The beginning of a long text, and its [`Shortened::rest`].
@@ -222,9 +212,11 @@ fn cut(text: &str) -> (String, &str) {
         text[..end].rfind(": "),
         text[..end].rfind(" ("),
     ];
-    // One word, such as the name of a node, is no headline.
-    let ends_clause =
-        |at: &usize| text[..*at].contains(' ') && text[..*at].matches('`').count().is_multiple_of(2);
+    // One word, such as the name of a check or a node, is no clause.
+    let ends_clause = |at: &usize| {
+        let mut clauses = text[..*at].split(": ");
+        clauses.any(|clause| clause.contains(' ')) && text[..*at].matches('`').count().is_multiple_of(2)
+    };
     match ends.into_iter().flatten().find(ends_clause) {
         Some(at) => (
             text[..at].to_owned(),
@@ -235,12 +227,6 @@ fn cut(text: &str) -> (String, &str) {
             text,
         ),
     }
-}
-
-/// The claim of a witness, without the circumstances that its operations show.
-pub(crate) fn claim(witness: &Witness) -> &str {
-    let parts = witness.sentence.split_once(BEFORE_CIRCUMSTANCES);
-    parts.map_or(&witness.sentence, |(claim, _)| claim)
 }
 
 /// The columns of [`proof_rows`].
@@ -327,42 +313,41 @@ mod tests {
     #[test]
     fn a_headline_ends_with_a_clause_or_a_word() {
         let long = "ä".repeat(75);
-        for (text, expected) in [
+        for (name, detail, expected) in [
             (
-                "converges: n1 is down".to_owned(),
+                "converges",
+                "n1 is down".to_owned(),
                 "converges: n1 is down".to_owned(),
             ),
-            (format!("converges: {long}"), long.clone()),
+            ("converges", long.clone(), long.clone()),
             (
-                format!("lost_writes: 3 of 9 lost: {long}"),
+                "lost_writes",
+                format!("3 of 9 lost: {long}"),
                 "3 of 9 lost".to_owned(),
             ),
-            (format!("one thing; another: {long}"), "one thing".to_owned()),
-            (format!("traffic: too few {long}"), "too few …".to_owned()),
-            (long.repeat(2), format!("{} …", "ä".repeat(78))),
+            (
+                "scans",
+                format!("one thing; another: {long}"),
+                "one thing".to_owned(),
+            ),
+            ("traffic", format!("too few {long}"), "too few …".to_owned()),
+            ("scans", long.repeat(2), format!("{} …", "ä".repeat(78))),
         ] {
-            assert_eq!(Shortened::of_reason(&text).headline, expected);
+            let check = Check::new(name, CheckStatus::Violation, detail);
+            assert_eq!(Shortened::of_check(&check).headline, expected);
         }
     }
 
     #[test]
-    fn only_the_name_of_a_check_is_taken_for_one() {
+    fn a_reason_keeps_its_beginning_and_loses_nothing() {
         let long = "ä".repeat(78);
-        let parts = |reason: String| {
-            let shortened = Shortened::of_reason(&reason);
-            (shortened.headline.clone(), shortened.omitted())
-        };
-        let (headline, omitted) = parts(format!("converges: {long}"));
-        assert_eq!(
-            (&headline, omitted.as_deref()),
-            (&long, Some("the check is `converges`"))
-        );
-        let (_, omitted) = parts(format!("lost_writes: 3 of 9 lost: {long}"));
-        assert_eq!(omitted, Some(format!("lost_writes: {long}")));
-        let of_node = format!("n1: no room {long}");
-        assert_eq!(
-            parts(of_node.clone()),
-            ("n1: no room …".to_owned(), Some(of_node))
-        );
+        let reason = format!("lost_writes: 3 of 9 lost: {long}\nnote: another line");
+        let Shortened { headline, rest } = Shortened::of_reason(&reason);
+        assert_eq!((&*headline, rest), ("lost_writes: 3 of 9 lost", Some(&*long)));
+        for beginning in ["converges:", "n1: no room", "converges: n1: no room"] {
+            let reason = format!("{beginning} {long}");
+            let Shortened { headline, rest } = Shortened::of_reason(&reason);
+            assert_eq!((headline, rest), (format!("{beginning} …"), Some(&*reason)));
+        }
     }
 }

@@ -94,9 +94,13 @@ impl JudgedRun<'_> {
             let first = lines.next().unwrap_or_default();
             let shortened = Shortened::of_reason(first);
             headline.reason.clone_from(&shortened.headline);
+            let manifest = self.run.manifest.as_ref();
+            let is_of_0_1_0 = manifest.is_some_and(|manifest| manifest.tool_version == "0.1.0");
             statements.extend(match &leading {
                 // Version 0.1.0 has all checks in one line, and after them the words of the manual.
-                Some(one) if one.status == CheckStatus::NotPromised && self.anomalies.is_empty() => {
+                Some(one)
+                    if one.status == CheckStatus::NotPromised && is_of_0_1_0 && self.anomalies.is_empty() =>
+                {
                     headline.reason.clone_from(&one.headline);
                     first
                         .rsplit_once(". ")
@@ -105,7 +109,7 @@ impl JudgedRun<'_> {
                 }
                 // The proof has the whole sentence.
                 Some(one) if one.witness.is_some() => None,
-                _ => shortened.omitted(),
+                _ => shortened.rest.map(str::to_owned),
             });
             statements.extend(lines.map(str::to_owned));
         }

@@ -17,7 +17,7 @@ use record::{
 
 pub use findings::JudgedRun;
 pub(crate) use findings::{
-    Finding, PROOF_COLUMNS, Shortened, claim, is_number_in_proof, operation_text, proof_rows,
+    Finding, PROOF_COLUMNS, Shortened, is_number_in_proof, operation_text, proof_rows,
 };
 pub(crate) use headline::{ALLOWED_ANOMALY, Opening, Tone, doubt, headline, load_headline};
 pub(crate) use notes::{missed_note, notes, notes_without_latencies};

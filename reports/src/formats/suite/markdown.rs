@@ -1,6 +1,8 @@
 //! Results of a suite as Markdown, for a GitHub job summary.
 
-use record::{Finding, Suite, SuiteRun, format};
+use std::collections::BTreeSet;
+
+use record::{Suite, SuiteRun, format};
 
 use super::{LEGEND, MEASURES, cells, headline, listed, not_passed, passed, reason, word};
 
@@ -10,7 +12,7 @@ const RUNS_MAX: usize = 50;
 pub const SUMMARY_BYTES_MAX: usize = 1 << 20;
 /// Space for the line that counts omitted runs.
 const REST_BYTES: usize = 100;
-/// Maximum length of a check's finding, in characters.
+/// Maximum length of an entry in the list below a run, in characters.
 const DETAIL_MAX: usize = 2000;
 
 /// A table of all scenarios, and the findings of the runs that did not pass. Ends with an empty line, so that more text
@@ -66,19 +68,13 @@ fn details(run: &SuiteRun) -> String {
         run.seed,
         escaped(&reason(run))
     );
-    let is_reason = |finding: &&Finding| format!("{}: {}", finding.check, finding.detail) == reason(run);
-    let is_said = |line: &&str| {
-        *line == reason(run) || run.findings.iter().any(|finding| line.ends_with(&finding.detail))
-    };
-    for line in run.reason.lines().filter(|line| !is_said(line)) {
-        text += &format!(
-            "- {}\n",
-            escaped(&line.chars().take(DETAIL_MAX).collect::<String>())
-        );
-    }
-    for finding in run.findings.iter().filter(|finding| !is_reason(finding)) {
-        let detail: String = finding.detail.chars().take(DETAIL_MAX).collect();
-        text += &format!("- {}: {}\n", escaped(&finding.check), escaped(&detail));
+    let findings = run.findings.iter();
+    let findings = findings.map(|finding| format!("{}: {}", finding.check, finding.detail));
+    let entries = run.reason.lines().map(str::to_owned).chain(findings);
+    let mut written = BTreeSet::from([reason(run)]);
+    for entry in entries.filter(|entry| written.insert(entry.clone())) {
+        let entry: String = entry.chars().take(DETAIL_MAX).collect();
+        text += &format!("- {}\n", escaped(&entry));
     }
     // An indented code block cannot be closed by its content.
     text + &format!("\n    {}\n\n", one_line(&format::command(&run.command)))

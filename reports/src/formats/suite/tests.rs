@@ -142,6 +142,32 @@ fn markdown_is_escaped() {
 }
 
 #[test]
+fn markdown_has_each_statement_about_a_run_once() {
+    let entries = |outcome, reason: &str, detail: &str| {
+        let mut run = run("leader-kill", 1, outcome, reason);
+        run.findings = vec![Finding {
+            check: "converges".into(),
+            detail: detail.into(),
+        }];
+        let text = markdown(&Suite {
+            runs: vec![run],
+            ..Suite::default()
+        });
+        let entries = text.lines().filter_map(|line| line.strip_prefix("- "));
+        entries.map(str::to_owned).collect::<Vec<_>>()
+    };
+    assert!(entries(Outcome::Liveness, "converges: n1 lags", "n1 lags").is_empty());
+    let long = "n1 lags ".repeat(20);
+    let reason = format!("converges: {long}");
+    assert_eq!(entries(Outcome::Liveness, &reason, &long), [reason]);
+    // A line is no duplicate just because it ends like a finding.
+    assert_eq!(
+        entries(Outcome::Error, "no ports\nnote: n1 lags", "n1 lags"),
+        ["note: n1 lags", "converges: n1 lags"]
+    );
+}
+
+#[test]
 fn junit_separates_violations_from_environment_errors() {
     let text = junit(&suite()).unwrap();
     let report = Report::deserialize_from_str(&text).unwrap();
@@ -183,13 +209,13 @@ fn junit_has_the_reason_as_text_even_without_findings() {
 #[test]
 fn a_summary_is_no_longer_than_github_allows() {
     let mut suite = suite();
-    let finding = Finding {
-        check: "scans".into(),
+    let finding = |number: u8| Finding {
+        check: format!("check{number}"),
         // Each character is escaped.
         detail: "*".repeat(2000),
     };
     let violation = |number| SuiteRun {
-        findings: vec![finding.clone(); 15],
+        findings: (0..15).map(finding).collect(),
         ..run("leader-kill", number, Outcome::Violation, "scans")
     };
     suite.runs = (1..=50).map(violation).collect();

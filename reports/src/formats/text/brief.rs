@@ -1,5 +1,7 @@
 //! The summary that fits a glance: the verdict, the numbers that matter most, and everything that qualifies them.
 
+use std::collections::BTreeSet;
+
 use record::statistic::{self, Output, Point};
 use record::{FaultWindow, Nanos, Percentiles, Run, RunKind, format};
 
@@ -13,16 +15,28 @@ const NOTES_MAX: usize = 8;
 /// From here on, a time without an acknowledged write is worth mentioning.
 const LONG_WRITE_GAP: Nanos = 1_000_000_000;
 
-/// Marks in the table of latencies, with their meanings.
-const MARKS: [(&str, &str); 2] = [
-    (TOO_FEW, "too few samples for this percentile"),
-    (
-        UNCERTAIN,
-        "uncertain: too few independent samples for a confidence interval",
-    ),
-];
-const TOO_FEW: &str = "-";
-const UNCERTAIN: &str = "~";
+/// A mark in the table of latencies.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Mark {
+    TooFew,
+    Uncertain,
+}
+
+impl Mark {
+    fn sign(self) -> &'static str {
+        match self {
+            Mark::TooFew => "-",
+            Mark::Uncertain => "~",
+        }
+    }
+
+    fn meaning(self) -> &'static str {
+        match self {
+            Mark::TooFew => "too few samples for this percentile",
+            Mark::Uncertain => "uncertain: too few independent samples for a confidence interval",
+        }
+    }
+}
 
 /// For numbers that older records lack.
 const NOT_RECORDED: &str = "n/a";
@@ -85,6 +99,7 @@ fn table(run: &Run, traffic: &Traffic<'_>) -> Vec<String> {
     titles.extend(has_unsent.then_some("unsent"));
     titles.extend(statistic::latencies(Output::Terminal).map(|(statistic, _)| statistic.label));
     let mut rows = vec![titles.into_iter().map(str::to_owned).collect::<Vec<String>>()];
+    let mut marks = BTreeSet::new();
     for (name, operation) in traffic.operations {
         let load = run.load.as_ref();
         let rate = load.and_then(|load| load.ok_per_second_of(*name));
@@ -96,36 +111,33 @@ fn table(run: &Run, traffic: &Traffic<'_>) -> Vec<String> {
         row.extend([counts.ok, counts.failed, counts.unknown].map(format::grouped));
         row.extend(has_unsent.then(|| format::grouped(counts.unsent)));
         let latencies = view::latencies(operation, traffic.measure);
-        row.extend(
-            statistic::latencies(Output::Terminal).map(|(_, point)| match latencies {
-                Some(latencies) => latency(latencies, point),
-                None => TOO_FEW.to_owned(),
-            }),
-        );
+        for (_, point) in statistic::latencies(Output::Terminal) {
+            let (mark, value) = latency(latencies, point);
+            row.push(format!("{}{value}", mark.map_or("", Mark::sign)));
+            marks.extend(mark);
+        }
         rows.push(row);
     }
-    let is_used = |mark: &str| rows.iter().skip(1).flatten().any(|cell| cell.starts_with(mark));
-    let marks = MARKS.into_iter().filter(|(mark, _)| is_used(mark));
-    let marks = marks.map(|(mark, meaning)| format!("{mark}  {meaning}"));
+    let marks = marks.into_iter();
+    let marks = marks.map(|mark| format!("{}  {}", mark.sign(), mark.meaning()));
     let lines = format::aligned(&rows, |column| column > 0)
         .into_iter()
         .chain(marks);
     lines.map(|line| format!("  {line}")).collect()
 }
 
-/// A cell of the table.
-fn latency(latencies: &Percentiles, point: Point) -> String {
-    let Some(value) = latencies.at(point).map(format::duration) else {
-        let missing = if latencies.supports(point) {
-            NOT_RECORDED
-        } else {
-            TOO_FEW
-        };
-        return missing.to_owned();
+/// A cell of the table: its mark, and the text after it.
+fn latency(latencies: Option<&Percentiles>, point: Point) -> (Option<Mark>, String) {
+    let Some(latencies) = latencies else {
+        return (Some(Mark::TooFew), String::new());
     };
-    match effective_size_without_interval(latencies, point) {
-        Some(_) => format!("{UNCERTAIN}{value}"),
-        None => value,
+    match latencies.at(point) {
+        Some(value) => (
+            effective_size_without_interval(latencies, point).map(|_| Mark::Uncertain),
+            format::duration(value),
+        ),
+        None if latencies.supports(point) => (None, NOT_RECORDED.to_owned()),
+        None => (Some(Mark::TooFew), String::new()),
     }
 }
 

@@ -3,7 +3,7 @@
 use record::format;
 
 use crate::colour::Line;
-use crate::view::{Finding, Opening, PROOF_COLUMNS, claim, is_number_in_proof, proof_rows};
+use crate::view::{Finding, Opening, PROOF_COLUMNS, is_number_in_proof, proof_rows};
 
 /// Minimum width of a label with its colon.
 const LABEL_WIDTH: usize = 8;
@@ -57,7 +57,7 @@ fn proof(finding: &Finding<'_>) -> Vec<String> {
     let mut lines = vec![labelled(
         finding,
         "proof",
-        &format!("key {}: {}", witness.key, claim(witness)),
+        &format!("key {}: {}", witness.key, witness.sentence),
     )];
     let mut rows = proof_rows(witness);
     if let Some(columns) = rows.first().map(Vec::len) {
