@@ -238,7 +238,7 @@ mod tests {
                 here.write_all(b"1").await.unwrap();
                 connection.read_u8().await.unwrap();
             }
-            std::future::pending().await;
+            std::future::pending::<()>().await;
         };
         let started = Instant::now();
         tokio::select! {

@@ -17,7 +17,7 @@ pub enum Protocol {
     KeyValue,
     /// HTTP, with the path of a page that always exists, such as `/version`.
     Http(&'static str),
-    /// A protocol that only this store speaks. The function connects to an address: see [`pingable`].
+    /// A protocol that only this store speaks. The function connects to an address: see `pingable`.
     Own(fn(&str) -> Attempt<'_, Box<dyn Ping>>),
 }
 
