@@ -60,7 +60,7 @@ impl Pacer {
     /// Cancel safe: a dropped wait leaves only an armed timer, which the next wait reuses or rearms.
     pub async fn wait_until(&mut self, due: Option<Instant>) {
         let Some(due) = due else {
-            return std::future::pending::<()>().await;
+            return std::future::pending().await;
         };
         if Instant::now() >= due {
             return;
