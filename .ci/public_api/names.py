@@ -8,6 +8,17 @@ from .rustdoc import Failure, Json
 # The packages whose items are promised. Items of other packages count where one of these re-exports them.
 CRATES = ("proto", "server", "loadgen", "chaos", "checker", "reports")
 
+# For each internal package, the promised one by whose paths its items are named.
+OWNERS = {
+    "record": "reports",
+    "hosts": "loadgen",
+    "stores": "loadgen",
+    "engine": "loadgen",
+    "proxy": "chaos",
+    "simulator": "chaos",
+    "analysis": "chaos",
+}
+
 # Rustdoc knows where a foreign item is defined, which is often a private module. Its public path is taken to be
 # `CRATE::FIRST_MODULE::NAME` in the standard library and `CRATE::NAME` elsewhere, unless the longest matching
 # prefix here names another module.
@@ -92,7 +103,12 @@ class Item:
 
     @property
     def is_public(self) -> bool:
-        return bool(self.json["visibility"] == "public")
+        return self.json["visibility"] == "public" and not self.is_internal
+
+    @property
+    def is_internal(self) -> bool:
+        """Whether it is public only for the other packages of the workspace. Earlier names are hidden too, but deprecated."""
+        return self.crate in OWNERS and self.is_hidden and self.kind != "use" and not self.json["deprecation"]
 
     @property
     def is_exhaustive(self) -> bool:
@@ -120,7 +136,7 @@ class Names:
         for name in CRATES:
             if name in crates:
                 for path, item, hidden in self.walk(name, self.item(name, crates[name]["root"]), False, ()):
-                    rank = (hidden, item.crate != name, path.count("::"), path)
+                    rank = (hidden, OWNERS.get(item.crate, item.crate) != name, path.count("::"), path)
                     ranked.setdefault(item, []).append(rank)
         # The first path of an item is the one by which signatures name it.
         self.paths = {item: [rank[-1] for rank in sorted(set(ranks))] for item, ranks in ranked.items()}

@@ -257,7 +257,7 @@ def of_trait(names: Names, trait: Item) -> Iterator[Promise]:
     own_trait = path + generics.arguments
     syntax = Syntax(names, trait.crate, {"Self": "This"}, own_trait=own_trait)
     outer = generics + Generics(("This",), (f"This: {own_trait}",))
-    members = names.children(trait, trait.inner["items"])
+    members = [member for member in names.children(trait, trait.inner["items"]) if not member.is_internal]
     for member in members:
         name, qualified = f"{path}::{member.name}", f"<This as {own_trait}>::{member.name}"
         if member.kind == "function":

@@ -385,6 +385,7 @@ fn only_a_reason_of_the_first_release_is_taken_apart() {
     let mut run = Run::read(&fixture("chaos-violation")).unwrap();
     let verdict = run.verdict.as_mut().unwrap();
     (verdict.outcome, verdict.reason) = (Outcome::Pass, "k7 is stale. Reads may be".to_owned());
+    verdict.checks.truncate(1);
     let check = &mut verdict.checks[0];
     (check.status, check.witness) = (CheckStatus::NotPromised, None);
     assert_eq!(brief(&run, "")[1], "  Reads may be");
