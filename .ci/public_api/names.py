@@ -10,6 +10,7 @@ CRATES = ("proto", "server", "loadgen", "chaos", "checker", "reports")
 
 # For each internal package, the promised one by whose paths its items are named.
 OWNERS = {
+    "ctl": "server",
     "record": "reports",
     "hosts": "loadgen",
     "stores": "loadgen",

@@ -6,10 +6,11 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 
 use clap::{CommandFactory, Parser, Subcommand};
+use ctl::CtlArgs;
+use ctl::causes::causes;
 
-use crate::causes::causes;
 use crate::config::{Args, LogFormat};
-use crate::ctl::{self, CtlArgs};
+use crate::ctl_support::NodeFiles;
 use crate::restore::{self, RestoreArgs};
 use crate::run::{Machine, NodeError, run};
 use crate::signals;
@@ -64,7 +65,7 @@ pub fn main() -> ExitCode {
         Cli {
             command: Some(Command::Ctl(args)),
             ..
-        } => ctl::run(*args),
+        } => ctl::run(*args, &NodeFiles),
         Cli {
             command: Some(Command::Restore(args)),
             ..

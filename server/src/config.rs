@@ -251,15 +251,7 @@ impl FromStr for NodeName {
     type Err = String;
 
     fn from_str(text: &str) -> Result<NodeName, String> {
-        let allowed = |c: char| c.is_ascii_alphanumeric() || "._-".contains(c);
-        match text {
-            "" | "." | ".." => Err("a node needs a name, such as node1".to_owned()),
-            _ if text.len() > 64 => Err(format!("a name has at most 64 characters, not {}", text.len())),
-            _ if !text.chars().all(allowed) => {
-                Err("a name has letters, digits, '.', '_' and '-' only".to_owned())
-            }
-            _ => Ok(NodeName(text.to_owned())),
-        }
+        ctl::address::node_name(text).map(NodeName)
     }
 }
 
@@ -276,24 +268,8 @@ impl FromStr for PeerAddress {
     type Err = String;
 
     fn from_str(text: &str) -> Result<PeerAddress, String> {
-        let (name, address) = match text.split_once('=') {
-            Some((name, address)) => (Some(name.parse::<NodeName>()?.0), address),
-            None => (None, text),
-        };
-        let expected = "expected host:port, such as localhost:50052";
-        let (host, port) = address
-            .rsplit_once(':')
-            .ok_or_else(|| format!("{expected}: the port is missing"))?;
-        if host.is_empty() || host.contains("//") || !host.is_ascii() {
-            return Err(format!("{expected}: {host:?} is no host"));
-        }
-        match port.parse::<u16>() {
-            Ok(port) if port > 0 => Ok(PeerAddress {
-                name,
-                address: address.to_owned(),
-            }),
-            _ => Err(format!("{expected}: {port:?} is no port")),
-        }
+        let ctl::address::PeerAddress { name, address } = text.parse()?;
+        Ok(PeerAddress { name, address })
     }
 }
 

@@ -17,7 +17,7 @@
 //! * `transport`: the links between nodes. `grpc`: the services for clients. `node`: the task in the middle, which
 //!   carries out the effects that the replica asks for.
 //! * [`config`], [`run`], [`cli`]: from flags to a serving node and its exit code. `signals`: how it is stopped;
-//!   [`tls`]: its certificates, reloaded while it runs. `ctl`: the client that manages a cluster.
+//!   [`tls`]: its certificates, reloaded while it runs. `ctl_support`: what `server ctl`, in the package `ctl`, needs of a node's code.
 //! * [`identity`]: the IDs of a data directory: of its store, of its cluster, and of the peers it has met.
 //! * `evidence`: the commit index and a quarantine, across restarts. `problems`: what a node reports as wrong.
 //! * `restore`: makes a new cluster from a backup, or from the remains of a lost one.
@@ -35,13 +35,12 @@
 #[macro_use]
 pub mod mutants;
 
-mod causes;
 pub mod cli;
 pub mod clock;
 mod compat;
 pub mod config;
 mod counters;
-mod ctl;
+mod ctl_support;
 #[doc(hidden)]
 pub mod damage_report;
 pub mod disk;
@@ -55,7 +54,6 @@ pub mod identity;
 pub mod kv;
 mod metrics;
 mod node;
-mod plural;
 mod problems;
 pub mod raft;
 pub mod replica;

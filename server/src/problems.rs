@@ -6,6 +6,7 @@
 use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
+pub(crate) use ctl::problems::{Problem, Severity};
 use tonic::metadata::{MetadataMap, MetadataValue};
 
 use crate::raft::NodeId;
@@ -13,42 +14,6 @@ use crate::raft::NodeId;
 /// Limits of one response. Together they stay below the 8 KiB of metadata that gRPC clients accept by default.
 const REPORTED_MAX: usize = 8;
 const TEXT_BYTES_MAX: usize = 600;
-
-/// What a problem means for the cluster, worst first.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Severity {
-    /// Nodes disagree about what is committed, or about who leads. `status` fails.
-    Contradiction,
-    /// The cluster may not survive the restart of a node. `status --wait` fails.
-    Unready,
-    /// `status` only shows it.
-    Warning,
-}
-
-impl Severity {
-    const ALL: [Severity; 3] = [Severity::Contradiction, Severity::Unready, Severity::Warning];
-
-    fn key(self) -> &'static str {
-        match self {
-            Severity::Contradiction => "raft-contradiction-bin",
-            Severity::Unready => "raft-unready-bin",
-            Severity::Warning => "raft-warning-bin",
-        }
-    }
-
-    /// A problem of this severity.
-    pub(crate) fn problem(self, text: String) -> Problem {
-        Problem { severity: self, text }
-    }
-}
-
-/// A problem of a node.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Problem {
-    pub(crate) severity: Severity,
-    /// Continues the name of the node.
-    pub(crate) text: String,
-}
 
 /// What a problem is about. Each subject has at most one.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -103,20 +68,10 @@ impl Problems {
     }
 }
 
-/// The reverse of [`Problems::attach`]. Nodes of version 0.1.0 report none.
-pub(crate) fn reported(metadata: &MetadataMap) -> Vec<Problem> {
-    let mut problems = Vec::new();
-    for severity in Severity::ALL {
-        for value in &metadata.get_all_bin(severity.key()) {
-            let text = value.to_bytes().unwrap_or_default();
-            problems.push(severity.problem(String::from_utf8_lossy(&text).into_owned()));
-        }
-    }
-    problems
-}
-
 #[cfg(test)]
 mod tests {
+    use ctl::problems::reported;
+
     use super::*;
 
     #[test]

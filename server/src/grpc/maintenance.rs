@@ -9,6 +9,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use ctl::causes::causes;
 use proto::raft::maintenance_service_server::MaintenanceService;
 use proto::raft::{BackupChunk, BackupHead, BackupRequest, Consistency};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
@@ -20,7 +21,6 @@ use tonic::{Code, Request, Response, Status};
 use super::admin::{AdminAccess, unexpected};
 use super::deadline;
 use super::refusal::{failure_status, not_executed};
-use crate::causes::causes;
 use crate::node::{Admin, AdminDone, Failure, FrozenState, Handle, Query, header};
 use crate::raft::{Index, Position, Term};
 use crate::snapshot::{self, SnapshotDir, SnapshotFile};

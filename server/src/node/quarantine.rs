@@ -5,10 +5,10 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
+use ctl::causes::causes;
 use tonic::Status;
 
 use super::driver::Driver;
-use crate::causes::causes;
 use crate::disk::Disk;
 use crate::evidence::{self, CommitWriter};
 use crate::kv::Store;

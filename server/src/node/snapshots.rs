@@ -3,13 +3,13 @@
 use std::collections::BTreeMap;
 use std::sync::atomic::Ordering::Relaxed;
 
+use ctl::causes::causes;
 use tokio::sync::{mpsc, oneshot};
 use tonic::Status;
 
 use super::admin::AdminDone;
 use super::driver::Driver;
 use super::requests::{Clients, Failure};
-use crate::causes::causes;
 use crate::kv::{Frozen, Store};
 use crate::raft::{Index, NodeId, SnapshotMeta, Term};
 use crate::replica::{Effects, SnapshotResult};

@@ -14,10 +14,10 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 
 use clap::Args;
+use ctl::causes::causes;
+use ctl::plural::plural;
 
-use crate::causes::causes;
 use crate::config::NodeName;
-use crate::plural::plural;
 use crate::raft::Position;
 use source::RestoredState;
 use target::Target;

@@ -360,9 +360,9 @@ mod tests {
 
     use super::opening::identity_unknown;
     use super::*;
-    use crate::causes::causes;
     use crate::identity::IdentityError;
     use crate::wal::Corruption;
+    use ctl::causes::causes;
 
     fn said(error: &NodeError) -> String {
         format!("{error}{}", causes(error))

@@ -3,8 +3,9 @@
 use std::io;
 use std::path::Path;
 
+use ctl::causes::causes;
+
 use super::NodeError;
-use crate::causes::causes;
 use crate::config::Args;
 use crate::identity::Identity;
 use crate::restore::{RESTORED_FILE, UNFINISHED_FILE};

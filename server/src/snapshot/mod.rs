@@ -247,7 +247,7 @@ impl SnapshotDir {
         if let Err(error) = self.remove_before(meta.last.index) {
             tracing::warn!(
                 "cannot remove an older snapshot: {error}{}",
-                crate::causes::causes(&error)
+                ctl::causes::causes(&error)
             );
         }
         Ok(Stored {

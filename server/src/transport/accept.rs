@@ -2,6 +2,8 @@
 
 use std::sync::Arc;
 
+use ctl::causes::causes;
+use ctl::plural::plural;
 use proto::peer::peer_service_server::PeerService;
 use proto::peer::{Frame, Hello, SnapshotFrame, SnapshotProgress, StreamClass, Welcome, snapshot_frame};
 use tokio::sync::{mpsc, oneshot};
@@ -15,8 +17,6 @@ use super::members::{DataLoss, Members, MembersError, PeerIdentity};
 use super::processes;
 use super::receiving::SnapshotReceiver;
 use super::{LinkEvent, PROTOCOL_VERSIONS, QUEUE_MESSAGES_MAX, convert, includes_incarnations};
-use crate::causes::causes;
-use crate::plural::plural;
 use crate::raft::{Message, NodeId};
 use crate::snapshot::SnapshotDir;
 

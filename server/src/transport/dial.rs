@@ -5,6 +5,7 @@ use std::error::Error as _;
 use std::sync::Arc;
 use std::time::Duration;
 
+use ctl::causes::causes;
 use proto::peer::peer_service_client::PeerServiceClient;
 use proto::peer::{Frame, Hello, StreamClass, Welcome};
 use tokio::sync::mpsc;
@@ -17,7 +18,6 @@ use super::members::{DataLoss, Members, MembersError, PeerIdentity, Process};
 use super::processes;
 use super::renewals::{RENEWAL_INTERVAL, renew_regularly, report_renewals};
 use super::{LinkEvent, PROTOCOL_VERSIONS, QUEUE_MESSAGES_MAX, convert, includes_incarnations};
-use crate::causes::causes;
 use crate::config::NodeName;
 use crate::raft::{Epoch, Message, NodeId};
 use crate::tls;

@@ -7,6 +7,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use ctl::causes::causes;
 use proto::peer::peer_service_client::PeerServiceClient;
 use proto::peer::{Frame, Hello, StreamClass};
 use tokio::time::{sleep, timeout};
@@ -15,7 +16,6 @@ use tonic::Request;
 use super::dial::hello;
 use super::link_problems::{LinkProblems, certificate_failure};
 use super::members::Members;
-use crate::causes::causes;
 use crate::raft::NodeId;
 use crate::tls::{self, ClientTls};
 

@@ -70,7 +70,7 @@ pub(crate) async fn send_snapshot(
                 peer = name,
                 index,
                 "the snapshot was not sent: {error}{}",
-                crate::causes::causes(&error)
+                ctl::causes::causes(&error)
             );
             None
         }

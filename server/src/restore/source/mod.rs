@@ -3,12 +3,13 @@
 use std::path::Path;
 use std::sync::Arc;
 
+use ctl::causes::causes;
+use ctl::plural::plural;
+
 use super::RestoreError;
-use crate::causes::causes;
 use crate::disk::{Disk, LockError, ReadOnlyDisk};
 use crate::evidence;
 use crate::kv::{Store, first_unknown};
-use crate::plural::plural;
 use crate::raft::{Entry, Index, Position};
 use crate::snapshot::{self, Loaded, SnapshotError};
 use crate::wal::Contents;

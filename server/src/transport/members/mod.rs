@@ -364,7 +364,7 @@ impl Members {
         let members = Arc::clone(self);
         drop(tokio::task::spawn_blocking(move || {
             if let Err(error) = members.save() {
-                let causes = crate::causes::causes(&error);
+                let causes = ctl::causes::causes(&error);
                 tracing::error!("cannot save the members: {error}{causes}");
             }
         }));

@@ -219,7 +219,7 @@ async fn blocking<T: Send + 'static>(
         .await
         .map_err(|error| Status::internal(error.to_string()))?;
     done.map_err(|error| {
-        let text = format!("{error}{}", crate::causes::causes(&error));
+        let text = format!("{error}{}", ctl::causes::causes(&error));
         match error {
             IncomingError::Store(_) => Status::internal(text),
             _ => Status::data_loss(text),

@@ -8,7 +8,6 @@ use std::fs::{self, File, OpenOptions};
 use std::io::{self, Write as _};
 use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
 use std::time::Duration;
 
 use proto::raft::maintenance_service_client::MaintenanceServiceClient;
@@ -20,17 +19,15 @@ use tonic::{Code, Streaming};
 
 use super::{Client, CtlError, Purpose, RETRY_DELAY, reasons};
 use crate::causes::causes;
-use crate::disk::ReadOnlyDisk;
 use crate::plural::plural;
-use crate::seed::random;
-use crate::snapshot;
+use crate::support::Files;
 
 /// Timeout without data from a node, unless --timeout is longer: writing a large snapshot takes a while.
 const RECEIVE_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The target of a backup.
 #[derive(Debug, clap::Args)]
-pub(in crate::ctl) struct BackupArgs {
+pub(crate) struct BackupArgs {
     /// File to write. It appears only when the backup is complete and checked, and only its owner may read it.
     file: PathBuf,
 
@@ -41,7 +38,7 @@ pub(in crate::ctl) struct BackupArgs {
 
 /// A finished backup.
 #[derive(Debug)]
-pub(in crate::ctl) struct Backup {
+pub(crate) struct Backup {
     file: PathBuf,
     head: BackupHead,
     keys: usize,
@@ -65,7 +62,7 @@ impl From<CtlError> for Failed {
 
 impl Client {
     /// Fetches a backup from the first node that provides one, and writes the file.
-    pub(in crate::ctl) async fn backup(&self, args: &BackupArgs) -> Result<Backup, CtlError> {
+    pub(crate) async fn backup(&self, args: &BackupArgs, files: &dyn Files) -> Result<Backup, CtlError> {
         args.check()?;
         let signals = [
             SignalKind::interrupt(),
@@ -78,14 +75,14 @@ impl Client {
         };
         // Dropping the future removes the temporary file.
         tokio::select! {
-            done = self.fetch_from_any_node(args) => done,
+            done = self.fetch_from_any_node(args, files) => done,
             _ = interrupt.recv() => Err(CtlError::Incomplete("interrupted; nothing was written".to_owned())),
             _ = hangup.recv() => Err(CtlError::Incomplete("the terminal is gone; nothing was written".to_owned())),
             _ = terminate.recv() => Err(CtlError::Incomplete("terminated; nothing was written".to_owned())),
         }
     }
 
-    async fn fetch_from_any_node(&self, args: &BackupArgs) -> Result<Backup, CtlError> {
+    async fn fetch_from_any_node(&self, args: &BackupArgs, files: &dyn Files) -> Result<Backup, CtlError> {
         let until = Instant::now() + self.timeout;
         let (mut errors, mut reached) = (BTreeMap::new(), false);
         for (tried, address) in self.endpoints.iter().cycle().enumerate() {
@@ -96,7 +93,7 @@ impl Client {
             let failed = match self.connect(address).await {
                 Ok(channel) => {
                     reached = true;
-                    self.fetch(MaintenanceServiceClient::new(channel), args, until)
+                    self.fetch(MaintenanceServiceClient::new(channel), args, files, until)
                         .await
                 }
                 Err(why) => Err(Failed::Temporary(why)),
@@ -120,6 +117,7 @@ impl Client {
         &self,
         mut node: MaintenanceServiceClient<tonic::transport::Channel>,
         args: &BackupArgs,
+        files: &dyn Files,
         until: Instant,
     ) -> Result<Backup, Failed> {
         let mut request = self.authorised(BackupRequest {});
@@ -140,7 +138,7 @@ impl Client {
         let mut part = PartialFile::create(&args.file)?;
         let head = self.receive(chunks, &mut part).await?;
         part.sync()?;
-        let backup = part.check(args, head)?;
+        let backup = part.check(args, files, head)?;
         part.put_in_place(args)?;
         Ok(backup)
     }
@@ -222,7 +220,8 @@ impl PartialFile {
     /// Creates a new file beside the target, with a random name.
     fn create(wanted: &Path) -> Result<PartialFile, CtlError> {
         let mut name = wanted.file_name().unwrap_or_default().to_owned();
-        name.push(format!(".{:016x}.part", random()));
+        let random = getrandom::u64().expect("the kernel provides random numbers");
+        name.push(format!(".{random:016x}.part"));
         let path = wanted.with_file_name(name);
         let file = OpenOptions::new()
             .write(true)
@@ -244,24 +243,26 @@ impl PartialFile {
     }
 
     /// Reads the file back, and checks its checksums and the position that the node announced.
-    fn check(&self, args: &BackupArgs, head: BackupHead) -> Result<Backup, Failed> {
-        let loaded = snapshot::read(Arc::new(ReadOnlyDisk), &self.path).map_err(|error| {
+    fn check(&self, args: &BackupArgs, files: &dyn Files, head: BackupHead) -> Result<Backup, Failed> {
+        let loaded = files.backup(&self.path).map_err(|error| {
             Failed::Temporary(format!(
                 "it sent damaged data{}; its newest snapshot may be damaged, so try another node",
-                causes(&error)
+                causes(&*error)
             ))
         })?;
-        let last = loaded.meta.last;
-        if (last.index, last.term) != (head.last_index, head.last_term) {
-            let why = format!("it announced index {} and sent {}", head.last_index, last.index);
+        if (loaded.last_index, loaded.last_term) != (head.last_index, head.last_term) {
+            let why = format!(
+                "it announced index {} and sent {}",
+                head.last_index, loaded.last_index
+            );
             return Err(Failed::Temporary(why));
         }
         Ok(Backup {
             file: args.file.clone(),
             head,
-            keys: loaded.store.live_keys(),
-            sessions: loaded.store.sessions(),
-            digest: loaded.store.digest(),
+            keys: loaded.keys,
+            sessions: loaded.sessions,
+            digest: loaded.digest,
         })
     }
 
@@ -311,7 +312,7 @@ fn failed(action: &str, path: &Path, error: &io::Error) -> CtlError {
 
 impl Backup {
     /// The result as text or JSON.
-    pub(in crate::ctl) fn show(&self, json: bool) -> String {
+    pub(crate) fn show(&self, json: bool) -> String {
         let Backup {
             file,
             head,

@@ -34,7 +34,7 @@ pub(super) fn contradiction(
 
 /// The addresses of leaders whose log seems to end before the commit index of a follower. Under load that only means that
 /// the leader answered first, so they have to be asked again.
-pub(in crate::ctl) fn overtaken_leaders(answers: &NodeStatuses) -> Vec<String> {
+pub(crate) fn overtaken_leaders(answers: &NodeStatuses) -> Vec<String> {
     let is_overtaken = |leader: &GetClusterStatusResponse| {
         let mut nodes = answers.values().flatten();
         leader.role() == Role::Leader && nodes.any(|node| is_beyond(node, leader))

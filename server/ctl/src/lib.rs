@@ -1,11 +1,19 @@
-//! `server ctl`: inspects and changes a running cluster. Finds the leader by itself.
+//! Internal: `server ctl`, which inspects and changes a running cluster and finds the leader by itself. Everything here may
+//! change with any release.
+//!
+//! It is apart from `server` so that a release build need not optimise it. The public modules are what the two share.
 //!
 //! Exit codes: 0 done, 1 the cluster refused or timed out, or `status` found a problem, 2 bad flags, 5 no node was
 //! reachable, or a backup could not be written.
 
+pub mod address;
+pub mod causes;
 mod client;
 mod health;
+pub mod plural;
+pub mod problems;
 mod show;
+pub mod support;
 
 use std::path::PathBuf;
 use std::process::ExitCode;
@@ -21,12 +29,13 @@ use proto::raft::{
 use serde_json::json;
 use tokio::time::sleep;
 
-use crate::config::PeerAddress;
-use crate::raft::Index;
-use crate::tls;
-use crate::token::Token;
+use address::PeerAddress;
 use client::{BackupArgs, Client, CtlError, Purpose};
 use health::Health;
+use support::Files;
+
+/// An index in the log.
+type Index = u64;
 
 /// Delay between the attempts of `status`. With `--wait`, a member may lack what was committed since the previous one.
 const STATUS_RETRY_DELAY: Duration = Duration::from_millis(500);
@@ -36,7 +45,7 @@ const WRITE_STALL_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Inspect or manage a running cluster.
 #[derive(Debug, Args)]
-pub(crate) struct CtlArgs {
+pub struct CtlArgs {
     /// Addresses of some nodes, separated by commas. Other nodes are found through them.
     #[arg(
         long,
@@ -161,7 +170,7 @@ struct Precondition {
 }
 
 /// Runs a command and prints its result.
-pub(crate) fn run(args: CtlArgs) -> ExitCode {
+pub fn run(args: CtlArgs, files: &dyn Files) -> ExitCode {
     let runtime = match tokio::runtime::Builder::new_current_thread().enable_all().build() {
         Ok(runtime) => runtime,
         Err(error) => {
@@ -170,7 +179,7 @@ pub(crate) fn run(args: CtlArgs) -> ExitCode {
         }
     };
     let json = args.json;
-    match runtime.block_on(execute(args)) {
+    match runtime.block_on(execute(args, files)) {
         Ok(done) => {
             // A closed pipe is no error.
             use std::io::Write as _;
@@ -203,15 +212,19 @@ impl From<String> for Output {
     }
 }
 
-async fn execute(args: CtlArgs) -> Result<Output, CtlError> {
-    let token = args.token_file.as_deref().map(Token::read).transpose();
+async fn execute(args: CtlArgs, files: &dyn Files) -> Result<Output, CtlError> {
+    let token = args
+        .token_file
+        .as_deref()
+        .map(|file| files.token(file))
+        .transpose();
     let token = token.map_err(CtlError::Usage)?;
     let endpoints: Vec<String> = args
         .endpoint
         .iter()
         .map(|endpoint| endpoint.address.clone())
         .collect();
-    let tls = tls::client(
+    let make_endpoint = files.tls(
         args.tls_ca.as_deref(),
         args.tls_cert.as_deref(),
         args.tls_key.as_deref(),
@@ -219,7 +232,8 @@ async fn execute(args: CtlArgs) -> Result<Output, CtlError> {
     let mut client = Client::new(
         endpoints.clone(),
         token,
-        tls.map_err(CtlError::Usage)?,
+        make_endpoint.map_err(CtlError::Usage)?,
+        args.tls_ca.is_some(),
         args.timeout,
     );
     let json = args.json;
@@ -253,7 +267,7 @@ async fn execute(args: CtlArgs) -> Result<Output, CtlError> {
             };
             Ok(text.into())
         }
-        Command::Backup(args) => Ok(client.backup(&args).await?.show(json).into()),
+        Command::Backup(args) => Ok(client.backup(&args, files).await?.show(json).into()),
         Command::Transfer { node } => {
             let node_id = node.unwrap_or_default();
             let request = TransferLeadershipRequest { node_id };

@@ -3,7 +3,7 @@
 use std::fmt::Display;
 
 /// `1 key`, `2 keys`.
-pub(crate) fn plural(number: impl Display, noun: &str) -> String {
+pub fn plural(number: impl Display, noun: &str) -> String {
     let number = number.to_string();
     let ending = if number == "1" { "" } else { "s" };
     format!("{number} {noun}{ending}")

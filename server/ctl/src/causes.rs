@@ -1,7 +1,7 @@
 //! Errors with their causes, for logs and messages.
 
 /// The chain of causes of an error, each after a colon.
-pub(crate) fn causes(error: &dyn std::error::Error) -> String {
+pub fn causes(error: &dyn std::error::Error) -> String {
     let mut text = String::new();
     let mut cause = error.source();
     while let Some(error) = cause {

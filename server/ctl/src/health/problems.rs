@@ -4,19 +4,20 @@ use proto::raft::{GetClusterStatusResponse, MemberRole};
 
 use super::contradictions::contradiction;
 use super::{Cluster, NodeProblems, NodeStatuses, follows, leader, name};
+use crate::Index;
 use crate::plural::plural;
 use crate::problems::Severity;
-use crate::raft::{Index, Position};
+use crate::support::UNKNOWN_LOSS_INDEX;
 
 /// The status of a cluster.
-pub(in crate::ctl) struct Health {
-    pub(in crate::ctl) nodes: NodeStatuses,
+pub(crate) struct Health {
+    pub(crate) nodes: NodeStatuses,
     reported: NodeProblems,
-    pub(in crate::ctl) leader: Option<String>,
+    pub(crate) leader: Option<String>,
     /// The reason for exit code 1.
-    pub(in crate::ctl) problem: Option<String>,
+    pub(crate) problem: Option<String>,
     /// Whether that is a contradiction between nodes.
-    pub(in crate::ctl) is_contradiction: bool,
+    pub(crate) is_contradiction: bool,
 }
 
 impl Health {
@@ -24,7 +25,7 @@ impl Health {
     ///
     /// Under load, every member lacks the latest entries. It is ready if it has those that were committed at the previous
     /// call: `committed` keeps their index, and starts with the greatest one.
-    pub(in crate::ctl) fn new(
+    pub(crate) fn new(
         asked: &[String],
         (nodes, reported): (NodeStatuses, NodeProblems),
         leader: Result<String, String>,
@@ -45,11 +46,11 @@ impl Health {
     }
 
     /// The problems of the node at an address. The text continues its name.
-    pub(in crate::ctl) fn node_problem(&self, address: &str) -> Option<String> {
+    pub(crate) fn node_problem(&self, address: &str) -> Option<String> {
         let node = self.nodes.get(address)?.as_ref().ok()?;
         let lost = match node.suspect_index {
             0 => None,
-            index if index >= Position::UNKNOWN_LOSS.index => {
+            index if index >= UNKNOWN_LOSS_INDEX => {
                 Some("lost acknowledged data and does not vote until a leader has sent it again".to_owned())
             }
             index => Some(format!(

@@ -22,8 +22,7 @@ use tonic::{Code, Request, Response, Status};
 
 use super::health::{self, NodeProblems, NodeStatuses};
 use crate::problems::{self, Problem};
-use crate::tls::{self, ClientTls};
-use crate::token::Token;
+use crate::support::{AttachToken, MakeEndpoint};
 pub(super) use backup::BackupArgs;
 
 /// Timeout for a single node.
@@ -112,22 +111,25 @@ impl CtlError {
 /// A client for a cluster of which some nodes are known.
 pub(super) struct Client {
     endpoints: Vec<String>,
-    token: Option<Token>,
-    tls: Option<ClientTls>,
+    token: Option<AttachToken>,
+    make_endpoint: MakeEndpoint,
+    has_tls: bool,
     timeout: Duration,
 }
 
 impl Client {
     pub(super) fn new(
         endpoints: Vec<String>,
-        token: Option<Token>,
-        tls: Option<ClientTls>,
+        token: Option<AttachToken>,
+        make_endpoint: MakeEndpoint,
+        has_tls: bool,
         timeout: Duration,
     ) -> Client {
         Client {
             endpoints,
             token,
-            tls,
+            make_endpoint,
+            has_tls,
             timeout,
         }
     }
@@ -274,7 +276,7 @@ impl Client {
             let causes = crate::causes::causes(&error);
             format!("{error}{causes}")
         };
-        let endpoint = tls::endpoint(address, self.tls.as_ref()).map_err(describe_error)?;
+        let endpoint = (self.make_endpoint)(address).map_err(describe_error)?;
         endpoint
             .connect_timeout(self.answer_timeout())
             .connect()
@@ -326,7 +328,7 @@ impl Client {
     /// A hint for connections that break without a response.
     fn hint(&self, status: &Status) -> &'static str {
         let breaks = matches!(status.code(), Code::Unavailable | Code::Unknown | Code::Internal);
-        if self.tls.is_none() && breaks && outcome(status).is_none() {
+        if !self.has_tls && breaks && outcome(status).is_none() {
             "; if the node was started with --tls-cert, name its authority with --tls-ca"
         } else {
             ""
@@ -343,8 +345,8 @@ impl Client {
 
     fn authorised<Q>(&self, request: Q) -> Request<Q> {
         let mut request = Request::new(request);
-        if let Some(token) = &self.token {
-            token.attach(request.metadata_mut());
+        if let Some(attach) = &self.token {
+            attach(request.metadata_mut());
         }
         request
     }
