@@ -139,6 +139,7 @@ impl RunFolder {
     }
 
     /// Reads `timeline.json`, if there is one.
+    #[inline]
     pub fn read_timeline(&self) -> Result<Option<Timeline>, RecordError> {
         self.read_json(TIMELINE_FILE)
     }
