@@ -9,7 +9,7 @@
 //! The scheme of a target is accepted wherever one can be named (see [`Endpoints`]):
 //!
 //! ```
-//! use crate::target::Endpoints;
+//! use loadgen::target::Endpoints;
 //!
 //! let given: Endpoints = "etcd://10.0.0.1:2379,10.0.0.2:2379".parse()?;
 //! assert_eq!(given.target().scheme(), "etcd");
