@@ -218,11 +218,12 @@ fn acknowledging_before_replication_to_a_majority_is_caught() {
 fn the_first_sample_with_a_violation_stops_the_run_and_the_state_is_kept() {
     let scratch = Scratch::new();
     let scenario = scratch.folder.path().join("long.yaml");
-    // An isolated leader with this bug acknowledges writes that no other node has. With so many keys, hardly any is
-    // used twice, so no client can notice a lost write: only a sample of the next leader shows it.
+    // An isolated leader with this bug acknowledges writes that no other node has. The history is not checked
+    // during the run, since two writes with the same index could stop it first: only a sample of the next leader does.
     fs::write(
         &scenario,
-        "name: long\nduration: 10m\nworkload: { mix: { put: 1 }, rate: 100/s, keys: 1000000 }\nfaults:\n  \
+        "name: long\nduration: 10m\nworkload: { mix: { put: 1 }, rate: 100/s, keys: 1000000, reads: serializable }\n\
+         checks: { linearizable: false }\nfaults:\n  \
          - partition: { shape: isolate, target: leader, at: 1s, for: 2s, every: 4s }\n",
     )
     .unwrap();
