@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use record::statistics::median;
 use record::{Anomaly, Check, CheckName, CheckStatus, GalleryCell, Nanos, Outcome, Verdict};
 
-use crate::scenario::{Included, Scenario, ScenarioError};
+use crate::scenario::{Included, ScenarioError, ScenarioSpec};
 
 /// A scenario of the gallery.
 #[derive(Debug)]
@@ -111,12 +111,12 @@ pub(crate) struct GalleryRun<'a> {
 }
 
 impl Entry {
-    pub(crate) fn scenario(&self) -> Result<Scenario, ScenarioError> {
+    pub(crate) fn scenario(&self) -> Result<ScenarioSpec, ScenarioError> {
         self.included.load(None)
     }
 
     /// Why it cannot run with this version of the store; `None` for the version means that it is not installed.
-    pub(crate) fn obstacle(&self, scenario: &Scenario, version: Option<&str>) -> Option<String> {
+    pub(crate) fn obstacle(&self, scenario: &ScenarioSpec, version: Option<&str>) -> Option<String> {
         match (version, self.expected) {
             (None, _) => Some(scenario.cluster.target.installation()),
             (Some(version), Expected::AlwaysSince(first) | Expected::NeverSince(first))
@@ -134,7 +134,7 @@ impl Entry {
     /// The result of its runs. `version` is that of the installed store.
     pub(crate) fn evaluate(
         &self,
-        scenario: &Scenario,
+        scenario: &ScenarioSpec,
         version: Option<String>,
         runs: &[GalleryRun<'_>],
     ) -> GalleryCell {

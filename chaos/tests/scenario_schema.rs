@@ -7,7 +7,7 @@ use serde_json::Value;
 
 /// The names of all faults (`Fault`) or all stores (`Store`), in the order of the schema.
 pub(crate) fn names_of(kind: &str) -> Vec<String> {
-    let schema = chaos::scenario::Scenario::schema();
+    let schema = chaos::scenario::ScenarioSpec::schema();
     let choices = schema["definitions"][kind]["oneOf"].as_array().unwrap();
     let name = |choice: &Value| {
         let names = [&choice["const"], &choice["required"][0], &choice["examples"][0]];
@@ -71,7 +71,7 @@ fn the_schema_accepts_included_scenarios_and_finds_misspellings() {
 
 #[test]
 fn every_field_has_a_description() {
-    let schema = chaos::scenario::Scenario::schema();
+    let schema = chaos::scenario::ScenarioSpec::schema();
     let definitions = schema["definitions"]
         .as_object()
         .unwrap()

@@ -21,7 +21,7 @@ use crate::checker::{self, Options};
 use crate::history::read::{Format, ReadError};
 use crate::history::{History, LoadError, export, is_same_file, load};
 use crate::runner::SCENARIO_FILE;
-use crate::scenario::{Demands, Scenario};
+use crate::scenario::{Demands, ScenarioSpec};
 use crate::verdict::{Agreement, Judgement, history_options, judge_history, recorded_settings, replicas};
 
 #[derive(Debug, Args)]
@@ -185,7 +185,7 @@ pub(super) fn main(arguments: CheckArgs) -> ExitCode {
 
 /// Checks the history of a run, with the excuses and the demands in its record.
 fn judge_run(
-    (scenario, demands): (&Scenario, &Demands),
+    (scenario, demands): (&ScenarioSpec, &Demands),
     (manifest, divergence): (Option<&Manifest>, Option<Agreement>),
     timeline: &Timeline,
     history: &History,
@@ -291,7 +291,7 @@ fn with_recorded(
 fn check_options(
     arguments: &CheckArgs,
     history: &History,
-    scenario: Option<&Scenario>,
+    scenario: Option<&ScenarioSpec>,
     final_reads_from: Option<Nanos>,
 ) -> Result<Options, String> {
     let data_type =
@@ -425,7 +425,7 @@ fn observations(folder: &Path) -> Result<Vec<Observation>, RecordError> {
 }
 
 /// The scenario, if `folder` is a run that has one. Prints a note if it cannot be read.
-fn recorded_scenario(folder: &Path) -> Option<Scenario> {
+fn recorded_scenario(folder: &Path) -> Option<ScenarioSpec> {
     let path = folder.join(SCENARIO_FILE);
     if !path.exists() {
         return None;
@@ -434,11 +434,11 @@ fn recorded_scenario(folder: &Path) -> Option<Scenario> {
                 does not guarantee to pass them";
     // The version that ran it may have taken settings that are refused now.
     let unchecked = || {
-        let mut scenario = Scenario::unchecked(&reports::text_file::read(&path).ok()?).ok()?;
+        let mut scenario = ScenarioSpec::unchecked(&reports::text_file::read(&path).ok()?).ok()?;
         scenario.cluster.target.value = scenario.cluster.target.resolved(folder).ok()?;
         Some(scenario)
     };
-    let scenario = Scenario::load(&path).or_else(|error| unchecked().ok_or(error));
+    let scenario = ScenarioSpec::load(&path).or_else(|error| unchecked().ok_or(error));
     scenario.inspect_err(|error| eprintln!("{note}\n{error}")).ok()
 }
 

@@ -11,12 +11,12 @@ use super::selection::{ScenarioSource, SelectedScenario};
 use super::session::{self, PlannedRuns, SessionResult};
 use super::{print_stderr, print_stdout};
 use crate::gallery::{ENTRIES, Entry, GalleryRun};
-use crate::scenario::Scenario;
+use crate::scenario::ScenarioSpec;
 
 /// An entry with its parsed scenario and the version of the installed store.
 struct Selected {
     entry: &'static Entry,
-    scenario: Scenario,
+    scenario: ScenarioSpec,
     version: Option<String>,
     /// Why it cannot run.
     obstacle: Option<String>,

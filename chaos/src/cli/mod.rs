@@ -38,7 +38,7 @@ use reports::cli::print as print_stdout;
 use reports::record::Outcome;
 use reports::with_causes;
 
-use crate::scenario::Scenario;
+use crate::scenario::ScenarioSpec;
 
 const EXAMPLES: &str = "\
 Examples:
@@ -194,7 +194,7 @@ pub fn main() -> ExitCode {
         }
         Command::Schema { of } => {
             let schema = match of {
-                FileKind::Scenario => Scenario::schema(),
+                FileKind::Scenario => ScenarioSpec::schema(),
                 FileKind::Store => storefile::schema(),
             };
             // A reader such as `head` may close the pipe early.

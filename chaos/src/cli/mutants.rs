@@ -101,7 +101,7 @@ pub(super) fn main(arguments: &MutantArgs) -> ExitCode {
             "error: --scenarios must name a directory with the built-in scenarios, among them {GENERIC_SCENARIO}"
         ));
     }
-    let bench = Bench::new(scenarios, GENERIC_SCENARIO, &mutants, arguments.everywhere);
+    let bench = Bench::of(scenarios, GENERIC_SCENARIO, &mutants, arguments.everywhere);
     super::exit_code(run(arguments, bench))
 }
 

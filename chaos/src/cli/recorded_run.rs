@@ -18,7 +18,7 @@ use super::run::RunArgs;
 use super::selection::{ScenarioSource, SelectedScenario, refusal_errors};
 use super::{Cli, Command, print_stderr};
 use crate::runner::{Changes, PLACE_FILE, SCENARIO_FILE};
-use crate::scenario::{Demands, STORE_FILE, Scenario, admit_here};
+use crate::scenario::{Demands, STORE_FILE, ScenarioSpec, admit_here};
 use crate::symptom::Symptom;
 
 pub(super) struct RecordedRun {
@@ -57,7 +57,7 @@ impl RecordedRun {
         if !scenario_path.is_file() {
             return Err(refuse("it has no scenario.yaml"));
         }
-        let scenario = Scenario::load(&scenario_path).map_err(|error| error.to_string())?;
+        let scenario = ScenarioSpec::load(&scenario_path).map_err(|error| error.to_string())?;
         let verdict: Option<Verdict> = folder.read_verdict().map_err(damaged)?;
         let arguments = arguments(&manifest, &folder, on)
             .ok_or_else(|| refuse("this version cannot parse the command in its manifest.json"))?;
@@ -144,7 +144,7 @@ fn place_file(on: Option<&Path>, folder: &RunFolder, arguments: &RunArgs) -> Opt
 }
 
 /// The store file comes from the run folder, but what it names below `{here}` is used as it is today, for example after a fix.
-fn check_store_files(manifest: &Manifest, scenario: &Scenario, folder: &RunFolder) -> Result<(), String> {
+fn check_store_files(manifest: &Manifest, scenario: &ScenarioSpec, folder: &RunFolder) -> Result<(), String> {
     let Some(file) = scenario.cluster.target.file() else {
         return Ok(());
     };

@@ -16,7 +16,7 @@ use crate::cluster::disks::check_rights;
 use crate::gallery;
 use crate::runner::Engine;
 use crate::scenario::{
-    Demands, INCLUDED, Included, Overrides, Refusal, Scenario, ScenarioError, Store, admit_here,
+    Demands, INCLUDED, Included, Overrides, Refusal, ScenarioError, ScenarioSpec, Store, admit_here,
     admit_machine,
 };
 
@@ -25,7 +25,7 @@ pub(super) struct SelectedScenario {
     /// Unique name: the scenario's own, with a number if it is taken.
     pub(super) label: String,
     pub(super) source: ScenarioSource,
-    pub(super) scenario: Scenario,
+    pub(super) scenario: ScenarioSpec,
     /// The checks that it names, or all with `--strict`. A run turns them on.
     pub(super) demands: Demands,
 }
@@ -96,7 +96,7 @@ enum Obstacle {
 }
 
 impl Conditions<'_> {
-    fn load(&self, source: &ScenarioSource, in_folder: bool) -> Result<Scenario, Obstacle> {
+    fn load(&self, source: &ScenarioSource, in_folder: bool) -> Result<ScenarioSpec, Obstacle> {
         let overrides = Overrides {
             store: self.store,
             settings: self.settings,
@@ -181,7 +181,7 @@ fn sources_in(folder: &Path) -> Result<Vec<ScenarioSource>, String> {
 
 /// The file of the scenario with this name in a checkout. `chaos list` shows it, and it may differ from the built-in one.
 fn checkout_file(name: &Path) -> Option<PathBuf> {
-    let name = name.to_str().filter(|name| Scenario::is_valid_name(name))?;
+    let name = name.to_str().filter(|name| ScenarioSpec::is_valid_name(name))?;
     let file = checkout_folder()?.join(format!("{name}.yaml"));
     file.is_file().then_some(file)
 }
@@ -204,11 +204,11 @@ fn unknown_scenario(path: &Path) -> String {
 }
 
 impl ScenarioSource {
-    pub(super) fn load(&self, overrides: Overrides<'_>) -> Result<Scenario, ScenarioError> {
+    pub(super) fn load(&self, overrides: Overrides<'_>) -> Result<ScenarioSpec, ScenarioError> {
         match self {
-            ScenarioSource::File(path) => Scenario::load_with(path, overrides),
+            ScenarioSource::File(path) => ScenarioSpec::load_with(path, overrides),
             ScenarioSource::BuiltIn(included) => {
-                Scenario::parse_with(Path::new(included.name), included.text, overrides)
+                ScenarioSpec::parse_with(Path::new(included.name), included.text, overrides)
             }
         }
     }

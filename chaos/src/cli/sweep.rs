@@ -173,7 +173,7 @@ fn record_run(
     let options = options(arguments, &selected.source, folder, seed)?;
     let result = engine::block_on(
         runtime,
-        runner::run_demanding(
+        runner::run_spec(
             None,
             (&selected.scenario, &selected.demands),
             &options,

@@ -16,7 +16,7 @@ use super::store_args::StoreArgs;
 use super::{exit_code, print_stdout, usage_error};
 use crate::fault::{PlannedFault, Process};
 use crate::runner::{QUOTA_PERCENT_MAX, WriteVolume, hazards, needs_trial_restarts};
-use crate::scenario::{Scenario, Target};
+use crate::scenario::{ScenarioSpec, Target};
 
 #[derive(Debug, Args)]
 pub(super) struct ValidateArgs {
@@ -177,7 +177,7 @@ impl Preview {
     }
 }
 
-fn steps_if_managed(scenario: &Scenario) -> Vec<String> {
+fn steps_if_managed(scenario: &ScenarioSpec) -> Vec<String> {
     let disks = scenario.needs_disks();
     let disks = disks.then(|| "mount a file system on a loop device for each node, as root".to_owned());
     let lacks = scenario.lacks_of_load();
@@ -189,7 +189,7 @@ fn steps_if_managed(scenario: &Scenario) -> Vec<String> {
     disks.into_iter().chain(others).chain(lacks).collect()
 }
 
-fn steps_if_external(scenario: &Scenario, ports: &[u16]) -> Vec<String> {
+fn steps_if_external(scenario: &ScenarioSpec, ports: &[u16]) -> Vec<String> {
     let ports: Vec<String> = ports.iter().map(u16::to_string).collect();
     let mut steps = vec![
         format!("look for the store on each host (ports: {}), and lock it against other runs", ports.join(", ")),

@@ -316,7 +316,7 @@ mod tests {
     use reports::record::{NodeSample, Role};
 
     use super::*;
-    use crate::scenario::Scenario;
+    use crate::scenario::ScenarioSpec;
     use crate::testbed::fake::Fake;
     use crate::testbed::run_now;
 
@@ -324,7 +324,7 @@ mod tests {
     fn a_fault_restarts_only_the_nodes_that_it_has_ended() {
         let text = "name: kills\nduration: 20s\nfaults:\n\
                     - kill: { target: leader, at: 5s, for: 4s }\n- kill: { target: n2, at: 6s, for: 1s }\n";
-        let scenario = Scenario::parse("kills.yaml", text).unwrap_or_else(|error| panic!("{error}"));
+        let scenario = ScenarioSpec::parse("kills.yaml", text).unwrap_or_else(|error| panic!("{error}"));
         let mut testbed = Fake::new(3);
         testbed
             .monitor()

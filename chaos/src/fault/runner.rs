@@ -245,7 +245,7 @@ fn elapsed(testbed: &impl Testbed, begin: Nanos) -> Duration {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::scenario::Scenario;
+    use crate::scenario::ScenarioSpec;
     use crate::testbed::fake::Fake;
     use crate::testbed::run_now;
 
@@ -254,7 +254,7 @@ mod tests {
         let text = format!(
             "name: two\nduration: 20s\nfaults:\n- {fault} target: n1, at: 2s, for: 1s }}\n- kill: {{ target: n2, at: 8s, for: 1s }}\n"
         );
-        let scenario = Scenario::parse("two.yaml", &text).unwrap_or_else(|error| panic!("{error}"));
+        let scenario = ScenarioSpec::parse("two.yaml", &text).unwrap_or_else(|error| panic!("{error}"));
         let mut testbed = Fake {
             failing,
             ..Fake::new(3)

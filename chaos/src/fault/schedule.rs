@@ -156,11 +156,11 @@ mod tests {
     use std::cell::Cell;
 
     use super::*;
-    use crate::scenario::Scenario;
+    use crate::scenario::ScenarioSpec;
 
     fn plan(faults: &str) -> Vec<PlannedFault> {
         let text = format!("name: test\nduration: 30s\nfaults:\n{faults}");
-        Scenario::parse("test.yaml", &text)
+        ScenarioSpec::parse("test.yaml", &text)
             .unwrap_or_else(|error| panic!("{error}"))
             .expand()
     }

@@ -5,7 +5,7 @@ use std::fmt;
 use record::format::{self, plural};
 
 use crate::fault::{PlannedFault, Process};
-use crate::scenario::{Pace, Scenario};
+use crate::scenario::{Pace, ScenarioSpec};
 
 /// What a store keeps of a write besides its value: the key, revisions, and the headers of its pages.
 const WRITE_OVERHEAD_BYTES: u64 = 100;
@@ -20,7 +20,7 @@ pub(crate) struct WriteVolume {
 
 impl WriteVolume {
     /// Every compare-and-swap counts, although some will fail.
-    pub(crate) fn of(scenario: &Scenario) -> WriteVolume {
+    pub(crate) fn of(scenario: &ScenarioSpec) -> WriteVolume {
         let workload = &scenario.workload;
         let mix = workload.mix.value;
         let with_value = u64::from(mix.put) + u64::from(mix.cas);
@@ -63,7 +63,7 @@ impl fmt::Display for WriteVolume {
 
 /// Whether the command that starts a node has to be tried on each host before the faults. If it fails during a run, the nodes that are down
 /// then stay down, and with these faults, that could cost the majority. The faults have to be drawn.
-pub(crate) fn needs_trial_restarts(scenario: &Scenario) -> bool {
+pub(crate) fn needs_trial_restarts(scenario: &ScenarioSpec) -> bool {
     let nodes = scenario.cluster.nodes.value as usize;
     let mut plan = scenario.expand();
     plan.retain(|fault| fault.action.node_effects().process == Process::Ends);
@@ -86,9 +86,9 @@ pub(crate) fn needs_trial_restarts(scenario: &Scenario) -> bool {
 mod tests {
     use super::*;
 
-    fn scenario(rest: &str) -> Scenario {
+    fn scenario(rest: &str) -> ScenarioSpec {
         let text = format!("name: example\nduration: 30s\n{rest}\n");
-        Scenario::parse("example.yaml", &text).unwrap_or_else(|error| panic!("{error}"))
+        ScenarioSpec::parse("example.yaml", &text).unwrap_or_else(|error| panic!("{error}"))
     }
 
     #[test]

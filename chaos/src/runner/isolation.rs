@@ -63,7 +63,7 @@ mod tests {
     use reports::record::{Recovery, Value};
 
     use super::*;
-    use crate::scenario::Scenario;
+    use crate::scenario::ScenarioSpec;
 
     /// The doubt about a partition from 10 to 20, if a node acknowledges a write that lasts for this period.
     fn doubt(
@@ -75,7 +75,7 @@ mod tests {
         let text = format!(
             "name: cut\nduration: 20s\nfaults: [{{ partition: {{ {partition}, at: 5s, for: 1s }} }}]\n"
         );
-        let scenario = Scenario::parse("cut.yaml", &text).unwrap_or_else(|error| panic!("{error}"));
+        let scenario = ScenarioSpec::parse("cut.yaml", &text).unwrap_or_else(|error| panic!("{error}"));
         let mut windows = [FaultWindow {
             kind: "partition".to_owned(),
             label: "partition".to_owned(),

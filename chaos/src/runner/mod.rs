@@ -42,7 +42,7 @@ use reports::record::{Manifest, Outcome, RecordError, RunFolder, Verdict};
 use tokio::sync::watch;
 
 use self::failure::Failure;
-use crate::scenario::{Demands, Refusal, RunOption, Scenario, admit_here, admit_options};
+use crate::scenario::{Demands, Refusal, RunOption, Scenario, ScenarioSpec, admit_here, admit_options};
 use crate::verdict::RunRecord;
 
 pub use self::event::RunEvent;
@@ -116,7 +116,7 @@ pub(crate) struct Executed {
 /// A run that has started.
 pub(crate) struct Run<'a> {
     /// With all random choices drawn.
-    scenario: &'a Scenario,
+    scenario: &'a ScenarioSpec,
     options: &'a RunOptions,
     /// Where real nodes run, if not on this machine.
     place: Option<&'a Inventory>,
@@ -184,7 +184,18 @@ pub async fn run_in(
 /// [names](Demands::named_in).
 pub async fn run_demanding(
     place: Option<&Inventory>,
-    scenario: (&Scenario, &Demands),
+    (scenario, demands): (&Scenario, &Demands),
+    options: &RunOptions,
+    interrupt: watch::Receiver<bool>,
+    on_event: &(dyn Fn(RunEvent) + Send + Sync),
+) -> Result<RunResult, RunError> {
+    run_spec(place, (&scenario.spec(), demands), options, interrupt, on_event).await
+}
+
+/// Like [`run_demanding`], for any scenario.
+pub async fn run_spec(
+    place: Option<&Inventory>,
+    scenario: (&ScenarioSpec, &Demands),
     options: &RunOptions,
     interrupt: watch::Receiver<bool>,
     on_event: &(dyn Fn(RunEvent) + Send + Sync),
@@ -218,7 +229,7 @@ impl RunOptions {
 }
 
 /// The first reason not to start a run. The command line has asked before, but not everybody comes from there.
-fn refusal(place: Option<&Inventory>, scenario: &Scenario, options: &RunOptions) -> Option<Refusal> {
+fn refusal(place: Option<&Inventory>, scenario: &ScenarioSpec, options: &RunOptions) -> Option<Refusal> {
     let given = [
         place.map(|_| RunOption::On),
         options.node_arguments.first().map(|_| RunOption::NodeArguments),
@@ -230,10 +241,10 @@ fn refusal(place: Option<&Inventory>, scenario: &Scenario, options: &RunOptions)
         .next()
 }
 
-/// Like [`run_demanding`], with all results.
+/// Like [`run_spec`], with all results.
 pub(crate) async fn execute(
     place: Option<&Inventory>,
-    (scenario, demands): (&Scenario, &Demands),
+    (scenario, demands): (&ScenarioSpec, &Demands),
     options: &RunOptions,
     interrupt: watch::Receiver<bool>,
     on_event: &(dyn Fn(RunEvent) + Send + Sync),
@@ -275,7 +286,7 @@ pub(crate) async fn execute(
 /// Creates the run folder, with all that is known before the run.
 fn begin_record(
     place: Option<&Inventory>,
-    (scenario, demands): (&Scenario, &Demands),
+    (scenario, demands): (&ScenarioSpec, &Demands),
     options: &RunOptions,
 ) -> Result<(RunFolder, Manifest), RecordError> {
     let folder = RunFolder::create(&options.folder)?;
@@ -320,7 +331,7 @@ mod tests {
     use super::*;
 
     async fn simulated(folder: PathBuf, rest: &str) -> Finished {
-        let scenario = Scenario::parse("a.yaml", &format!("name: a\nduration: 3s\n{rest}\n")).unwrap();
+        let scenario = ScenarioSpec::parse("a.yaml", &format!("name: a\nduration: 3s\n{rest}\n")).unwrap();
         let options = RunOptions {
             engine: Engine::Sim,
             ..RunOptions::in_folder(folder)
@@ -381,7 +392,7 @@ mod tests {
     fn the_abort_notice_survives_results_that_cannot_be_written() {
         let root = tempfile::tempdir().unwrap();
         let options = RunOptions::in_folder(root.path().join("run"));
-        let scenario = Scenario::parse("a.yaml", "name: a\nduration: 5s\n").unwrap();
+        let scenario = ScenarioSpec::parse("a.yaml", "name: a\nduration: 5s\n").unwrap();
         let demands = Demands::default();
         let (folder, manifest) = begin_record(None, (&scenario, &demands), &options).unwrap();
         // Not even root can write below a file.

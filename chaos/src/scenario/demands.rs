@@ -9,7 +9,7 @@ use reports::record::{Manifest, RunFolder};
 use serde_json::json;
 
 use super::parse::Written;
-use super::{Checks, LostWrites, Scenario};
+use super::{Checks, LostWrites, ScenarioSpec};
 
 /// The checks that a manual may excuse, each with its line in a scenario that demands it.
 const CHECKS: [(CheckName, &str); 3] = [
@@ -22,7 +22,7 @@ const ALL: &str = "all";
 
 /// The checks that fail a run even if the manual of the store allows what they find. By default there are none.
 ///
-/// A check that a scenario file names is a demand. A [`Scenario`] does not tell that from a default, so demands are
+/// A check that a scenario file names is a demand. A [`ScenarioSpec`] does not tell that from a default, so demands are
 /// passed beside it.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Demands {
@@ -91,7 +91,7 @@ impl Demands {
     }
 
     /// A scenario in which all demanded checks are on.
-    pub(crate) fn applied_to(&self, mut scenario: Scenario) -> Scenario {
+    pub(crate) fn applied_to(&self, mut scenario: ScenarioSpec) -> ScenarioSpec {
         if self.is_strict {
             let checks = &mut scenario.checks;
             (checks.linearizable, checks.one_leader_per_term) = (true, true);
@@ -151,13 +151,13 @@ mod tests {
         ] {
             let text = format!("name: a\nduration: 5s\n{checks}\n");
             let (scenario, demands) = (
-                Scenario::parse("a.yaml", &text).unwrap(),
+                ScenarioSpec::parse("a.yaml", &text).unwrap(),
                 Demands::named_in(&text),
             );
             assert_eq!(Vec::from_iter(demands.checks.clone()), expected, "{checks}");
             let written = scenario.to_yaml_with(&demands);
             assert_eq!(Demands::named_in(&written), demands, "{written}");
-            assert_eq!(Scenario::parse("a.yaml", &written).unwrap(), scenario);
+            assert_eq!(ScenarioSpec::parse("a.yaml", &written).unwrap(), scenario);
         }
     }
 
@@ -165,7 +165,7 @@ mod tests {
     #[test]
     fn a_written_scenario_lacks_only_the_lines_of_checks_that_are_not_demanded() {
         for included in INCLUDED {
-            let scenario = Scenario::parse(included.name, included.text).unwrap();
+            let scenario = ScenarioSpec::parse(included.name, included.text).unwrap();
             let mut bytes = Vec::new();
             let mut writer = serde_yaml::Serializer::new(&mut bytes);
             serde_yaml::with::singleton_map_recursive::serialize(&scenario, &mut writer).unwrap();

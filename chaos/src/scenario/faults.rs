@@ -13,10 +13,11 @@ use super::{Fault, RandomKind, Spanned};
 
 /// The faults of a scenario. Derefs to the list, which is empty for random faults until they are drawn.
 #[derive(Debug, Clone, PartialEq)]
-pub enum Faults {
+#[non_exhaustive]
+pub enum FaultsSpec {
     /// A list, in any order.
     Listed(Vec<Spanned<Fault>>),
-    /// Drawn from the seed: see [`Scenario::drawn`](super::Scenario::drawn).
+    /// Drawn from the seed: see [`ScenarioSpec::drawn`](super::ScenarioSpec::drawn).
     Random,
     /// Drawn from the seed, from these kinds only.
     RandomOf(Vec<Spanned<RandomKind>>),
@@ -24,29 +25,29 @@ pub enum Faults {
 
 const RANDOM: &str = "random";
 
-impl Default for Faults {
+impl Default for FaultsSpec {
     fn default() -> Self {
-        Faults::Listed(Vec::new())
+        FaultsSpec::Listed(Vec::new())
     }
 }
 
-impl Deref for Faults {
+impl Deref for FaultsSpec {
     type Target = [Spanned<Fault>];
 
     fn deref(&self) -> &[Spanned<Fault>] {
         match self {
-            Faults::Listed(faults) => faults,
-            Faults::Random | Faults::RandomOf(_) => &[],
+            FaultsSpec::Listed(faults) => faults,
+            FaultsSpec::Random | FaultsSpec::RandomOf(_) => &[],
         }
     }
 }
 
-impl Serialize for Faults {
+impl Serialize for FaultsSpec {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         match self {
-            Faults::Listed(faults) => faults.serialize(serializer),
-            Faults::Random => serializer.serialize_str(RANDOM),
-            Faults::RandomOf(kinds) => {
+            FaultsSpec::Listed(faults) => faults.serialize(serializer),
+            FaultsSpec::Random => serializer.serialize_str(RANDOM),
+            FaultsSpec::RandomOf(kinds) => {
                 let mut map = serializer.serialize_map(Some(1))?;
                 map.serialize_entry(RANDOM, kinds)?;
                 map.end()
@@ -55,33 +56,33 @@ impl Serialize for Faults {
     }
 }
 
-impl<'de> Deserialize<'de> for Faults {
+impl<'de> Deserialize<'de> for FaultsSpec {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         struct FaultsVisitor;
 
         impl<'de> Visitor<'de> for FaultsVisitor {
-            type Value = Faults;
+            type Value = FaultsSpec;
 
             fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
                 f.write_str("a list of faults, `random`, or `random: [kill, …]`")
             }
 
-            fn visit_str<E: de::Error>(self, text: &str) -> Result<Faults, E> {
+            fn visit_str<E: de::Error>(self, text: &str) -> Result<FaultsSpec, E> {
                 match text {
-                    RANDOM => Ok(Faults::Random),
+                    RANDOM => Ok(FaultsSpec::Random),
                     _ => Err(E::invalid_value(Unexpected::Str(text), &self)),
                 }
             }
 
-            fn visit_seq<A: SeqAccess<'de>>(self, mut list: A) -> Result<Faults, A::Error> {
+            fn visit_seq<A: SeqAccess<'de>>(self, mut list: A) -> Result<FaultsSpec, A::Error> {
                 let mut faults = Vec::new();
                 while let Some(fault) = list.next_element()? {
                     faults.push(fault);
                 }
-                Ok(Faults::Listed(faults))
+                Ok(FaultsSpec::Listed(faults))
             }
 
-            fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<Faults, A::Error> {
+            fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<FaultsSpec, A::Error> {
                 let mut kinds = None;
                 while let Some(key) = map.next_key::<String>()? {
                     if key != RANDOM {
@@ -90,7 +91,7 @@ impl<'de> Deserialize<'de> for Faults {
                     kinds = Some(map.next_value::<Vec<Spanned<RandomKind>>>()?);
                 }
                 match kinds {
-                    Some(kinds) if !kinds.is_empty() => Ok(Faults::RandomOf(kinds)),
+                    Some(kinds) if !kinds.is_empty() => Ok(FaultsSpec::RandomOf(kinds)),
                     _ => Err(de::Error::custom("`random` needs at least one kind of fault")),
                 }
             }
@@ -100,7 +101,7 @@ impl<'de> Deserialize<'de> for Faults {
     }
 }
 
-impl JsonSchema for Faults {
+impl JsonSchema for FaultsSpec {
     fn schema_name() -> Cow<'static, str> {
         "Faults".into()
     }

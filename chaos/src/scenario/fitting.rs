@@ -2,11 +2,11 @@
 
 use storefile::model::Operation;
 
-use super::{Faults, Mix, Scenario, Target};
+use super::{FaultsSpec, Mix, ScenarioSpec, Target};
 use crate::fault::needs_leader;
 use crate::store::Capability;
 
-impl Scenario {
+impl ScenarioSpec {
     /// The operations and the auxiliary clients that no load on its store has. Empty unless a user's file describes the store.
     pub(crate) fn lacks_of_load(&self) -> Vec<&'static str> {
         let store = &self.cluster.target;
@@ -66,14 +66,14 @@ impl Scenario {
     }
 
     /// The scenario as its store can run it. Its record then claims nothing that was not done.
-    pub(super) fn fitted(mut self) -> Scenario {
+    pub(super) fn fitted(mut self) -> ScenarioSpec {
         self.workload.mix.value = self.offered_mix();
         if self.note_on_roles().is_some() {
             let addition = "In this run, random nodes stand in for the leader and the followers.";
             self.about = format!("{} {addition}", self.about).trim_start().to_owned();
         }
         if self.ignores_roles()
-            && let Faults::Listed(faults) = &mut self.faults
+            && let FaultsSpec::Listed(faults) = &mut self.faults
         {
             let targets = faults.iter_mut().filter_map(|fault| fault.value.target_mut());
             for target in targets.filter(|target| needs_leader(**target)) {
@@ -113,7 +113,7 @@ mod tests {
                     let run = loaded.unwrap().for_run(&Demands::default(), None, 1);
                     assert_eq!((run.workload.mix.cas, run.workload.mix.delete), (0, 0));
                     assert!(!run.expand().iter().any(|fault| needs_leader(fault.target)));
-                    assert_eq!(Scenario::parse(included.name, &run.to_yaml()).unwrap(), run);
+                    assert_eq!(ScenarioSpec::parse(included.name, &run.to_yaml()).unwrap(), run);
                 }
             }
         }
@@ -135,7 +135,7 @@ mod tests {
     #[test]
     fn no_seed_aims_at_a_role_that_the_store_does_not_report() {
         let text = "name: a\nduration: 60s\nfaults: random";
-        let scenario = Scenario::parse_for("a", text, Some(&bare("{data}"))).unwrap();
+        let scenario = ScenarioSpec::parse_for("a", text, Some(&bare("{data}"))).unwrap();
         for seed in 0..100 {
             let plan = scenario.drawn(seed).expand();
             assert!(
@@ -147,8 +147,9 @@ mod tests {
 
     #[test]
     fn what_is_left_out_is_named() {
-        let load =
-            |rest: &str| Scenario::parse_for("a", &format!("name: a\nduration: 9s\n{rest}"), Some(&bare("")));
+        let load = |rest: &str| {
+            ScenarioSpec::parse_for("a", &format!("name: a\nduration: 9s\n{rest}"), Some(&bare("")))
+        };
         let scenario =
             load("workload: { watches: 2 }\nfaults: [kill: { target: leader, at: 1s, for: 1s }]").unwrap();
         let lacks = ["cas", "create", "delete", "watches", "scans", "sessions"];

@@ -5,12 +5,12 @@ use std::time::Duration;
 use loadgen::{Arrivals, LoadConfig, Mix, Rate, WorkloadConfig};
 use reports::record::Function;
 
-use super::{Pace, Scenario};
+use super::{Pace, ScenarioSpec};
 
 /// The load may start operations this much late: that is little compared to the effect of a fault.
 const LATENESS_LIMIT: Duration = Duration::from_millis(20);
 
-impl Scenario {
+impl ScenarioSpec {
     /// The load of a run with this seed.
     pub(crate) fn load_config(&self, seed: u64) -> LoadConfig {
         let workload = &self.workload;

@@ -1,7 +1,7 @@
 //! Scenario files: the cluster, the workload, the faults and the checks of a run.
 //!
-//! A scenario is a YAML file. Parsing gives a [`Scenario`] that is valid and has every default filled in. A file with a
-//! mistake is rejected with line, column, the line itself and the allowed values. [`Scenario::expand`] turns the list
+//! A scenario is a YAML file. Parsing gives a [`ScenarioSpec`] that is valid and has every default filled in. A file with a
+//! mistake is rejected with line, column, the line itself and the allowed values. [`ScenarioSpec::expand`] turns the list
 //! of faults into single injections, ordered by time.
 //!
 //! This example has most fields, but not every kind of fault: see [`Fault`].
@@ -70,6 +70,7 @@ mod random;
 
 #[doc(hidden)]
 pub use crate::compat::scenario::*;
+pub use crate::compat::{Faults, NeedsSpec, Scenario, Workload};
 pub use crate::fault::*;
 pub use crate::store::{Feature, Placeholder, Store};
 pub use crate::syntax::{
@@ -78,10 +79,10 @@ pub use crate::syntax::{
 };
 pub(crate) use admit::{Refusal, RunOption, admit, admit_here, admit_machine, admit_options};
 pub use demands::Demands;
-pub use faults::Faults;
+pub use faults::FaultsSpec;
 pub(crate) use included::{INCLUDED, Included};
 pub use loadgen::Reads;
-pub use model::{Checks, Cluster, LostWrites, Mix, Pace, Scenario, Setting, Workload};
+pub use model::{Checks, Cluster, LostWrites, Mix, Pace, ScenarioSpec, Setting, WorkloadSpec};
 pub(crate) use parse::Overrides;
 
 /// File in a run folder: the scenario with all defaults and random choices written out.

@@ -8,13 +8,14 @@ use loadgen::Reads;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::{Faults, Rate, Share, Span, Spanned, Store, Within};
+use super::{FaultsSpec, Rate, Share, Span, Spanned, Store, Within};
 use crate::store::{Capability, Guarantees, Settings, Setup};
 
 /// A run of a cluster under load and faults, and the checks that it must pass.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
-#[serde(deny_unknown_fields)]
-pub struct Scenario {
+#[serde(rename = "Scenario", deny_unknown_fields)]
+#[non_exhaustive]
+pub struct ScenarioSpec {
     /// Name of the scenario and of its run folder: lower-case letters, digits and hyphens.
     pub name: Spanned<String>,
     /// What the scenario tests, in one sentence.
@@ -25,7 +26,7 @@ pub struct Scenario {
     pub cluster: Cluster,
     /// The operations of the clients.
     #[serde(default)]
-    pub workload: Workload,
+    pub workload: WorkloadSpec,
     /// How long the load lasts.
     pub duration: Spanned<Span>,
     /// The seed of everything random. By default, each run draws one.
@@ -33,7 +34,7 @@ pub struct Scenario {
     pub seed: Option<u64>,
     /// The faults to inject.
     #[serde(default)]
-    pub faults: Faults,
+    pub faults: FaultsSpec,
     /// What the run must satisfy.
     #[serde(default)]
     pub checks: Checks,
@@ -69,8 +70,9 @@ pub enum Setting {
 
 /// The operations of the clients.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
-#[serde(deny_unknown_fields, default)]
-pub struct Workload {
+#[serde(rename = "Workload", deny_unknown_fields, default)]
+#[non_exhaustive]
+pub struct WorkloadSpec {
     /// Relative frequency of each operation.
     pub mix: Spanned<Mix>,
     /// Number of keys.
@@ -136,7 +138,7 @@ pub struct Checks {
     pub effective_faults: Option<Share>,
 }
 
-impl Scenario {
+impl ScenarioSpec {
     /// What the name of a scenario consists of.
     pub(crate) const NAME_RULE: &str = "lower-case letters, digits and hyphens";
 
@@ -170,7 +172,7 @@ impl Scenario {
     /// Whether nodes lose what they have not synced.
     pub(crate) fn cuts_power(&self) -> bool {
         match &self.faults {
-            Faults::RandomOf(kinds) => kinds.iter().any(|kind| kind.cuts_power()),
+            FaultsSpec::RandomOf(kinds) => kinds.iter().any(|kind| kind.cuts_power()),
             faults => faults.iter().any(|fault| fault.node_effects().cuts_power),
         }
     }
@@ -200,7 +202,7 @@ pub enum Pace {
     Closed,
 }
 
-impl Workload {
+impl WorkloadSpec {
     /// The default rate of an open loop.
     pub(super) const DEFAULT_RATE: Rate = Rate(400.0);
 
@@ -296,7 +298,7 @@ impl fmt::Display for Setting {
     }
 }
 
-impl Default for Workload {
+impl Default for WorkloadSpec {
     fn default() -> Self {
         Self {
             mix: Mix {

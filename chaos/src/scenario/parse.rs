@@ -14,8 +14,8 @@ use serde_json::Value;
 use storefile::FileError;
 
 use super::{
-    Checks, Demands, INCLUDED, LostWrites, Problem, SCENARIO_FILE, STORE_FILE, Scenario, ScenarioError,
-    Setting, Severity, Spanned, Store, Within, Workload, lint,
+    Checks, Demands, INCLUDED, LostWrites, Problem, SCENARIO_FILE, STORE_FILE, ScenarioError, ScenarioSpec,
+    Setting, Severity, Spanned, Store, Within, WorkloadSpec, lint,
 };
 
 /// What a command line changes in a scenario.
@@ -27,18 +27,18 @@ pub(crate) struct Overrides<'a> {
     pub(crate) settings: &'a [(String, String)],
 }
 
-impl Scenario {
+impl ScenarioSpec {
     /// Reads and validates a scenario file.
-    pub fn load(path: &Path) -> Result<Scenario, ScenarioError> {
+    pub fn load(path: &Path) -> Result<ScenarioSpec, ScenarioError> {
         Self::load_for(path, None)
     }
 
-    /// Like [`Scenario::load`], but replaces the store if one is given.
-    pub fn load_for(path: &Path, store: Option<&Store>) -> Result<Scenario, ScenarioError> {
+    /// Like [`ScenarioSpec::load`], but replaces the store if one is given.
+    pub fn load_for(path: &Path, store: Option<&Store>) -> Result<ScenarioSpec, ScenarioError> {
         Self::load_with(path, Overrides { store, settings: &[] })
     }
 
-    pub(crate) fn load_with(path: &Path, overrides: Overrides<'_>) -> Result<Scenario, ScenarioError> {
+    pub(crate) fn load_with(path: &Path, overrides: Overrides<'_>) -> Result<ScenarioSpec, ScenarioError> {
         let file = path.display().to_string();
         match read_yaml(path, |text| Self::parse_with(path, text, overrides)) {
             Ok(parsed) => parsed,
@@ -47,12 +47,12 @@ impl Scenario {
     }
 
     /// Parses and validates a scenario; `file` is its name in messages, and the path of a store file starts at its directory.
-    pub fn parse(file: &str, text: &str) -> Result<Scenario, ScenarioError> {
+    pub fn parse(file: &str, text: &str) -> Result<ScenarioSpec, ScenarioError> {
         Self::parse_for(file, text, None)
     }
 
-    /// Like [`Scenario::parse`], but replaces the store if one is given.
-    pub fn parse_for(file: &str, text: &str, store: Option<&Store>) -> Result<Scenario, ScenarioError> {
+    /// Like [`ScenarioSpec::parse`], but replaces the store if one is given.
+    pub fn parse_for(file: &str, text: &str, store: Option<&Store>) -> Result<ScenarioSpec, ScenarioError> {
         Self::parse_with(Path::new(file), text, Overrides { store, settings: &[] })
     }
 
@@ -60,13 +60,13 @@ impl Scenario {
         path: &Path,
         text: &str,
         overrides: Overrides<'_>,
-    ) -> Result<Scenario, ScenarioError> {
+    ) -> Result<ScenarioSpec, ScenarioError> {
         let invalid = |problems| ScenarioError::Wrong {
             file: path.display().to_string(),
             text: text.to_owned(),
             problems,
         };
-        let mut scenario = Scenario::unchecked(text).map_err(|problem| invalid(vec![problem]))?;
+        let mut scenario = ScenarioSpec::unchecked(text).map_err(|problem| invalid(vec![problem]))?;
         let cluster = &mut scenario.cluster;
         if let Some(store) = overrides.store {
             cluster.target = store.clone().into();
@@ -107,7 +107,7 @@ impl Scenario {
             scenario.checks.leave_to_the_run(text);
         }
         if scenario.workload.rate.is_none() && !scenario.workload.closed.value {
-            scenario.workload.rate = Some(Spanned::from(Workload::DEFAULT_RATE));
+            scenario.workload.rate = Some(Spanned::from(WorkloadSpec::DEFAULT_RATE));
         }
         let store = &scenario.cluster.target;
         scenario
@@ -117,8 +117,8 @@ impl Scenario {
     }
 
     /// Parses a scenario without validating it, as for a run that has happened already. A store file that it names is not read.
-    pub(crate) fn unchecked(text: &str) -> Result<Scenario, Problem> {
-        let mut scenario: Scenario = parse_yaml(text)?;
+    pub(crate) fn unchecked(text: &str) -> Result<ScenarioSpec, Problem> {
+        let mut scenario: ScenarioSpec = parse_yaml(text)?;
         if !scenario.cluster.with.is_empty() {
             for (name, text) in Written::parse(text)?.cluster.with {
                 let setting = scenario.cluster.with.entry(name);
@@ -133,7 +133,7 @@ impl Scenario {
     pub fn schema() -> Value {
         let schema = SchemaSettings::draft07()
             .into_generator()
-            .into_root_schema_for::<Scenario>();
+            .into_root_schema_for::<ScenarioSpec>();
         schema.to_value()
     }
 
@@ -177,7 +177,7 @@ impl Scenario {
     }
 }
 
-/// What a [`Scenario`] does not keep of its file: the spelling of settings, and which checks are named.
+/// What a [`ScenarioSpec`] does not keep of its file: the spelling of settings, and which checks are named.
 #[derive(Default, Deserialize)]
 #[serde(default)]
 pub(super) struct Written {

@@ -1,8 +1,8 @@
 //! Expands the faults of a scenario into single injections.
 
-use super::{PlannedFault, Scenario};
+use super::{PlannedFault, ScenarioSpec};
 
-impl Scenario {
+impl ScenarioSpec {
     /// Every injection, ordered by time and then by position in the file.
     pub fn expand(&self) -> Vec<PlannedFault> {
         let nodes = u8::try_from(self.cluster.nodes.value).unwrap_or(u8::MAX);

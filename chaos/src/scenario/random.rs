@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use super::{Faults, RandomKind, Scenario, Share};
+use super::{FaultsSpec, RandomKind, ScenarioSpec, Share};
 use crate::fault::{FaultProfile, WARM_UP};
 
 /// Minimum time between the last fault and the end of the run.
@@ -12,20 +12,20 @@ const QUIET_PHASE_MIN: Duration = Duration::from_secs(5);
 /// node to act on.
 const EFFECTIVE_FAULTS_DEFAULT: Share = Share(70);
 
-impl Scenario {
+impl ScenarioSpec {
     /// Whether the faults depend on the seed.
     pub fn has_random_faults(&self) -> bool {
-        !matches!(self.faults, Faults::Listed(_))
+        !matches!(self.faults, FaultsSpec::Listed(_))
     }
 
     /// The scenario with its random faults drawn from this seed. Only their targets are still chosen during the run.
-    pub fn drawn(&self, seed: u64) -> Scenario {
+    pub fn drawn(&self, seed: u64) -> ScenarioSpec {
         let mut scenario = self.clone();
         scenario.seed = Some(seed);
         let named: Option<Vec<RandomKind>> = match &self.faults {
-            Faults::Listed(_) => return scenario,
-            Faults::Random => None,
-            Faults::RandomOf(kinds) => Some(kinds.iter().map(|kind| kind.value).collect()),
+            FaultsSpec::Listed(_) => return scenario,
+            FaultsSpec::Random => None,
+            FaultsSpec::RandomOf(kinds) => Some(kinds.iter().map(|kind| kind.value).collect()),
         };
         let end = self.duration.0.saturating_sub(self.quiet_phase());
         scenario
@@ -34,7 +34,7 @@ impl Scenario {
             .get_or_insert(EFFECTIVE_FAULTS_DEFAULT);
         let cluster = &self.cluster;
         let profile = FaultProfile::draw(cluster.nodes.value, &cluster.target, named.as_deref(), seed);
-        scenario.faults = Faults::Listed(profile.faults(end));
+        scenario.faults = FaultsSpec::Listed(profile.faults(end));
         scenario
     }
 
@@ -58,10 +58,10 @@ mod tests {
 
     use super::*;
 
-    fn random(nodes: u32, store: &str) -> Scenario {
+    fn random(nodes: u32, store: &str) -> ScenarioSpec {
         let cluster = format!("cluster: {{ nodes: {nodes}, target: {store} }}");
         let text = format!("name: mix\nduration: 40s\n{cluster}\nfaults: random\n");
-        Scenario::parse("mix.yaml", &text).unwrap_or_else(|error| panic!("{error}"))
+        ScenarioSpec::parse("mix.yaml", &text).unwrap_or_else(|error| panic!("{error}"))
     }
 
     #[test]
@@ -75,8 +75,8 @@ mod tests {
             );
             let drawn = scenario.drawn(seed);
             let text = drawn.to_yaml();
-            let reparsed =
-                Scenario::parse("drawn.yaml", &text).unwrap_or_else(|error| panic!("seed {seed}: {error}"));
+            let reparsed = ScenarioSpec::parse("drawn.yaml", &text)
+                .unwrap_or_else(|error| panic!("seed {seed}: {error}"));
             assert_eq!(reparsed, drawn, "seed {seed}");
             assert_eq!(drawn, scenario.drawn(seed), "seed {seed}");
             let plan = drawn.expand();
@@ -94,7 +94,7 @@ mod tests {
     /// A recorded seed must keep producing the same run.
     #[test]
     fn a_seed_keeps_drawing_the_same_faults() {
-        let scenario = Scenario::parse("mix.yaml", "name: mix\nduration: 25s\nfaults: random\n").unwrap();
+        let scenario = ScenarioSpec::parse("mix.yaml", "name: mix\nduration: 25s\nfaults: random\n").unwrap();
         let plan = scenario.drawn(2).expand();
         let plan: Vec<String> = plan.iter().map(ToString::to_string).collect();
         let expected = [
@@ -113,7 +113,7 @@ mod tests {
             let parse = |faults: &str| {
                 let text =
                     format!("name: mix\nduration: 25s\ncluster: {{ target: {store} }}\nfaults: {faults}\n");
-                Scenario::parse("mix.yaml", &text).unwrap()
+                ScenarioSpec::parse("mix.yaml", &text).unwrap()
             };
             let plan = parse("random").drawn(2).expand();
             let plan: Vec<String> = plan.iter().map(ToString::to_string).collect();
@@ -124,7 +124,7 @@ mod tests {
                 "pause random at 10936ms for 445ms",
             ];
             assert_eq!(plan, expected);
-            let has_link_faults = |scenario: Scenario| {
+            let has_link_faults = |scenario: ScenarioSpec| {
                 let mut faults = (0..50).flat_map(|seed| scenario.drawn(seed).expand());
                 faults.any(|fault| fault.action.on_links().is_some())
             };
@@ -137,17 +137,20 @@ mod tests {
     fn only_the_given_kinds_are_drawn() {
         let read = |store: &str, kinds: &str| {
             let head = format!("name: mix\nduration: 40s\ncluster: {{ target: {store} }}\n");
-            Scenario::parse("mix.yaml", &format!("{head}faults: {{ random: [{kinds}] }}\n"))
+            ScenarioSpec::parse("mix.yaml", &format!("{head}faults: {{ random: [{kinds}] }}\n"))
         };
         let scenario = read("raft", "move, backup-restore").unwrap();
         assert_eq!(
-            Scenario::parse("again.yaml", &scenario.to_yaml()).unwrap(),
+            ScenarioSpec::parse("again.yaml", &scenario.to_yaml()).unwrap(),
             scenario
         );
         let mut seen = BTreeSet::new();
         for seed in 0..50 {
             let drawn = scenario.drawn(seed);
-            assert_eq!(Scenario::parse("drawn.yaml", &drawn.to_yaml()).unwrap(), drawn);
+            assert_eq!(
+                ScenarioSpec::parse("drawn.yaml", &drawn.to_yaml()).unwrap(),
+                drawn
+            );
             seen.extend(drawn.expand().iter().map(|fault| fault.action.name()));
         }
         assert_eq!(seen, BTreeSet::from(["backup-restore", "move"]));
@@ -170,13 +173,16 @@ mod tests {
     #[test]
     fn other_stores_lose_their_power_at_random_only_if_the_scenario_names_it() {
         let text = "name: mix\nduration: 40s\ncluster: { target: nats }\nfaults: { random: [power-loss] }\n";
-        let named = Scenario::parse("mix.yaml", text).unwrap();
+        let named = ScenarioSpec::parse("mix.yaml", text).unwrap();
         assert!(named.needs_disks());
         for seed in 0..50 {
             let drawn = named.drawn(seed);
             assert!(drawn.needs_disks(), "seed {seed}");
             // Torn writes would be refused.
-            assert_eq!(Scenario::parse("drawn.yaml", &drawn.to_yaml()).unwrap(), drawn);
+            assert_eq!(
+                ScenarioSpec::parse("drawn.yaml", &drawn.to_yaml()).unwrap(),
+                drawn
+            );
             assert!(!random(3, "nats").drawn(seed).needs_disks(), "seed {seed}");
         }
     }
@@ -184,7 +190,7 @@ mod tests {
     #[test]
     fn a_run_too_short_for_random_faults_is_rejected() {
         let text = "name: mix\nduration: 12s\nfaults: random\n";
-        let error = Scenario::parse("mix.yaml", text)
+        let error = ScenarioSpec::parse("mix.yaml", text)
             .map(drop)
             .unwrap_err()
             .to_string();

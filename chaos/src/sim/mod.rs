@@ -33,7 +33,7 @@ use tokio::sync::watch;
 use self::testbed::SimulatedCluster;
 use crate::fault::{FaultRunner, PlannedFault};
 use crate::monitor::Monitor;
-use crate::scenario::{Demands, Reads, Refusal, Scenario, admit};
+use crate::scenario::{Demands, Reads, Refusal, Scenario, ScenarioSpec, admit};
 use crate::testbed::{Engine, run_now};
 use crate::verdict::{LoadPeriod, Measured, RunRecord, measure, verdict};
 
@@ -56,7 +56,7 @@ pub struct Simulated {
 
 /// Why the simulator cannot run this scenario, one sentence for each reason.
 pub fn refusals(scenario: &Scenario) -> Vec<String> {
-    admit(scenario, None, Engine::Sim)
+    admit(&scenario.spec(), None, Engine::Sim)
         .iter()
         .map(Refusal::why)
         .collect()
@@ -65,12 +65,12 @@ pub fn refusals(scenario: &Scenario) -> Vec<String> {
 /// Simulates a scenario with one seed. The run ends at the first broken invariant. With `keep_going` it ignores them, and is judged only
 /// by the checks for real processes. Watches, scans and sessions are left out; after any other [refusal](refusals), the outcome is an error.
 pub fn simulate(scenario: &Scenario, seed: u64, keep_going: bool) -> Simulated {
-    simulate_demanding((scenario, &Demands::default()), seed, keep_going)
+    simulate_demanding((&scenario.spec(), &Demands::default()), seed, keep_going)
 }
 
-/// Like [`simulate`], with the checks that are demanded.
-pub(crate) fn simulate_demanding(
-    (scenario, demands): (&Scenario, &Demands),
+/// Like [`simulate`], for any scenario, and with the checks that are demanded.
+pub fn simulate_demanding(
+    (scenario, demands): (&ScenarioSpec, &Demands),
     seed: u64,
     keep_going: bool,
 ) -> Simulated {
@@ -106,7 +106,7 @@ pub(crate) fn simulate_demanding(
 /// Simulates a scenario whose random choices are already drawn. Writes the history, the last messages and the disks of all nodes to
 /// the run folder. The load ends early if `interrupt` turns true. The caller computes the verdict.
 pub(crate) fn simulate_and_record(
-    scenario: &Scenario,
+    scenario: &ScenarioSpec,
     (seed, keep_going): (u64, bool),
     folder: &RunFolder,
     interrupt: watch::Receiver<bool>,
@@ -136,7 +136,7 @@ pub(crate) fn simulate_and_record(
 }
 
 /// The nodes of a simulated run.
-pub(crate) fn nodes(scenario: &Scenario) -> Vec<NodeInfo> {
+pub(crate) fn nodes(scenario: &ScenarioSpec) -> Vec<NodeInfo> {
     let node = |id| NodeInfo {
         id,
         endpoint: "simulated".to_owned(),
@@ -144,7 +144,7 @@ pub(crate) fn nodes(scenario: &Scenario) -> Vec<NodeInfo> {
     names(scenario).into_iter().map(node).collect()
 }
 
-fn names(scenario: &Scenario) -> Vec<String> {
+fn names(scenario: &ScenarioSpec) -> Vec<String> {
     (1..=scenario.cluster.nodes.value)
         .map(|number| format!("n{number}"))
         .collect()
@@ -161,7 +161,7 @@ struct Run {
 impl Run {
     /// Runs a scenario. Only a recorded run has an `interrupt`, and keeps its last messages.
     fn new(
-        scenario: &Scenario,
+        scenario: &ScenarioSpec,
         (seed, keep_going): (u64, bool),
         interrupt: Option<watch::Receiver<bool>>,
     ) -> Run {

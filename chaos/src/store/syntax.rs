@@ -231,7 +231,7 @@ mod tests {
     #![allow(clippy::unwrap_used)]
 
     use super::*;
-    use crate::scenario::Scenario;
+    use crate::scenario::ScenarioSpec;
 
     const TINY: &str = include_str!("../../tests/cluster/own_store/tiny.yaml");
 
@@ -245,7 +245,7 @@ mod tests {
         let (file, path) = (folder.path().join("tiny.yaml"), folder.path().join("a.yaml"));
         std::fs::write(&file, TINY).unwrap();
         std::fs::write(&path, scenario("tiny.yaml")).unwrap();
-        let scenario = Scenario::load(&path).unwrap();
+        let scenario = ScenarioSpec::load(&path).unwrap();
         let store = &scenario.cluster.target.value;
         assert_eq!(file.to_str().unwrap().parse().as_ref(), Ok(store));
         folder.close().unwrap();
@@ -254,7 +254,7 @@ mod tests {
             ("tiny", &file)
         );
         assert_eq!(
-            Scenario::parse("again.yaml", &scenario.to_yaml()).unwrap(),
+            ScenarioSpec::parse("again.yaml", &scenario.to_yaml()).unwrap(),
             scenario
         );
         let json = serde_json::to_string(store).unwrap();
@@ -265,7 +265,7 @@ mod tests {
     #[test]
     fn a_command_cannot_pose_as_a_store_file() {
         let text = scenario(r#"{ command: ["\0unread-store-file", tiny.yaml] }"#);
-        let error = Scenario::parse("a.yaml", &text).unwrap_err().to_string();
+        let error = ScenarioSpec::parse("a.yaml", &text).unwrap_err().to_string();
         assert!(error.contains("can have a NUL"), "{error}");
     }
 
@@ -274,7 +274,7 @@ mod tests {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("a.yaml");
         std::fs::write(&path, scenario("tiny.yaml")).unwrap();
-        let error = || Scenario::load(&path).unwrap_err().to_string();
+        let error = || ScenarioSpec::load(&path).unwrap_err().to_string();
         assert!(
             error().contains("cannot read the store file") && error().contains("a.yaml:3:20"),
             "{}",
@@ -287,6 +287,6 @@ mod tests {
             error()
         );
         // It is not needed then.
-        assert!(Scenario::load_for(&path, Some(&Store::Etcd)).is_ok());
+        assert!(ScenarioSpec::load_for(&path, Some(&Store::Etcd)).is_ok());
     }
 }

@@ -10,7 +10,7 @@ use record::{
     Value,
 };
 
-use crate::scenario::{Demands, Scenario, Store};
+use crate::scenario::{Demands, ScenarioSpec, Store};
 use crate::verdict::tests::window;
 
 const MILLISECOND: Nanos = 1_000_000;
@@ -92,7 +92,7 @@ impl Story {
     }
 
     fn judge(&self, cluster: &str, demands: &Demands) -> Judged {
-        let scenario = Scenario::parse(
+        let scenario = ScenarioSpec::parse(
             "a.yaml",
             &format!("name: a\nduration: 5s\ncluster: {{ {cluster} }}\n"),
         )

@@ -197,7 +197,7 @@ fn fault_costs(windows: &[FaultWindow]) -> String {
 mod tests {
     use super::*;
     use crate::fault::{Fault, PlannedFault};
-    use crate::scenario::{Scenario, Target};
+    use crate::scenario::{ScenarioSpec, Target};
     use crate::verdict::tests::window;
     use analysis::writes::AckedWrite;
 
@@ -207,7 +207,7 @@ mod tests {
     fn action(fault: &str) -> Fault {
         let text = format!("name: test\nduration: 30s\nfaults:\n- {fault}, at: 3s, for: 4s }}\n");
         let text = text.replace("{, ", "{ ");
-        let scenario = Scenario::parse("test.yaml", &text).unwrap_or_else(|error| panic!("{error}"));
+        let scenario = ScenarioSpec::parse("test.yaml", &text).unwrap_or_else(|error| panic!("{error}"));
         scenario.faults[0].value.clone()
     }
 

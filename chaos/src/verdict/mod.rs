@@ -32,7 +32,7 @@ pub(crate) use self::reason::Judgement;
 use crate::checker::history::History;
 use crate::checker::{self, Invariants, Options};
 use crate::fault::{Data, PlannedFault, Process};
-use crate::scenario::{Demands, LostWrites, Scenario, Target};
+use crate::scenario::{Demands, LostWrites, ScenarioSpec, Target};
 use crate::store::{Guarantees, Settings};
 use crate::testbed::{RunErrors, Stall, evidence_of, neutral_evidence, stalled};
 
@@ -91,7 +91,7 @@ pub(crate) struct Measured {
 
 /// Writes the record, checks it, and returns the verdict with the timeline.
 pub(crate) fn judge(
-    (scenario, demands): (&Scenario, &Demands),
+    (scenario, demands): (&ScenarioSpec, &Demands),
     folder: &RunFolder,
     manifest: &mut Manifest,
     record: &mut RunRecord,
@@ -129,7 +129,7 @@ pub(crate) fn judge(
 }
 
 /// The settings in force during a recorded run.
-pub(crate) fn recorded_settings(scenario: &Scenario, manifest: Option<&Manifest>) -> Settings {
+pub(crate) fn recorded_settings(scenario: &ScenarioSpec, manifest: Option<&Manifest>) -> Settings {
     let recorded = manifest.map(|manifest| manifest.configuration["cluster"]["in_force"].clone());
     let recorded = recorded.and_then(|settings| serde_json::from_value(settings).ok());
     recorded.unwrap_or_else(|| scenario.given_settings(&[]))
@@ -187,7 +187,7 @@ pub(crate) fn measure(nodes: &[String], record: &mut RunRecord) -> Measured {
 
 /// Runs all checks. The verdict only depends on the record, whether it comes from processes or the simulator.
 pub(crate) fn verdict(
-    (scenario, demands): (&Scenario, &Demands),
+    (scenario, demands): (&ScenarioSpec, &Demands),
     nodes: &[String],
     record: &RunRecord,
     measured: &Measured,
@@ -268,7 +268,7 @@ pub(crate) fn verdict(
 }
 
 /// The checks of the history that the scenario asks for.
-pub(crate) fn history_options(scenario: &Scenario, final_reads_from: Option<Nanos>) -> Options {
+pub(crate) fn history_options(scenario: &ScenarioSpec, final_reads_from: Option<Nanos>) -> Options {
     let lost = scenario.checks.lost_writes == LostWrites::None;
     Options {
         linearizable: scenario.checks.linearizable,
@@ -280,7 +280,7 @@ pub(crate) fn history_options(scenario: &Scenario, final_reads_from: Option<Nano
 
 /// Checks the history of a run. The client of a user's store file is not taken at its word.
 pub(crate) fn judge_history(
-    scenario: &Scenario,
+    scenario: &ScenarioSpec,
     history: &History,
     options: &Options,
     terms: Terms<'_>,
@@ -292,7 +292,11 @@ pub(crate) fn judge_history(
 }
 
 /// Checks of the history and the observations, and the [`coverage()`] of a pass.
-fn history_checks(scenario: &Scenario, record: &RunRecord, terms: Terms<'_>) -> (Guarded, Option<String>) {
+fn history_checks(
+    scenario: &ScenarioSpec,
+    record: &RunRecord,
+    terms: Terms<'_>,
+) -> (Guarded, Option<String>) {
     let from = record.final_reads_from;
     let (mut guarded, coverage) = match History::new(&record.events) {
         Ok(history) => {
@@ -333,7 +337,7 @@ fn history_checks(scenario: &Scenario, record: &RunRecord, terms: Terms<'_>) -> 
 }
 
 /// Inconclusive checks for watches, scans and sessions that got no responses, or too few.
-fn unobserved(scenario: &Scenario, record: &RunRecord) -> Vec<Check> {
+fn unobserved(scenario: &ScenarioSpec, record: &RunRecord) -> Vec<Check> {
     if record.halt.is_some() || record.interrupted {
         return Vec::new();
     }
@@ -404,7 +408,7 @@ fn online_check(halt: &Halt) -> Check {
 }
 
 /// The invariants of Raft. A node that may lose what it has not synced breaks them across that moment, but at no other.
-fn invariant_checks(scenario: &Scenario, record: &RunRecord, terms: Terms<'_>) -> Vec<Check> {
+fn invariant_checks(scenario: &ScenarioSpec, record: &RunRecord, terms: Terms<'_>) -> Vec<Check> {
     let judge = |samples| invariants(scenario, &record.unsupported_checks).judge(samples);
     let mut checks = judge(&record.samples);
     let losses = history::unsynced_losses(terms);
@@ -429,7 +433,12 @@ fn invariant_checks(scenario: &Scenario, record: &RunRecord, terms: Terms<'_>) -
 }
 
 /// Checks of convergence and of node crashes.
-fn node_checks(scenario: &Scenario, terms: Terms<'_>, record: &RunRecord, is_external: bool) -> Vec<Check> {
+fn node_checks(
+    scenario: &ScenarioSpec,
+    terms: Terms<'_>,
+    record: &RunRecord,
+    is_external: bool,
+) -> Vec<Check> {
     let mut checks = Vec::new();
     let settled = record
         .final_reads_from
@@ -531,7 +540,7 @@ fn final_write(record: &RunRecord) -> Option<Check> {
 
 /// The Raft invariants to check, during the run and after it.
 pub(crate) fn invariants(
-    scenario: &Scenario,
+    scenario: &ScenarioSpec,
     unsupported_checks: &[(CheckName, &'static str)],
 ) -> Invariants {
     let nodes = scenario.cluster.nodes.value as usize;

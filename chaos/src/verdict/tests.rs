@@ -8,14 +8,14 @@ use super::*;
 use crate::cluster::ClusterError;
 use crate::testbed::RunErrors;
 
-fn scenario(faults: &str) -> Scenario {
+fn scenario(faults: &str) -> ScenarioSpec {
     let text = format!(
         "name: test\nduration: 30s\nworkload: {{ watches: 2, scans: 1, sessions: 1 }}\nfaults:\n{faults}\n"
     );
-    Scenario::parse("test.yaml", &text).unwrap_or_else(|error| panic!("{error}"))
+    ScenarioSpec::parse("test.yaml", &text).unwrap_or_else(|error| panic!("{error}"))
 }
 
-fn empty_record(scenario: &Scenario) -> RunRecord {
+fn empty_record(scenario: &ScenarioSpec) -> RunRecord {
     RunRecord {
         events: Vec::new(),
         observations: Vec::new(),

@@ -5,7 +5,7 @@ use record::format::count_all;
 use record::{Check, CheckName, CheckStatus, FaultWindow, LoadVerdict, Nanos, Phase};
 
 use super::RunRecord;
-use crate::scenario::Scenario;
+use crate::scenario::ScenarioSpec;
 
 /// Minimum number of acknowledged operations, unless the scenario sets another.
 const ACKNOWLEDGED_MIN: u64 = 100;
@@ -23,7 +23,7 @@ const TAIL_MAX: Nanos = 500_000_000;
 const INSTANT_FAULT_LENGTH: Nanos = 1_000_000_000;
 
 /// Whether every fault took effect, or the share that the scenario requires.
-pub(super) fn faults_effective(scenario: &Scenario, record: &RunRecord) -> Check {
+pub(super) fn faults_effective(scenario: &ScenarioSpec, record: &RunRecord) -> Check {
     let windows = &record.windows;
     let ineffective = windows.iter().filter_map(|window| {
         let doubt = window.doubt()?;
@@ -53,7 +53,12 @@ pub(super) fn faults_effective(scenario: &Scenario, record: &RunRecord) -> Check
 }
 
 /// Whether there was enough traffic before, during and after the faults.
-pub(super) fn traffic(scenario: &Scenario, record: &RunRecord, phases: &[Phase], writes: &Writes) -> Check {
+pub(super) fn traffic(
+    scenario: &ScenarioSpec,
+    record: &RunRecord,
+    phases: &[Phase],
+    writes: &Writes,
+) -> Check {
     let counts = record.load.load.counts;
     let required = scenario.checks.min_acknowledged.unwrap_or(ACKNOWLEDGED_MIN);
     let inconclusive = |detail| CheckName::Traffic.check(CheckStatus::Inconclusive, detail);

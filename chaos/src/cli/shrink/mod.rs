@@ -17,7 +17,7 @@ use super::recorded_run::RecordedRun;
 use super::run::{non_empty_folder_error, options};
 use super::trust::TrustArgs;
 use super::{print_stdout, usage_error};
-use crate::scenario::{Scenario, Span};
+use crate::scenario::{ScenarioSpec, Span};
 use crate::shrink::{Answer, Plan, Rule, Schedule, smallest};
 use crate::symptom::{Rate, Symptom};
 
@@ -91,7 +91,7 @@ fn require_violation(recorded: RecordedRun) -> Result<(RecordedRun, Symptom), St
 
 /// A scenario that reproduced the failure, and the directory of a run that did.
 struct Candidate {
-    scenario: Scenario,
+    scenario: ScenarioSpec,
     example: Option<PathBuf>,
 }
 
@@ -175,7 +175,7 @@ async fn shrink(
 /// Returns nothing if the failure does not occur again.
 async fn search(
     arguments: &ShrinkArgs,
-    original: &Scenario,
+    original: &ScenarioSpec,
     about: &str,
     trials: &mut TrialRunner,
 ) -> Result<Option<ShrinkResult>, Box<dyn Error>> {
@@ -196,11 +196,11 @@ async fn search(
         scenario: original.clone(),
         example,
     }];
-    let (schedule, plan) = Schedule::of(original);
+    let (schedule, plan) = Schedule::of_spec(original);
     let mut failure = None;
     let violation_at = trials.violation_at;
     smallest(plan, violation_at, async |plan: &Plan| {
-        let Some(scenario) = schedule.scenario(plan, about) else {
+        let Some(scenario) = schedule.spec(plan, about) else {
             return Answer::No;
         };
         match try_scenario(trials, scenario, recorded.runs, rule, search_end, &mut accepted).await {
@@ -262,7 +262,7 @@ async fn confirm(
 /// Runs a smaller scenario until the rule can decide, and adds it to the accepted ones if it reproduces the failure.
 async fn try_scenario(
     trials: &mut TrialRunner,
-    scenario: Scenario,
+    scenario: ScenarioSpec,
     tries: u32,
     rule: Rule,
     until: Instant,
@@ -296,7 +296,7 @@ fn not_reproduced(trials: &TrialRunner, symptom: &Symptom, arguments: &ShrinkArg
 }
 
 /// `2 faults in 12s`.
-fn describe(scenario: &Scenario) -> String {
+fn describe(scenario: &ScenarioSpec) -> String {
     let duration = scenario.duration.value;
     match scenario.expand().len() {
         0 => format!("no fault in {duration}"),
@@ -304,13 +304,13 @@ fn describe(scenario: &Scenario) -> String {
     }
 }
 
-fn summary(scenario: &Scenario, rate: Rate) -> serde_json::Value {
+fn summary(scenario: &ScenarioSpec, rate: Rate) -> serde_json::Value {
     let duration: Duration = scenario.duration.0;
     json!({ "faults": scenario.expand().len(), "duration": duration.as_nanos() as u64, "shows": rate })
 }
 
 fn format_result(
-    original: &Scenario,
+    original: &ScenarioSpec,
     result: &ShrinkResult,
     symptom: &Symptom,
     command: &[String],

@@ -18,7 +18,7 @@ use super::super::run::{RunArgs, options};
 use super::super::{print_stderr, progress_bar};
 use crate::cluster;
 use crate::runner::{Finished, RunEvent, SCENARIO_FILE, execute};
-use crate::scenario::{Demands, Scenario, Span};
+use crate::scenario::{Demands, ScenarioSpec, Span};
 use crate::shrink::Rule;
 use crate::symptom::{Rate, Symptom};
 
@@ -71,7 +71,7 @@ impl TrialRunner {
     /// reproduction if the rule accepts the scenario, or if there is no rule.
     pub(super) async fn measure(
         &mut self,
-        scenario: &Scenario,
+        scenario: &ScenarioSpec,
         runs: u32,
         rule: Option<Rule>,
         until: Instant,
@@ -131,7 +131,7 @@ impl TrialRunner {
     /// Runs a scenario once, and stops early when time runs out.
     async fn run_one(
         &mut self,
-        scenario: &Scenario,
+        scenario: &ScenarioSpec,
         folder: &Path,
         until: Instant,
     ) -> Result<Finished, Box<dyn Error>> {

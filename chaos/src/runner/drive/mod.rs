@@ -35,7 +35,7 @@ use crate::clients::{Clients, ClientsConfig};
 use crate::doctor::PortWatch;
 use crate::fault::{FaultProgress, FaultRunner};
 use crate::monitor::{Monitor, SAMPLE_INTERVAL};
-use crate::scenario::{Reads, Scenario};
+use crate::scenario::{Reads, ScenarioSpec};
 use crate::store::{Guarantees, Settings};
 use crate::testbed::{Abort, Processes, Service, StallMonitor, Testbed, wait_for_interrupt};
 use crate::verdict::{LoadPeriod, RunRecord, invariants};
@@ -437,7 +437,7 @@ async fn prepare(run: &Run<'_>, testbed: &mut Processes, client: &Client, key: &
 
 /// Waits until the nodes agree on who leads, and accept a write to this key. An error is the time that was not enough.
 async fn wait_until_ready(
-    scenario: &Scenario,
+    scenario: &ScenarioSpec,
     testbed: &Processes,
     client: &Client,
     key: &str,
@@ -454,7 +454,7 @@ async fn wait_until_ready(
 }
 
 /// Connects a client to the cluster, through the proxies.
-pub(super) fn connect(scenario: &Scenario, service: &Service, reads: Reads) -> Result<Client, Failure> {
+pub(super) fn connect(scenario: &ScenarioSpec, service: &Service, reads: Reads) -> Result<Client, Failure> {
     connect_with(
         service.target.clone(),
         service,
@@ -471,7 +471,7 @@ fn connect_with(
     Ok(Client::of(target, &endpoints, options)?)
 }
 
-fn client_options(scenario: &Scenario, service: &Service, reads: Reads) -> ClientOptions {
+fn client_options(scenario: &ScenarioSpec, service: &Service, reads: Reads) -> ClientOptions {
     ClientOptions {
         timeout: scenario.workload.timeout.0,
         // A joining node may become leader, but is not among the endpoints.
@@ -494,14 +494,14 @@ fn client_options(scenario: &Scenario, service: &Service, reads: Reads) -> Clien
 }
 
 /// The time for one attempt of [`write_once`].
-fn attempt_timeout(scenario: &Scenario) -> Duration {
+fn attempt_timeout(scenario: &ScenarioSpec) -> Duration {
     let usual = Duration::from_secs(1);
     let file = scenario.cluster.target.file();
     file.map_or(usual, |_| usual.max(scenario.workload.timeout.0))
 }
 
 /// Writes a key until a write is acknowledged. Returns its index, or nothing after `limit`.
-async fn write_once(scenario: &Scenario, client: &Client, key: &str, limit: Duration) -> Option<u64> {
+async fn write_once(scenario: &ScenarioSpec, client: &Client, key: &str, limit: Duration) -> Option<u64> {
     let deadline = Instant::now() + limit;
     let attempt = async {
         loop {

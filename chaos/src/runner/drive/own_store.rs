@@ -11,7 +11,7 @@ use super::agreement::{Readers, agreement, compare_digests};
 use super::settle::{CONVERGE_TIMEOUT, FINAL_READS_TIMEOUT};
 use super::{Driver, Failure, attempt_timeout, client_options, connect, connect_with, write_once};
 use crate::fault::{Deadline, Pacer, Patience, PlannedFault};
-use crate::scenario::{Reads, Scenario};
+use crate::scenario::{Reads, ScenarioSpec};
 use crate::syntax::Within;
 use crate::testbed::Service;
 use crate::verdict::{ClientBreak, OwnStore, RunRecord, replicas};
@@ -32,7 +32,7 @@ impl OwnRun {
     /// For a cluster that has taken `start` until it accepted a write to the key `probe`.
     pub(super) async fn new(
         file: &StoreFile,
-        scenario: &Scenario,
+        scenario: &ScenarioSpec,
         service: &Service,
         (probe, start): (&str, Duration),
     ) -> Result<OwnRun, Failure> {

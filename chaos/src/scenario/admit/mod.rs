@@ -20,7 +20,7 @@ mod tests;
 
 use hosts::place::{ExternalNodes, Inventory};
 
-use super::{Demands, Faults, RandomKind, Scenario, Spanned};
+use super::{Demands, FaultsSpec, RandomKind, ScenarioSpec, Spanned};
 use crate::fault::needs_leader;
 use crate::store::{Capability, Store};
 use crate::syntax::{self, Condition, Target};
@@ -56,7 +56,7 @@ pub(crate) enum RunOption {
 
 /// Why a scenario cannot run with its store, in this place and on this engine; empty if it can. Without a place, the nodes run on this
 /// machine.
-pub(crate) fn admit(scenario: &Scenario, place: Option<&Inventory>, engine: Engine) -> Vec<Refusal> {
+pub(crate) fn admit(scenario: &ScenarioSpec, place: Option<&Inventory>, engine: Engine) -> Vec<Refusal> {
     let store = &scenario.cluster.target.value;
     let external = place.and_then(Inventory::running);
     // Other refusals may not apply to the store that is meant.
@@ -110,12 +110,12 @@ pub(crate) fn admit_options(
 
 /// The part of admission that depends on this machine, which the caller probes. It is asked for the scenarios of a directory, which are
 /// skipped; a scenario that is named starts, and fails when its disks are created.
-pub(crate) fn admit_machine(scenario: &Scenario, can_create_disks: &dyn Fn() -> bool) -> Option<Refusal> {
+pub(crate) fn admit_machine(scenario: &ScenarioSpec, can_create_disks: &dyn Fn() -> bool) -> Option<Refusal> {
     (scenario.needs_disks() && !can_create_disks()).then_some(Refusal::NoDisks)
 }
 
 /// The part of [`admit`] that depends on the scenario alone: all that it needs, and its store does not offer.
-pub(super) fn by_store(scenario: &Scenario) -> Vec<Refusal> {
+pub(super) fn by_store(scenario: &ScenarioSpec) -> Vec<Refusal> {
     let store = &scenario.cluster.target.value;
     let mut needs = scenario.needs();
     needs.retain(|need| !store.offers(need.capability));
@@ -145,7 +145,7 @@ fn first_missing(needs: &[Need], is_offered: &dyn Fn(Capability) -> bool) -> Vec
 }
 
 /// Why a managed cluster cannot be started on the hosts of a place.
-fn by_hosts(scenario: &Scenario, place: &Inventory) -> Vec<Refusal> {
+fn by_hosts(scenario: &ScenarioSpec, place: &Inventory) -> Vec<Refusal> {
     let (store, nodes) = (
         &scenario.cluster.target.value,
         scenario.cluster.nodes.value as usize,
@@ -168,7 +168,7 @@ fn by_hosts(scenario: &Scenario, place: &Inventory) -> Vec<Refusal> {
 }
 
 /// Why the external cluster in a place is not the one of the scenario.
-fn by_external_cluster(scenario: &Scenario, place: &Inventory, external: &ExternalNodes) -> Vec<Refusal> {
+fn by_external_cluster(scenario: &ScenarioSpec, place: &Inventory, external: &ExternalNodes) -> Vec<Refusal> {
     let (store, nodes) = (
         &scenario.cluster.target.value,
         scenario.cluster.nodes.value as usize,
@@ -184,8 +184,8 @@ fn by_external_cluster(scenario: &Scenario, place: &Inventory, external: &Extern
     refusals.into_iter().flatten().collect()
 }
 
-impl Scenario {
-    /// What it needs. Defaults need nothing, and neither does a plain `random`: they are [limited](Scenario::for_run) to what is offered.
+impl ScenarioSpec {
+    /// What it needs. Defaults need nothing, and neither does a plain `random`: they are [limited](ScenarioSpec::for_run) to what is offered.
     fn needs(&self) -> Vec<Need> {
         let mut needs = Vec::new();
         let mut add = |capabilities: &[Capability], subject, target, location| {
@@ -205,7 +205,7 @@ impl Scenario {
                 add(&[capability], field, None, count.location());
             }
         }
-        if let Faults::RandomOf(kinds) = &self.faults {
+        if let FaultsSpec::RandomOf(kinds) = &self.faults {
             for kind in kinds {
                 add(kind.needs(), kind.name(), None, kind.location());
             }
@@ -234,7 +234,7 @@ impl Scenario {
     }
 
     /// The scenario without the auxiliary clients that the engine does not offer.
-    pub(crate) fn with_clients_of(&self, engine: Engine) -> Scenario {
+    pub(crate) fn with_clients_of(&self, engine: Engine) -> ScenarioSpec {
         let mut scenario = self.clone();
         scenario
             .workload
@@ -244,22 +244,22 @@ impl Scenario {
 
     /// The scenario as it runs: a plain `random` is limited to what the place offers, and the rest to what the store does; the faults are
     /// drawn, and the demanded checks are on.
-    pub(crate) fn for_run(&self, demands: &Demands, place: Option<&Inventory>, seed: u64) -> Scenario {
+    pub(crate) fn for_run(&self, demands: &Demands, place: Option<&Inventory>, seed: u64) -> ScenarioSpec {
         demands.applied_to(self.limited_to(Site::of(place)).fitted().drawn(seed))
     }
 
     /// The scenario, in which a plain `random` draws only what a site offers. If that is all that it would draw, a seed keeps its faults.
-    fn limited_to(&self, site: Site) -> Scenario {
+    fn limited_to(&self, site: Site) -> ScenarioSpec {
         let store: &Store = &self.cluster.target;
         let is_offered = |kind: &RandomKind| kind.needs().iter().all(|need| site.offers(*need, store));
         let kinds = RandomKind::default_kinds().iter().copied();
         let mut limited = self.clone();
-        if self.faults == Faults::Random
+        if self.faults == FaultsSpec::Random
             && kinds
                 .clone()
                 .any(|kind| kind.is_default_for(store) && !is_offered(&kind))
         {
-            limited.faults = Faults::RandomOf(kinds.filter(is_offered).map(Spanned::from).collect());
+            limited.faults = FaultsSpec::RandomOf(kinds.filter(is_offered).map(Spanned::from).collect());
         }
         limited
     }

@@ -5,13 +5,13 @@ use std::path::Path;
 use hosts::netns::Unavailable;
 use hosts::place::Inventory;
 
-use super::{Faults, RandomKind, Refusal, Scenario, Spanned, admit, first_missing};
+use super::{FaultsSpec, RandomKind, Refusal, ScenarioSpec, Spanned, admit, first_missing};
 use crate::store::{Capability, LocalNetwork};
 use crate::testbed::Engine;
 
 /// [`admit`] for a run that starts from this machine. `executable` is the program that would make network namespaces.
 pub(crate) fn admit_here(
-    scenario: &Scenario,
+    scenario: &ScenarioSpec,
     place: Option<&Inventory>,
     engine: Engine,
     executable: &Path,
@@ -30,11 +30,11 @@ pub(crate) fn admit_here(
     refusals
 }
 
-impl Scenario {
+impl ScenarioSpec {
     /// The scenario, in which a plain `random` draws no link faults if the nodes would connect directly.
-    pub(crate) fn within_network(mut self, place: Option<&Inventory>, executable: &Path) -> Scenario {
+    pub(crate) fn within_network(mut self, place: Option<&Inventory>, executable: &Path) -> ScenarioSpec {
         let store = &self.cluster.target.value;
-        if self.faults == Faults::Random
+        if self.faults == FaultsSpec::Random
             && store.draws_link_faults()
             && self.connects_directly(place, executable).is_some()
         {
@@ -42,7 +42,7 @@ impl Scenario {
                 kind.is_default_for(store) && !kind.needs().contains(&Capability::PeerLinks)
             };
             let kinds = RandomKind::default_kinds().iter().copied().filter(is_possible);
-            self.faults = Faults::RandomOf(kinds.map(Spanned::from).collect());
+            self.faults = FaultsSpec::RandomOf(kinds.map(Spanned::from).collect());
         }
         self
     }

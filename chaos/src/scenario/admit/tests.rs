@@ -5,9 +5,9 @@ use std::collections::BTreeSet;
 use super::site::Control;
 use super::*;
 
-fn scenario(rest: &str) -> Scenario {
+fn scenario(rest: &str) -> ScenarioSpec {
     let text = format!("name: example\nduration: 40s\n{rest}\n");
-    Scenario::parse("example.yaml", &text).unwrap_or_else(|error| panic!("{error}"))
+    ScenarioSpec::parse("example.yaml", &text).unwrap_or_else(|error| panic!("{error}"))
 }
 
 /// The refusals for an external cluster on three hosts, one per line.

@@ -1,12 +1,12 @@
 //! Checks of a single fault that apply to every kind.
 
-use super::super::{Fault, Links, Problem, Scenario, Spanned, Target, Timing};
+use super::super::{Fault, Links, Problem, ScenarioSpec, Spanned, Target, Timing};
 use super::positive;
 use crate::fault::{ClusterContext, INJECTIONS_MAX};
 use crate::testbed::Route;
 
 /// Checks one fault.
-pub(super) fn check_fault(scenario: &Scenario, fault: &Spanned<Fault>, problems: &mut Vec<Problem>) {
+pub(super) fn check_fault(scenario: &ScenarioSpec, fault: &Spanned<Fault>, problems: &mut Vec<Problem>) {
     check_repetition(scenario, fault.timing(), problems);
     let before = problems.len();
     let cluster = ClusterContext {
@@ -28,7 +28,7 @@ pub(super) fn check_fault(scenario: &Scenario, fault: &Spanned<Fault>, problems:
     }
 }
 
-fn check_repetition(scenario: &Scenario, timing: Timing<'_>, problems: &mut Vec<Problem>) {
+fn check_repetition(scenario: &ScenarioSpec, timing: Timing<'_>, problems: &mut Vec<Problem>) {
     let Timing {
         length, every, times, ..
     } = timing;
@@ -68,7 +68,7 @@ fn check_repetition(scenario: &Scenario, timing: Timing<'_>, problems: &mut Vec<
 }
 
 /// Checks that the cluster has a node that fits the target.
-fn check_target(scenario: &Scenario, target: &Spanned<Target>, problems: &mut Vec<Problem>) {
+fn check_target(scenario: &ScenarioSpec, target: &Spanned<Target>, problems: &mut Vec<Problem>) {
     let nodes = scenario.cluster.nodes.value;
     let problem = match target.value {
         Target::Node(number) if u32::from(number) > nodes => {

@@ -8,14 +8,14 @@ mod overlaps;
 #[cfg(test)]
 mod tests;
 
-use super::{Faults, PlannedFault, Problem, Refusal, Scenario, Severity, Span, Spanned, admit};
+use super::{FaultsSpec, PlannedFault, Problem, Refusal, ScenarioSpec, Severity, Span, Spanned, admit};
 use crate::fault::ClusterContext;
 
 /// The most auxiliary clients of each kind: watches, scans, sessions.
 const AUX_CLIENTS_MAX: u32 = 64;
 
 /// All errors and warnings, in the order of the file.
-pub(super) fn problems(scenario: &Scenario) -> Vec<Problem> {
+pub(super) fn problems(scenario: &ScenarioSpec) -> Vec<Problem> {
     let mut problems = Vec::new();
     check_basics(scenario, &mut problems);
     problems.extend(admit::by_store(scenario).iter().map(Refusal::problem));
@@ -42,11 +42,11 @@ fn has_errors(problems: &[Problem]) -> bool {
     problems.iter().any(|problem| problem.severity == Severity::Error)
 }
 
-fn check_basics(scenario: &Scenario, problems: &mut Vec<Problem>) {
+fn check_basics(scenario: &ScenarioSpec, problems: &mut Vec<Problem>) {
     let name = &scenario.name;
-    if !Scenario::is_valid_name(name) {
+    if !ScenarioSpec::is_valid_name(name) {
         let message = format!("`{}` is not a valid scenario name", name.value);
-        let note = format!("allowed: {}", Scenario::NAME_RULE);
+        let note = format!("allowed: {}", ScenarioSpec::NAME_RULE);
         problems.push(Problem::error(name.location(), message).note(note));
     }
     let nodes = &scenario.cluster.nodes;
@@ -63,7 +63,7 @@ fn check_basics(scenario: &Scenario, problems: &mut Vec<Problem>) {
     positive(&scenario.duration, "a run", problems);
 }
 
-fn check_settings(scenario: &Scenario, problems: &mut Vec<Problem>) {
+fn check_settings(scenario: &ScenarioSpec, problems: &mut Vec<Problem>) {
     let (cluster, settings) = (&scenario.cluster, scenario.cluster.settings());
     let (store, nodes) = (&cluster.target, &cluster.nodes);
     let error_of = |settings: &_| {
@@ -95,7 +95,7 @@ fn check_settings(scenario: &Scenario, problems: &mut Vec<Problem>) {
     }
 }
 
-fn check_workload(scenario: &Scenario, problems: &mut Vec<Problem>) {
+fn check_workload(scenario: &ScenarioSpec, problems: &mut Vec<Problem>) {
     let workload = &scenario.workload;
     if workload.mix.total() == 0 {
         problems.push(Problem::error(workload.mix.location(), "all weights are zero"));
@@ -142,12 +142,12 @@ fn check_workload(scenario: &Scenario, problems: &mut Vec<Problem>) {
     positive(&workload.timeout, "a timeout", problems);
 }
 
-fn check_random(scenario: &Scenario, problems: &mut Vec<Problem>) {
+fn check_random(scenario: &ScenarioSpec, problems: &mut Vec<Problem>) {
     let (run, needed) = (&scenario.duration, Span(scenario.random_duration_min()));
     let kinds = match &scenario.faults {
-        Faults::Listed(_) => return,
-        Faults::Random => &[][..],
-        Faults::RandomOf(kinds) => kinds,
+        FaultsSpec::Listed(_) => return,
+        FaultsSpec::Random => &[][..],
+        FaultsSpec::RandomOf(kinds) => kinds,
     };
     for kind in kinds {
         let cluster = ClusterContext {
@@ -172,7 +172,7 @@ pub(super) fn positive(span: &Spanned<Span>, what: &str, problems: &mut Vec<Prob
 }
 
 /// Checks that every fault ends before the run does: recovery is only tested under load.
-fn check_fault_ends(scenario: &Scenario, plan: &[PlannedFault], problems: &mut Vec<Problem>) {
+fn check_fault_ends(scenario: &ScenarioSpec, plan: &[PlannedFault], problems: &mut Vec<Problem>) {
     let run = scenario.duration.value;
     for (index, fault) in scenario.faults.iter().enumerate() {
         let last = plan
@@ -198,7 +198,7 @@ fn check_fault_ends(scenario: &Scenario, plan: &[PlannedFault], problems: &mut V
 }
 
 /// Warns if the run ends before the recovery deadline, because the deadline can then be met but not missed.
-fn check_recovery_time(scenario: &Scenario, plan: &[PlannedFault], problems: &mut Vec<Problem>) {
+fn check_recovery_time(scenario: &ScenarioSpec, plan: &[PlannedFault], problems: &mut Vec<Problem>) {
     // The load on a store file goes on until then.
     let deadline = scenario.checks.recovers_within.deadline();
     let Some(deadline) = deadline.filter(|_| scenario.cluster.target.file().is_none()) else {

@@ -2,11 +2,11 @@
 
 use std::collections::BTreeSet;
 
-use super::super::{Fault, Location, PlannedFault, Problem, Scenario, Target};
+use super::super::{Fault, Location, PlannedFault, Problem, ScenarioSpec, Target};
 use crate::fault::Data;
 
 /// Checks faults that are active at the same time: some exclude each other, and some leave no majority.
-pub(super) fn check_overlaps(scenario: &Scenario, plan: &[PlannedFault], problems: &mut Vec<Problem>) {
+pub(super) fn check_overlaps(scenario: &ScenarioSpec, plan: &[PlannedFault], problems: &mut Vec<Problem>) {
     let nodes = scenario.cluster.nodes.value as usize;
     // Report each pair of faults only once, however often they overlap.
     let mut reported: Vec<(usize, usize)> = Vec::new();
@@ -32,7 +32,7 @@ pub(super) fn check_overlaps(scenario: &Scenario, plan: &[PlannedFault], problem
 
 /// Checks that damage does not reach a majority. Otherwise any store could lose acknowledged writes, and a failure
 /// would not be the store's fault.
-pub(super) fn check_damage(scenario: &Scenario, plan: &[PlannedFault], problems: &mut Vec<Problem>) {
+pub(super) fn check_damage(scenario: &ScenarioSpec, plan: &[PlannedFault], problems: &mut Vec<Problem>) {
     let nodes = scenario.cluster.nodes.value as usize;
     let undamaged_min = nodes / 2 + 1;
     let (mut damaged_nodes, mut damaged_by_role) = (BTreeSet::new(), 0);

@@ -2,12 +2,16 @@
 
 #![allow(deprecated, reason = "earlier items are made of each other")]
 
+mod released_scenario;
+
 use server::faults::{Command, Loss};
 
 use crate::cluster::{Cluster, ClusterError, Exit, NodeProcess};
 use crate::fault::{Fault, Process};
 use crate::store::Feature;
 use crate::symptom::Symptom;
+
+pub use released_scenario::{Faults, NeedsSpec, Scenario, Workload};
 
 pub(crate) mod root {
     #[deprecated(since = "0.2.0", note = "use `monitor`")]
