@@ -141,6 +141,7 @@ impl From<Scenario> for ScenarioSpec {
             workload: old.workload.into(),
             duration: old.duration,
             seed: old.seed,
+            failover_time: None,
             faults: old.faults.into(),
             checks: old.checks,
         }
@@ -159,9 +160,13 @@ impl TryFrom<ScenarioSpec> for Scenario {
             workload,
             duration,
             seed,
+            failover_time,
             faults,
             checks,
         } = spec;
+        if failover_time.is_some() {
+            return Err(NeedsSpec("failover_time"));
+        }
         Ok(Scenario {
             name,
             about,

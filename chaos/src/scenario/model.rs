@@ -32,6 +32,9 @@ pub struct ScenarioSpec {
     /// The seed of everything random. By default, each run draws one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub seed: Option<u64>,
+    /// `T`: how long the store takes to replace a leader. Without it, a run that has times such as `2T` measures it before the load.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) failover_time: Option<Spanned<Span>>,
     /// The faults to inject.
     #[serde(default)]
     pub faults: FaultsSpec,

@@ -8,6 +8,7 @@ mod error;
 mod links;
 mod schema;
 mod target;
+mod time;
 mod units;
 
 pub use condition::{Comparison, Condition, Quantity};
@@ -15,6 +16,7 @@ pub use error::ScenarioError;
 pub use hosts::yaml::{Location, Problem, Severity, Spanned};
 pub use links::{Links, Mode, Shape};
 pub use target::Target;
+pub(crate) use time::Time;
 pub use units::{ByteRate, Drift, Jump, Rate, Share, Span, Within};
 
 #[doc(hidden)]

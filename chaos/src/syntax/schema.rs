@@ -5,7 +5,7 @@ use std::borrow::Cow;
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 
 use super::condition::{FORM, PATTERN};
-use super::{ByteRate, Condition, Drift, Jump, Rate, Share, Span, Target, Within};
+use super::{ByteRate, Condition, Drift, Jump, Rate, Share, Span, Target, Time, Within};
 
 /// Schemas of strings with a unit.
 macro_rules! string_schemas {
@@ -24,6 +24,7 @@ macro_rules! string_schemas {
 
 string_schemas! {
     Span, r"^\s*[0-9]+(\.[0-9]+)?\s*(us|ms|s|m|h)$", "A duration such as 30s, 500ms or 2m.";
+    Time, r"^\s*[0-9]+(\.[0-9]+)?\s*(us|ms|s|m|h|T)$", "A duration such as 300ms, or a multiple of the failover time such as 1.5T.";
     Rate, r"^\s*[0-9]+(\.[0-9]+)?\s*/s$", "Operations per second, such as 400/s.";
     Jump, r"^\s*[+-]?[0-9]+(\.[0-9]+)?\s*(us|ms|s|m|h)$", "Offset added to a clock, such as 5s for forward or -5s for back.";
     Drift, r"^\s*[+-]?[0-9]+(\.[0-9]+)?\s*%$", "Change of a clock's speed, such as 20% for faster or -20% for slower.";

@@ -9,6 +9,8 @@ use std::time::Duration;
 use serde::de::{self, Visitor};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
+use super::time::{TIME_FORM, Time};
+
 /// A duration, or a time since the start of the load: `30s`, `500ms`, `1.5s`, `2m`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
 pub struct Span(pub Duration);
@@ -85,7 +87,7 @@ const JUMP_FORM: &str = "a duration such as 5s for forward, or -5s for back";
 const DRIFT_FORM: &str = "a percentage such as 20% for faster, or -20% for slower";
 
 /// Splits `1.5s` into `1.5` and `s`.
-fn number_and_unit(text: &str) -> Option<(f64, &str)> {
+pub(super) fn number_and_unit(text: &str) -> Option<(f64, &str)> {
     let text = text.trim();
     let end = text
         .find(|c: char| !c.is_ascii_digit() && c != '.')
@@ -94,7 +96,7 @@ fn number_and_unit(text: &str) -> Option<(f64, &str)> {
     number.is_finite().then(|| (number, text[end..].trim_start()))
 }
 
-fn parse_error(text: &str, form: &str) -> String {
+pub(super) fn parse_error(text: &str, form: &str) -> String {
     if !text.is_empty() && text.chars().all(|c| c.is_ascii_digit() || c == '.') {
         return format!("`{text}` has no unit, expected {form}");
     }
@@ -289,6 +291,7 @@ macro_rules! serde_as_text {
 
 serde_as_text! {
     Span, SPAN_FORM;
+    Time, TIME_FORM;
     Rate, RATE_FORM;
     Share, SHARE_FORM;
     ByteRate, BYTE_RATE_FORM;
