@@ -5,7 +5,7 @@ use std::time::Duration;
 use hosts::yaml::Spanned;
 
 use crate::model::{Definition, Operation, Text};
-use crate::template;
+use crate::{encoding, template};
 
 /// The default of `starts_within`.
 const STARTS_WITHIN: Duration = Duration::from_secs(60);
@@ -126,25 +126,30 @@ impl Definition {
                 .flat_map(|text| template::names(text))
                 .map(str::to_owned),
         );
-        while let Some(name) = found.pop() {
-            let name = crate::encoding::split(&name).0.to_owned();
-            if wanted(&name) {
-                return true;
-            }
-            if let Some(choice) = self.choices.get(&name) {
-                found.extend(
-                    choice
-                        .texts()
-                        .flat_map(|text| template::names(text))
-                        .map(str::to_owned),
-                );
-            }
-            if let Some(list) = self.lists.get(&name) {
-                let texts = list.each.iter().chain(&list.arguments);
-                found.extend(texts.flat_map(|text| template::names(text)).map(str::to_owned));
+        let mut names = found.iter().map(|name| encoding::split(name).0);
+        names.any(|name| wanted(name) || self.reached_from(name).into_iter().any(&wanted))
+    }
+
+    /// The placeholders within a list or a choice, at any depth. That of the first node, `first.NAME`, has the same.
+    pub(crate) fn reached_from(&self, name: &str) -> Vec<&str> {
+        let within = |name: &str| -> Vec<&str> {
+            let name = name.trim_start_matches("first.");
+            let list = self.lists.get(name).into_iter();
+            let choice = self.choices.get(name).into_iter();
+            list.flat_map(|list| list.each.iter().chain(&list.arguments))
+                .chain(choice.flat_map(|choice| choice.texts()))
+                .flat_map(|text| template::names(text))
+                .map(|name| encoding::split(name).0)
+                .collect()
+        };
+        let (mut reached, mut next) = (Vec::new(), within(name));
+        while let Some(name) = next.pop() {
+            if !reached.contains(&name) {
+                reached.push(name);
+                next.extend(within(name));
             }
         }
-        false
+        reached
     }
 }
 

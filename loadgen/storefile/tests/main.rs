@@ -103,3 +103,10 @@ client: { command: [a] }
         "no command has `{{all}}`"
     );
 }
+
+#[test]
+fn a_placeholder_is_used_also_through_a_list_of_the_first_node() {
+    let text = "name: a\nports: [db]\nlists: { all: { each: '{db.advertised}' } }\n\
+                node: { command: [a, '{db}', '{first.all}'] }\nclient: { command: [b] }\n";
+    assert!(StoreFile::parse(Path::new("/a.yaml"), text).unwrap().advertises());
+}

@@ -225,6 +225,7 @@ impl<'a> Check<'a> {
     /// The first scope that has a placeholder; `None` if none has.
     pub(super) fn scope_of(&self, name: &str) -> Option<Scope> {
         let inner = self
+            .file
             .reached_from(name)
             .into_iter()
             .filter_map(|inner| self.own_scope(inner));
@@ -254,36 +255,9 @@ impl<'a> Check<'a> {
         }
     }
 
-    /// The placeholders within a list or a choice, at any depth.
-    fn reached_from(&self, name: &str) -> Vec<&'a str> {
-        let within = |name: &str| -> Vec<&'a str> {
-            let name = name.trim_start_matches("first.");
-            let list = self.file.lists.get(name).into_iter();
-            let texts = list.flat_map(|list| list.each.iter().chain(&list.arguments));
-            let texts = texts.chain(
-                self.file
-                    .choices
-                    .get(name)
-                    .into_iter()
-                    .flat_map(|choice| choice.texts()),
-            );
-            texts
-                .flat_map(|text| template::names(text))
-                .map(|name| encoding::split(name).0)
-                .collect()
-        };
-        let (mut reached, mut next) = (Vec::new(), within(name));
-        while let Some(name) = next.pop() {
-            if !reached.contains(&name) {
-                reached.push(name);
-                next.extend(within(name));
-            }
-        }
-        reached
-    }
-
     fn refuse_cycle(&mut self, name: &str, place: Option<Location>) {
         if self
+            .file
             .reached_from(name)
             .iter()
             .any(|inner| inner.trim_start_matches("first.") == name)
