@@ -6,7 +6,7 @@ use stores::call::Call;
 use stores::outcome::Answer;
 
 use super::{Bench, LIMIT};
-use crate::runs::printed;
+use crate::runs::{Scratch, chaos, printed};
 
 #[tokio::test]
 async fn the_loop_in_python_conforms() {
@@ -40,6 +40,25 @@ async fn the_loop_in_java_conforms() {
         &["-Xlint", "-Werror", "Client.java", "Whitewater.java"],
     );
     conforms(bench).await;
+}
+
+#[test]
+#[ignore = "needs Go and Java (Debian: golang-go, default-jdk-headless)"]
+fn the_clients_that_chaos_new_writes_compile() {
+    for (language, build) in [
+        ("go", "go vet && go build"),
+        ("java", "javac -Xlint -Werror *.java"),
+    ] {
+        let scratch = Scratch::new();
+        let directory = scratch.folder.path();
+        let mut new = chaos(&["new", "--store", "mine", "--client", language]);
+        printed(&new.current_dir(directory).output().unwrap(), 0);
+        let mut shell = Command::new("sh");
+        shell
+            .args(["-c", build])
+            .current_dir(directory.join("mine-client"));
+        printed(&shell.output().unwrap(), 0);
+    }
 }
 
 fn build(bench: &Bench, program: &str, arguments: &[&str]) {
