@@ -44,6 +44,8 @@ pub use formats::{
 pub use html::{ComparedRuns, ComparisonHeadline, render, render_comparison, render_gallery, render_index};
 pub use manual::Manual;
 pub use view::JudgedRun;
+#[doc(hidden)]
+pub use {formats::hunt_summary, html::render_hunt};
 
 use ::record::{REPORT_FILE, RecordError, Run, RunFolder};
 use detail::Detail;

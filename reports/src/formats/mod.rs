@@ -34,6 +34,8 @@ use crate::view::JudgedRun;
 pub use markdown::run_markdown;
 pub(crate) use selection::with_histograms;
 pub use selection::{Selection, SelectionError};
+#[doc(hidden)]
+pub use text::hunt_summary;
 pub use text::{LINES_MAX, SUMMARY_VERSION, brief_summary, full_summary, summary, summary_json};
 
 /// All formats, in the order of the help.

@@ -37,7 +37,7 @@ pub(super) fn section(opening: &Opening<'_>) -> Markup {
     }
 }
 
-fn icon(tone: Tone) -> &'static str {
+pub(super) fn icon(tone: Tone) -> &'static str {
     match tone {
         Tone::Good => "✓",
         Tone::Allowed => "!",
@@ -82,7 +82,7 @@ fn lost_writes((lost, all): (u64, u64)) -> Markup {
 }
 
 /// Text in which names of settings stand between backticks.
-fn with_code(text: &str) -> Markup {
+pub(super) fn with_code(text: &str) -> Markup {
     html! { @for (n, part) in text.split('`').enumerate() { @if n % 2 == 1 { code { (part) } } @else { (part) } } }
 }
 

@@ -38,13 +38,10 @@ impl Headline {
             reason: reason.into(),
         }
     }
-}
 
-/// The verdict: a word and the reason.
-pub(crate) fn headline(run: &Run) -> Headline {
-    if let Some(verdict) = &run.verdict {
-        let (tone, word, name) = match verdict.outcome {
-            Outcome::Pass if verdict.is_allowed_anomaly() => (Tone::Allowed, ALLOWED_ANOMALY, "pass"),
+    pub(super) fn of_outcome(outcome: Outcome, is_allowed_anomaly: bool, reason: &str) -> Headline {
+        let (tone, word, name) = match outcome {
+            Outcome::Pass if is_allowed_anomaly => (Tone::Allowed, ALLOWED_ANOMALY, "pass"),
             Outcome::Pass => (Tone::Good, "Pass", "pass"),
             Outcome::Violation => (Tone::Bad, "Violation", "violation"),
             Outcome::Liveness => (Tone::Bad, "Liveness violation", "liveness"),
@@ -52,7 +49,14 @@ pub(crate) fn headline(run: &Run) -> Headline {
             Outcome::Error => (Tone::Warning, "Error", "error"),
             Outcome::Interrupted => (Tone::Neutral, "Interrupted", "interrupted"),
         };
-        return Headline::new(tone, word, name, &verdict.reason);
+        Headline::new(tone, word, name, reason)
+    }
+}
+
+/// The verdict: a word and the reason.
+pub(crate) fn headline(run: &Run) -> Headline {
+    if let Some(verdict) = &run.verdict {
+        return Headline::of_outcome(verdict.outcome, verdict.is_allowed_anomaly(), &verdict.reason);
     }
     let partial = run.manifest.as_ref().is_some_and(|manifest| manifest.partial);
     match &run.load {

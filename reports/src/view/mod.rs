@@ -5,6 +5,7 @@
 
 mod findings;
 mod headline;
+pub(crate) mod hunt;
 mod notes;
 
 use std::collections::BTreeMap;
@@ -19,7 +20,7 @@ pub use findings::JudgedRun;
 pub(crate) use findings::{
     Finding, PROOF_COLUMNS, Shortened, is_number_in_proof, operation_text, proof_rows,
 };
-pub(crate) use headline::{ALLOWED_ANOMALY, Opening, Tone, doubt, headline, load_headline};
+pub(crate) use headline::{ALLOWED_ANOMALY, Headline, Opening, Tone, doubt, headline, load_headline};
 pub(crate) use notes::{missed_note, notes, notes_without_latencies};
 
 /// Totals of the load, from `load.json` or else from the history.

@@ -5,6 +5,7 @@ mod digest;
 mod error;
 mod folder;
 mod gallery;
+mod hunt;
 mod identity;
 mod journal;
 pub mod latest;
@@ -30,6 +31,7 @@ pub use folder::{
     RunFolder, TIMELINE_FILE, VERDICT_FILE, default_run_path,
 };
 pub use gallery::{GALLERY_FILE, GALLERY_PAGE, Gallery, GalleryCell};
+pub use hunt::{Find, HUNT_FILE, HUNT_PAGE, Hunt, HuntEnd, HuntRun, Reproduction, Shrunk, SituationCount};
 pub use identity::{drawn_seed, rfc3339, unix_time_ms};
 pub use journal::{
     History, HistoryReader, HistoryWriter, LineReader, LineWriter, Lines, TornLine, history_text,

@@ -5,6 +5,7 @@
 //! removed. The JSON form has a version, and fields are only added.
 
 mod brief;
+mod hunt;
 mod verdict;
 
 use std::io::{self, Write};
@@ -23,6 +24,7 @@ use crate::colour::{ColorMode, Line, NO_EFFECT};
 use crate::view::{self, JudgedRun, Opening, Tone, Traffic};
 
 pub use brief::brief_summary;
+pub use hunt::hunt_summary;
 
 /// Summary as text.
 pub(super) struct Text;

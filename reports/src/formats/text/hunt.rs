@@ -1,0 +1,112 @@
+//! The summary of a hunt on a terminal.
+
+use std::path::Path;
+
+use record::{Find, HUNT_PAGE, Hunt, REPORT_FILE, Reproduction, format};
+
+use crate::colour::{ColorMode, Line};
+use crate::view::hunt as view;
+
+/// Further finds are only counted; the page has all.
+const FINDS_MAX: usize = 5;
+
+/// The verdict of a hunt, its finds, and the situations that it has not reached. `folder` is its directory.
+pub fn hunt_summary(hunt: &Hunt, folder: &Path, color: ColorMode) -> String {
+    let (headline, statements) = view::headline(hunt);
+    let word = headline.word.to_uppercase();
+    let mut lines = vec![Line::headline(
+        (&word, headline.tone),
+        &format!("  {}", headline.reason),
+    )];
+    lines.extend(statements.iter().map(|line| Line::from(format!("  {line}"))));
+    for (number, find) in (1..).zip(&hunt.finds).take(FINDS_MAX) {
+        lines.push(Line::default());
+        lines.extend(find_lines(number, find, folder));
+    }
+    if hunt.finds.len() > FINDS_MAX {
+        lines.push(format!("  and {} more on the page", hunt.finds.len() - FINDS_MAX).into());
+    }
+    lines.push(Line::default());
+    let mut fact = |label: &str, text: String| {
+        let padding = " ".repeat(15_usize.saturating_sub(label.len()));
+        lines.push(Line::faint(label, &format!("{padding}{text}")));
+    };
+    if hunt.run_count() > 0 {
+        let (episodes, outcomes) = (format::plural(hunt.episodes, "episode"), view::outcomes(hunt));
+        let times = view::failover_times(hunt).map(|times| format!("; T = {times}"));
+        fact(
+            "runs:",
+            format!("{outcomes}; {episodes}{}", times.unwrap_or_default()),
+        );
+    }
+    fact("situations:", format!("{} reached", view::situations(hunt)));
+    // Without any, the list says nothing.
+    let missed = hunt.missed().filter(|_| hunt.reached().next().is_some());
+    for (number, situation) in missed.enumerate() {
+        fact(
+            if number == 0 { "never reached:" } else { "" },
+            situation.about.clone(),
+        );
+    }
+    for (number, (situation, why)) in hunt.unreachable().enumerate() {
+        fact(
+            if number == 0 { "not possible:" } else { "" },
+            format!("{} ({why})", situation.about),
+        );
+    }
+    fact("page:", folder.join(HUNT_PAGE).display().to_string());
+    color.joined(&lines)
+}
+
+fn find_lines(number: usize, find: &Find, folder: &Path) -> Vec<Line> {
+    let headline = view::of_find(find);
+    let after = format!(": {}; {}", view::title(find), view::frequency(find));
+    let word = headline.word.to_lowercase();
+    let mut lines = vec![Line::marked(
+        &format!("  {number}. "),
+        (&word, headline.tone),
+        &after,
+    )];
+    let mut details = vec![find.reason.clone()];
+    let run = folder.join(&find.folder).join(REPORT_FILE);
+    details.push(format!("run:      {}", run.display()));
+    details.extend(view::reproduction(find).map(|text| format!("scenario: {text}")));
+    if let Reproduction::Shrunk(shrunk) = &find.reproduction {
+        details.push(format!("repeat:   {}", format::command(&shrunk.command)));
+    }
+    lines.extend(details.iter().map(|line| Line::from(format!("     {line}"))));
+    lines
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_summary_has_the_finds_and_tells_missed_situations_from_impossible_ones() {
+        let expected = "\
+VIOLATION  1 find in 3 runs
+  1 run was inconclusive
+
+  1. violation: linearizable, in the episode frozen; in 2 runs, first after 41.0 s
+     1 of 9 <reads> returned\u{fffd} a stale value
+     run:      out/runs/2/report.html
+     scenario: 1 episode with 2 steps; it failed in 4 of 5 runs
+     repeat:   chaos run 'a hunt/finds/1/scenario.yaml'
+
+  2. allowed anomaly: lost_writes; in 1 run, after 41.0 s
+     1 of 8 acknowledged writes lost
+     run:      out/runs/1/report.html
+
+  runs:          1 pass, 2 violation; 40 episodes; T = 210 ms to 1.40 s
+  situations:    1 of 2 reached
+  never reached: the missed one
+  not possible:  the impossible one (etcd cannot skew clocks)
+  page:          out/hunt.html
+";
+        assert_eq!(
+            hunt_summary(&view::example(), Path::new("out"), ColorMode::Never),
+            expected
+        );
+    }
+}

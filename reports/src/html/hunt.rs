@@ -1,0 +1,222 @@
+//! The page of a hunt.
+
+use std::path::Path;
+
+use maud::{Markup, html};
+use record::{Find, Hunt, HuntRun, REPORT_FILE, Reproduction, format};
+
+use super::chart::{
+    self,
+    Column::{Number, Text},
+};
+use super::tables::badge;
+use super::verdict::{icon, with_code};
+use super::{banner_of, shell, tone_class};
+use crate::view::hunt as view;
+use crate::view::{Headline, Tone};
+
+/// More runs than this are folded.
+const OPEN_RUNS_MAX: usize = 30;
+
+/// Renders the page, with relative links to the runs and scenarios in the directory of the hunt.
+pub fn render_hunt(hunt: &Hunt) -> String {
+    let (headline, statements) = view::headline(hunt);
+    let body = html! {
+        header {
+            p.kind { "Hunt · " (hunt.started_at) " · " (format::duration(hunt.duration)) " · seed " (hunt.seed) }
+            h1 { (hunt.store) }
+            p.about {
+                "Generated episodes of faults under load, on a new cluster for each run, with a size and settings of its own."
+            }
+        }
+        (banner_of(tone_class(headline.tone), icon(headline.tone), headline.word, &headline.reason))
+        @if !statements.is_empty() {
+            section #finding { @for statement in statements { p.statement { (with_code(statement)) } } }
+        }
+        (key_numbers(hunt))
+        @if !hunt.finds.is_empty() {
+            section #finds {
+                h2 { "Finds" }
+                @for (number, one) in (1..).zip(&hunt.finds) { (find(number, one)) }
+            }
+        }
+        (situations(hunt))
+        @if !hunt.runs.is_empty() { (runs(hunt)) }
+        section #command {
+            h2 { "Command" }
+            pre.command { (format::command(&hunt.command)) }
+            p.muted {
+                "Engine " code { (hunt.engine) } ", evidence " code { (hunt.evidence) } ", generator "
+                code { "episodes: " (hunt.generator) } ", for " (format::duration(hunt.planned)) "."
+            }
+        }
+    };
+    shell::page(&format!("{}: hunt in {}", headline.word, hunt.store), &body, "")
+}
+
+fn key_numbers(hunt: &Hunt) -> Markup {
+    let operations = format::plural(hunt.acknowledged, "acknowledged operation");
+    let numbers = [
+        ("Runs", format::grouped(hunt.run_count()), view::outcomes(hunt)),
+        ("Episodes", format::grouped(hunt.episodes), operations),
+        (
+            "Situations reached",
+            view::situations(hunt),
+            "that are possible here".to_owned(),
+        ),
+        (
+            "Failover time T",
+            chart::or_dash(view::failover_times(hunt), |times| times),
+            "measured for each cluster".to_owned(),
+        ),
+    ];
+    html! {
+        section.numbers aria-label="Key numbers" {
+            dl { @for (name, value, detail) in numbers { div { dt { (name) } dd { strong { (value) } " " span { (detail) } } } } }
+        }
+    }
+}
+
+fn badge_of(headline: &Headline) -> Markup {
+    toned(headline.tone, &headline.word.to_lowercase())
+}
+
+fn toned(tone: Tone, word: &str) -> Markup {
+    badge(tone_class(tone), icon(tone), word)
+}
+
+fn page_of(folder: &str) -> String {
+    format::relative_url(&Path::new(folder).join(REPORT_FILE))
+}
+
+fn find(number: usize, find: &Find) -> Markup {
+    html! {
+        h3 id=(format!("find-{number}")) { (number) ". " (view::title(find)) " " (badge_of(&view::of_find(find))) }
+        dl.facts {
+            dt { "What" } dd { (find.reason) }
+            dt { "Seen" } dd { (view::frequency(find)) ": " a href=(page_of(&find.folder)) { "the run, with its proof" } }
+            @if let Some(text) = view::reproduction(find) { dt { "Scenario" } dd { (with_code(&text)) } }
+            @if let Reproduction::Shrunk(shrunk) = &find.reproduction {
+                dt { "Steps" } dd { @for step in &shrunk.steps { div { (step) } } }
+                dt { "Files" }
+                dd {
+                    a href=(format::relative_url(Path::new(&shrunk.scenario))) { (shrunk.scenario) }
+                    @if let Some(example) = &shrunk.example { " · " a href=(page_of(example)) { "a run of it that failed" } }
+                }
+                dt { "Repeat" } dd { code { (format::command(&shrunk.command)) } }
+            }
+        }
+    }
+}
+
+fn situations(hunt: &Hunt) -> Markup {
+    html! {
+        section #situations {
+            h2 { "Situations" }
+            p { "A bug can only show in a situation that the hunt has reached. Runs without a verdict about the store do not count." }
+            (chart::table("data", &[Text("situation"), Text("result"), Number("times"), Number("in runs")], &html! {
+                @for one in hunt.missed() {
+                    tr { td.text { (one.about) } td { (toned(Tone::Warning, "never reached")) } td.number { "0" } td.number { "0" } }
+                }
+                @for one in hunt.reached() {
+                    tr {
+                        td.text { (one.about) } td { (toned(Tone::Good, "reached")) }
+                        td.number { (format::grouped(one.count)) } td.number { (format::grouped(one.runs)) }
+                    }
+                }
+                @for (one, why) in hunt.unreachable() {
+                    tr {
+                        td.text { (one.about) div.muted { (with_code(why)) } } td { (toned(Tone::Neutral, "not possible")) }
+                        td.number { "–" } td.number { "–" }
+                    }
+                }
+            }))
+        }
+    }
+}
+
+fn runs(hunt: &Hunt) -> Markup {
+    let columns = [
+        Number("#"),
+        Text("verdict"),
+        Text("cluster"),
+        Number("T"),
+        Number("episodes"),
+        Number("operations"),
+        Number("seed"),
+    ];
+    let table = chart::table("data", &columns, &html! { @for one in &hunt.runs { (run(one)) } });
+    let unlisted = hunt.run_count().saturating_sub(hunt.runs.len() as u64);
+    html! {
+        section #runs {
+            h2 { "Runs" }
+            @if hunt.runs.len() > OPEN_RUNS_MAX {
+                details { summary { (format::plural(hunt.runs.len() as u64, "run")) } (table) }
+            } @else { (table) }
+            p.muted {
+                "Only the first run of each find, and the first few that decided nothing, keep their files."
+                @if unlisted > 0 { " The list leaves out " (format::plural(unlisted, "later run")) "." }
+            }
+        }
+    }
+}
+
+fn run(run: &HuntRun) -> Markup {
+    let headline = view::of_run(run);
+    let settings: Vec<String> = run
+        .with
+        .iter()
+        .map(|(name, value)| format!("{name}: {value}"))
+        .collect();
+    html! {
+        tr {
+            td.number { (run.number) }
+            td.text {
+                (badge_of(&headline))
+                @if let Some(folder) = &run.folder { " " a href=(page_of(folder)) { "report" } }
+                @if headline.tone != Tone::Good { div.muted { (run.reason) } }
+            }
+            td.text { (format::count(run.nodes, "node")) div.muted { (settings.join(", ")) } }
+            td.number { (chart::or_dash(run.failover_time, format::duration)) }
+            td.number { (format::grouped(run.episodes)) }
+            td.number { (format::grouped(run.acknowledged)) }
+            td.number { (run.seed) }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use record::{HuntEnd, Outcome};
+
+    use super::*;
+
+    #[test]
+    fn a_page_links_finds_to_their_runs_and_scenarios() {
+        let page = render_hunt(&view::example());
+        for text in [
+            "<title>Violation: hunt in etcd 3.4.23</title>",
+            "1 of 9 &lt;reads&gt;",
+            r#"href="./runs/2/report.html""#,
+            r#"href="./finds/1/scenario.yaml""#,
+            r#"href="./finds/1/example/report.html""#,
+            "it failed in 4 of 5 runs",
+            "allowed anomaly",
+            "never reached",
+            "etcd cannot skew clocks",
+            "leaves out 2 later runs",
+        ] {
+            assert!(page.contains(text), "{text}");
+        }
+    }
+
+    #[test]
+    fn a_hunt_that_was_killed_is_no_pass() {
+        let hunt = Hunt {
+            end: HuntEnd::Unfinished,
+            outcome: Outcome::Pass,
+            ..view::example()
+        };
+        assert!(render_hunt(&hunt).contains("<title>Unfinished: "));
+    }
+}

@@ -1,0 +1,173 @@
+//! What the page and the terminal summary show of a hunt.
+
+use record::{Find, Hunt, HuntEnd, HuntRun, Outcome, Reproduction, format};
+
+use super::headline::Headline;
+
+/// The verdict with the first line of its reason, and the further lines.
+pub(crate) fn headline(hunt: &Hunt) -> (Headline, Vec<&str>) {
+    let mut lines = hunt.reason.lines();
+    let first = lines.next().unwrap_or_default();
+    let mut headline = Headline::of_outcome(hunt.outcome, !hunt.finds.is_empty(), first);
+    if hunt.end == HuntEnd::Unfinished && hunt.outcome < Outcome::Liveness {
+        headline = Headline {
+            word: "Unfinished",
+            ..Headline::of_outcome(Outcome::Interrupted, false, first)
+        };
+    }
+    (headline, lines.collect())
+}
+
+pub(crate) fn of_find(find: &Find) -> Headline {
+    Headline::of_outcome(find.outcome, true, &find.reason)
+}
+
+pub(crate) fn of_run(run: &HuntRun) -> Headline {
+    Headline::of_outcome(run.outcome, run.allowed_anomaly, &run.reason)
+}
+
+/// `linearizable, in the episode frozen`.
+pub(crate) fn title(find: &Find) -> String {
+    match &find.pattern {
+        Some(pattern) => format!("{}, in the episode {pattern}", find.check),
+        None => find.check.clone(),
+    }
+}
+
+/// `in 3 runs, first after 41.0 s`.
+pub(crate) fn frequency(find: &Find) -> String {
+    let first = if find.runs > 1 { "first " } else { "" };
+    let (runs, after) = (format::plural(find.runs, "run"), format::duration(find.after));
+    format!("in {runs}, {first}after {after}")
+}
+
+/// What became of shrinking a find. An allowed anomaly is not shrunk.
+pub(crate) fn reproduction(find: &Find) -> Option<String> {
+    Some(match &find.reproduction {
+        Reproduction::NotTried if find.outcome == Outcome::Pass => return None,
+        Reproduction::NotTried => "not shrunk; `chaos shrink` takes the directory of its run".to_owned(),
+        Reproduction::NotReproduced { runs } => format!(
+            "not reproduced in {}; `chaos shrink` with the directory of its run tries longer",
+            format::count(runs, "run")
+        ),
+        Reproduction::Shrunk(shrunk) => {
+            let early = if shrunk.is_minimal {
+                ""
+            } else {
+                " (the search was cut short)"
+            };
+            let rate = match shrunk.runs {
+                0 => "no time was left to measure how often it fails".to_owned(),
+                runs => format!("it failed in {} of {}", shrunk.shown, format::count(runs, "run")),
+            };
+            format!("{}{early}; {rate}", shrunk.size)
+        }
+    })
+}
+
+/// `18 pass, 2 violation`.
+pub(crate) fn outcomes(hunt: &Hunt) -> String {
+    let counts = hunt.outcomes.iter();
+    let counts = counts.map(|(outcome, count)| format!("{} {}", format::grouped(*count), outcome.name()));
+    counts.collect::<Vec<_>>().join(", ")
+}
+
+/// `210 ms to 1.40 s`.
+pub(crate) fn failover_times(hunt: &Hunt) -> Option<String> {
+    let (shortest, longest) = hunt.failover_times?;
+    let (shortest, longest) = (format::duration(shortest), format::duration(longest));
+    Some(if shortest == longest {
+        shortest
+    } else {
+        format!("{shortest} to {longest}")
+    })
+}
+
+/// `9 of 11`: of those that can be reached.
+pub(crate) fn situations(hunt: &Hunt) -> String {
+    let reached = hunt.reached().count();
+    format!("{reached} of {}", reached + hunt.missed().count())
+}
+
+/// A hunt with a find of each kind, and a situation of each kind.
+#[cfg(test)]
+pub(crate) fn example() -> Hunt {
+    use record::{Shrunk, SituationCount};
+
+    let situation = |name: &str, count, unreachable: Option<&str>| SituationCount {
+        name: name.to_owned(),
+        about: format!("the {name} one"),
+        count,
+        runs: count.min(1),
+        unreachable: unreachable.map(str::to_owned),
+    };
+    let find = Find {
+        outcome: Outcome::Violation,
+        check: "linearizable".into(),
+        pattern: Some("frozen".into()),
+        reason: "1 of 9 <reads> returned\u{1b} a stale value".into(),
+        runs: 2,
+        after: 41_000_000_000,
+        folder: "runs/2".into(),
+        reproduction: Reproduction::Shrunk(Shrunk {
+            scenario: "finds/1/scenario.yaml".into(),
+            size: "1 episode with 2 steps".into(),
+            steps: vec!["pause old for 2T".into()],
+            shown: 4,
+            runs: 5,
+            is_minimal: true,
+            example: Some("finds/1/example".into()),
+            command: ["chaos", "run", "a hunt/finds/1/scenario.yaml"]
+                .map(String::from)
+                .into(),
+        }),
+    };
+    let allowed = Find {
+        outcome: Outcome::Pass,
+        check: "lost_writes".into(),
+        pattern: None,
+        reason: "1 of 8 acknowledged writes lost".into(),
+        runs: 1,
+        folder: "runs/1".into(),
+        reproduction: Reproduction::NotTried,
+        ..find.clone()
+    };
+    Hunt {
+        schema: record::SCHEMA_VERSION,
+        started_at: "2026-01-02T03:04:05Z".into(),
+        command: ["chaos", "hunt"].map(String::from).into(),
+        store: "etcd 3.4.23".into(),
+        engine: "process".into(),
+        evidence: "all".into(),
+        generator: 1,
+        seed: 7,
+        planned: 600_000_000_000,
+        duration: 590_000_000_000,
+        end: HuntEnd::Time,
+        outcome: Outcome::Violation,
+        reason: "1 find in 3 runs\n1 run was inconclusive".into(),
+        outcomes: [(Outcome::Pass, 1), (Outcome::Violation, 2)].into(),
+        episodes: 40,
+        acknowledged: 12_000,
+        failover_times: Some((210_000_000, 1_400_000_000)),
+        finds: vec![find, allowed],
+        situations: vec![
+            situation("reached", 5, None),
+            situation("missed", 0, None),
+            situation("impossible", 0, Some("etcd cannot skew clocks")),
+        ],
+        runs: vec![HuntRun {
+            number: 2,
+            seed: 8,
+            nodes: 3,
+            with: [("snapshot-count".to_owned(), "50".to_owned())].into(),
+            failover_time: Some(210_000_000),
+            episodes: 9,
+            acknowledged: 4000,
+            outcome: Outcome::Violation,
+            allowed_anomaly: false,
+            reason: "a stale value".into(),
+            folder: Some("runs/2".into()),
+        }],
+    }
+}
