@@ -18,10 +18,11 @@ use super::links::{Directions, LinkFault};
 use super::machine::Machine;
 use super::node::Node;
 use super::simulation::{SECOND, Simulation};
+use super::watch::Sight;
 use super::world::World;
 
 /// How long a fault waits for a node to do what was requested.
-const RESPONSE_TIMEOUT: Nanos = 2 * SECOND;
+pub(super) const RESPONSE_TIMEOUT: Nanos = 2 * SECOND;
 const POLL_INTERVAL: Nanos = SECOND / 200;
 /// Probability that an unsynced sector survives a torn power cut.
 const SECTOR_SURVIVAL: f64 = 0.5;
@@ -41,6 +42,8 @@ pub(super) struct ActiveFaults {
     disks: BTreeMap<usize, Vec<MachineFault<DiskFaults>>>,
     clocks: BTreeMap<usize, Vec<MachineFault<ClockSkew>>>,
     pub(super) joining_nodes: BTreeMap<usize, JoiningNode>,
+    /// Whether processes start in no time.
+    starts_at_once: bool,
 }
 
 /// A disk or clock fault on a machine, with the counters of the machine when it began.
@@ -87,14 +90,25 @@ impl Simulation {
         self.wait_for(|world| nodes.iter().all(|node| world.machines[*node].node.is_none()));
     }
 
+    /// Whether a restart takes no time from now on, so that it delays no other fault.
+    pub fn start_at_once(&mut self, at_once: bool) {
+        self.faults.starts_at_once = at_once;
+    }
+
     /// Starts the nodes that are down, and waits until they run.
     pub fn restart(&mut self, nodes: &[usize], evidence: &mut Vec<Evidence>) {
         let down = |node: &usize| self.world.machines[*node].node.is_none();
         let down: Vec<usize> = nodes.iter().copied().filter(down).collect();
         for &node in &down {
-            self.world.start(node);
+            if self.faults.starts_at_once {
+                self.world.boot(node);
+            } else {
+                self.world.start(node);
+            }
         }
-        self.wait_for(|world| down.iter().all(|node| world.machines[*node].node.is_some()));
+        if !self.faults.starts_at_once {
+            self.wait_for(|world| down.iter().all(|node| world.machines[*node].node.is_some()));
+        }
         for &node in &down {
             let name = self.name(node);
             if self.world.machines[node].node.is_some() {
@@ -388,6 +402,7 @@ impl Simulation {
         for (node, _) in &requested {
             self.world
                 .with(*node, |node, actions| node.request_snapshot(actions));
+            self.world.show(Sight::Snapshot(*node));
         }
         let newest =
             |world: &World, node: usize| world.machines[node].node.as_ref().map_or(0, Node::snapshot_index);

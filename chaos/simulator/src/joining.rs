@@ -6,6 +6,7 @@ use record::{CheckName, Evidence, Nanos, evidence_of};
 use server::raft::{Change, NodeId, RoleKind, Term};
 
 use super::node::NodeConfig;
+use super::watch::Sight;
 use super::world::World;
 
 /// A membership change that takes longer has failed, whatever other faults are in force.
@@ -75,6 +76,7 @@ impl JoiningNode {
         }
         self.evidence.push(evidence_of(true, format!("{name} {done}")));
         world.coverage.members_changed += 1;
+        world.show(Sight::Membership(self.number));
         self.since = world.now;
         self.stage = if self.stage == Stage::Joining {
             Stage::Learner
@@ -143,6 +145,9 @@ impl JoiningNode {
         self.evidence
             .push(evidence_of(was_removed, format!("{} {what}", self.name)));
         world.coverage.members_changed += u64::from(was_removed);
+        if was_removed {
+            world.show(Sight::Membership(self.number));
+        }
         world.end(self.number);
         world.machines[self.number].removed = true;
         self.stage = Stage::Removed;

@@ -33,6 +33,8 @@ mod requests;
 mod response_checker;
 mod sessions;
 mod simulation;
+mod stops;
+mod watch;
 mod world;
 
 pub use clock::combined_drift;
@@ -41,3 +43,5 @@ pub use faults::ClockSkew;
 pub use joining::MEMBERSHIP_TIMEOUT;
 pub use links::{Directions, LinkFault};
 pub use simulation::{Observed, Setup, Simulation, Summary};
+pub use stops::Stopping;
+pub use watch::{OnSight, Sight};

@@ -21,6 +21,8 @@ pub(super) struct Machine {
     pub(super) disk: SimDisk,
     pub(super) node: Option<Node>,
     pub(super) incarnation: u32,
+    /// When its last process has ended.
+    pub(super) ended_at: Nanos,
     pub(super) config: NodeConfig,
     pub(super) paused: bool,
     /// Events that arrived while the process was paused.

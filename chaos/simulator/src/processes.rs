@@ -14,6 +14,7 @@ use server::replica::Clocks;
 
 use super::node::{Actions, Node};
 use super::oracle::{self, CheckFailure};
+use super::watch::Sight;
 use super::world::{ProcessEvent, SimEvent, World};
 
 /// A process starts after this time, or up to twice as much.
@@ -374,6 +375,7 @@ impl World {
         let machine = &mut self.machines[node];
         if let Some(process) = machine.node.take() {
             machine.durable.process_ended(process.unsynced_requests());
+            machine.ended_at = self.now;
         }
         machine.clear_faults();
         self.update_watch(node, true);
@@ -486,9 +488,14 @@ impl World {
     }
 
     /// The watch observes only the initial members.
-    fn update_watch(&self, node: usize, down: bool) {
+    fn update_watch(&mut self, node: usize, down: bool) {
         if node < self.clients.nodes {
             self.samples.set_down(node, down);
+            self.show(if down {
+                Sight::Ended(node)
+            } else {
+                Sight::Started(node)
+            });
         }
     }
 

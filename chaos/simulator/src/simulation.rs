@@ -240,6 +240,9 @@ impl Simulation {
     /// Runs the simulation up to `until` on the clock of the world, including membership changes in progress.
     pub(super) fn advance(&mut self, until: Nanos) {
         while self.world.now < until && self.world.violation.is_none() && !self.is_interrupted() {
+            if self.world.watch.has_stopped {
+                return;
+            }
             let joining_nodes = &mut self.faults.joining_nodes;
             let step = if joining_nodes.is_empty() {
                 SECOND

@@ -25,6 +25,7 @@ use super::message_log::MessageLog;
 use super::network::{Network, NetworkProfile};
 use super::node::{Actions, Node, NodeConfig, Reply, Ticket};
 use super::oracle::{Oracle, Violation};
+use super::watch::Watch;
 
 /// No healthy cluster comes near this, even at thousands of operations per second.
 const EVENTS_PER_SECOND_MAX: u32 = 300_000;
@@ -124,6 +125,7 @@ pub(super) struct World {
     pub(super) samples: SampleLog,
     /// Whether nodes are sampled, which begins with the load.
     pub(super) sampling: bool,
+    pub(super) watch: Watch,
     /// The current second, and the number of events in it so far.
     events_this_second: (u64, u32),
     pub(super) oracle: Oracle,
@@ -173,6 +175,7 @@ impl World {
             clients,
             samples,
             sampling: false,
+            watch: Watch::default(),
             events_this_second: (0, 0),
             oracle: Oracle::default(),
             index_order,
@@ -218,6 +221,7 @@ impl World {
             disk: SimDisk::default(),
             node: None,
             incarnation: 0,
+            ended_at: 0,
             config: NodeConfig {
                 name: name.into(),
                 ..config.clone()
@@ -270,17 +274,18 @@ impl World {
         self.run_client_actions(opened);
     }
 
-    /// Runs all events up to `until`, or until a check fails.
+    /// Runs all events up to `until`, or until a check fails or the watch stops it.
     pub(super) fn run_until(&mut self, until: Nanos) {
-        while self.violation.is_none() {
+        while self.violation.is_none() && !self.watch.has_stopped {
             let Some((time, event)) = self.queue.pop_until(until) else {
                 break;
             };
             self.now = time;
             self.check_message_storm();
             self.handle(event);
+            self.show_history();
         }
-        if self.violation.is_none() {
+        if self.violation.is_none() && !self.watch.has_stopped {
             self.now = until;
         }
     }
@@ -410,6 +415,7 @@ impl World {
                 self.report_violation(failure);
             }
         }
+        self.watch.check_stop();
     }
 
     pub(super) fn sample(&self, number: usize, time: Nanos, compared: u64) -> NodeSample {

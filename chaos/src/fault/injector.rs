@@ -20,6 +20,10 @@ const HEAL_TIMEOUT: Duration = Duration::from_secs(35);
 const HEAL_POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 pub(crate) struct Injector {
+    /// Whether injecting and healing only act. What takes time is then proven beside the schedule, and added to the window later.
+    pub(crate) acts_at_once: bool,
+    /// The faults whose proof is still to come, by their index in the plan.
+    unproven: BTreeSet<usize>,
     target_picker: TargetPicker,
     active: Vec<Active>,
     /// Each with the index of its fault in the plan.
@@ -48,6 +52,8 @@ impl Injector {
     /// An injector whose random choices are derived from `seed`.
     pub(crate) fn new(seed: u64) -> Injector {
         Injector {
+            acts_at_once: false,
+            unproven: BTreeSet::new(),
             target_picker: TargetPicker::new(seed),
             active: Vec::new(),
             windows: Vec::new(),
@@ -67,6 +73,7 @@ impl Injector {
         plan_index: usize,
         fault: &PlannedFault,
     ) -> Result<String> {
+        self.collect_proofs(testbed);
         let injecting = testbed.now();
         let running = testbed.running();
         let mut nodes = self.target_picker.pick(fault, &running, testbed.monitor());
@@ -102,7 +109,8 @@ impl Injector {
             nodes,
         };
         let result = self.step(testbed, &active, Step::Inject).await;
-        self.windows[window].1.injected = result.is_ok().then(|| testbed.now());
+        self.windows[window].1.injected =
+            (result.is_ok() && !self.unproven.contains(&plan_index)).then(|| testbed.now());
         // Even after an error: a partial injection must be undone.
         self.active.push(active);
         result?;
@@ -147,6 +155,7 @@ impl Injector {
 
     /// Performs a step and records the evidence. Returns false if the step is still in progress.
     async fn step(&mut self, testbed: &mut impl Testbed, active: &Active, step: Step) -> Result<bool> {
+        testbed.act_at_once(self.acts_at_once);
         let rng = self.target_picker.rng();
         let mut injection = Injection::new(active.plan_index, &active.nodes, active.length, rng);
         let result = match step {
@@ -164,6 +173,9 @@ impl Injector {
             ..
         } = injection;
         self.overlooked.extend(overlooked);
+        if testbed.is_proving(active.plan_index) {
+            self.unproven.insert(active.plan_index);
+        }
         let window = &mut self.windows[active.window].1;
         window.evidence.extend(evidence);
         if took_effect.is_some() && window.injected.is_some() {
@@ -173,6 +185,31 @@ impl Injector {
         result
     }
 
+    /// Adds the proofs that have arrived to their windows.
+    pub(crate) fn collect_proofs(&mut self, testbed: &mut impl Testbed) {
+        for proof in testbed.take_proofs() {
+            self.unproven.remove(&proof.number);
+            let mut windows = self.windows.iter_mut();
+            let Some((_, window)) = windows.rfind(|(plan_index, _)| *plan_index == proof.number) else {
+                continue;
+            };
+            window.evidence.extend(proof.evidence);
+            // Healing waits for the proof of the injection.
+            match (proof.result, window.healing) {
+                (Ok(()), None) => window.injected = Some(proof.at),
+                (Ok(()), Some(_)) => window.healed = Some(proof.at),
+                (Err(error), None) => {
+                    let doing = format!("could not be injected: {}", window.label);
+                    testbed.errors().add_tool_error(&error, &doing);
+                }
+                (Err(error), Some(_)) => {
+                    let doing = format!("could not be healed: {}", window.label);
+                    testbed.errors().add(&error, &doing);
+                }
+            }
+        }
+    }
+
     /// Heals a fault, and returns its label. Returns `None` if the fault is not in force, or if healing takes longer: then it stays
     /// [in force](Injector::is_in_force) until a later call.
     pub(crate) async fn heal(
@@ -180,11 +217,12 @@ impl Injector {
         testbed: &mut impl Testbed,
         plan_index: usize,
     ) -> Result<Option<String>> {
-        let Some(at) = self
+        self.collect_proofs(testbed);
+        let at = self
             .active
             .iter()
-            .position(|active| active.plan_index == plan_index)
-        else {
+            .position(|active| active.plan_index == plan_index);
+        let Some(at) = at.filter(|_| !self.unproven.contains(&plan_index)) else {
             return Ok(None);
         };
         let active = self.active.remove(at);
@@ -196,8 +234,10 @@ impl Injector {
             self.active.insert(at, active);
             return healed.map(|_| None);
         }
-        let earlier = self.windows[window].1.healed.replace(testbed.now());
-        debug_assert!(earlier.is_none(), "fault {plan_index} was healed twice");
+        if !self.unproven.contains(&plan_index) {
+            let earlier = self.windows[window].1.healed.replace(testbed.now());
+            debug_assert!(earlier.is_none(), "fault {plan_index} was healed twice");
+        }
         Ok(Some(self.windows[window].1.label.clone()))
     }
 
@@ -267,7 +307,10 @@ impl Injector {
                 }
             }
             let next = testbed.now() + HEAL_POLL_INTERVAL.as_nanos() as Nanos;
-            if !waits || next > until || !failed.is_empty() || !testbed.wait_until(next).await {
+            self.collect_proofs(testbed);
+            // A proof has a deadline of its own.
+            let is_over = self.unproven.is_empty() && (!waits || next > until);
+            if is_over || !failed.is_empty() || !testbed.wait_until(next).await {
                 return failed;
             }
         }

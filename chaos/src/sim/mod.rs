@@ -182,7 +182,7 @@ impl Run {
                 .map(|interrupt| -> Box<dyn Fn() -> bool> { Box::new(move || *interrupt.borrow()) }),
         });
         let mut run = Run {
-            testbed: SimulatedCluster { simulation, monitor },
+            testbed: SimulatedCluster::new(simulation, monitor),
             faults: FaultRunner::new(seed),
             plan,
             interrupted: false,

@@ -1,19 +1,44 @@
 //! The simulated cluster as a testbed.
 
+use std::collections::BTreeMap;
+
 use record::Nanos;
 use server::faults::{DamageKind, DiskFaults};
-use simulator::{ClockSkew, Simulation};
+use simulator::{ClockSkew, Sight, Simulation, Stopping};
 
 use crate::monitor::Monitor;
 use crate::syntax::{Drift, Jump};
 use crate::testbed::{
-    Injection, LinkFault, PowerCut, Result, RunErrors, Testbed, directions, unreported_damage,
+    Awaited, Injection, LinkFault, Occurrence, PowerCut, Proof, Result, RunErrors, Testbed, directions,
+    unreported_damage,
 };
 
 /// A simulation, and the monitor that shares its samples.
 pub(super) struct SimulatedCluster {
     pub(super) simulation: Simulation,
     pub(super) monitor: Monitor,
+    acts_at_once: bool,
+    /// By the index of their fault in the plan.
+    stops: BTreeMap<usize, Stopping>,
+}
+
+impl SimulatedCluster {
+    pub(super) fn new(mut simulation: Simulation, monitor: Monitor) -> SimulatedCluster {
+        let events = monitor.events().clone();
+        simulation.watch(Box::new(move |sight: Sight<'_>, at| match sight {
+            Sight::History(event) => events.follow(event),
+            Sight::Ended(node) => events.ended(node),
+            Sight::Started(node) => events.started(node, at),
+            Sight::Snapshot(node) => events.note(Occurrence::Snapshot, node, at),
+            Sight::Membership(node) => events.note(Occurrence::Membership, node, at),
+        }));
+        SimulatedCluster {
+            simulation,
+            monitor,
+            acts_at_once: false,
+            stops: BTreeMap::new(),
+        }
+    }
 }
 
 impl Testbed for SimulatedCluster {
@@ -25,8 +50,40 @@ impl Testbed for SimulatedCluster {
         self.simulation.now()
     }
 
-    async fn wait_until(&mut self, time: Nanos) -> bool {
-        self.simulation.run_until(time)
+    async fn wait_for(&mut self, awaited: &[Awaited], time: Nanos) -> bool {
+        if awaited.is_empty() {
+            return self.simulation.run_until(time);
+        }
+        let (events, awaited) = (self.monitor.events().clone(), awaited.to_vec());
+        self.simulation
+            .run_until_seen(time, Box::new(move || events.has_any(&awaited)))
+    }
+
+    fn act_at_once(&mut self, at_once: bool) {
+        self.acts_at_once = at_once;
+        self.simulation.start_at_once(at_once);
+    }
+
+    fn is_proving(&self, number: usize) -> bool {
+        self.stops.contains_key(&number)
+    }
+
+    fn take_proofs(&mut self) -> Vec<Proof> {
+        let mut proofs = Vec::new();
+        self.stops.retain(|&number, stopping| {
+            let Some((at, evidence)) = self.simulation.end_stop(stopping) else {
+                return true;
+            };
+            let result = Ok(());
+            proofs.push(Proof {
+                number,
+                at,
+                evidence,
+                result,
+            });
+            false
+        });
+        proofs
     }
 
     fn errors(&mut self) -> &mut RunErrors {
@@ -42,7 +99,9 @@ impl Testbed for SimulatedCluster {
     }
 
     fn running(&self) -> Vec<bool> {
-        self.simulation.running()
+        let is_stopping = |node: usize| self.stops.values().any(|stopping| stopping.includes(node));
+        let running = self.simulation.running().into_iter().enumerate();
+        running.map(|(node, runs)| runs && !is_stopping(node)).collect()
     }
 
     async fn kill(&mut self, injection: &mut Injection<'_>) -> Result {
@@ -51,7 +110,12 @@ impl Testbed for SimulatedCluster {
     }
 
     async fn stop(&mut self, injection: &mut Injection<'_>) -> Result {
-        self.simulation.stop(injection.nodes, &mut injection.evidence);
+        if self.acts_at_once {
+            let stopping = self.simulation.begin_stop(injection.nodes);
+            self.stops.insert(injection.number, stopping);
+        } else {
+            self.simulation.stop(injection.nodes, &mut injection.evidence);
+        }
         Ok(())
     }
 

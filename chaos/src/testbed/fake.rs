@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use reports::record::Nanos;
 use server::faults::{DamageKind, DiskFaults};
 
-use super::{Injection, LinkFault, Result, RunErrors, Testbed};
+use super::{Awaited, ClusterEvent, Injection, LinkFault, Proof, Result, RunErrors, Testbed};
 use crate::cluster::ClusterError;
 use crate::monitor::Monitor;
 use crate::store::Capability;
@@ -23,6 +23,8 @@ pub(crate) struct Fake {
     pub(crate) now: Nanos,
     pub(crate) monitor: Monitor,
     pub(crate) errors: RunErrors,
+    /// The events that will happen as its time passes, in their order.
+    pub(crate) script: Vec<ClusterEvent>,
 }
 
 impl Fake {
@@ -36,6 +38,7 @@ impl Fake {
             now: 0,
             monitor: Monitor::of(nodes, Box::new(|_| {})),
             errors: RunErrors::default(),
+            script: Vec::new(),
         }
     }
 
@@ -80,12 +83,41 @@ impl Testbed for Fake {
         self.now
     }
 
-    async fn wait_until(&mut self, time: Nanos) -> bool {
+    async fn wait_for(&mut self, awaited: &[Awaited], time: Nanos) -> bool {
         if self.failing == "wait" && !self.done.is_empty() {
             self.errors.crashes.push("n3 exited unexpectedly".to_owned());
         }
-        self.now = time;
+        let events = self.monitor.events();
+        while !events.has_any(awaited) {
+            if self.script.first().is_none_or(|next| next.at > time) {
+                self.now = self.now.max(time);
+                break;
+            }
+            let ClusterEvent { kind, node, at } = self.script.remove(0);
+            events.note(kind, node, at);
+            self.now = self.now.max(at);
+        }
         true
+    }
+
+    fn not_serving(&self, _: Nanos) -> Vec<usize> {
+        (0..self.running.len())
+            .filter(|node| !self.running[*node])
+            .collect()
+    }
+
+    fn all_serve(&self, since: Nanos) -> bool {
+        self.not_serving(since).is_empty()
+    }
+
+    fn act_at_once(&mut self, _: bool) {}
+
+    fn is_proving(&self, _: usize) -> bool {
+        false
+    }
+
+    fn take_proofs(&mut self) -> Vec<Proof> {
+        Vec::new()
     }
 
     fn errors(&mut self) -> &mut RunErrors {

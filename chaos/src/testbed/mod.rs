@@ -11,6 +11,7 @@ pub(crate) mod fake;
 mod links;
 mod power;
 mod processes;
+mod proof;
 mod service;
 
 use std::pin::pin;
@@ -26,12 +27,14 @@ use crate::cluster::ClusterError;
 use crate::monitor::Monitor;
 use crate::syntax::{Drift, Jump};
 
+pub(crate) use crate::monitor::{Awaited, ClusterEvent, Occurrence};
 pub(crate) use crate::stalls::{Stall, StallMonitor, stalled};
 pub use engine::Engine;
 pub(crate) use errors::{Abort, RunErrors};
 pub(crate) use links::{LinkFault, Route, directions};
 pub(crate) use power::PowerCut;
 pub(crate) use processes::{Processes, wait_for_interrupt};
+pub(crate) use proof::Proof;
 pub(crate) use proxy::{Symptom, Traffic};
 pub(crate) use record::{evidence_of, neutral_evidence};
 pub(crate) use service::{Freeze, Service};
@@ -101,7 +104,49 @@ pub(crate) trait Testbed {
     fn now(&self) -> Nanos;
 
     /// Waits until `time`. Returns false if the run is to end. Faults wait only with this, because time may be virtual.
-    async fn wait_until(&mut self, time: Nanos) -> bool;
+    async fn wait_until(&mut self, time: Nanos) -> bool {
+        self.wait_for(&[], time).await
+    }
+
+    /// The same, but only until one of these events has [happened](Testbed::happened), which may be at once.
+    async fn wait_for(&mut self, awaited: &[Awaited], time: Nanos) -> bool;
+
+    /// The first of these events so far.
+    fn happened(&self, awaited: &Awaited) -> Option<ClusterEvent> {
+        self.monitor().events().first(awaited)
+    }
+
+    /// The leader according to the roles of the nodes or to the writes that they acknowledge, whichever is newer.
+    fn leader(&self) -> Option<usize> {
+        self.monitor()
+            .events()
+            .leader()
+            .or_else(|| self.monitor().leader())
+    }
+
+    /// The nodes that do not run, or have not shown since then that they serve.
+    fn not_serving(&self, since: Nanos) -> Vec<usize> {
+        let (running, events) = (self.running(), self.monitor().events());
+        let serves = |node: &usize| running[*node] && events.has_served(*node, since);
+        (0..running.len()).filter(|node| !serves(node)).collect()
+    }
+
+    /// Whether every node has shown since then that it serves, a write has succeeded, and one node leads if the store has roles.
+    fn all_serve(&self, since: Nanos) -> bool {
+        let events = self.monitor().events();
+        // The leader may be a node that has joined.
+        let has_leader = self.leader().is_some() || self.monitor().leader_name().is_some();
+        self.not_serving(since).is_empty() && events.has_written(since) && (has_leader || !events.has_roles())
+    }
+
+    /// Whether operations only act from now on, where that is safe. What takes time then ends with a [`Proof`].
+    fn act_at_once(&mut self, at_once: bool);
+
+    /// Whether a proof for this fault is still to be [taken](Testbed::take_proofs).
+    fn is_proving(&self, number: usize) -> bool;
+
+    /// The proofs that are complete.
+    fn take_proofs(&mut self) -> Vec<Proof>;
 
     /// The errors of the run so far that are not the effect of a fault.
     fn errors(&mut self) -> &mut RunErrors;
@@ -111,7 +156,7 @@ pub(crate) trait Testbed {
     /// The name that the next node to join will have.
     fn next_name(&self) -> String;
 
-    /// Whether each node has a process that is not suspended.
+    /// Whether each node has a process that is neither suspended nor stopping. It may still be starting.
     fn running(&self) -> Vec<bool>;
 
     /// Kills processes (SIGKILL).

@@ -234,19 +234,20 @@ impl Driver<'_> {
             .map(|workload| (client, workload)))
     }
 
-    /// The hook for the load generator, which stops it after a violation, or before the quota is full.
+    /// The hook for the load generator, which tells faults what clients see, and stops the load after a violation, or before the quota
+    /// is full.
     fn event_hook(&self) -> Option<EventWatch> {
         let (quota, pacer) = (self.quota.clone(), self.own.as_ref().map(|own| own.pacer.clone()));
-        if quota.is_none() && pacer.is_none() {
-            return self.online.event_hook();
-        }
-        let online = self.online.clone();
+        let (events, mut check) = (self.monitor.events().clone(), self.online.event_hook());
         Some(Box::new(move |event| {
+            events.follow(event);
             if let Some(pacer) = &pacer {
                 pacer.follow(event);
             }
             if quota.as_ref().is_none_or(|quota| quota.count(event)) {
-                online.check_event(event)
+                check
+                    .as_mut()
+                    .map_or(ControlFlow::Continue(()), |check| check(event))
             } else {
                 ControlFlow::Break(())
             }
@@ -360,6 +361,7 @@ impl Driver<'_> {
             faults.heal_all(testbed).await;
             testbed.reset_links().await;
         }
+        faults.injector.collect_proofs(testbed);
         let load = load?;
         let final_read_input = FinalReadInput {
             workload: load.workload,

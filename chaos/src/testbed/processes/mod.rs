@@ -28,7 +28,7 @@ use server::faults::{DamageKind, DiskFaults};
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep_until};
 
-use super::{Injection, LinkFault, Result, RunErrors, Testbed};
+use super::{Awaited, Injection, LinkFault, Proof, Result, RunErrors, Testbed};
 use crate::cluster::{Cluster, NodeProcess};
 use crate::monitor::{Monitor, MonitorGuard};
 use crate::syntax::{Drift, Jump};
@@ -214,13 +214,20 @@ impl<C: DerefMut<Target = Cluster>> Testbed for Processes<C> {
         self.clock.now()
     }
 
-    async fn wait_until(&mut self, time: Nanos) -> bool {
+    async fn wait_for(&mut self, awaited: &[Awaited], time: Nanos) -> bool {
         let time = Instant::from(self.clock.instant_of(time));
         loop {
             let next_check = Instant::now() + CRASH_CHECK_INTERVAL;
             tokio::select! {
-                () = sleep_until(time.min(next_check)) => {}
+                biased;
                 () = wait_for_interrupt(&mut self.interrupt) => return false,
+                // An external cluster is looked at before every fault.
+                () = self.monitor.events().wait_for_any(awaited) => {
+                    if !self.cluster.is_external() {
+                        return true;
+                    }
+                }
+                () = sleep_until(time.min(next_check)) => {}
             }
             if self.notices_crashes {
                 self.check_for_crashes();
@@ -228,10 +235,20 @@ impl<C: DerefMut<Target = Cluster>> Testbed for Processes<C> {
             if self.cluster.is_external() && self.errors.first_outage().is_some() {
                 return false;
             }
-            if Instant::now() >= time {
+            if Instant::now() >= time || self.monitor.events().has_any(awaited) {
                 return true;
             }
         }
+    }
+
+    fn act_at_once(&mut self, _: bool) {}
+
+    fn is_proving(&self, _: usize) -> bool {
+        false
+    }
+
+    fn take_proofs(&mut self) -> Vec<Proof> {
+        Vec::new()
     }
 
     fn errors(&mut self) -> &mut RunErrors {

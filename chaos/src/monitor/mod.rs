@@ -4,12 +4,15 @@
 //! two polls. A poll costs a node one response from memory. From time to time it costs a second one for the state digest at a common
 //! index, so that states can be compared while they change.
 
+mod events;
+mod leadership;
+
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
 use loadgen::RunClock;
 use record::sample_log::SampleLog;
-use record::{NodeSample, Role};
+use record::{Nanos, NodeSample, Role};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, MissedTickBehavior, sleep, timeout};
 
@@ -17,6 +20,7 @@ use crate::cluster::{Cluster, NodeNames, SharedPid};
 use crate::store::Observer;
 use crate::syntax::{Condition, Quantity};
 
+pub(crate) use events::{Awaited, ClusterEvent, ClusterEvents, Occurrence};
 pub use record::sample_log::{OnSample, SAMPLE_INTERVAL};
 
 #[doc(hidden)]
@@ -30,6 +34,9 @@ type Observers = Vec<Option<Box<dyn Observer>>>;
 #[derive(Clone)]
 pub struct Monitor {
     log: SampleLog,
+    events: ClusterEvents,
+    /// That of the samples; `None` where time is virtual.
+    clock: Option<RunClock>,
     /// New observers for nodes that have moved, to use from the next poll on.
     new_observers: Arc<Mutex<Observers>>,
 }
@@ -43,7 +50,12 @@ impl Monitor {
     /// Starts to poll the nodes of a cluster. Samples have the time of `clock`.
     pub fn start(cluster: &Cluster, clock: RunClock, on_sample: OnSample) -> (Monitor, MonitorGuard) {
         let nodes = cluster.nodes();
-        let monitor = Monitor::of(nodes.len(), on_sample);
+        let names = nodes.iter().map(|node| node.name().to_owned()).collect();
+        let events = ClusterEvents::new(names, cluster.serves_anywhere());
+        let monitor = Monitor {
+            clock: Some(clock),
+            ..Monitor::with_events(nodes.len(), events, on_sample)
+        };
         let mut tasks = JoinSet::new();
         for (number, (node, observer)) in nodes.iter().zip(cluster.observers()).enumerate() {
             let poller = NodePoller {
@@ -61,8 +73,19 @@ impl Monitor {
 
     /// Creates an observer without samples.
     pub(crate) fn of(nodes: usize, on_sample: OnSample) -> Monitor {
+        Monitor::with_events(nodes, ClusterEvents::of(nodes), on_sample)
+    }
+
+    fn with_events(nodes: usize, events: ClusterEvents, mut on_sample: OnSample) -> Monitor {
+        let follower = events.clone();
+        let on_sample = move |sample: &NodeSample| {
+            on_sample(sample);
+            follower.sampled(sample);
+        };
         Monitor {
-            log: SampleLog::new(nodes, on_sample),
+            log: SampleLog::new(nodes, Box::new(on_sample)),
+            events,
+            clock: None,
             new_observers: Arc::new(Mutex::new((0..nodes).map(|_| None).collect())),
         }
     }
@@ -72,9 +95,28 @@ impl Monitor {
         &self.log
     }
 
+    /// What the cluster has done, according to the samples and to whoever else reports there.
+    pub(crate) fn events(&self) -> &ClusterEvents {
+        &self.events
+    }
+
+    /// Records an event of this moment in a cluster of real nodes.
+    pub(crate) fn note_now(&self, kind: Occurrence, node: usize) {
+        self.events.note(kind, node, self.now());
+    }
+
+    fn now(&self) -> Nanos {
+        self.clock.map_or(0, |clock| clock.now())
+    }
+
     /// Records that the process of a node has ended or started. Samples from before its end no longer count.
     pub fn set_down(&self, node: usize, down: bool) {
         self.log.set_down(node, down);
+        if down {
+            self.events.ended(node);
+        } else {
+            self.events.started(node, self.now());
+        }
     }
 
     /// Replaces the observer of a node that has moved to another address.

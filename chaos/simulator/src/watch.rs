@@ -1,0 +1,83 @@
+//! Tells the owner of a simulation what can be seen from outside, in the instant in which it happens.
+
+use record::{Event, Nanos};
+
+use super::simulation::Simulation;
+use super::world::World;
+
+/// What can be seen. Nodes count from 0.
+#[derive(Debug, Clone, Copy)]
+pub enum Sight<'a> {
+    /// The next event of the history.
+    History(&'a Event),
+    /// The process of a node has ended.
+    Ended(usize),
+    /// A node has a new process.
+    Started(usize),
+    /// A snapshot is on its way to a node, or it was asked to take one.
+    Snapshot(usize),
+    /// A change of the membership of a node is committed.
+    Membership(usize),
+}
+
+/// Gets everything that is seen during the load, with its time.
+pub type OnSight = Box<dyn Fn(Sight<'_>, Nanos)>;
+
+#[derive(Default)]
+pub(super) struct Watch {
+    on_sight: Option<OnSight>,
+    /// How many events of the history it has got.
+    events_shown: usize,
+    /// The simulation stands still once this is true after a sight.
+    stops_when: Option<Box<dyn Fn() -> bool>>,
+    pub(super) has_stopped: bool,
+}
+
+impl Watch {
+    /// The owner has learnt something new.
+    pub(super) fn check_stop(&mut self) {
+        self.has_stopped = self.stops_when.as_ref().is_some_and(|is_done| is_done());
+    }
+}
+
+impl World {
+    pub(super) fn show(&mut self, sight: Sight<'_>) {
+        if let Some(on_sight) = self.watch.on_sight.as_ref().filter(|_| self.sampling) {
+            on_sight(sight, self.load_time());
+            self.watch.check_stop();
+        }
+    }
+
+    /// Shows the new events of the history.
+    pub(super) fn show_history(&mut self) {
+        let events = self
+            .clients
+            .events
+            .get(self.watch.events_shown..)
+            .unwrap_or_default();
+        let Some(on_sight) = self.watch.on_sight.as_ref().filter(|_| !events.is_empty()) else {
+            return;
+        };
+        for event in events {
+            on_sight(Sight::History(event), event.time);
+        }
+        self.watch.events_shown += events.len();
+        self.watch.check_stop();
+    }
+}
+
+impl Simulation {
+    /// From now on, `on_sight` gets what is seen.
+    pub fn watch(&mut self, on_sight: OnSight) {
+        self.world.watch.on_sight = Some(on_sight);
+    }
+
+    /// Like [`run_until`](Self::run_until), but stands still in the instant in which something is seen that makes `is_done` true.
+    pub fn run_until_seen(&mut self, time: Nanos, is_done: Box<dyn Fn() -> bool>) -> bool {
+        self.world.watch.stops_when = Some(is_done);
+        self.world.watch.check_stop();
+        let goes_on = self.run_until(time);
+        (self.world.watch.stops_when, self.world.watch.has_stopped) = (None, false);
+        goes_on
+    }
+}
