@@ -202,6 +202,7 @@ impl From<Workload> for WorkloadSpec {
             clients: old.clients,
             rate: old.rate,
             closed: old.closed,
+            groups: Vec::new(),
             value_size: old.value_size,
             timeout: old.timeout,
             reads: old.reads,
@@ -222,6 +223,7 @@ impl TryFrom<WorkloadSpec> for Workload {
             clients,
             rate,
             closed,
+            groups,
             value_size,
             timeout,
             reads,
@@ -229,6 +231,9 @@ impl TryFrom<WorkloadSpec> for Workload {
             scans,
             sessions,
         } = spec;
+        if !groups.is_empty() {
+            return Err(NeedsSpec("workload.groups"));
+        }
         Ok(Workload {
             mix,
             keys,

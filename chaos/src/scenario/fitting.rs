@@ -2,7 +2,7 @@
 
 use storefile::model::Operation;
 
-use super::{FaultsSpec, Mix, ScenarioSpec, Target};
+use super::{FaultsSpec, Group, Mix, ScenarioSpec, Target};
 use crate::fault::needs_leader;
 use crate::store::Capability;
 
@@ -31,9 +31,24 @@ impl ScenarioSpec {
         lacks.map(|(name, _)| name).collect()
     }
 
-    /// The mix without the operations that the store lacks.
-    pub(super) fn offered_mix(&self) -> Mix {
-        let mix = self.workload.mix.value;
+    /// Whether nothing is left of the load without the operations that the store lacks. Groups need one that writes.
+    pub(super) fn lacks_whole_load(&self) -> bool {
+        let workload = &self.workload;
+        if workload.groups.is_empty() {
+            return self.offered(workload.mix.value).total() == 0 && workload.mix.total() > 0;
+        }
+        let groups = || {
+            workload
+                .groups
+                .iter()
+                .filter(|group| group.is_anywhere(self.cluster.nodes.value))
+        };
+        groups().any(|group| group.mix.has_values())
+            && !groups().any(|group| self.offered(group.mix.value).has_values())
+    }
+
+    /// A mix without the operations that the store lacks.
+    fn offered(&self, mix: Mix) -> Mix {
         let weight = |operation, weight| if self.offers(operation) { weight } else { 0 };
         Mix {
             cas: weight(Operation::Cas, mix.cas),
@@ -67,7 +82,14 @@ impl ScenarioSpec {
 
     /// The scenario as its store can run it. Its record then claims nothing that was not done.
     pub(super) fn fitted(mut self) -> ScenarioSpec {
-        self.workload.mix.value = self.offered_mix();
+        self.workload.mix.value = self.offered(self.workload.mix.value);
+        let mut groups = std::mem::take(&mut self.workload.groups);
+        for group in &mut groups {
+            group.mix.value = self.offered(group.mix.value);
+        }
+        let has_fresh_keys = groups.iter().any(Group::writes_fresh_keys);
+        groups.retain(|group| group.mix.total() > 0 && (has_fresh_keys || group.keys.shared().is_some()));
+        self.workload.groups = groups;
         if self.note_on_roles().is_some() {
             let addition = "In this run, random nodes stand in for the leader and the followers.";
             self.about = format!("{} {addition}", self.about).trim_start().to_owned();

@@ -2,27 +2,64 @@
 
 use std::time::Duration;
 
+use engine::groups;
 use loadgen::{Arrivals, LoadConfig, Mix, Rate, WorkloadConfig};
 use reports::record::Function;
 
-use super::{Pace, ScenarioSpec};
+use super::{At, Pace, ScenarioSpec};
 
 /// The load may start operations this much late: that is little compared to the effect of a fault.
 const LATENESS_LIMIT: Duration = Duration::from_millis(20);
 
 impl ScenarioSpec {
-    /// The load of a run with this seed.
+    /// The groups of clients, with their times in figures. The failover time has to be known if they refer to it.
+    pub(crate) fn client_groups(&self) -> Vec<groups::Group> {
+        let failover_time = self.failover_time.map_or(self.workload.timeout.0, |time| time.0);
+        let resolved = self.workload.groups.iter().map(|group| groups::Group {
+            at: match group.at.value {
+                At::EachNode => groups::At::EachNode,
+                At::Leader => groups::At::Leader,
+                At::Any => groups::At::Any,
+                At::Node(number) => groups::At::Node(usize::from(number) - 1),
+            },
+            mix: mix_of([group.mix.value]),
+            keys: match group.keys.shared() {
+                Some(count) => groups::Keys::Shared(count.into()),
+                None => groups::Keys::Fresh,
+            },
+            clients: group.clients.value as usize,
+            rate: group.rate.0,
+            timeout: group
+                .timeout
+                .map_or(self.workload.timeout.0, |time| time.at(failover_time)),
+            retries: group.retries,
+        });
+        resolved.collect()
+    }
+
+    /// The load of a run with this seed. With groups, it has their shared keys and all their operations, in a closed loop of all their
+    /// clients.
     pub(crate) fn load_config(&self, seed: u64) -> LoadConfig {
-        let workload = &self.workload;
-        let mix = workload.mix.value;
-        let weights = [
-            (Function::Write, mix.put),
-            (Function::Read, mix.get),
-            (Function::Cas, mix.cas),
-            (Function::Delete, mix.delete),
-        ];
-        let clients = workload.clients.value as usize;
-        let arrivals = match workload.pace() {
+        let (workload, groups) = (&self.workload, &self.workload.groups);
+        let (mix, clients, pace) = if groups.is_empty() {
+            (
+                mix_of([workload.mix.value]),
+                workload.clients.value,
+                workload.pace(),
+            )
+        } else {
+            let nodes = self.cluster.nodes.value;
+            let clients = groups
+                .iter()
+                .map(|group| group.clients.value * group.pools(nodes));
+            (
+                mix_of(groups.iter().map(|group| group.mix.value)),
+                clients.sum(),
+                Pace::Closed,
+            )
+        };
+        let clients = clients as usize;
+        let arrivals = match pace {
             Pace::Open(rate) => Arrivals::Poisson {
                 rate: Rate::per_1000_seconds((rate * 1000.0) as u64),
             },
@@ -30,8 +67,8 @@ impl ScenarioSpec {
         };
         LoadConfig {
             workload: WorkloadConfig {
-                mix: Mix::new(weights).expect("a scenario with an empty mix is rejected"),
-                keys: u64::from(workload.keys.value),
+                mix,
+                keys: u64::from(workload.shared_keys()),
                 value_size: (workload.value_size.value as usize).into(),
                 ..WorkloadConfig::default()
             },
@@ -47,4 +84,17 @@ impl ScenarioSpec {
             ..LoadConfig::default()
         }
     }
+}
+
+/// The sum of these mixes.
+fn mix_of(mixes: impl IntoIterator<Item = super::Mix>) -> Mix {
+    let weights = mixes.into_iter().flat_map(|mix| {
+        [
+            (Function::Write, mix.put),
+            (Function::Read, mix.get),
+            (Function::Cas, mix.cas),
+            (Function::Delete, mix.delete),
+        ]
+    });
+    Mix::new(weights).expect("a scenario with an empty mix is rejected")
 }

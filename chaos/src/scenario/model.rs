@@ -8,7 +8,7 @@ use loadgen::Reads;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::{FaultsSpec, Rate, Share, Span, Spanned, Store, Within};
+use super::{FaultsSpec, Group, Rate, Share, Span, Spanned, Store, Within};
 use crate::store::{Capability, Guarantees, Settings, Setup};
 
 /// A run of a cluster under load and faults, and the checks that it must pass.
@@ -72,7 +72,7 @@ pub enum Setting {
 }
 
 /// The operations of the clients.
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[derive(Debug, Clone, PartialEq, Deserialize, JsonSchema)]
 #[serde(rename = "Workload", deny_unknown_fields, default)]
 #[non_exhaustive]
 pub struct WorkloadSpec {
@@ -87,6 +87,9 @@ pub struct WorkloadSpec {
     pub rate: Option<Spanned<Rate>>,
     /// Closed loop: each client waits for a response before it starts its next operation.
     pub closed: Spanned<bool>,
+    /// Groups of clients, which may be pinned to nodes. They replace `mix`, `keys`, `clients`, `rate` and `closed`.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(crate) groups: Vec<Group>,
     /// Size of a value in bytes, 16 to 1,000,000.
     pub value_size: Spanned<u32>,
     /// How long a client waits for a response before it records the outcome as unknown.
@@ -315,6 +318,7 @@ impl Default for WorkloadSpec {
             clients: 8.into(),
             rate: None,
             closed: false.into(),
+            groups: Vec::new(),
             value_size: 64.into(),
             timeout: Span(Duration::from_secs(1)).into(),
             reads: Reads::default(),

@@ -53,10 +53,15 @@ impl KnownKeys {
             Some(position) => self.inserts.key_at(position),
             None => self.inserts.start(),
         };
+        (self.possible(planned.operation, key), key)
+    }
+
+    /// This operation on a key, or the one that takes its place.
+    pub(crate) fn possible(&self, operation: Operation, key: u64) -> Operation {
         let has_value = || self.seen.get(&key).is_some_and(|known| known.value.is_some());
-        match planned.operation {
-            Operation::Cas if !self.can_create && !has_value() => (Operation::Put, key),
-            operation => (operation, key),
+        match operation {
+            Operation::Cas if !self.can_create && !has_value() => Operation::Put,
+            operation => operation,
         }
     }
 

@@ -8,6 +8,7 @@
 pub mod client;
 pub mod clock;
 mod compat;
+pub mod groups;
 pub mod histograms;
 pub mod history;
 mod known_keys;

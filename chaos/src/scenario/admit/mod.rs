@@ -127,7 +127,7 @@ pub(super) fn by_store(scenario: &ScenarioSpec) -> Vec<Refusal> {
     let refusals = needs
         .into_iter()
         .map(|need| Refusal::StoreLacks(store.clone(), need));
-    let has_no_load = scenario.offered_mix().total() == 0 && scenario.workload.mix.total() > 0;
+    let has_no_load = scenario.lacks_whole_load();
     refusals
         .chain(has_no_load.then(|| Refusal::NoOperations(store.clone())))
         .collect()

@@ -4,6 +4,7 @@
 //! less than intended.
 
 mod faults;
+mod groups;
 mod overlaps;
 #[cfg(test)]
 mod tests;
@@ -97,7 +98,9 @@ fn check_settings(scenario: &ScenarioSpec, problems: &mut Vec<Problem>) {
 
 fn check_workload(scenario: &ScenarioSpec, problems: &mut Vec<Problem>) {
     let workload = &scenario.workload;
-    if workload.mix.total() == 0 {
+    if !workload.groups.is_empty() {
+        groups::check_groups(scenario, problems);
+    } else if workload.mix.total() == 0 {
         problems.push(Problem::error(workload.mix.location(), "all weights are zero"));
     } else if workload.mix.get == 0 {
         problems.push(

@@ -1,0 +1,188 @@
+//! When the clients of one pool start operations: at random times, while one is free, and seldom while they are refused.
+
+use record::{Nanos, Operation};
+
+use super::{At, Group, Started};
+use crate::clock::nanos;
+use crate::workload::mix_bits;
+
+/// A pinned pool without a free client still starts so many reads within one timeout.
+pub(super) const EXTRA_READS: u64 = 16;
+/// Pauses are fractions of the timeout, which follows the speed of the store, as long as it is within these limits.
+const TIME_SCALE: (Nanos, Nanos) = (200_000_000, 2_000_000_000);
+/// The first pause after a failure is the timeout divided by this.
+const PAUSE_FIRST_DIVISOR: u64 = 100;
+/// The same for the longest pause at a follower.
+const PAUSE_MAX_DIVISOR: u64 = 4;
+/// The same for the time without an acknowledged write after which any node may be about to lead.
+const SILENCE_DIVISOR: u64 = 20;
+
+#[derive(Debug)]
+pub(super) struct Pool {
+    /// The number of its group.
+    pub(super) number: usize,
+    pub(super) group: Group,
+    /// The node that it is pinned to, or else the one that it asks at present.
+    pub(super) node: usize,
+    /// Its node is gone.
+    pub(super) is_retired: bool,
+    busy: usize,
+    next_arrival: Nanos,
+    last_read: Nanos,
+    /// Of reads and of writes, since a replica may serve the first and refuse the second. `None` if the mix has none.
+    backoffs: [Option<Backoff>; 2],
+    random: u64,
+}
+
+/// The failures since the last answer.
+#[derive(Debug, Clone, Copy, Default)]
+struct Backoff {
+    failures: u32,
+    /// The last failure, or the start of the last operation after it.
+    since: Nanos,
+    /// Whether the node has said that it does not lead.
+    is_follower: bool,
+}
+
+impl Pool {
+    pub(super) fn new(number: usize, group: Group, node: usize, seed: u64, now: Nanos) -> Pool {
+        let backoffs = [group.mix.has(Operation::Get), group.mix.writes()];
+        let mut pool = Pool {
+            number,
+            group,
+            node,
+            is_retired: false,
+            busy: 0,
+            next_arrival: now,
+            last_read: now,
+            backoffs: backoffs.map(|is_in_mix| is_in_mix.then(Backoff::default)),
+            random: seed,
+        };
+        pool.draw_arrival(now);
+        pool
+    }
+
+    pub(super) fn is_pinned(&self) -> bool {
+        matches!(self.group.at, At::EachNode | At::Node(_))
+    }
+
+    /// When it may start an operation, if the last write in the cluster was `acknowledged` then.
+    pub(super) fn due(&self, acknowledged: Nanos) -> Option<Nanos> {
+        let due = [false, true].map(|is_write| self.due_of(is_write, acknowledged));
+        due.into_iter().flatten().min()
+    }
+
+    fn due_of(&self, is_write: bool, acknowledged: Nanos) -> Option<Nanos> {
+        let backoff = self.backoffs[usize::from(is_write)].filter(|_| !self.is_retired)?;
+        let due = self.next_arrival.max(self.end_of(backoff, acknowledged));
+        if self.busy < self.group.clients {
+            return Some(due);
+        }
+        let extra = self.last_read + nanos(self.group.timeout) / EXTRA_READS;
+        (self.is_pinned() && !is_write).then_some(due.max(extra))
+    }
+
+    /// A follower is asked less and less often while another node acknowledges writes, and often again as soon as none does.
+    fn end_of(&self, backoff: Backoff, acknowledged: Nanos) -> Nanos {
+        if backoff.failures == 0 {
+            return 0;
+        }
+        let soonest = backoff.since + self.fraction(PAUSE_FIRST_DIVISOR);
+        if backoff.is_follower && self.is_pinned() {
+            let latest = backoff.since + self.pause(backoff.failures - 1, PAUSE_MAX_DIVISOR);
+            latest.min(soonest.max(acknowledged + self.fraction(SILENCE_DIVISOR)))
+        } else {
+            backoff.since + self.pause(backoff.failures - 1, SILENCE_DIVISOR)
+        }
+    }
+
+    fn fraction(&self, divisor: u64) -> Nanos {
+        nanos(self.group.timeout).clamp(TIME_SCALE.0, TIME_SCALE.1) / divisor
+    }
+
+    /// A pause that doubles with each round, up to the fraction with this divisor.
+    fn pause(&self, round: u32, divisor: u64) -> Nanos {
+        (self.fraction(PAUSE_FIRST_DIVISOR) << round.min(16)).min(self.fraction(divisor))
+    }
+
+    /// The pause of an operation that has had so many retries. It is random, so that clients do not return all at once.
+    pub(super) fn retry_pause(&mut self, retries: u32) -> Nanos {
+        let longest = self.pause(retries, SILENCE_DIVISOR);
+        longest / 2 + self.below(longest / 2)
+    }
+
+    /// The operation that is to start now, if any. Without one, the pool is not due any more.
+    pub(super) fn arrive(&mut self, now: Nanos, acknowledged: Nanos) -> Option<Operation> {
+        self.due(acknowledged).filter(|due| *due <= now)?;
+        let total = self.group.mix.weights().values().copied().map(u64::from).sum();
+        let (point, mut sum) = (self.below(total), 0);
+        let (&operation, _) = self.group.mix.weights().iter().find(|(_, weight)| {
+            sum += u64::from(**weight);
+            point < sum
+        })?;
+        let due = self.due_of(operation.is_write(), acknowledged);
+        self.draw_arrival(now);
+        due.is_some_and(|due| due <= now).then_some(operation)
+    }
+
+    /// The gaps are those of a Poisson process.
+    fn draw_arrival(&mut self, now: Nanos) {
+        const STEPS: u64 = 1 << 53;
+        let uniform = (self.below(STEPS) + 1) as f64 / STEPS as f64;
+        let gap = (-uniform.ln() / self.group.rate * 1e9) as Nanos;
+        self.next_arrival = now.saturating_add(gap.clamp(1, Nanos::MAX / 4));
+    }
+
+    /// A random number below `limit`, or zero.
+    pub(super) fn below(&mut self, limit: u64) -> u64 {
+        self.random = self.random.wrapping_add(1);
+        ((u128::from(mix_bits(self.random)) * u128::from(limit)) >> 64) as u64
+    }
+
+    /// Takes a client for an operation. Returns whether it is an extra read, which has none.
+    pub(super) fn occupy(&mut self, operation: Operation, now: Nanos) -> bool {
+        if let Some(backoff) = self.backoff(operation) {
+            backoff.since = now;
+        }
+        if !operation.is_write() {
+            self.last_read = now;
+        }
+        let is_extra = self.busy >= self.group.clients;
+        self.busy += usize::from(!is_extra);
+        is_extra
+    }
+
+    pub(super) fn release(&mut self, started: &Started) {
+        self.busy -= usize::from(!started.is_extra);
+    }
+
+    fn backoff(&mut self, operation: Operation) -> Option<&mut Backoff> {
+        self.backoffs[usize::from(operation.is_write())].as_mut()
+    }
+
+    /// An operation of this kind has failed.
+    pub(super) fn back_off(&mut self, operation: Operation, is_follower: bool, now: Nanos) {
+        if let Some(backoff) = self.backoff(operation) {
+            *backoff = Backoff {
+                failures: backoff.failures.saturating_add(1),
+                since: now,
+                is_follower,
+            };
+        }
+    }
+
+    /// An operation of this kind was answered.
+    pub(super) fn served(&mut self, operation: Operation) {
+        if let Some(backoff) = self.backoff(operation) {
+            backoff.failures = 0;
+        }
+    }
+
+    /// Its node has acknowledged a write, so it is no follower that refuses.
+    pub(super) fn wake(&mut self) {
+        let backoffs = self.backoffs.iter_mut().flatten();
+        for backoff in backoffs.filter(|backoff| backoff.is_follower) {
+            backoff.failures = 0;
+        }
+    }
+}

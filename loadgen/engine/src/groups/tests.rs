@@ -1,0 +1,159 @@
+#![allow(clippy::unwrap_used)]
+
+use std::collections::BTreeSet;
+
+use super::pool::EXTRA_READS;
+use super::*;
+use crate::workload::WorkloadConfig;
+
+const MS: Nanos = 1_000_000;
+const SECOND: Nanos = 1000 * MS;
+
+fn group(at: At, operation: Operation, keys: Keys) -> Group {
+    Group {
+        at,
+        mix: Mix::new([(operation, 1)]).unwrap(),
+        keys,
+        clients: 4,
+        rate: 200.0,
+        timeout: Duration::from_secs(1),
+        retries: None,
+    }
+}
+
+/// What a node does with an attempt.
+#[derive(Clone, Copy)]
+enum Node {
+    Serves,
+    Follows(Option<usize>),
+    Hangs,
+}
+
+/// Every attempt in three seconds at three nodes, which behave as `node` says at each time.
+fn attempts(groups: &[Group], node: impl Fn(usize, Nanos) -> Node) -> Vec<(Nanos, Started)> {
+    let config = WorkloadConfig {
+        keys: 2,
+        ..WorkloadConfig::default()
+    };
+    let workload = Workload::new(config, 1).unwrap();
+    let mut groups = Groups::new(groups, &workload, 3, 1, 0);
+    let (mut sent, mut waiting) = (Vec::new(), Vec::<(Nanos, Started, Call)>::new());
+    for now in (0..3 * SECOND).step_by(MS as usize / 4) {
+        while let Some((started, call)) = groups.start(&workload, now) {
+            waiting.push((now, started, call));
+        }
+        assert!(groups.next_due().is_none_or(|due| due > now));
+        let due: Vec<_> = waiting.extract_if(.., |(at, ..)| *at <= now).collect();
+        for (_, mut started, call) in due {
+            if now >= started.deadline {
+                let timeout = Disposition::Ambiguous(OutcomeKind::TimeoutClient);
+                assert_eq!(groups.failed(&mut started, timeout, None, now), Next::End);
+                continue;
+            }
+            sent.push((now, started));
+            match node(started.node, now) {
+                Node::Serves => {
+                    let answer = match call {
+                        Call::Get { .. } => Answer::Read {
+                            value: None,
+                            index: 0,
+                        },
+                        _ => Answer::Written { index: 0 },
+                    };
+                    groups.answered(started, call, answer, now);
+                }
+                Node::Hangs => waiting.push((started.deadline, started, call)),
+                Node::Follows(leader) => {
+                    if let Next::Retry(pause) =
+                        groups.failed(&mut started, Disposition::Redirect, leader, now)
+                    {
+                        waiting.push((now + pause, started, call));
+                    }
+                }
+            }
+        }
+    }
+    sent
+}
+
+fn times(sent: &[(Nanos, Started)], node: usize, operation: Operation) -> Vec<Nanos> {
+    let sent = sent
+        .iter()
+        .filter(|(_, one)| (one.node, one.operation) == (node, operation));
+    sent.map(|(at, _)| *at).collect()
+}
+
+fn led_by(leader: usize, node: usize) -> Node {
+    if node == leader {
+        Node::Serves
+    } else {
+        Node::Follows(Some(leader))
+    }
+}
+
+#[test]
+fn a_node_that_hangs_keeps_getting_reads_and_holds_up_no_other() {
+    let groups = [Operation::Get, Operation::Put].map(|one| group(At::EachNode, one, Keys::Shared(2)));
+    let sent = attempts(&groups, |node, _| [Node::Hangs, Node::Serves, Node::Serves][node]);
+    let reads = times(&sent, 0, Operation::Get);
+    assert!(reads.windows(2).all(|pair| pair[1] - pair[0] < 100 * MS));
+    assert!(reads.len() as u64 <= 3 * (4 + EXTRA_READS));
+    assert_eq!(times(&sent, 0, Operation::Put).len(), 3 * 4);
+    assert!((500..700).contains(&times(&sent, 1, Operation::Put).len()));
+}
+
+#[test]
+fn a_follower_is_asked_seldom_until_the_leader_falls_silent() {
+    let sent = attempts(
+        &[group(At::EachNode, Operation::Put, Keys::Fresh)],
+        |node, now| match node {
+            0 if now >= 2 * SECOND => Node::Hangs,
+            1 if now >= 2300 * MS => Node::Serves,
+            _ => led_by(0, node),
+        },
+    );
+    let asked = times(&sent, 1, Operation::Put);
+    assert!(asked.iter().filter(|at| **at < 2 * SECOND).count() < 16);
+    assert!(asked.iter().any(|at| (2300 * MS..2330 * MS).contains(at)));
+    assert!(sent.iter().all(|(_, one)| one.retries == 0));
+}
+
+#[test]
+fn without_retries_each_attempt_has_its_own_key_and_the_leader_is_still_found() {
+    for retries in [Some(0), None] {
+        let writers = Group {
+            retries,
+            ..group(At::Leader, Operation::Put, Keys::Fresh)
+        };
+        let sent = attempts(&[writers], |node, _| led_by(2, node));
+        let keys: BTreeSet<u64> = sent.iter().map(|(_, one)| one.key).collect();
+        assert_eq!(sent.len() - keys.len(), usize::from(retries.is_none()));
+        assert_eq!(keys.first(), Some(&2), "they follow the shared keys");
+        assert_eq!(times(&sent, 2, Operation::Put).len(), sent.len() - 1);
+    }
+}
+
+#[test]
+fn reads_of_fresh_keys_ask_for_recent_writes() {
+    let groups = [Operation::Get, Operation::Put].map(|one| group(At::Any, one, Keys::Fresh));
+    let (sent, mut newest) = (attempts(&groups, |_, _| Node::Serves), 0);
+    for (_, one) in &sent {
+        match one.operation {
+            Operation::Put => newest = one.key,
+            _ => assert!(newest - one.key <= RECENT_KEYS_MAX as u64),
+        }
+    }
+    assert!((0..3).all(|node| times(&sent, node, Operation::Get).len() > 150));
+}
+
+#[test]
+fn groups_follow_nodes_that_join_and_leave() {
+    let workload = Workload::new(WorkloadConfig::default(), 1).unwrap();
+    let groups = [At::EachNode, At::Leader, At::Any].map(|at| group(at, Operation::Put, Keys::Fresh));
+    let mut groups = Groups::new(&groups, &workload, 2, 1, 0);
+    groups.add_node(2, 0);
+    groups.remove_node(0);
+    let started = (1..100).filter_map(|step| groups.start(&workload, step * SECOND));
+    let nodes: BTreeSet<usize> = started.map(|(one, _)| one.node).collect();
+    assert_eq!(nodes, BTreeSet::from([1, 2]));
+}
