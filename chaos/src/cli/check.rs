@@ -8,7 +8,7 @@ use analysis::coverage;
 use analysis::history::{Events, Judged, Terms, is_violation};
 use clap::Args;
 use indicatif::{ProgressBar, ProgressStyle};
-use record::CheckName;
+use record::{CheckName, EvidenceLevel};
 use reports::cli::run_path;
 use reports::record::{
     Anomaly, AnomalyKind, Check, CheckStatus, Event, Manifest, Nanos, Observation, Outcome, RecordError, Run,
@@ -16,13 +16,17 @@ use reports::record::{
 };
 use reports::{JudgedRun, with_causes};
 
+use super::evidence::EvidenceArgs;
 use super::{EXIT_FAILED, EXIT_USAGE, print_stdout, usage_error};
 use crate::checker::{self, Options};
 use crate::history::read::{Format, ReadError};
 use crate::history::{History, LoadError, export, is_same_file, load};
 use crate::runner::SCENARIO_FILE;
 use crate::scenario::{Demands, ScenarioSpec};
-use crate::verdict::{Agreement, Judgement, history_options, judge_history, recorded_settings, replicas};
+use crate::verdict::{
+    Agreement, Judgement, history_options, judge_history, limit_checks, limit_history, recorded_settings,
+    replicas,
+};
 
 #[derive(Debug, Args)]
 pub(super) struct CheckArgs {
@@ -67,6 +71,9 @@ pub(super) struct CheckArgs {
     #[arg(long)]
     strict: bool,
 
+    #[command(flatten)]
+    evidence: EvidenceArgs,
+
     /// Print one JSON document on standard output.
     #[arg(long)]
     json: bool,
@@ -96,7 +103,7 @@ pub(super) fn main(arguments: CheckArgs) -> ExitCode {
         ));
     }
     let started = Instant::now();
-    let (history, is_truncated) = match read_history(&path, arguments.format) {
+    let (mut history, is_truncated) = match read_history(&path, arguments.format) {
         Ok(read) => read,
         Err(error) => return load_failed(&error),
     };
@@ -106,7 +113,8 @@ pub(super) fn main(arguments: CheckArgs) -> ExitCode {
         .as_ref()
         .and_then(|folder| folder.read_manifest().ok().flatten());
     let demands = manifest.as_ref().map(Demands::recorded).unwrap_or_default();
-    let demands = demands.or_strict(arguments.strict);
+    let level = arguments.evidence.level.unwrap_or(demands.evidence());
+    let demands = demands.or_strict(arguments.strict).with_evidence(level);
     let scenario = recorded_scenario(&arguments.history).map(|scenario| demands.applied_to(scenario));
     let timeline = recorded_timeline(&arguments.history).unwrap_or_default();
     let final_reads_from = final_reads_flag(arguments).or(timeline.final_reads_from);
@@ -114,6 +122,11 @@ pub(super) fn main(arguments: CheckArgs) -> ExitCode {
         Ok(options) => options,
         Err(problem) => return usage_error(format!("error: {}: {problem}", path.display())),
     };
+    let observed = match observations(&arguments.history) {
+        Ok(observations) => checker::check_observations(&history, &observations, final_reads_from),
+        Err(error) => return usage_error(format!("error: {error}")),
+    };
+    let left_out = limit_history(&mut history, &options, level);
     let Judged {
         mut checks,
         anomalies,
@@ -130,16 +143,7 @@ pub(super) fn main(arguments: CheckArgs) -> ExitCode {
             anomalies: Vec::new(),
         },
     };
-    match observations(&arguments.history) {
-        Ok(observations) => {
-            checks.extend(checker::check_observations(
-                &history,
-                &observations,
-                final_reads_from,
-            ));
-        }
-        Err(error) => return usage_error(format!("error: {error}")),
-    }
+    checks.extend(left_out.into_iter().chain(observed));
     if is_truncated {
         let what = "the history is truncated in the middle of an event".to_owned();
         checks.push(CheckName::Complete.check(CheckStatus::Inconclusive, what));
@@ -151,10 +155,11 @@ pub(super) fn main(arguments: CheckArgs) -> ExitCode {
     let coverage = scenario
         .as_ref()
         .and_then(|_| coverage(&history, options.final_reads_from));
-    let mut judgement = with_recorded((checks, anomalies), coverage, recorded);
+    let mut judgement = with_recorded((checks, anomalies), coverage, recorded, level);
     if let Some(scenario) = &scenario {
         judgement.explain_reads(scenario.workload.reads);
     }
+    judgement.name_evidence(level);
     let Judgement { verdict, anomalies } = judgement;
     let text = if arguments.json {
         serde_json::to_string(&verdict.document(&anomalies)).expect("a verdict is plain data") + "\n"
@@ -221,6 +226,7 @@ fn judge_run(
         }
     }
     if let Some(divergence) = divergence {
+        let divergence = divergence.limited_to(demands.evidence());
         divergence.judge(terms, &mut judged.checks, &mut judged.anomalies);
     }
     judged
@@ -263,8 +269,10 @@ fn with_recorded(
     (mut checks, anomalies): (Vec<Check>, Vec<Anomaly>),
     coverage: Option<String>,
     recorded: Option<Verdict>,
+    level: EvidenceLevel,
 ) -> Judgement {
     let Some(recorded) = recorded else {
+        limit_checks(&mut checks, level);
         return Judgement::new(checks, anomalies, coverage);
     };
     let is_new = |check: &Check| checks.iter().all(|judged| judged.name != check.name);
@@ -276,6 +284,7 @@ fn with_recorded(
         detail: format!("as recorded: {}", check.detail),
         ..check
     }));
+    limit_checks(&mut checks, level);
     let mut judgement = Judgement::new(checks, anomalies, coverage);
     let verdict = &mut judgement.verdict;
     // The errors of the run may explain why the store did not recover.
@@ -462,7 +471,7 @@ mod tests {
                 checks: vec![outage.clone()],
             };
             assert_eq!(
-                with_recorded(Default::default(), None, Some(recorded))
+                with_recorded(Default::default(), None, Some(recorded), EvidenceLevel::All)
                     .verdict
                     .outcome,
                 outcome

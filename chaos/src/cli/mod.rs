@@ -3,6 +3,7 @@
 mod check;
 mod display;
 mod doctor;
+mod evidence;
 mod gallery;
 mod heal;
 mod list;

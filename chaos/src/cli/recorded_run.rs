@@ -13,6 +13,7 @@ use reports::cli::run_path;
 use reports::printable;
 use reports::record::{Manifest, RunFolder, RunKind, SUITE_FILE, Verdict, own_sha256};
 
+use super::evidence::EvidenceArgs;
 use super::place::load_place;
 use super::run::RunArgs;
 use super::selection::{ScenarioSource, SelectedScenario, refusal_errors};
@@ -92,6 +93,15 @@ impl RecordedRun {
             symptom: verdict.as_ref().map(Symptom::of),
             folder,
         })
+    }
+
+    /// The same run, to be judged by other evidence if the option names any.
+    pub(super) fn judged_by(mut self, evidence: EvidenceArgs) -> RecordedRun {
+        if let Some(level) = evidence.level {
+            self.arguments.evidence = evidence;
+            self.scenario.demands = self.scenario.demands.with_evidence(level);
+        }
+        self
     }
 }
 

@@ -7,6 +7,7 @@ use clap::Args;
 use serde_json::json;
 
 use super::display::DisplayArgs;
+use super::evidence::EvidenceArgs;
 use super::recorded_run::RecordedRun;
 use super::run::{RunArgs, non_empty_folder_error};
 use super::session::{self, PlannedRuns};
@@ -29,6 +30,9 @@ pub(super) struct ReplayArgs {
     on: Option<PathBuf>,
 
     #[command(flatten)]
+    evidence: EvidenceArgs,
+
+    #[command(flatten)]
     trust: TrustArgs,
 
     /// Directory of the new run [default: target/runs/NAME-replay-TIME].
@@ -49,6 +53,7 @@ pub(super) fn main(arguments: ReplayArgs) -> ExitCode {
         return usage_error(error);
     }
     let recorded = RecordedRun::read(&arguments.run, arguments.on.as_deref());
+    let recorded = recorded.map(|recorded| recorded.judged_by(arguments.evidence));
     match recorded.and_then(|recorded| arguments.trust.confirm(recorded)) {
         Ok(recorded) => replay(arguments, recorded),
         Err(error) => usage_error(error),

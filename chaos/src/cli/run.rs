@@ -8,6 +8,7 @@ use clap::Args;
 use reports::record::drawn_seed;
 
 use super::display::DisplayArgs;
+use super::evidence::EvidenceArgs;
 use super::gallery;
 use super::place::load_place;
 use super::results::ResultArgs;
@@ -68,7 +69,7 @@ pub(super) struct RunArgs {
     /// Show what is publicly known about the installed stores.
     ///
     /// It also shows the settings with which it is gone. `--target` selects one of the stores.
-    #[arg(long, conflicts_with_all = ["scenarios", "engine", "toxiproxy", "with"], help_heading = "Runs")]
+    #[arg(long, conflicts_with_all = ["scenarios", "engine", "toxiproxy", "with", "evidence"], help_heading = "Runs")]
     pub(super) gallery: bool,
 
     /// Demand every check: an anomaly fails the run even if the manual of the store allows it.
@@ -76,6 +77,9 @@ pub(super) struct RunArgs {
     /// A single check is demanded by naming it in the scenario, such as `checks: { lost_writes: none }`.
     #[arg(long, conflicts_with = "gallery", help_heading = "Failures")]
     pub(super) strict: bool,
+
+    #[command(flatten, next_help_heading = "Failures")]
+    pub(super) evidence: EvidenceArgs,
 
     /// Stop after the first run that failed; inconclusive runs do not count.
     #[arg(long, help_heading = "Failures")]
@@ -165,6 +169,7 @@ pub(super) fn main(arguments: RunArgs) -> ExitCode {
         engine: arguments.engine,
         place: place.as_ref(),
         is_strict: arguments.strict,
+        evidence: arguments.evidence.level.unwrap_or_default(),
     };
     let (selected, mut errors) = select_scenarios(&arguments.scenarios, &conditions);
     errors.extend(arguments.out.as_deref().and_then(non_empty_folder_error));
@@ -236,6 +241,7 @@ pub(super) fn options(
     if arguments.strict {
         command.push("--strict".to_owned());
     }
+    command.extend(arguments.evidence.words());
     if arguments.keep_going {
         command.push("--keep-going".to_owned());
     }

@@ -9,6 +9,7 @@ use std::path::{Path, PathBuf};
 
 use hosts::place::Inventory;
 use hosts::yaml::{nearest, parse_yaml};
+use record::EvidenceLevel;
 use serde::de::IgnoredAny;
 
 use super::print_stderr;
@@ -48,6 +49,7 @@ pub(super) struct Conditions<'a> {
     pub(super) place: Option<&'a Inventory>,
     /// Whether all checks are demanded.
     pub(super) is_strict: bool,
+    pub(super) evidence: EvidenceLevel,
 }
 
 /// Loads scenario files, all scenarios in directories, and built-in scenarios by their names. Those in directories that are not
@@ -67,9 +69,10 @@ pub(super) fn select_scenarios(
             match conditions.load(&source, in_folder) {
                 Ok(scenario) => {
                     let label = label(&scenario.name, &selected);
+                    let demands = source.demands().or_strict(conditions.is_strict);
                     selected.push(SelectedScenario {
                         label,
-                        demands: source.demands().or_strict(conditions.is_strict),
+                        demands: demands.with_evidence(conditions.evidence),
                         source,
                         scenario,
                     });

@@ -9,7 +9,6 @@ use reports::{JudgedRun, with_causes};
 use super::failure::Failure;
 use super::{Run, RunEvent};
 use crate::fault::PlannedFault;
-use crate::scenario::Demands;
 use crate::verdict::{self, Judgement, RunRecord};
 
 /// A run that has its verdict.
@@ -28,7 +27,6 @@ impl Finished {
     /// Checks what an engine has recorded, and writes the results.
     pub(super) fn judge(
         run: &Run<'_>,
-        demands: &Demands,
         mut manifest: Manifest,
         ended: Result<RunRecord, Failure>,
     ) -> Result<Finished, RecordError> {
@@ -41,7 +39,7 @@ impl Finished {
             Ok(mut record) => {
                 (run.on_event)(RunEvent::Judging);
                 let (judgement, timeline) =
-                    verdict::judge((run.scenario, demands), folder, &mut manifest, &mut record)?;
+                    verdict::judge((run.scenario, run.demands), folder, &mut manifest, &mut record)?;
                 results.timeline = Some(timeline);
                 (judgement, Some(record))
             }

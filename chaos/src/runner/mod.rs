@@ -117,6 +117,7 @@ pub(crate) struct Executed {
 pub(crate) struct Run<'a> {
     /// With all random choices drawn.
     scenario: &'a ScenarioSpec,
+    demands: &'a Demands,
     options: &'a RunOptions,
     /// Where real nodes run, if not on this machine.
     place: Option<&'a Inventory>,
@@ -135,8 +136,8 @@ impl Run<'_> {
     }
 
     /// Checks what an engine has recorded, writes the results, and removes the data of a pass.
-    fn finish(self, demands: &Demands, manifest: Manifest, ended: Result<RunRecord, Failure>) -> Executed {
-        let result = Finished::judge(&self, demands, manifest, ended);
+    fn finish(self, manifest: Manifest, ended: Result<RunRecord, Failure>) -> Executed {
+        let result = Finished::judge(&self, manifest, ended);
         let has_passed = result
             .as_ref()
             .is_ok_and(|finished| finished.verdict().outcome == Outcome::Pass);
@@ -267,6 +268,7 @@ pub(crate) async fn execute(
 
     let run = Run {
         scenario,
+        demands,
         options,
         place,
         folder: &folder,
@@ -280,7 +282,7 @@ pub(crate) async fn execute(
         (None, Engine::Process) => Box::pin(live::run(&run, &mut manifest)).await,
         (None, Engine::Sim) => simulator::run(&run, &mut manifest).await,
     };
-    run.finish(demands, manifest, ended)
+    run.finish(manifest, ended)
 }
 
 /// Creates the run folder, with all that is known before the run.
@@ -401,6 +403,7 @@ mod tests {
         let notice = "n2 is down: start it there by hand";
         let run = Run {
             scenario: &scenario,
+            demands: &demands,
             options: &options,
             place: None,
             folder: &folder,
@@ -408,7 +411,7 @@ mod tests {
             on_event: &|_| {},
             abort_notice: OnceLock::from(notice.to_owned()),
         };
-        let executed = run.finish(&demands, manifest, Err(Failure::Aborted));
+        let executed = run.finish(manifest, Err(Failure::Aborted));
         assert!(executed.result.is_err());
         assert_eq!(executed.abort_notice.as_deref(), Some(notice));
     }

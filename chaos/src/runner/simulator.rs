@@ -11,7 +11,8 @@ use crate::verdict::RunRecord;
 /// Simulates a run on a thread of its own, because the simulation never yields and signals have to be handled.
 pub(super) async fn run(run: &Run<'_>, manifest: &mut Manifest) -> Result<RunRecord, Failure> {
     manifest.nodes = sim::nodes(run.scenario);
-    let settings = (run.options.seed, run.options.keep_going);
+    let stops = sim::Stops::of(run.demands, run.options.keep_going);
+    let settings = (run.options.seed, stops);
     let (scenario, folder, interrupt) = (run.scenario.clone(), run.folder.clone(), run.interrupt.clone());
     let simulated = spawn_blocking(move || sim::simulate_and_record(&scenario, settings, &folder, interrupt));
     let record = simulated

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::path::Path;
 
 use analysis::history::Demanded;
-use record::CheckName;
+use record::{CheckName, EvidenceLevel};
 use reports::record::{Manifest, RunFolder};
 use serde_json::json;
 
@@ -21,6 +21,7 @@ const CHECKS: [(CheckName, &str); 3] = [
 const ALL: &str = "all";
 
 /// The checks that fail a run even if the manual of the store allows what they find. By default there are none.
+/// Beside them, what a run may judge by: by default, everything.
 ///
 /// A check that a scenario file names is a demand. A [`ScenarioSpec`] does not tell that from a default, so demands are
 /// passed beside it.
@@ -28,6 +29,7 @@ const ALL: &str = "all";
 pub struct Demands {
     checks: BTreeSet<CheckName>,
     is_strict: bool,
+    evidence: EvidenceLevel,
 }
 
 impl Demands {
@@ -44,7 +46,7 @@ impl Demands {
         let checks = CHECKS.iter().zip(is_on).filter(|(_, is_on)| *is_on);
         Demands {
             checks: checks.map(|((name, _), _)| *name).collect(),
-            is_strict: false,
+            ..Demands::default()
         }
     }
 
@@ -53,6 +55,16 @@ impl Demands {
     pub fn or_strict(mut self, is_strict: bool) -> Demands {
         self.is_strict |= is_strict;
         self
+    }
+
+    /// The same for a run that may judge only by this evidence.
+    pub(crate) fn with_evidence(mut self, evidence: EvidenceLevel) -> Demands {
+        self.evidence = evidence;
+        self
+    }
+
+    pub(crate) fn evidence(&self) -> EvidenceLevel {
+        self.evidence
     }
 
     /// Those of a scenario file with this text. The copy in a run folder may have every default written out, so its manifest decides.
@@ -70,7 +82,9 @@ impl Demands {
     pub(crate) fn recorded(manifest: &Manifest) -> Demands {
         let names = manifest.configuration["checks"]["demanded"].as_array();
         let has = |name: &str| names.is_some_and(|names| names.contains(&json!(name)));
+        let evidence = manifest.configuration["checks"]["evidence"].as_str();
         Demands {
+            evidence: evidence.and_then(EvidenceLevel::parse).unwrap_or_default(),
             checks: CHECKS
                 .map(|(name, _)| name)
                 .into_iter()
@@ -88,6 +102,7 @@ impl Demands {
             .chain(self.is_strict.then_some(ALL))
             .collect();
         manifest.configuration["checks"]["demanded"] = json!(names);
+        manifest.configuration["checks"]["evidence"] = json!(self.evidence.as_str());
     }
 
     /// A scenario in which all demanded checks are on.

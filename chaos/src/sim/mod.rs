@@ -25,7 +25,7 @@ mod tests;
 
 use std::time::Duration;
 
-use record::{Nanos, NodeInfo, Outcome, RecordError, RunFolder, Verdict};
+use record::{EvidenceLevel, Nanos, NodeInfo, Outcome, RecordError, RunFolder, Verdict};
 pub use simulator::Coverage;
 use simulator::{Setup, Simulation, Summary};
 use tokio::sync::watch;
@@ -52,6 +52,25 @@ pub struct Simulated {
     pub length: Nanos,
     /// Number of acknowledged operations.
     pub acknowledged: u64,
+}
+
+/// What ends a simulated run early, apart from a storm of messages.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Stops {
+    /// An invariant that only the simulator can check.
+    oracle: bool,
+    /// The index in a response.
+    indexes: bool,
+}
+
+impl Stops {
+    pub(crate) fn of(demands: &Demands, keep_going: bool) -> Stops {
+        let sees_all = demands.evidence() == EvidenceLevel::All;
+        Stops {
+            oracle: sees_all && !keep_going,
+            indexes: sees_all,
+        }
+    }
 }
 
 /// Why the simulator cannot run this scenario, one sentence for each reason.
@@ -91,7 +110,7 @@ pub fn simulate_demanding(
     }
     let scenario = &scenario.for_run(demands, None, seed);
     let names = names(scenario);
-    let (mut record, summary) = Run::new(scenario, (seed, keep_going), None).finish();
+    let (mut record, summary) = Run::new(scenario, (seed, Stops::of(demands, keep_going)), None).finish();
     let measured: Measured = measure(&names, &mut record);
     Simulated {
         verdict: verdict((scenario, demands), &names, &record, &measured).verdict,
@@ -107,11 +126,11 @@ pub fn simulate_demanding(
 /// the run folder. The load ends early if `interrupt` turns true. The caller computes the verdict.
 pub(crate) fn simulate_and_record(
     scenario: &ScenarioSpec,
-    (seed, keep_going): (u64, bool),
+    (seed, stops): (u64, Stops),
     folder: &RunFolder,
     interrupt: watch::Receiver<bool>,
 ) -> Result<RunRecord, RecordError> {
-    let run = Run::new(scenario, (seed, keep_going), Some(interrupt));
+    let run = Run::new(scenario, (seed, stops), Some(interrupt));
     let simulation = &run.testbed.simulation;
     for node in 0..simulation.node_count() {
         let data = folder.node_dir(&simulation.name(node)).join("data");
@@ -162,7 +181,7 @@ impl Run {
     /// Runs a scenario. Only a recorded run has an `interrupt`, and keeps its last messages.
     fn new(
         scenario: &ScenarioSpec,
-        (seed, keep_going): (u64, bool),
+        (seed, stops): (u64, Stops),
         interrupt: Option<watch::Receiver<bool>>,
     ) -> Run {
         let nodes = names(scenario);
@@ -172,9 +191,9 @@ impl Run {
             nodes,
             load: scenario.load_config(seed),
             stale_reads: scenario.workload.reads == Reads::Serializable,
-            checks_index_order: scenario.wants_fresh_answers(),
+            checks_index_order: stops.indexes && scenario.wants_fresh_answers(),
             clocks_are_right: !plan.iter().any(|fault| fault.action.node_effects().skews_clocks),
-            keep_going,
+            keep_going: !stops.oracle,
             logs_messages: interrupt.is_some(),
             seed,
             samples: monitor.log().clone(),

@@ -77,7 +77,12 @@ fn the_same_seed_gives_the_same_run_and_another_seed_another() {
 /// The faults of a run, with their evidence.
 fn windows(faults: &str) -> Vec<FaultWindow> {
     let scenario = scenario(faults).spec().with_clients_of(Engine::Sim);
-    let (record, _) = Run::new(&scenario, (testkit::seed_or(1), false), None).finish();
+    let (record, _) = Run::new(
+        &scenario,
+        (testkit::seed_or(1), Stops::of(&Demands::default(), false)),
+        None,
+    )
+    .finish();
     record.windows
 }
 

@@ -1,6 +1,7 @@
 //! Turns the record of a run into its verdict.
 
 mod availability;
+mod evidence;
 mod liveness;
 mod own_store;
 mod reason;
@@ -21,12 +22,13 @@ use analysis::recovery::{self, Leaders};
 use analysis::writes::Writes;
 use record::hlog::IntervalLog;
 use record::{
-    Check, CheckName, CheckStatus, Event, FaultWindow, Halt, Load, Manifest, Messages, Nanos, NodeSample,
-    Observation, Outcome, Phase, RecordError, RunFolder, Timeline,
+    Check, CheckName, CheckStatus, Event, EvidenceLevel, FaultWindow, Halt, Load, Manifest, Messages, Nanos,
+    NodeSample, Observation, Outcome, Phase, RecordError, RunFolder, Timeline,
 };
 use stores::declared::Adapter;
 
 use self::availability::Availability;
+pub(crate) use self::evidence::{limit_checks, limit_history};
 pub(crate) use self::own_store::{Agreement, ClientBreak, OwnStore};
 pub(crate) use self::reason::Judgement;
 use crate::checker::history::History;
@@ -202,7 +204,8 @@ pub(crate) fn verdict(
             replicas: nodes,
         },
     };
-    let (Guarded { judged, notes, .. }, coverage) = history_checks(scenario, record, terms);
+    let level = demands.evidence();
+    let (Guarded { judged, notes, .. }, coverage) = history_checks(scenario, record, terms, level);
     let Judged {
         mut checks,
         mut anomalies,
@@ -211,6 +214,7 @@ pub(crate) fn verdict(
     checks.extend(unobserved(scenario, record));
     checks.extend(invariant_checks(scenario, record, terms));
     let agreement = own_store.and_then(|store| store.agreement.clone());
+    let agreement = agreement.map(|agreement| agreement.limited_to(level));
     if let Some(agreement) = agreement.filter(|_| scenario.checks.converges.deadline().is_some()) {
         agreement.judge(terms, &mut checks, &mut anomalies);
     }
@@ -247,6 +251,7 @@ pub(crate) fn verdict(
     if let Some(store) = own_store {
         store.revise(&mut checks, record, writes);
     }
+    limit_checks(&mut checks, level);
     let mut judgement = Judgement::new(checks, anomalies, coverage);
     judgement.explain_reads(scenario.workload.reads);
     if let Some(store) = own_store {
@@ -264,6 +269,7 @@ pub(crate) fn verdict(
     for note in notes.iter().chain(&errors.notes) {
         judgement.state(&format!("note: {note}"));
     }
+    judgement.name_evidence(level);
     judgement
 }
 
@@ -296,13 +302,16 @@ fn history_checks(
     scenario: &ScenarioSpec,
     record: &RunRecord,
     terms: Terms<'_>,
+    level: EvidenceLevel,
 ) -> (Guarded, Option<String>) {
     let from = record.final_reads_from;
     let (mut guarded, coverage) = match History::new(&record.events) {
-        Ok(history) => {
-            let mut guarded = judge_history(scenario, &history, &history_options(scenario, from), terms);
+        Ok(mut history) => {
+            let options = history_options(scenario, from);
             let observed = checker::check_observations(&history, &record.observations, from);
-            guarded.judged.checks.extend(observed);
+            let left_out = limit_history(&mut history, &options, level);
+            let mut guarded = judge_history(scenario, &history, &options, terms);
+            guarded.judged.checks.extend(left_out.into_iter().chain(observed));
             (guarded, coverage(&history, from))
         }
         Err(error) => {

@@ -4,7 +4,8 @@ use analysis::history::Terms;
 use analysis::writes::Writes;
 use record::format::count;
 use record::{
-    Anomaly, AnomalyKind, Check, CheckName, CheckStatus, Citation, Nanos, NodeSample, Outcome, Role,
+    Anomaly, AnomalyKind, Check, CheckName, CheckStatus, Citation, EvidenceLevel, Nanos, NodeSample, Outcome,
+    Role,
 };
 use stores::store::Allows;
 
@@ -57,6 +58,14 @@ pub(crate) struct ClientBreak {
 }
 
 impl Agreement {
+    /// A check that is left out finds no anomaly.
+    pub(crate) fn limited_to(mut self, level: EvidenceLevel) -> Agreement {
+        if EvidenceLevel::of_check(&self.check.name) > level {
+            self.differing = None;
+        }
+        self
+    }
+
     /// Adds the check. If the manual allows nodes to differ, that is an anomaly and no lack of liveness.
     pub(crate) fn judge(self, terms: Terms<'_>, checks: &mut Vec<Check>, anomalies: &mut Vec<Anomaly>) {
         let mut check = self.check;

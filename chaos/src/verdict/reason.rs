@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use record::{Anomaly, AnomalyKind, Check, CheckName, CheckStatus, Outcome, Verdict};
+use record::{Anomaly, AnomalyKind, Check, CheckName, CheckStatus, EvidenceLevel, Outcome, Verdict};
 
 use crate::scenario::Reads;
 
@@ -69,6 +69,16 @@ impl Judgement {
     /// Adds a line to the reason.
     pub(crate) fn state(&mut self, line: &str) {
         self.verdict.reason += &format!("\n{line}");
+    }
+
+    /// Says if not all evidence was used.
+    pub(crate) fn name_evidence(&mut self, level: EvidenceLevel) {
+        let what = match level {
+            EvidenceLevel::History => "the values that clients saw",
+            EvidenceLevel::Service => "the values that clients saw, and whether the nodes served",
+            EvidenceLevel::All => return,
+        };
+        self.state(&format!("evidence: {level} (only {what})"));
     }
 
     /// Says whose choice it was if nothing but stale reads can have been found, and the scenario asked for them.

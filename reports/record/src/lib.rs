@@ -15,6 +15,7 @@ mod check_name;
 mod compat;
 #[cfg(feature = "runs")]
 pub mod detail;
+mod evidence_level;
 pub mod format;
 mod history;
 #[cfg(feature = "runs")]
@@ -34,6 +35,7 @@ mod verdict;
 
 pub use causes::with_causes;
 pub use check_name::CheckName;
+pub use evidence_level::EvidenceLevel;
 pub use history::{Event, EventKind, Function, MISMATCH, Value};
 pub use observation::{Change, Observation, ScanAnswer, StampReply, StampedAnswer, WatchMessage};
 pub use output_file::OutputFile;

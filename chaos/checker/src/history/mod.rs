@@ -125,6 +125,16 @@ impl History {
         &self.operations
     }
 
+    /// Removes the indexes of all responses, as if the store had none. Returns whether there were any.
+    #[doc(hidden)]
+    pub fn forget_indexes(&mut self) -> bool {
+        let mut had_any = false;
+        for operation in &mut self.operations {
+            had_any |= std::mem::replace(&mut operation.index, NONE) != NONE;
+        }
+        had_any
+    }
+
     /// The number of keys.
     pub fn keys(&self) -> usize {
         self.keys.len()

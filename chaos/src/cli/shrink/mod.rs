@@ -8,11 +8,13 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use clap::Args;
+use record::EvidenceLevel;
 use reports::record::{DEFAULT_RUNS_ROOT, Outcome, RunFolder, default_run_path, unix_time_ms};
 use serde_json::json;
 use tokio::time::Instant;
 
 use self::trials::{TrialRunner, halted_at};
+use super::evidence::EvidenceArgs;
 use super::recorded_run::RecordedRun;
 use super::run::{non_empty_folder_error, options};
 use super::trust::TrustArgs;
@@ -46,6 +48,9 @@ pub(super) struct ShrinkArgs {
     on: Option<PathBuf>,
 
     #[command(flatten)]
+    evidence: EvidenceArgs,
+
+    #[command(flatten)]
     trust: TrustArgs,
 
     /// Directory of the result [default: target/runs/NAME-shrunk-TIME].
@@ -62,7 +67,8 @@ pub(super) fn main(arguments: ShrinkArgs) -> ExitCode {
     let error = arguments.out.as_deref().and_then(non_empty_folder_error);
     let recorded = match error {
         Some(error) => Err(error),
-        None => RecordedRun::read(&arguments.run, arguments.on.as_deref()).and_then(require_violation),
+        None => RecordedRun::read(&arguments.run, arguments.on.as_deref())
+            .and_then(|recorded| require_violation(recorded.judged_by(arguments.evidence))),
     };
     let confirm = |(recorded, symptom)| Ok((arguments.trust.confirm(recorded)?, symptom));
     let (recorded, symptom) = match recorded.and_then(confirm) {
@@ -78,7 +84,15 @@ pub(super) fn main(arguments: ShrinkArgs) -> ExitCode {
 /// Returns the run with its failure, or an error message if it did not fail.
 fn require_violation(recorded: RecordedRun) -> Result<(RecordedRun, Symptom), String> {
     let run = recorded.folder.path().display();
+    let level = recorded.scenario.demands.evidence();
+    let is_left_out = |symptom: &Symptom| {
+        let needed = symptom.checks.iter().map(|check| EvidenceLevel::of_check(check));
+        needed.min().is_some_and(|needed| needed > level)
+    };
     match recorded.symptom.clone() {
+        Some(symptom) if symptom.is_violation() && is_left_out(&symptom) => Err(format!(
+            "error: {run} ended as {symptom}, which `--evidence {level}` leaves out; repeat it with `chaos replay --evidence {level}`, and shrink that run if it fails"
+        )),
         Some(symptom) if symptom.is_violation() => Ok((recorded, symptom)),
         Some(symptom) => Err(format!(
             "error: {run} ended as {symptom}, so there is no violation to reproduce"

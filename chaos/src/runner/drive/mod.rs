@@ -100,11 +100,13 @@ pub(super) async fn drive(
     // Time 0 of the run is the start of its load.
     let clock = RunClock::start();
     let may_doubt = scenario.cluster.target.file().and_then(Adapter::of).is_some();
+    // It goes by indexes and samples.
+    let may_stop = !run.options.keep_going && run.demands.evidence() == record::EvidenceLevel::All;
     let online = OnlineChecker::new(
         testbed.freezer(),
         clock,
         // Only the whole record shows whether an anomaly is excused, or rests on a doubtful answer.
-        !run.options.keep_going && !may_doubt && !guarantees.may_excuse(scenario.cuts_power()),
+        may_stop && !may_doubt && !guarantees.may_excuse(scenario.cuts_power()),
         scenario.wants_fresh_answers(),
     );
     let on_sample = online.sample_hook(invariants(scenario, &service.unsupported_checks));
