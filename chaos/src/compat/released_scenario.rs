@@ -143,6 +143,8 @@ impl From<Scenario> for ScenarioSpec {
             seed: old.seed,
             failover_time: None,
             faults: old.faults.into(),
+            background: Vec::new(),
+            episodes: Vec::new(),
             checks: old.checks,
         }
     }
@@ -162,10 +164,17 @@ impl TryFrom<ScenarioSpec> for Scenario {
             seed,
             failover_time,
             faults,
+            background,
+            episodes,
             checks,
         } = spec;
-        if failover_time.is_some() {
-            return Err(NeedsSpec("failover_time"));
+        let keys = [
+            ("episodes", !episodes.is_empty()),
+            ("background", !background.is_empty()),
+            ("failover_time", failover_time.is_some()),
+        ];
+        if let Some((key, _)) = keys.into_iter().find(|(_, is_used)| *is_used) {
+            return Err(NeedsSpec(key));
         }
         Ok(Scenario {
             name,

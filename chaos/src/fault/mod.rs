@@ -25,6 +25,7 @@ mod stop;
 mod transfer;
 
 mod effects;
+pub(crate) mod episode;
 #[cfg(test)]
 pub mod example;
 mod fields;

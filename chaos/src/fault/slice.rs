@@ -16,7 +16,7 @@ use crate::testbed::{LinkFault, Route, Symptom};
 
 /// Larger pieces would be split up anyway.
 const SLICE_BYTES_RANGE: RangeInclusive<u32> = 1..=16_384;
-const PAUSE_MIN: Duration = Duration::from_micros(100);
+pub(super) const PAUSE_MIN: Duration = Duration::from_micros(100);
 /// Slices in a probe's request: enough for the pauses between them to show.
 const PROBED_SLICES: u32 = 20;
 

@@ -13,7 +13,7 @@ use crate::store::Capability;
 use crate::syntax::{Links, Problem, Span, Spanned, Target};
 use crate::testbed::{LinkFault, Route, Symptom};
 
-const DELAY_MIN: Duration = Duration::from_millis(10);
+pub(super) const DELAY_MIN: Duration = Duration::from_millis(10);
 
 fields! {
     /// Delays the end of connections.

@@ -1,44 +1,13 @@
 //! What a cluster does that a fault can wait for. All of it is visible from outside: to clients, to the monitor, or on links.
 
 use std::collections::{BTreeMap, HashMap};
-use std::fmt;
 use std::sync::{Arc, Mutex, MutexGuard};
 
 use record::{Event, EventKind, Function, Nanos, NodeSample, Role};
-use schemars::JsonSchema;
-use serde::{Deserialize, Serialize};
 use tokio::sync::Notify;
 
 use super::leadership::Leadership;
-
-/// Something that a cluster does.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
-#[serde(rename_all = "kebab-case")]
-pub(crate) enum Occurrence {
-    /// A node has acknowledged a write.
-    Acknowledgement,
-    /// A node has become the leader.
-    Election,
-    /// A node that was restarted responds.
-    Restart,
-    /// A node is sent a snapshot, or has taken one on request.
-    Snapshot,
-    /// A node has joined the cluster, got its vote, or was removed.
-    Membership,
-}
-
-impl fmt::Display for Occurrence {
-    /// Its name in scenarios.
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            Occurrence::Acknowledgement => "acknowledgement",
-            Occurrence::Election => "election",
-            Occurrence::Restart => "restart",
-            Occurrence::Snapshot => "snapshot",
-            Occurrence::Membership => "membership",
-        })
-    }
-}
+use crate::syntax::Occurrence;
 
 /// An occurrence at a node.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -18,9 +18,9 @@ use tokio::time::{Instant, MissedTickBehavior, sleep, timeout};
 
 use crate::cluster::{Cluster, NodeNames, SharedPid};
 use crate::store::Observer;
-use crate::syntax::{Condition, Quantity};
+use crate::syntax::{Condition, Occurrence, Quantity};
 
-pub(crate) use events::{Awaited, ClusterEvent, ClusterEvents, Occurrence};
+pub(crate) use events::{Awaited, ClusterEvent, ClusterEvents};
 pub use record::sample_log::{OnSample, SAMPLE_INTERVAL};
 
 #[doc(hidden)]

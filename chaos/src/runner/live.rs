@@ -194,14 +194,13 @@ async fn serve_api(proxy: &FaultProxy, address: Option<SocketAddr>) -> Result<Op
 /// The cluster that the scenario needs.
 fn cluster_spec(run: &Run<'_>, hosts: Option<Arc<Hosts>>) -> ClusterSpec {
     let (scenario, options) = (run.scenario, run.options);
-    let mut faults = scenario.faults.iter();
     ClusterSpec {
         nodes: scenario.cluster.nodes.value as usize,
         folder: run.folder.path().join(NODES),
         store: scenario.cluster.target.value.clone(),
         command: options.node_command.clone(),
         node_arguments: options.node_arguments.clone(),
-        obedient: faults.any(|fault| fault.node_effects().needs_fault_injection),
+        obedient: scenario.has_fault(|effects| effects.needs_fault_injection),
         own_disks: scenario.needs_disks(),
         link_prefix: match options.toxiproxy {
             // Keeps the proxies of different runs on one server apart.

@@ -58,6 +58,7 @@
 
 mod admit;
 mod demands;
+mod episodes;
 mod faults;
 mod fitting;
 mod groups;

@@ -9,6 +9,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::{FaultsSpec, Group, Rate, Share, Span, Spanned, Store, Within};
+use crate::fault::episode::{Episode, Step};
 use crate::store::{Capability, Guarantees, Settings, Setup};
 
 /// A run of a cluster under load and faults, and the checks that it must pass.
@@ -38,6 +39,12 @@ pub struct ScenarioSpec {
     /// The faults to inject.
     #[serde(default)]
     pub faults: FaultsSpec,
+    /// Faults that are in force during all episodes.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) background: Vec<Spanned<Step>>,
+    /// Short chains of related faults. They run one after the other, beside `faults`, as far as they fit into `duration`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) episodes: Vec<Episode>,
     /// What the run must satisfy.
     #[serde(default)]
     pub checks: Checks,
@@ -177,10 +184,9 @@ impl ScenarioSpec {
 
     /// Whether nodes lose what they have not synced.
     pub(crate) fn cuts_power(&self) -> bool {
-        match &self.faults {
-            FaultsSpec::RandomOf(kinds) => kinds.iter().any(|kind| kind.cuts_power()),
-            faults => faults.iter().any(|fault| fault.node_effects().cuts_power),
-        }
+        let may_draw =
+            matches!(&self.faults, FaultsSpec::RandomOf(kinds) if kinds.iter().any(|kind| kind.cuts_power()));
+        may_draw || self.has_fault(|effects| effects.cuts_power)
     }
 
     /// Whether reads must be linearizable. If not, a stale read is no violation.

@@ -192,7 +192,7 @@ impl Run {
             load: scenario.load_config(seed),
             stale_reads: scenario.workload.reads == Reads::Serializable,
             checks_index_order: stops.indexes && scenario.wants_fresh_answers(),
-            clocks_are_right: !plan.iter().any(|fault| fault.action.node_effects().skews_clocks),
+            clocks_are_right: !scenario.has_fault(|effects| effects.skews_clocks),
             keep_going: !stops.oracle,
             logs_messages: interrupt.is_some(),
             seed,

@@ -31,7 +31,7 @@ pub enum Target {
 }
 
 impl Target {
-    pub(super) const NAMES: &'static [&'static str] = &[
+    pub(crate) const NAMES: &'static [&'static str] = &[
         "leader",
         "follower",
         "random",

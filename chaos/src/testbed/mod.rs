@@ -27,7 +27,8 @@ use crate::cluster::ClusterError;
 use crate::monitor::Monitor;
 use crate::syntax::{Drift, Jump};
 
-pub(crate) use crate::monitor::{Awaited, ClusterEvent, Occurrence};
+pub(crate) use crate::monitor::{Awaited, ClusterEvent};
+pub(crate) use crate::syntax::Occurrence;
 pub(crate) use crate::stalls::{Stall, StallMonitor, stalled};
 pub use engine::Engine;
 pub(crate) use errors::{Abort, RunErrors};

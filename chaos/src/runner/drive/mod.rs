@@ -479,10 +479,7 @@ fn client_options(scenario: &ScenarioSpec, service: &Service, reads: Reads) -> C
     ClientOptions {
         timeout: scenario.workload.timeout.0,
         // A joining node may become leader, but is not among the endpoints.
-        dial_hints: scenario
-            .faults
-            .iter()
-            .any(|fault| fault.node_effects().adds_member),
+        dial_hints: scenario.has_fault(|effects| effects.adds_member),
         route: if service.serves_anywhere {
             Route::RoundRobin
         } else {

@@ -21,6 +21,7 @@ mod tests;
 use hosts::place::{ExternalNodes, Inventory};
 
 use super::{Demands, FaultsSpec, RandomKind, ScenarioSpec, Spanned};
+use crate::fault::episode::Trigger;
 use crate::fault::needs_leader;
 use crate::store::{Capability, Store};
 use crate::syntax::{self, Condition, Target};
@@ -228,6 +229,18 @@ impl ScenarioSpec {
                     Some(target.value),
                     target.location(),
                 );
+            }
+        }
+        // Where a store reports no roles, the seed chooses the nodes of a step.
+        for step in self.steps() {
+            let fault = step.action.kind();
+            add(&fault.capabilities(), fault.name(), None, step.location());
+            for (field, trigger) in [("on", &step.on), ("until", &step.until)] {
+                if let Some(trigger) = trigger
+                    && matches!(trigger.value, Trigger::Holds(Condition::Leader { .. }))
+                {
+                    add(&[Capability::Leader], field, None, trigger.location());
+                }
             }
         }
         needs

@@ -1,6 +1,6 @@
 //! Checks of a single fault that apply to every kind.
 
-use super::super::{Fault, Links, Problem, ScenarioSpec, Spanned, Target, Timing};
+use super::super::{Fault, Links, Location, Problem, ScenarioSpec, Spanned, Target, Timing};
 use super::positive;
 use crate::fault::{ClusterContext, INJECTIONS_MAX};
 use crate::testbed::Route;
@@ -24,7 +24,7 @@ pub(super) fn check_fault(scenario: &ScenarioSpec, fault: &Spanned<Fault>, probl
     let Some(target) = fault.target() else { return };
     let concerns_target = |problem: &Problem| problem.place.is_some() && problem.place == target.location();
     if !problems[before..].iter().any(concerns_target) {
-        check_target(scenario, target, problems);
+        problems.extend(check_target(scenario, target.value, target.location()));
     }
 }
 
@@ -68,25 +68,29 @@ fn check_repetition(scenario: &ScenarioSpec, timing: Timing<'_>, problems: &mut 
 }
 
 /// Checks that the cluster has a node that fits the target.
-fn check_target(scenario: &ScenarioSpec, target: &Spanned<Target>, problems: &mut Vec<Problem>) {
+pub(super) fn check_target(
+    scenario: &ScenarioSpec,
+    target: Target,
+    place: Option<Location>,
+) -> Option<Problem> {
     let nodes = scenario.cluster.nodes.value;
-    let problem = match target.value {
+    let problem = match target {
         Target::Node(number) if u32::from(number) > nodes => {
-            let message = format!("there is no {} in a cluster of {nodes}", target.value);
+            let message = format!("there is no {} in a cluster of {nodes}", target);
             let last = if nodes > 1 {
                 format!("n1 to n{nodes}")
             } else {
                 String::from("n1")
             };
-            Problem::error(target.location(), message).note(format!("allowed: {last}, or a role"))
+            Problem::error(place, message).note(format!("allowed: {last}, or a role"))
         }
         Target::Follower | Target::MostBehind | Target::MostUpToDate | Target::Minority
             if target.count(nodes as usize) == 0 =>
         {
-            let message = format!("a cluster of {nodes} has no {}", target.value);
-            Problem::error(target.location(), message).note("add nodes, or aim at `all`")
+            let message = format!("a cluster of {nodes} has no {}", target);
+            Problem::error(place, message).note("add nodes, or aim at `all`")
         }
-        _ => return,
+        _ => return None,
     };
-    problems.push(problem);
+    Some(problem)
 }

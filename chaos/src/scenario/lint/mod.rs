@@ -3,6 +3,7 @@
 //! An error is something that is impossible or surely a mistake. A warning is something that is possible, but may test
 //! less than intended.
 
+mod episodes;
 mod faults;
 mod groups;
 mod overlaps;
@@ -25,10 +26,12 @@ pub(super) fn problems(scenario: &ScenarioSpec) -> Vec<Problem> {
     for fault in scenario.faults.iter() {
         faults::check_fault(scenario, fault, &mut problems);
     }
+    episodes::check_episodes(scenario, &mut problems);
     // Check the schedule only if the faults are valid: otherwise it would repeat their errors.
     let plan = scenario.expand();
     if !has_errors(&problems) {
         check_fault_ends(scenario, &plan, &mut problems);
+        episodes::check_fit(scenario, &mut problems);
     }
     if !has_errors(&problems) {
         overlaps::check_overlaps(scenario, &plan, &mut problems);

@@ -1,9 +1,10 @@
 //! Checks of faults that overlap or add up.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::super::{Fault, Location, PlannedFault, Problem, ScenarioSpec, Target};
 use crate::fault::Data;
+use crate::fault::episode::{Nodes, Who};
 
 /// Checks faults that are active at the same time: some exclude each other, and some leave no majority.
 pub(super) fn check_overlaps(scenario: &ScenarioSpec, plan: &[PlannedFault], problems: &mut Vec<Problem>) {
@@ -36,25 +37,95 @@ pub(super) fn check_damage(scenario: &ScenarioSpec, plan: &[PlannedFault], probl
     let nodes = scenario.cluster.nodes.value as usize;
     let undamaged_min = nodes / 2 + 1;
     let (mut damaged_nodes, mut damaged_by_role) = (BTreeSet::new(), 0);
-    for fault in plan {
-        match fault.target {
-            _ if fault.action.node_effects().data == Data::Kept => continue,
-            Target::Node(number) => drop(damaged_nodes.insert(number)),
+    for damage in listed_damage(scenario, plan).chain(damage_by_steps(scenario)) {
+        match damage.node {
+            Some(number) => drop(damaged_nodes.insert(number)),
             // A role may select another node each time.
-            target => damaged_by_role += target.count(nodes),
+            None => damaged_by_role += damage.count,
         }
         let damaged = (damaged_nodes.len() + damaged_by_role).min(nodes);
         if nodes - damaged < undamaged_min {
             let all = reports::count(nodes, "node");
-            let message = format!("`{fault}` may be the damage that reaches {damaged} of {all}");
+            let message = format!(
+                "`{}` may be the damage that reaches {damaged} of {all}",
+                damage.what
+            );
             let note = format!(
                 "allowed: damage to {} in the whole run, so that a majority still has everything; name the same node each time",
                 nodes - undamaged_min
             );
-            let place = scenario.faults[fault.fault].timing().at.location();
-            return problems.push(Problem::error(place, message).note(note));
+            return problems.push(Problem::error(damage.place, message).note(note));
         }
     }
+}
+
+/// A fault after which nodes lack data that they had synced.
+struct Damage {
+    what: String,
+    place: Option<Location>,
+    /// Its node, if it names one.
+    node: Option<u8>,
+    /// How many nodes it may hit in the whole run.
+    count: usize,
+}
+
+fn listed_damage<'a>(
+    scenario: &'a ScenarioSpec,
+    plan: &'a [PlannedFault],
+) -> impl Iterator<Item = Damage> + 'a {
+    let damaging = plan
+        .iter()
+        .filter(|fault| fault.action.node_effects().data != Data::Kept);
+    damaging.map(|fault| Damage {
+        what: fault.to_string(),
+        place: scenario.faults[fault.fault].timing().at.location(),
+        node: match fault.target {
+            Target::Node(number) => Some(number),
+            _ => None,
+        },
+        count: fault.target.count(scenario.cluster.nodes.value as usize),
+    })
+}
+
+fn damage_by_steps(scenario: &ScenarioSpec) -> Vec<Damage> {
+    let (nodes, no_roles) = (scenario.cluster.nodes.value as usize, BTreeMap::new());
+    let episodes = scenario.episodes.iter();
+    let scopes = episodes.map(|episode| (&episode.steps, &episode.roles, episode.repetitions() as usize));
+    let mut found = Vec::new();
+    for (steps, roles, times) in [(&scenario.background, &no_roles, 1)].into_iter().chain(scopes) {
+        // Within an episode, a role stays the same node.
+        let mut hit_roles = Vec::new();
+        for step in steps {
+            let fault = step.action.kind();
+            let Some(target) = step
+                .target
+                .as_ref()
+                .filter(|_| fault.node_effects().data != Data::Kept)
+            else {
+                continue;
+            };
+            if hit_roles.contains(&target) {
+                continue;
+            }
+            hit_roles.extend(
+                target
+                    .0
+                    .iter()
+                    .all(|who| matches!(who, Who::Role(_)))
+                    .then_some(target),
+            );
+            found.extend(target.members(roles).into_iter().map(|who| Damage {
+                what: fault.describe(&target.to_string()),
+                place: target.location(),
+                node: match who {
+                    Who::Target(Target::Node(number)) => Some(*number),
+                    _ => None,
+                },
+                count: times * Nodes(vec![who.clone()]).count_max(roles, nodes),
+            }));
+        }
+    }
+    found
 }
 
 fn conflict(

@@ -1,0 +1,179 @@
+//! Episodes: short chains of related faults on nodes that are bound to roles, timed in multiples of the failover time `T`, and set off by
+//! what the cluster does.
+
+mod action;
+mod nodes;
+mod trigger;
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+pub(crate) use self::action::Action;
+pub(crate) use self::nodes::{Nodes, Who};
+pub(crate) use self::trigger::Trigger;
+use crate::syntax::{Spanned, Time};
+
+/// An election that needs several rounds fits into this.
+const WITHIN_DEFAULT: Time = Time::Relative(5_000);
+
+/// A short chain of related faults. It waits until every node serves, binds its roles, runs its steps, and heals.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct Episode {
+    /// Its name in reports: lower-case letters, digits and hyphens. Several episodes may have the same.
+    pub(crate) name: Spanned<String>,
+    /// Names for nodes and groups, such as `old: leader` or `both: [a, b]`. They are bound once, when the episode begins.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub(crate) roles: BTreeMap<String, Spanned<Nodes>>,
+    /// The faults. A step begins with the episode, unless it refers to an earlier one.
+    pub(crate) steps: Vec<Spanned<Step>>,
+    /// Whether it waits until every node serves. If not, it hits the recovery from the episode before.
+    #[serde(default = "yes", skip_serializing_if = "Clone::clone")]
+    pub(crate) wait: bool,
+    /// How often it runs in a row, each time with new roles. The default is once.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) times: Option<Spanned<u32>>,
+    /// With the seed of the run, decides its random choices. By default, its name and the number of earlier episodes with that name do.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) stream: Option<u32>,
+}
+
+fn yes() -> bool {
+    true
+}
+
+/// One fault of an episode, or of the background. `action.rs` documents the fields, and how they are written.
+#[derive(Debug, Clone, PartialEq)]
+pub(crate) struct Step {
+    pub(crate) action: Action,
+    pub(crate) id: Option<Spanned<String>>,
+    pub(crate) target: Option<Spanned<Nodes>>,
+    /// Two sides.
+    pub(crate) between: Option<Spanned<Vec<Nodes>>>,
+    /// `for`.
+    pub(crate) length: Option<Spanned<Time>>,
+    pub(crate) until: Option<Spanned<Trigger>>,
+    pub(crate) with: Option<Spanned<String>>,
+    pub(crate) during: Option<Spanned<String>>,
+    pub(crate) after: Option<Spanned<String>>,
+    pub(crate) on: Option<Spanned<Trigger>>,
+    pub(crate) within: Option<Spanned<Time>>,
+    pub(crate) offset: Option<Spanned<Time>>,
+}
+
+/// How the start of a step depends on an earlier one.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Relation {
+    With,
+    During,
+    After,
+}
+
+impl Episode {
+    /// How often it runs.
+    pub(crate) fn repetitions(&self) -> u32 {
+        self.times.map_or(1, |times| times.value)
+    }
+
+    /// The latest time at which its last step ends, from its start, if faults act at once.
+    pub(crate) fn longest(&self, failover_time: Duration) -> Duration {
+        let mut periods: Vec<(Duration, Duration)> = Vec::new();
+        for step in &self.steps {
+            let offset = step
+                .offset
+                .map_or(Duration::ZERO, |offset| offset.at(failover_time));
+            let members = step.sides().flat_map(|nodes| nodes.members(&self.roles));
+            let may_wait = step.on.is_some() || members.into_iter().any(|who| *who == Who::Successor);
+            let delay = offset + step.patience(failover_time) * u32::from(may_wait);
+            let start = match step.anchor(&self.steps[..periods.len()]) {
+                None => delay,
+                Some((Relation::During, index)) if self.steps[index].length.is_some() => periods[index].1,
+                Some((Relation::During, index)) => periods[index].0 + delay.max(failover_time),
+                Some((Relation::With, index)) => periods[index].0 + delay,
+                Some((Relation::After, index)) => periods[index].1 + delay,
+            };
+            periods.push((start, start + step.length_at(failover_time)));
+        }
+        periods.iter().map(|(_, end)| *end).max().unwrap_or_default()
+    }
+}
+
+impl From<Action> for Step {
+    /// A step without a target and a length, which begins with its episode.
+    fn from(action: Action) -> Step {
+        Step {
+            action,
+            id: None,
+            target: None,
+            between: None,
+            length: None,
+            until: None,
+            with: None,
+            during: None,
+            after: None,
+            on: None,
+            within: None,
+            offset: None,
+        }
+    }
+}
+
+impl Step {
+    /// The steps that it refers to. In a valid scenario, that is at most one.
+    pub(crate) fn relations(&self) -> impl Iterator<Item = (Relation, &Spanned<String>)> {
+        let all = [
+            (Relation::With, &self.with),
+            (Relation::During, &self.during),
+            (Relation::After, &self.after),
+        ];
+        all.into_iter()
+            .filter_map(|(relation, id)| Some((relation, id.as_ref()?)))
+    }
+
+    /// Its relation to one of these steps, with the index of that.
+    pub(crate) fn anchor(&self, steps: &[Spanned<Step>]) -> Option<(Relation, usize)> {
+        let (relation, id) = self.relations().next()?;
+        let index = steps.iter().position(|step| step.id.as_ref() == Some(id))?;
+        Some((relation, index))
+    }
+
+    /// Its target, or its two sides.
+    pub(crate) fn sides(&self) -> impl Iterator<Item = &Nodes> {
+        let target = self.target.iter().map(|target| &target.value);
+        target.chain(self.between.iter().flat_map(|sides| &sides.value))
+    }
+
+    /// Its `on` and its `until`.
+    pub(crate) fn triggers(&self) -> impl Iterator<Item = &Spanned<Trigger>> {
+        self.on.iter().chain(&self.until)
+    }
+
+    /// Whether any of its times depends on `T`.
+    pub(crate) fn uses_failover_time(&self) -> bool {
+        let times = [self.length, self.within, self.offset]
+            .into_iter()
+            .chain(self.action.delays());
+        times.flatten().any(|time| time.is_relative())
+    }
+
+    /// Whether it lasts until the other steps are over.
+    pub(crate) fn is_open_ended(&self) -> bool {
+        self.length.is_none() && self.action.is_lasting()
+    }
+
+    /// How long it waits for its event, or for its nodes.
+    fn patience(&self, failover_time: Duration) -> Duration {
+        self.within
+            .map_or(WITHIN_DEFAULT, |within| within.value)
+            .at(failover_time)
+    }
+
+    /// Its `for`; zero without one.
+    pub(crate) fn length_at(&self, failover_time: Duration) -> Duration {
+        self.length
+            .map_or(Duration::ZERO, |length| length.at(failover_time))
+    }
+}

@@ -1,0 +1,166 @@
+//! How an episode names nodes: by a role, by a target as in a list of faults, or by a list of these.
+
+use std::borrow::Cow;
+use std::collections::BTreeMap;
+use std::fmt;
+use std::str::FromStr;
+
+use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
+use serde::de::{self, SeqAccess, Visitor};
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
+
+use crate::syntax::{Spanned, Target};
+
+/// One name for nodes.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) enum Who {
+    /// In `roles`, it is resolved when the episode begins; in a step, when that does.
+    Target(Target),
+    /// The first node that becomes leader during the episode, other than the one that led at its start.
+    Successor,
+    /// The nodes that have no role to themselves.
+    Rest,
+    /// The node of the event in the step's `on`.
+    Source,
+    /// A key of `roles`.
+    Role(String),
+}
+
+/// All nodes of some names.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct Nodes(pub(crate) Vec<Who>);
+
+impl Who {
+    const WORDS: [(&'static str, Who); 3] = [
+        ("successor", Who::Successor),
+        ("rest", Who::Rest),
+        ("source", Who::Source),
+    ];
+
+    /// Whether a target is a single node in a cluster of any size.
+    pub(super) fn is_one(target: Target) -> bool {
+        !matches!(target, Target::All | Target::Minority | Target::Majority)
+    }
+
+    /// The words that have a meaning of their own.
+    pub(crate) fn words() -> Vec<&'static str> {
+        let own = Who::WORDS.into_iter().map(|(word, _)| word);
+        own.chain(Target::NAMES.iter().copied()).collect()
+    }
+}
+
+impl Nodes {
+    /// Its names, with the members of each role in the place of that. No role may contain itself.
+    pub(crate) fn members<'a>(&'a self, roles: &'a BTreeMap<String, Spanned<Nodes>>) -> Vec<&'a Who> {
+        let members = |who: &'a Who| match who {
+            Who::Role(name) => roles
+                .get(name)
+                .map_or_else(Vec::new, |nodes| nodes.members(roles)),
+            other => vec![other],
+        };
+        self.0.iter().flat_map(members).collect()
+    }
+
+    /// How many they can be at most, in a cluster of `nodes`.
+    pub(crate) fn count_max(&self, roles: &BTreeMap<String, Spanned<Nodes>>, nodes: usize) -> usize {
+        let is_chosen = |role: &&Spanned<Nodes>| matches!(role.0[..], [Who::Target(target)] if Who::is_one(target) && !matches!(target, Target::Node(_)));
+        let count = |who: &Who| match who {
+            Who::Target(target) => target.count(nodes),
+            Who::Rest => nodes.saturating_sub(roles.values().filter(is_chosen).count()),
+            Who::Successor | Who::Source | Who::Role(_) => 1,
+        };
+        self.members(roles)
+            .into_iter()
+            .map(count)
+            .sum::<usize>()
+            .min(nodes)
+    }
+}
+
+impl From<&str> for Who {
+    /// Every word without a meaning of its own is a role.
+    fn from(word: &str) -> Who {
+        let special = Who::WORDS.into_iter().find(|(known, _)| *known == word);
+        match (special, Target::from_str(word)) {
+            (Some((_, who)), _) => who,
+            (None, Ok(target)) => Who::Target(target),
+            (None, Err(())) => Who::Role(word.to_owned()),
+        }
+    }
+}
+
+impl fmt::Display for Who {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Who::Target(target) => target.fmt(f),
+            Who::Successor => f.write_str("successor"),
+            Who::Rest => f.write_str("rest"),
+            Who::Source => f.write_str("source"),
+            Who::Role(name) => f.write_str(name),
+        }
+    }
+}
+
+impl From<&str> for Nodes {
+    /// Those of one name.
+    fn from(word: &str) -> Nodes {
+        Nodes(vec![word.into()])
+    }
+}
+
+impl fmt::Display for Nodes {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let names: Vec<String> = self.0.iter().map(Who::to_string).collect();
+        f.write_str(&names.join("+"))
+    }
+}
+
+impl Serialize for Nodes {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        match &self.0[..] {
+            [one] => serializer.collect_str(one),
+            all => serializer.collect_seq(all.iter().map(Who::to_string)),
+        }
+    }
+}
+
+impl<'de> Deserialize<'de> for Nodes {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Nodes, D::Error> {
+        struct NodesVisitor;
+
+        impl<'de> Visitor<'de> for NodesVisitor {
+            type Value = Nodes;
+
+            fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+                f.write_str("a role, a target such as `leader` or `n2`, or a list of these")
+            }
+
+            fn visit_str<E: de::Error>(self, word: &str) -> Result<Nodes, E> {
+                Ok(word.into())
+            }
+
+            fn visit_seq<A: SeqAccess<'de>>(self, mut list: A) -> Result<Nodes, A::Error> {
+                let mut names = Vec::new();
+                while let Some(word) = list.next_element::<String>()? {
+                    names.push(word.as_str().into());
+                }
+                Ok(Nodes(names))
+            }
+        }
+
+        deserializer.deserialize_any(NodesVisitor)
+    }
+}
+
+impl JsonSchema for Nodes {
+    fn schema_name() -> Cow<'static, str> {
+        "Nodes".into()
+    }
+
+    fn json_schema(_: &mut SchemaGenerator) -> Schema {
+        json_schema!({
+            "description": "Nodes in an episode: a role; a target such as `leader` or `n2`; `successor`, the next leader; `rest`, the nodes without a role of their own; `source`, the node of the event in `on`; or a list of these.",
+            "anyOf": [{ "type": "string" }, { "type": "array", "minItems": 1, "items": { "type": "string" } }],
+        })
+    }
+}

@@ -1,0 +1,473 @@
+//! Checks of episodes and of the background.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use hosts::yaml::nearest;
+
+use super::super::{Links, Location, Problem, ScenarioSpec, Shape, Span, Spanned, Target};
+use super::faults::check_target;
+use super::positive;
+use crate::fault::episode::{Action, Episode, Nodes, Relation, Step, Trigger, Who};
+use crate::fault::{ClusterContext, Fault, INJECTIONS_MAX, Impact};
+use crate::testbed::Route;
+
+/// The steps of one episode or of the background, with what they may refer to.
+struct Scope<'a> {
+    scenario: &'a ScenarioSpec,
+    roles: &'a BTreeMap<String, Spanned<Nodes>>,
+    steps: &'a [Spanned<Step>],
+    problems: &'a mut Vec<Problem>,
+}
+
+pub(super) fn check_episodes(scenario: &ScenarioSpec, problems: &mut Vec<Problem>) {
+    if let Some(time) = &scenario.failover_time {
+        positive(time, "a failover", problems);
+    }
+    let mut background = Scope {
+        scenario,
+        roles: &BTreeMap::new(),
+        steps: &scenario.background,
+        problems,
+    };
+    background.check_background();
+    for episode in &scenario.episodes {
+        let mut scope = Scope {
+            scenario,
+            roles: &episode.roles,
+            steps: &episode.steps,
+            problems,
+        };
+        scope.check_episode(episode);
+    }
+}
+
+/// Checks that the episodes fit into the run, if their lengths are known.
+pub(super) fn check_fit(scenario: &ScenarioSpec, problems: &mut Vec<Problem>) {
+    if scenario.lacks_failover_time() {
+        return;
+    }
+    for episode in &scenario.episodes {
+        let longest = episode.longest(scenario.failover_time_or_nominal());
+        if longest >= scenario.duration.0 {
+            let (longest, run) = (Span(longest), scenario.duration.value);
+            let message = format!("the episode may take {longest}, but the run lasts {run}");
+            let note = "raise `duration`: the load ends earlier anyway when the episodes are over";
+            problems.push(Problem::error(episode.name.location(), message).note(note));
+        }
+    }
+}
+
+impl Scope<'_> {
+    fn error(&mut self, place: Option<Location>, message: impl Into<String>, note: impl Into<String>) {
+        self.problems
+            .push(Problem::error(place, message.into()).note(note.into()));
+    }
+
+    fn nodes(&self) -> usize {
+        self.scenario.cluster.nodes.value as usize
+    }
+
+    fn check_background(&mut self) {
+        let episodes = &self.scenario.episodes;
+        for step in self.steps {
+            let (fault, place) = (step.action.kind(), step.location());
+            let times = [step.length, step.within, step.offset].into_iter().flatten();
+            let mut timing = (times.map(|time| time.location()))
+                .chain(step.triggers().map(Spanned::location))
+                .chain(step.relations().map(|(_, id)| id.location()));
+            if episodes.is_empty() {
+                let note = "add `episodes`, or move it to `faults`, with `at` and `for`";
+                return self.error(
+                    place,
+                    "the background lasts as long as the episodes, and there are none",
+                    note,
+                );
+            } else if let Some(place) = timing.next() {
+                let note = "allowed: the fields of its kind, `target` and `between`; a step with times belongs in an episode";
+                self.error(
+                    place,
+                    "a step of the background has no start or end of its own",
+                    note,
+                );
+            } else if !step.action.is_lasting() {
+                let message = format!("`{}` has no duration, so it cannot stay in force", fault.name());
+                self.error(place, message, "move it into an episode");
+            } else if keeps_from_serving(&step.action) && episodes.iter().any(|episode| episode.wait) {
+                let message =
+                    "this fault keeps a node from serving, and the episodes would wait for that in vain";
+                self.error(
+                    place,
+                    message,
+                    "move it into an episode, or give all episodes `wait: false`",
+                );
+            } else {
+                self.check_fault(step);
+            }
+        }
+    }
+
+    fn check_episode(&mut self, episode: &Episode) {
+        let name = &episode.name;
+        if !ScenarioSpec::is_valid_name(name) {
+            let message = format!("`{}` is not a valid name for an episode", name.value);
+            self.error(
+                name.location(),
+                message,
+                format!("allowed: {}", ScenarioSpec::NAME_RULE),
+            );
+        }
+        if let Some(times) = episode
+            .times
+            .filter(|times| !(1..=INJECTIONS_MAX).contains(&times.value))
+        {
+            let message = format!("an episode that runs {} times", times.value);
+            self.error(
+                times.location(),
+                message,
+                format!("allowed: 1 to {INJECTIONS_MAX}"),
+            );
+        }
+        match self.steps.first() {
+            None => self.error(
+                name.location(),
+                "an episode without steps",
+                "add a step, or leave the episode out",
+            ),
+            Some(first) if self.steps.iter().all(|step| step.is_open_ended()) => {
+                let note = "add `for`, such as `for: 2T`; a step without it lasts until the others are over";
+                self.error(first.location(), "no step says how long this episode lasts", note);
+            }
+            Some(_) => {}
+        }
+        let before = self.problems.len();
+        self.check_roles();
+        // A role might contain itself.
+        if self.problems.len() > before {
+            return;
+        }
+        for (index, step) in self.steps.iter().enumerate() {
+            self.check_start(step, &self.steps[..index]);
+            self.check_end(step);
+            self.check_fault(step);
+        }
+    }
+
+    fn check_roles(&mut self) {
+        for (name, nodes) in self.roles {
+            let place = nodes.location();
+            if !matches!(Who::from(name.as_str()), Who::Role(_)) {
+                let note = format!(
+                    "choose another name, as in `old: {name}`; a step can also aim at `{name}` without a role"
+                );
+                self.error(
+                    place,
+                    format!("`{name}` has a meaning of its own, so no role can have this name"),
+                    note,
+                );
+            } else if !ScenarioSpec::is_valid_name(name) {
+                let note = format!("allowed: {}", ScenarioSpec::NAME_RULE);
+                self.error(place, format!("`{name}` is not a valid name for a role"), note);
+            }
+            self.check_names(&nodes.0, place, false);
+            let is_role = |who: &Who| matches!(who, Who::Role(_));
+            let is_group = |who: &&Who| matches!(who, Who::Role(name) if self.roles.get(name).is_some_and(|nodes| nodes.0.iter().any(is_role)));
+            if let Some(group) = nodes.0.iter().find(is_group) {
+                let message = format!("`{group}` consists of roles, so it cannot be part of another role");
+                self.error(place, message, "list its members here");
+            }
+        }
+    }
+
+    /// Checks that there are such nodes. Only with an event, there is a `source`.
+    fn check_names(&mut self, names: &[Who], place: Option<Location>, has_event: bool) {
+        if names.is_empty() {
+            self.error(
+                place,
+                "an empty list of nodes",
+                "name a role, or a target such as `leader`",
+            );
+        }
+        for who in names {
+            match who {
+                Who::Target(target) => self.problems.extend(check_target(self.scenario, *target, place)),
+                Who::Source if !has_event => {
+                    let note = "it is allowed as the target of a step that has an event in `on`";
+                    self.error(
+                        place,
+                        "`source` is the node of an event, and there is none here",
+                        note,
+                    );
+                }
+                Who::Role(name) if !self.roles.contains_key(name) => {
+                    let mut allowed: Vec<&str> = self.roles.keys().map(String::as_str).collect();
+                    allowed.append(&mut Who::words());
+                    self.unknown(place, format!("there is no role `{name}`"), name, &allowed);
+                }
+                _ => {}
+            }
+        }
+    }
+
+    fn unknown(&mut self, place: Option<Location>, message: String, found: &str, allowed: &[&str]) {
+        let problem = Problem::error(place, message).note(match allowed {
+            [] => "give an earlier step an `id`".to_owned(),
+            _ => format!("allowed: {}", allowed.join(", ")),
+        });
+        self.problems.push(match nearest(found, allowed.iter().copied()) {
+            Some(meant) => problem.hint(format!("did you mean `{meant}`?")),
+            None => problem,
+        });
+    }
+
+    fn check_start(&mut self, step: &Step, earlier: &[Spanned<Step>]) {
+        let ids: Vec<&str> = earlier
+            .iter()
+            .filter_map(|step| Some(step.id.as_ref()?.as_str()))
+            .collect();
+        if let Some(id) = step.id.as_ref().filter(|id| ids.contains(&id.as_str())) {
+            self.error(
+                id.location(),
+                format!("an earlier step has the id `{}` too", id.value),
+                "choose another",
+            );
+        }
+        let mut relations = step.relations();
+        let Some((relation, id)) = relations.next() else {
+            return;
+        };
+        let place = id.location();
+        if let Some((_, second)) = relations.next() {
+            let note = "allowed: one of `with`, `during` and `after`";
+            return self.error(second.location(), "a step can refer to only one other", note);
+        }
+        let Some((_, index)) = step.anchor(earlier) else {
+            return self.unknown(
+                place,
+                format!("no earlier step has the id `{}`", id.value),
+                id,
+                &ids,
+            );
+        };
+        let (anchor, id) = (&earlier[index], &id.value);
+        let is_at_once = step.offset.is_none() && step.on.is_none();
+        match relation {
+            Relation::After if anchor.is_open_ended() => {
+                self.error(
+                    place,
+                    format!("`{id}` lasts until all other steps are over"),
+                    "give it a `for`",
+                );
+            }
+            Relation::During if !anchor.action.is_lasting() => {
+                self.error(place, format!("`{id}` has no duration"), "use `after`");
+            }
+            Relation::With if !is_at_once => {}
+            Relation::With | Relation::During => {
+                let (fault, other) = (step.action.kind(), anchor.action.kind());
+                if other.node_effects().is_outage()
+                    && fault.needs_running_node()
+                    && self.always_meet(step, anchor)
+                {
+                    let message = format!("this step needs a process that `{id}` has taken away");
+                    self.error(
+                        place,
+                        message,
+                        format!("use `after: {id}`, or aim at another node"),
+                    );
+                }
+            }
+            Relation::After => {}
+        }
+    }
+
+    /// Whether both have a target in common that is always the same node.
+    fn always_meet(&self, one: &Step, other: &Step) -> bool {
+        let fixed = |step: &Step| -> Vec<Who> {
+            let names = step.sides().flat_map(|nodes| &nodes.0).cloned();
+            let is_fixed = |who: &Who| {
+                matches!(
+                    who,
+                    Who::Role(_) | Who::Successor | Who::Target(Target::Node(_) | Target::All)
+                )
+            };
+            names.filter(is_fixed).collect()
+        };
+        fixed(one).iter().any(|who| fixed(other).contains(who))
+    }
+
+    fn check_end(&mut self, step: &Step) {
+        for trigger in step.triggers() {
+            if let Trigger::Event(_, Some(who)) = &trigger.value {
+                self.check_names(std::slice::from_ref(who), trigger.location(), false);
+            }
+        }
+        for (time, what) in [(step.length, "a fault"), (step.within, "a wait")] {
+            if let Some(time) = time.filter(|time| time.is_zero()) {
+                self.error(
+                    time.location(),
+                    format!("{what} of no length"),
+                    "allowed: 0.001T, 1us and more",
+                );
+            }
+        }
+        let until = step.until.as_ref().map(Spanned::location);
+        match (step.length.map(|length| length.location()), until) {
+            (Some(place), _) | (_, Some(place)) if !step.action.is_lasting() => {
+                let message = format!("`{}` has no duration", step.action.kind().name());
+                self.error(place, message, "leave out `for` and `until`");
+            }
+            (None, Some(place)) => {
+                self.error(
+                    place,
+                    "`until` may never come",
+                    "add `for`, the longest that the fault may last",
+                );
+            }
+            _ => {}
+        }
+    }
+
+    /// Checks the nodes of a step, and the fields of its kind.
+    fn check_fault(&mut self, step: &Spanned<Step>) {
+        let before = self.problems.len();
+        let has_event = matches!(step.on.as_deref(), Some(Trigger::Event(..)));
+        if let Some(target) = &step.target {
+            self.check_names(&target.0, target.location(), has_event);
+        }
+        if let Some(sides) = &step.between {
+            for side in &sides.value {
+                self.check_names(&side.0, sides.location(), has_event);
+            }
+        }
+        if self.problems.len() == before {
+            self.check_aim(step);
+        }
+        // A target that its kind accepts: a step may aim any shape at any group.
+        let target = match step.action {
+            Action::Partition {
+                shape: Some(shape), ..
+            } if shape.value == Shape::Split => Target::Minority,
+            _ => Target::Random,
+        };
+        let failover_time = self.scenario.failover_time_or_nominal();
+        let delay = step.action.delays()[0];
+        let is_comparable = self.scenario.failover_time.is_some()
+            || delay
+                .zip(step.length)
+                .is_some_and(|(delay, length)| !delay.is_relative() && !length.is_relative());
+        let length = if is_comparable {
+            step.length_at(failover_time)
+        } else {
+            Duration::ZERO
+        };
+        let cluster = ClusterContext {
+            nodes: self.scenario.cluster.nodes.value,
+            place: step.location(),
+        };
+        let mut found = Vec::new();
+        step.action
+            .fault(target, (Duration::ZERO, length), failover_time)
+            .check(cluster, &mut found);
+        for mut problem in found {
+            problem.place = problem
+                .place
+                .or(delay.and_then(|delay| delay.location()))
+                .or(step.location());
+            self.problems.push(problem);
+        }
+    }
+
+    /// Checks that a step has the nodes that its kind needs.
+    fn check_aim(&mut self, step: &Spanned<Step>) {
+        let fault = step.action.kind();
+        let (name, route) = (fault.name(), fault.on_links().map(|links| links.route));
+        if route == Some(Route::All(Links::Peers)) && self.nodes() < 2 {
+            let message = "this fault acts on links between nodes, and the cluster has only one node";
+            return self.error(step.location(), message, "add nodes, or `links: clients`");
+        }
+        match (&step.target, &step.between) {
+            (Some(_), Some(sides)) => self.error(
+                sides.location(),
+                "`between` replaces `target`",
+                "leave one of them out",
+            ),
+            (None, Some(sides)) => self.check_between(sides, &fault),
+            (Some(target), None) if fault.target().is_none() => {
+                self.error(
+                    target.location(),
+                    format!("`{name}` has no target"),
+                    "leave out `target`",
+                );
+            }
+            (Some(target), None) => {
+                let most = target.count_max(self.roles, self.nodes());
+                if matches!(fault, Fault::Transfer(_)) && most > 1 {
+                    let message = format!(
+                        "leadership cannot be transferred to `{}`, which may be {most} nodes",
+                        target.value
+                    );
+                    self.error(
+                        target.location(),
+                        message,
+                        "allowed: a role or a target that is one node",
+                    );
+                }
+            }
+            (None, None) if fault.target().is_none() || fault.impact() == Impact::Cluster => {}
+            (None, None) => {
+                let note =
+                    "add `target`: a role of the episode, a target such as `leader`, or a list of these";
+                self.error(step.location(), format!("`{name}` needs a target"), note);
+            }
+        }
+    }
+
+    fn check_between(&mut self, sides: &Spanned<Vec<Nodes>>, fault: &Fault) {
+        let (place, name) = (sides.location(), fault.name());
+        match (&sides[..], fault.on_links().map(|links| links.route)) {
+            (_, None) => self.error(place, format!("`{name}` is no fault of links"), "use `target`"),
+            (
+                [one, other],
+                Some(Route::Cut(Shape::Isolate | Shape::Split | Shape::OneWay) | Route::All(Links::Peers)),
+            ) => {
+                let names: BTreeSet<String> = one.0.iter().map(Who::to_string).collect();
+                let is_twice =
+                    |who: &&Who| names.contains(&who.to_string()) && **who != Who::Target(Target::Random);
+                if let Some(who) = other.0.iter().find(is_twice) {
+                    self.error(
+                        place,
+                        format!("`{who}` is on both sides"),
+                        "name two roles, as in `between: [a, b]`",
+                    );
+                }
+            }
+            ([_, _], Some(Route::Cut(shape))) => {
+                let note = "allowed: no `shape` for both directions, or `shape: one-way`";
+                self.error(place, format!("`{shape}` is not a cut between two sides"), note);
+            }
+            ([_, _], Some(_)) => self.error(
+                place,
+                "`between` is about links between nodes",
+                "leave out `links`",
+            ),
+            (all, Some(_)) => {
+                let message = format!("`between` needs two sides, not {}", all.len());
+                self.error(
+                    place,
+                    message,
+                    "write `between: [a, b]`, or with a group `between: [a, [b, c]]`",
+                );
+            }
+        }
+    }
+}
+
+/// Whether its target cannot serve, however patient a client is.
+fn keeps_from_serving(action: &Action) -> bool {
+    match action {
+        Action::Partition { .. } | Action::Reset { .. } => true,
+        Action::Disk { effect, .. } => effect.value != crate::fault::Effect::Slow,
+        other => other.kind().node_effects().is_outage(),
+    }
+}
