@@ -2,13 +2,16 @@
 //!
 //! * [`history`] holds a history to the guarantees of its store; [`coverage()`] tells what a pass has shown.
 //! * [`writes`]: when writes were pending and acknowledged.
+//! * [`attempts`]: when clients tried to use a service in vain; [`lag`]: when a node stayed behind.
 //! * [`recovery`]: how long the cluster took to recover from each fault, and the throughput that it lost.
 //! * [`situations`]: which of the situations in which stores go wrong a run has reached.
 //!
 //! This package knows no scenario and no kind of fault. Release builds optimise it but not `chaos`, which judges every simulated seed.
 
+pub mod attempts;
 mod coverage;
 pub mod history;
+pub mod lag;
 pub mod recovery;
 pub mod situations;
 mod throughput;
@@ -17,6 +20,30 @@ pub mod writes;
 use record::Nanos;
 
 pub use coverage::coverage;
+
+/// A part of a run. It is empty if `until` is before `from`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Period {
+    /// Its start.
+    pub from: Nanos,
+    /// Its end.
+    pub until: Nanos,
+}
+
+impl Period {
+    /// Zero if it is empty.
+    pub fn length(self) -> Nanos {
+        self.until.saturating_sub(self.from)
+    }
+
+    /// What it has in common with another.
+    pub fn within(self, other: Period) -> Period {
+        Period {
+            from: self.from.max(other.from),
+            until: self.until.min(other.until),
+        }
+    }
+}
 
 /// A time in a sentence.
 pub fn seconds(time: Nanos) -> String {

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use record::{Event, FaultWindow, Nanos, NodeSample, Recovery, Role};
 
+use super::Period;
 use super::throughput::Throughput;
 use super::writes::Writes;
 
@@ -89,6 +90,18 @@ impl<'a> Leaders<'a> {
     pub fn next(&self, from: Nanos) -> Option<Leader<'a>> {
         let later = self.0.partition_point(|leader| leader.at <= from);
         (later > 0).then(|| self.0.get(later).copied()).flatten()
+    }
+
+    /// The longest part of `period` in which each leader was replaced within `tenure`, with the number of its leaders.
+    pub fn longest_churn(&self, period: Period, tenure: Nanos) -> Option<(Period, usize)> {
+        let later = &self.0[self.0.partition_point(|leader| leader.at < period.from)..];
+        let within = &later[..later.partition_point(|leader| leader.at <= period.until)];
+        let series = within.chunk_by(|one, next| next.at - one.at < tenure);
+        let series = series.filter_map(|series| {
+            let (from, until) = (series.first()?.at, series.last()?.at);
+            Some((Period { from, until }, series.len()))
+        });
+        series.max_by_key(|(period, _)| period.length())
     }
 }
 

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use record::requests::Act;
 use record::{CheckName, Evidence, Nanos, evidence_of};
 use server::raft::{Change, NodeId, RoleKind, Term};
 
@@ -20,6 +21,7 @@ enum Stage {
     Voter,
     /// A change has failed, so it is only removed.
     Failed,
+    Leaving,
     Removed,
 }
 
@@ -43,6 +45,10 @@ impl JoiningNode {
             ..world.machines[0].config.clone()
         };
         let number = world.add_machine(&name, &config);
+        world
+            .samples
+            .requests()
+            .begin(Act::Join, &name, world.load_time());
         JoiningNode {
             number,
             id: world.machines[number].id,
@@ -78,7 +84,10 @@ impl JoiningNode {
         world.coverage.members_changed += 1;
         world.show(Sight::Membership(self.number));
         self.since = world.now;
+        let (requests, now) = (world.samples.requests(), world.load_time());
+        requests.end(name, now, true);
         self.stage = if self.stage == Stage::Joining {
+            requests.begin(Act::Promotion, name, now);
             Stage::Learner
         } else {
             Stage::Voter
@@ -86,17 +95,18 @@ impl JoiningNode {
     }
 
     /// Whether its removal has to wait, because it may still get its vote. After too long, records that as a failure.
-    fn may_get_vote(&mut self, now: Nanos) -> bool {
+    fn may_get_vote(&mut self, world: &World) -> bool {
         let tried = match self.stage {
             Stage::Joining => "join",
             Stage::Learner => "get a vote",
-            Stage::Voter | Stage::Failed | Stage::Removed => return false,
+            Stage::Voter | Stage::Failed | Stage::Leaving | Stage::Removed => return false,
         };
-        if now < self.since + MEMBERSHIP_TIMEOUT.as_nanos() as Nanos {
+        if world.now < self.since + MEMBERSHIP_TIMEOUT.as_nanos() as Nanos {
             return true;
         }
         let sentence = format!("{} could not {tried} within {MEMBERSHIP_TIMEOUT:?}", self.name);
         self.evidence.push(evidence_of(false, sentence));
+        world.samples.requests().end(&self.name, world.load_time(), false);
         self.stage = Stage::Failed;
         false
     }
@@ -106,8 +116,15 @@ impl JoiningNode {
         if self.stage == Stage::Removed {
             return true;
         }
-        if self.may_get_vote(world.now) {
+        if self.may_get_vote(world) {
             return false;
+        }
+        if self.stage != Stage::Leaving {
+            self.stage = Stage::Leaving;
+            world
+                .samples
+                .requests()
+                .begin(Act::Removal, &self.name, world.load_time());
         }
         let Some((leader, committed)) = leader(world) else {
             return false;
@@ -148,6 +165,7 @@ impl JoiningNode {
         if was_removed {
             world.show(Sight::Membership(self.number));
         }
+        world.samples.requests().end(&self.name, world.load_time(), true);
         world.end(self.number);
         world.machines[self.number].removed = true;
         self.stage = Stage::Removed;

@@ -115,6 +115,10 @@ impl FaultKind for Disk {
         }
     }
 
+    fn delay(&self) -> Option<Duration> {
+        self.delay.filter(|_| self.rate.is_none()).map(|delay| delay.0)
+    }
+
     fn describe(&self, target: &str) -> String {
         let delay = self.delay.map(|delay| format!(", {}", delay.value));
         let rate = self.rate.map(|rate| format!(", {}", rate.value));

@@ -45,6 +45,10 @@ impl FaultKind for Latency {
         }
     }
 
+    fn delay(&self) -> Option<Duration> {
+        Some(self.delay.0 + self.jitter())
+    }
+
     fn on_links(&self) -> Option<LinkFault> {
         let (delay, jitter) = (self.delay.0, self.jitter());
         let least = delay.saturating_sub(jitter);

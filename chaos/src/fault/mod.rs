@@ -24,6 +24,7 @@ mod snapshot;
 mod stop;
 mod transfer;
 
+mod availability;
 mod effects;
 pub(crate) mod episode;
 #[cfg(test)]
@@ -41,12 +42,15 @@ mod target;
 #[cfg(test)]
 pub(crate) mod tests;
 
+use std::time::Duration;
+
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::store::{Capability, Feature};
 use crate::syntax::{Location, Problem, Spanned, Target};
 use crate::testbed::{Injection, LinkFault, Result, Route, Testbed};
+pub(crate) use availability::{Availability, Needs, Tolerance};
 use fields::Fields;
 pub(crate) use pacer::Pacer;
 pub(crate) use patience::{Deadline, Patience};
@@ -89,6 +93,11 @@ pub(crate) trait FaultKind: Fields + Sized {
     /// How it affects the cluster's availability.
     fn impact(&self) -> Impact {
         Impact::Targets
+    }
+
+    /// By how much it delays each message or sync at most, if it does nothing else.
+    fn delay(&self) -> Option<Duration> {
+        None
     }
 
     /// The link fault, for a kind that only affects links.
@@ -335,6 +344,10 @@ impl Fault {
 
     pub(crate) fn impact(&self) -> Impact {
         each!(self, fault => fault.impact())
+    }
+
+    pub(crate) fn delay(&self) -> Option<Duration> {
+        each!(self, fault => fault.delay())
     }
 
     pub(crate) fn on_links(&self) -> Option<LinkFault> {

@@ -67,3 +67,18 @@ fn every_kind_has_a_sample() {
         "{names:?}"
     );
 }
+
+/// A fault that was in force from `at` until `healed`, without evidence.
+pub(crate) fn window(targets: &[&str], at: record::Nanos, healed: record::Nanos) -> record::FaultWindow {
+    record::FaultWindow {
+        kind: "kill".to_owned(),
+        label: format!("kill {}", targets.join(" ")),
+        targets: targets.iter().map(|name| (*name).to_owned()).collect(),
+        injecting: at,
+        injected: Some(at),
+        healing: Some(healed),
+        healed: Some(healed),
+        evidence: Vec::new(),
+        recovery: record::Recovery::default(),
+    }
+}

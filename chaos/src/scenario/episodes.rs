@@ -26,7 +26,8 @@ impl ScenarioSpec {
     /// Whether it has multiples of `T`, and does not say how long that is.
     pub(crate) fn lacks_failover_time(&self) -> bool {
         let mut timeouts = self.workload.groups.iter().filter_map(|group| group.timeout);
-        let is_used = timeouts.any(|timeout| timeout.is_relative()) || self.steps().any(|step| step.uses_failover_time());
+        let is_used = timeouts.any(|timeout| timeout.is_relative())
+            || self.steps().any(|step| step.uses_failover_time());
         is_used && self.failover_time.is_none()
     }
 

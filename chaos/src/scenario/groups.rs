@@ -76,7 +76,7 @@ impl Group {
     }
 
     /// Whether it reaches the leader, whichever of so many nodes that is.
-    pub(super) fn is_anywhere(&self, nodes: u32) -> bool {
+    pub(crate) fn is_anywhere(&self, nodes: u32) -> bool {
         nodes == 1 || !matches!(self.at.value, At::Node(_))
     }
 

@@ -111,7 +111,7 @@ pub fn simulate_demanding(
     let scenario = &scenario.for_run(demands, None, seed);
     let names = names(scenario);
     let (mut record, summary) = Run::new(scenario, (seed, Stops::of(demands, keep_going)), None).finish();
-    let measured: Measured = measure(&names, &mut record);
+    let measured: Measured = measure(scenario, &names, &mut record);
     Simulated {
         verdict: verdict((scenario, demands), &names, &record, &measured).verdict,
         inside: record.halt.and_then(|halt| halt.invariant),
@@ -232,6 +232,7 @@ impl Run {
         let mut record = RunRecord {
             events: observed.events,
             samples: self.testbed.monitor.log().take_samples(),
+            requests: self.testbed.monitor.log().requests().all(),
             final_reads_from: observed.final_reads_from,
             final_write_acknowledged: observed.final_write_acknowledged,
             interrupted: self.interrupted,

@@ -28,8 +28,8 @@ use crate::monitor::Monitor;
 use crate::syntax::{Drift, Jump};
 
 pub(crate) use crate::monitor::{Awaited, ClusterEvent};
-pub(crate) use crate::syntax::Occurrence;
 pub(crate) use crate::stalls::{Stall, StallMonitor, stalled};
+pub(crate) use crate::syntax::Occurrence;
 pub use engine::Engine;
 pub(crate) use errors::{Abort, RunErrors};
 pub(crate) use links::{LinkFault, Route, directions};

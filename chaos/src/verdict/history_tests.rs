@@ -10,8 +10,8 @@ use record::{
     Value,
 };
 
+use crate::fault::tests::window;
 use crate::scenario::{Demands, ScenarioSpec, Store};
-use crate::verdict::tests::window;
 
 const MILLISECOND: Nanos = 1_000_000;
 const FINAL_READS: u64 = 200_000;

@@ -1,6 +1,5 @@
 //! Turns the record of a run into its verdict.
 
-mod availability;
 mod evidence;
 mod liveness;
 mod own_store;
@@ -21,21 +20,21 @@ use analysis::history::{self, Events, Guarded, Judged, Terms, is_violation};
 use analysis::recovery::{self, Leaders};
 use analysis::writes::Writes;
 use record::hlog::IntervalLog;
+use record::requests::Request;
 use record::{
     Check, CheckName, CheckStatus, Event, EvidenceLevel, FaultWindow, Halt, Load, Manifest, Messages, Nanos,
     NodeSample, Observation, Outcome, Phase, RecordError, RunFolder, Timeline,
 };
 use stores::declared::Adapter;
 
-use self::availability::Availability;
 pub(crate) use self::evidence::{limit_checks, limit_history};
 pub(crate) use self::own_store::{Agreement, ClientBreak, OwnStore};
 pub(crate) use self::reason::Judgement;
 use crate::checker::history::History;
 use crate::checker::{self, Invariants, Options};
-use crate::fault::{Data, PlannedFault, Process};
+use crate::fault::{Availability, Data, PlannedFault, Process, Tolerance};
 use crate::scenario::{Demands, LostWrites, ScenarioSpec, Target};
-use crate::store::{Guarantees, Settings};
+use crate::store::{Guarantees, Settings, Store};
 use crate::testbed::{RunErrors, Stall, evidence_of, neutral_evidence, stalled};
 
 /// With fewer answered scans, the check is inconclusive.
@@ -57,6 +56,8 @@ pub(crate) struct RunRecord {
     /// The planned fault of each window. Shorter than the plan of the scenario if the run ended early.
     pub(crate) plan: Vec<PlannedFault>,
     pub(crate) samples: Vec<NodeSample>,
+    /// The leadership transfers and membership changes that were repeated until they were done or given up.
+    pub(crate) requests: Vec<Request>,
     /// Start of the final reads; absent if the run was interrupted before.
     pub(crate) final_reads_from: Option<Nanos>,
     pub(crate) final_integrity_errors: u64,
@@ -111,7 +112,7 @@ pub(crate) fn judge(
     }
     let measured = Measured {
         is_external: manifest.is_external(),
-        ..measure(&nodes, record)
+        ..measure(scenario, &nodes, record)
     };
     manifest.partial = record.interrupted;
     manifest.duration = record.load.ended.saturating_sub(record.load.started);
@@ -154,17 +155,18 @@ pub(crate) fn replicas(nodes: &[String], guarantees: &Guarantees, samples: &[Nod
 }
 
 /// Measures the recovery from each fault.
-pub(crate) fn measure(nodes: &[String], record: &mut RunRecord) -> Measured {
+pub(crate) fn measure(scenario: &ScenarioSpec, nodes: &[String], record: &mut RunRecord) -> Measured {
     let writes = Writes::from_events(&record.events);
     let end = record.load.ended;
-    let fails_over = record.own_store.as_ref().is_none_or(|store| store.fails_over);
-    let availability = Availability::new(
-        (nodes, fails_over),
-        &record.windows,
-        &record.plan,
-        &record.samples,
-        &writes,
-    );
+    let tolerance = Tolerance {
+        fails_over: record.own_store.as_ref().is_none_or(|store| store.fails_over),
+        is_reference: scenario.cluster.target.value == Store::Raft,
+        failover_time: scenario.failover_time.map(|time| time.0),
+    };
+    let faults = record.windows.iter().zip(&record.plan);
+    let faults: Vec<_> = faults.map(|(window, fault)| (window, &fault.action)).collect();
+    let first_ack = |from| writes.first_ack_from(from);
+    let availability = Availability::new((nodes, tolerance), &faults, &record.samples, &first_ack);
     recovery::measure(
         &mut record.windows,
         &|window| availability.requires_progress(window),
@@ -194,7 +196,7 @@ pub(crate) fn verdict(
     record: &RunRecord,
     measured: &Measured,
 ) -> Judgement {
-    let (end, writes, availability) = (record.load.ended, &measured.writes, &measured.availability);
+    let writes = &measured.writes;
     let terms = Terms {
         guarantees: &scenario.guarantees(&record.settings_in_force),
         demands,
@@ -229,23 +231,8 @@ pub(crate) fn verdict(
     if whole_load {
         checks.push(validity::traffic(scenario, record, &measured.phases, writes));
     }
-    if let Some(within) = scenario
-        .checks
-        .recovers_within
-        .deadline()
-        .filter(|_| whole_load && !record.interrupted && !record.windows.is_empty())
-    {
-        let within = own_store.map_or(within, |store| store.recovery.limit);
-        let stalls = own_store.map_or(&record.stalls[..], |store| store.excusing(&record.stalls));
-        let windows = &record.windows;
-        checks.push(liveness::check(
-            availability,
-            windows,
-            writes,
-            within,
-            end,
-            stalls,
-        ));
+    if whole_load && !record.interrupted {
+        checks.extend(liveness::checks(scenario, nodes, record, measured));
     }
     checks.extend(final_write(record));
     if let Some(store) = own_store {
@@ -520,10 +507,11 @@ fn leaders_replaced(windows: &mut [FaultWindow], plan: &[PlannedFault], samples:
         }
         let Some(injected) = window.injected else { continue };
         let next = begins.iter().copied().filter(|begin| *begin > injected).min();
-        window.evidence.push(match leaders.next(injected) {
+        // A leader that is stopped hands over first, so its successor may be seen before the fault is confirmed.
+        window.evidence.push(match leaders.next(window.injecting) {
             // The next fault may have caused the change of leader.
             Some(leader) if next.is_some_and(|next| leader.at > next) => neutral_evidence(format!(
-                "{} leads in term {} , but only after another fault began",
+                "{} leads in term {}, but only after another fault began",
                 leader.node, leader.term
             )),
             Some(leader) => evidence_of(

@@ -23,6 +23,7 @@ impl RunRecord {
             windows,
             plan,
             samples: Vec::new(),
+            requests: Vec::new(),
             final_reads_from: None,
             final_integrity_errors: 0,
             final_write_acknowledged: None,

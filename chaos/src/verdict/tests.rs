@@ -2,10 +2,11 @@
 
 #![allow(clippy::unwrap_used)]
 
-use record::{CheckStatus, Load, Outcome, Recovery, Role, ScanAnswer};
+use record::{CheckStatus, Load, Outcome, Role, ScanAnswer};
 
 use super::*;
 use crate::cluster::ClusterError;
+use crate::fault::tests::window;
 use crate::testbed::RunErrors;
 
 fn scenario(faults: &str) -> ScenarioSpec {
@@ -15,7 +16,7 @@ fn scenario(faults: &str) -> ScenarioSpec {
     ScenarioSpec::parse("test.yaml", &text).unwrap_or_else(|error| panic!("{error}"))
 }
 
-fn empty_record(scenario: &ScenarioSpec) -> RunRecord {
+pub(super) fn empty_record(scenario: &ScenarioSpec) -> RunRecord {
     RunRecord {
         events: Vec::new(),
         observations: Vec::new(),
@@ -27,6 +28,7 @@ fn empty_record(scenario: &ScenarioSpec) -> RunRecord {
         windows: Vec::new(),
         plan: scenario.expand(),
         samples: Vec::new(),
+        requests: Vec::new(),
         final_reads_from: None,
         final_integrity_errors: 0,
         final_write_acknowledged: None,
@@ -43,21 +45,6 @@ fn empty_record(scenario: &ScenarioSpec) -> RunRecord {
     }
 }
 
-/// A fault that was in force from `at` until `healed`, without evidence.
-pub(super) fn window(targets: &[&str], at: Nanos, healed: Nanos) -> FaultWindow {
-    FaultWindow {
-        kind: "kill".to_owned(),
-        label: format!("kill {}", targets.join(" ")),
-        targets: targets.iter().map(|name| (*name).to_owned()).collect(),
-        injecting: at,
-        injected: Some(at),
-        healing: Some(healed),
-        healed: Some(healed),
-        evidence: Vec::new(),
-        recovery: Recovery::default(),
-    }
-}
-
 /// Somebody else kills n2.
 fn add_kill(errors: &mut RunErrors) {
     let node = "n2".to_owned();
@@ -71,7 +58,7 @@ fn errors_replace_only_an_outage_that_they_may_explain() {
         let mut record = empty_record(&scenario);
         record.final_write_acknowledged = Some(false);
         add_errors(&mut record.errors);
-        let measured = measure(&["n1".to_owned()], &mut record);
+        let measured = measure(&scenario, &["n1".to_owned()], &mut record);
         let verdict = verdict(
             (&scenario, &Demands::default()),
             &["n1".to_owned()],
@@ -109,7 +96,7 @@ fn a_note_changes_only_the_reason() {
     let judged = |notes: Vec<String>| {
         let mut record = empty_record(&scenario);
         record.errors.notes = notes;
-        let measured = measure(&["n1".to_owned()], &mut record);
+        let measured = measure(&scenario, &["n1".to_owned()], &mut record);
         verdict(
             (&scenario, &Demands::default()),
             &["n1".to_owned()],
@@ -139,7 +126,7 @@ fn unreported_corruption_is_a_violation() {
         (CheckStatus::Violation, record.unreported_damage[0].clone())
     );
     // The verdict reports it too, although nothing else was observed.
-    let measured = measure(&["n1".to_owned()], &mut record);
+    let measured = measure(&scenario, &["n1".to_owned()], &mut record);
     let verdict = verdict(
         (&scenario, &Demands::default()),
         &["n1".to_owned()],
@@ -283,4 +270,20 @@ fn only_the_nodes_that_hold_data_have_to_converge() {
         ["n2", "n4", "n1"]
     );
     assert_eq!(replicas(&nodes, &Guarantees::linearizable(), &[]), nodes);
+}
+
+/// Such a fault used to count as without effect.
+#[test]
+fn a_successor_that_is_seen_while_the_leader_stops_proves_the_fault() {
+    let plan = scenario("- stop: { target: leader, at: 3s, for: 1s }").expand();
+    let mut windows = [FaultWindow {
+        injected: Some(30),
+        ..window(&["n1"], 10, 40)
+    }];
+    let leads = |node, time, term| NodeSample {
+        term,
+        ..NodeSample::bare(node, time, Role::Leader)
+    };
+    leaders_replaced(&mut windows, &plan, &[leads("n1", 5, 1), leads("n2", 20, 2)]);
+    assert_eq!(windows[0].doubt(), None);
 }

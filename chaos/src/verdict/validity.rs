@@ -10,7 +10,7 @@ use crate::scenario::ScenarioSpec;
 /// Minimum number of acknowledged operations, unless the scenario sets another.
 const ACKNOWLEDGED_MIN: u64 = 100;
 /// Minimum number of acknowledged writes that shows that the cluster served before and after the faults.
-const PHASE_WRITES_MIN: usize = 10;
+pub(super) const PHASE_WRITES_MIN: usize = 10;
 /// Number of reasons listed; the rest are only counted.
 const REASONS_MAX: usize = 4;
 /// The phase in which faults are in force.

@@ -88,6 +88,16 @@ check_names! {
     RecoversWithin = "recovers_within",
     /// A write after the run is acknowledged.
     ServesAgain = "serves_again",
+    /// Reads, scans, watches and sessions get answers in time.
+    ServesClients = "serves_clients",
+    /// Each node answers its own clients in time.
+    NodesServe = "nodes_serve",
+    /// Leadership transfers and membership changes finish in time.
+    RequestsFinish = "requests_finish",
+    /// Each node applies in time what others have applied.
+    CatchesUp = "catches_up",
+    /// A leader stays while nothing changes.
+    ElectionsEnd = "elections_end",
     /// The faults took effect.
     FaultsEffective = "faults_effective",
     /// Clients sent enough to notice a failure.

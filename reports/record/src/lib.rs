@@ -24,6 +24,7 @@ mod observation;
 mod output_file;
 #[cfg(feature = "runs")]
 pub mod percentiles;
+pub mod requests;
 #[cfg(feature = "runs")]
 mod run_folder;
 pub mod sample_log;

@@ -3,6 +3,7 @@
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
+use crate::requests::Requests;
 use crate::{Nanos, NodeSample, Role};
 
 /// Time between two polls of a node.
@@ -17,6 +18,7 @@ pub type OnSample = Box<dyn FnMut(&NodeSample) + Send>;
 #[derive(Clone)]
 pub struct SampleLog {
     shared: Arc<Mutex<Observations>>,
+    requests: Requests,
 }
 
 struct Observations {
@@ -48,7 +50,13 @@ impl SampleLog {
         };
         SampleLog {
             shared: Arc::new(Mutex::new(observed)),
+            requests: Requests::default(),
         }
+    }
+
+    /// What an operator has asked of these nodes.
+    pub fn requests(&self) -> &Requests {
+        &self.requests
     }
 
     /// Records that the process of a node has ended or started. Samples from before its end no longer count.

@@ -79,6 +79,23 @@ fn property_of(check: &Check) -> Option<&'static str> {
              limit."
         }
         CheckName::ServesAgain => "Once all faults are over, the store acknowledges writes again.",
+        CheckName::ServesClients => {
+            "While enough nodes are up and connected, the store never stops answering reads, scans, watches or \
+             sessions for longer than a time limit."
+        }
+        CheckName::NodesServe => {
+            "A node that is up and connected to a majority answers its clients within a time limit."
+        }
+        CheckName::RequestsFinish => {
+            "While enough nodes are up and connected, a leadership transfer or a membership change finishes within \
+             a time limit."
+        }
+        CheckName::CatchesUp => {
+            "A node that is up and connected to a majority catches up within a time limit, under load."
+        }
+        CheckName::ElectionsEnd => {
+            "While nothing changes, a cluster keeps its leader instead of electing one after another."
+        }
         CheckName::NoCrashes => "No node exits by itself.",
         CheckName::OneLeaderPerTerm => "An election has at most one winner.",
         CheckName::LeaderCompleteness => {

@@ -168,6 +168,7 @@ impl Driver<'_> {
                 self.preserve_nodes(testbed).await?
             }
         };
+        record.requests = self.monitor.log().requests().all();
         record.stalls = monitor.as_ref().map(StallMonitor::stalls).unwrap_or_default();
         record.stalls.extend(testbed.stalls().await);
         drop(clients);

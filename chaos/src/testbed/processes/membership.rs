@@ -6,10 +6,12 @@ use std::collections::HashMap;
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
+use loadgen::RunClock;
 use proto::raft::{
     AddMemberRequest, GetMembershipRequest, MemberRole, MembershipChanged, PromoteMemberRequest,
     RemoveMemberRequest,
 };
+use record::requests::Act;
 use reports::record::Evidence;
 use tokio::sync::oneshot;
 use tokio::task::JoinHandle;
@@ -50,7 +52,11 @@ enum Change {
 }
 
 /// Starts a new node, which then joins the cluster as a voter.
-pub(super) async fn join(cluster: &mut Cluster, monitor: &Monitor) -> Result<JoiningNode, ClusterError> {
+pub(super) async fn join(
+    cluster: &mut Cluster,
+    monitor: &Monitor,
+    clock: RunClock,
+) -> Result<JoiningNode, ClusterError> {
     let node = cluster.start_newcomer().await?;
     let (name, address) = (node.name().to_owned(), node.address());
     let (addresses, monitor) = (Arc::new(Mutex::new(cluster.addresses())), monitor.clone());
@@ -61,19 +67,19 @@ pub(super) async fn join(cluster: &mut Cluster, monitor: &Monitor) -> Result<Joi
         leave: Some(leave),
         result: tokio::spawn(async move {
             let mut result = MembershipResult::default();
-            let added = change(&name, &Change::Add(address), &addresses, &monitor).await;
+            let added = change(&name, &Change::Add(address), &addresses, (&monitor, clock)).await;
             let is_added = added.is_ok();
             result
                 .evidence
                 .push(change_evidence(&name, ["joined", "join"], added));
             if is_added {
-                let promoted = change(&name, &Change::Promote, &addresses, &monitor).await;
+                let promoted = change(&name, &Change::Promote, &addresses, (&monitor, clock)).await;
                 result
                     .evidence
                     .push(change_evidence(&name, ["got a vote", "get a vote"], promoted));
             }
             let _ = leave_requested.await;
-            let removed = change(&name, &Change::Remove, &addresses, &monitor).await;
+            let removed = change(&name, &Change::Remove, &addresses, (&monitor, clock)).await;
             result.is_removed = removed.is_ok();
             result
                 .evidence
@@ -142,8 +148,27 @@ fn change_evidence(name: &str, [done, tried]: [&str; 2], changed: Result<u64, St
     }
 }
 
-/// Requests a change until it is committed. Returns the index of the new configuration, or the last error.
+/// Makes a change, and records how long that took.
 async fn change(
+    name: &str,
+    change: &Change,
+    addresses: &Addresses,
+    (monitor, clock): (&Monitor, RunClock),
+) -> Result<u64, Status> {
+    let act = match change {
+        Change::Add(_) => Act::Join,
+        Change::Promote => Act::Promotion,
+        Change::Remove => Act::Removal,
+    };
+    let requests = monitor.log().requests();
+    requests.begin(act, name, clock.now());
+    let changed = request_until_committed(name, change, addresses, monitor).await;
+    requests.end(name, clock.now(), changed.is_ok());
+    changed
+}
+
+/// Requests a change until it is committed. Returns the index of the new configuration, or the last error.
+async fn request_until_committed(
     name: &str,
     change: &Change,
     addresses: &Addresses,

@@ -481,7 +481,7 @@ impl<C: DerefMut<Target = Cluster>> Testbed for Processes<C> {
     }
 
     async fn add_member(&mut self, injection: &mut Injection<'_>) -> Result {
-        let joining_node = membership::join(&mut self.cluster, &self.monitor).await?;
+        let joining_node = membership::join(&mut self.cluster, &self.monitor, self.clock).await?;
         self.joining_nodes.insert(injection.number, joining_node);
         Ok(())
     }

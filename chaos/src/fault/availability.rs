@@ -1,0 +1,350 @@
+//! When a store has to serve, given all faults in force.
+//!
+//! It has to while the *same* majority is alive and connected. If another majority is available every moment, no election may ever finish.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use analysis::{Period, lag};
+use record::{FaultWindow, Nanos, NodeSample, Role};
+
+use super::{Data, Fault, Impact};
+use crate::testbed::Route;
+
+/// Maximum age of a node's last sample before a fault: two samples that both took until their timeout.
+const SAMPLE_AGE_MAX: Nanos = 2_000_000_000;
+/// Delays are harmless while they add up to this part of the failover time. A write meets each of them up to four times.
+const DELAYS_PER_FAILOVER: u32 = 4;
+
+/// The nodes that a fault keeps from serving. `None` if that is unknown.
+type Impaired<'a> = Option<BTreeSet<&'a str>>;
+
+/// Which faults a store has to withstand.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Tolerance {
+    /// Whether it has to serve while a minority is away.
+    pub(crate) fails_over: bool,
+    /// Whether it is the reference store, whose leader steps down if its disk stalls.
+    pub(crate) is_reference: bool,
+    pub(crate) failover_time: Option<Duration>,
+}
+
+/// What a service needs, beside the same majority.
+#[derive(Debug, Clone, Copy)]
+pub(crate) enum Needs<'a> {
+    /// Nothing more.
+    Majority,
+    /// No fault disturbs this node.
+    Node(&'a str),
+    /// No fault disturbs any other node.
+    AllBut(&'a str),
+    /// No fault disturbs any node, and none has joined: it might lead, and not all clients know it.
+    AllNodes,
+}
+
+/// The effect of a fault on the quorum, and its period.
+struct ActiveFault<'a> {
+    begins: Nanos,
+    /// From then on, its nodes count for a quorum again.
+    ends: Nanos,
+    /// From then on, they have to recover.
+    healed: Nanos,
+    impaired: Impaired<'a>,
+    /// The nodes that it disturbs, even if they count for a quorum.
+    disturbed: BTreeSet<&'a str>,
+    /// Whether its nodes may win elections that they cannot use.
+    is_erratic: bool,
+    /// Nodes that may vote during this period only.
+    joins: &'a [String],
+}
+
+/// A period in which no fault begins or ends.
+struct Span {
+    period: Period,
+    /// Since when the same majority has been available; absent without a quorum.
+    majority_since: Option<Nanos>,
+    disturbed: BTreeSet<String>,
+    is_erratic: bool,
+    has_joined_node: bool,
+}
+
+/// The periods with and without a quorum.
+pub(crate) struct Availability {
+    /// In order and without gaps, from 0 to the end of time.
+    spans: Vec<Span>,
+}
+
+impl Availability {
+    /// The ordered `samples` tell who led during a fault, and `first_ack` when the cluster served after a given time.
+    pub(crate) fn new(
+        (nodes, tolerance): (&[String], Tolerance),
+        faults: &[(&FaultWindow, &Fault)],
+        samples: &[NodeSample],
+        first_ack: &dyn Fn(Nanos) -> Option<Nanos>,
+    ) -> Availability {
+        let joining = faults.iter().flat_map(|(window, fault)| joins(window, fault));
+        let all_nodes: Vec<String> = nodes.iter().chain(joining).cloned().collect();
+        let timed = faults
+            .iter()
+            .filter_map(|(window, fault)| Some((begins(window, fault)?, *window, *fault)));
+        let mut timed: Vec<_> = timed.collect();
+        timed.sort_by_key(|(begins, ..)| *begins);
+        let (mut active, mut delays) = (Vec::new(), Vec::new());
+        for (begins, window, fault) in timed {
+            let healed = window.healed.unwrap_or(Nanos::MAX);
+            delays.retain(|(_, until)| *until > begins);
+            let impact = tolerance.impact(fault, delays.iter().map(|(delay, _)| *delay).sum());
+            if impact == Impact::None {
+                delays.extend(fault.delay().map(|delay| (delay, healed)));
+            }
+            let impaired = impaired((nodes, &all_nodes), window, impact, samples);
+            let disturbed = match impact {
+                Impact::Leader => window.targets.iter().map(String::as_str).collect(),
+                _ => impaired.clone().unwrap_or_default(),
+            };
+            active.push(ActiveFault {
+                begins,
+                ends: ends(window, fault, samples, first_ack),
+                healed,
+                impaired,
+                disturbed,
+                is_erratic: impact != Impact::None && !takes_away(fault),
+                joins: joins(window, fault),
+            });
+        }
+        Availability {
+            spans: spans(nodes, tolerance.fails_over, &active),
+        }
+    }
+
+    /// Whether a quorum was available from the injection of a fault until it was healed. Absent if it was never injected.
+    pub(crate) fn requires_progress(&self, window: &FaultWindow) -> Option<bool> {
+        window.injected?;
+        let (from, until) = (window.injecting, window.healed.unwrap_or(Nanos::MAX));
+        let later = &self.spans[self.spans.partition_point(|span| span.period.until <= from)..];
+        let mut during = later
+            .iter()
+            .take_while(|span| span.period.from < until.max(from + 1));
+        Some(during.all(|span| span.majority_since.is_some()))
+    }
+
+    /// The longest periods in which the same majority was available and `needs` held. They may overlap, and are ordered by their starts
+    /// and by their ends.
+    pub(crate) fn stretches(&self, needs: Needs<'_>) -> Vec<Period> {
+        let mut stretches: Vec<Period> = Vec::new();
+        let mut holds_since = 0;
+        for span in &self.spans {
+            let holds = match needs {
+                Needs::Majority => true,
+                Needs::Node(node) => !span.disturbed.contains(node),
+                Needs::AllBut(node) => span.disturbed.iter().all(|other| other == node),
+                Needs::AllNodes => span.disturbed.is_empty() && !span.has_joined_node,
+            };
+            let until = span.period.until;
+            let Some(since) = span.majority_since.filter(|_| holds) else {
+                holds_since = until;
+                continue;
+            };
+            let from = since.max(holds_since);
+            match stretches.last_mut() {
+                Some(last) if last.from >= from => last.until = until,
+                _ => stretches.push(Period { from, until }),
+            }
+        }
+        stretches
+    }
+
+    /// The periods with a quorum in which nothing gives a reason for one election after another.
+    pub(crate) fn steady_periods(&self) -> impl Iterator<Item = Period> {
+        let is_steady = |span: &&Span| span.majority_since.is_some() && !span.is_erratic;
+        self.spans.iter().filter(is_steady).map(|span| span.period)
+    }
+
+    /// Total time without a quorum until `end`.
+    pub(crate) fn time_without_quorum(&self, end: Nanos) -> Nanos {
+        let run = Period { from: 0, until: end };
+        let without = self.spans.iter().filter(|span| span.majority_since.is_none());
+        without.map(|span| span.period.within(run).length()).sum()
+    }
+}
+
+impl Tolerance {
+    /// The impact of a fault while harmless ones already add this delay. Only the failover time tells what is slow for a store.
+    fn impact(self, fault: &Fault, delayed: Duration) -> Impact {
+        let Some(failover_time) = self.failover_time else {
+            return fault.impact();
+        };
+        match (fault.delay(), fault.impact()) {
+            (Some(delay), _) if delayed + delay <= failover_time / DELAYS_PER_FAILOVER => Impact::None,
+            (Some(_), Impact::None | Impact::Targets) => Impact::TargetsOrLeader,
+            (None, Impact::Targets) if !self.is_reference && !takes_away(fault) => Impact::TargetsOrLeader,
+            (_, impact) => impact,
+        }
+    }
+}
+
+/// Whether a fault ends, suspends or cuts off its nodes, instead of making them slow or unreliable.
+fn takes_away(fault: &Fault) -> bool {
+    let cuts = fault
+        .on_links()
+        .is_some_and(|links| matches!(links.route, Route::Cut(_)));
+    cuts || fault.node_effects().is_outage()
+}
+
+/// The nodes that a fault adds to the cluster.
+fn joins<'a>(window: &'a FaultWindow, fault: &Fault) -> &'a [String] {
+    if fault.node_effects().adds_member {
+        &window.targets
+    } else {
+        &[]
+    }
+}
+
+/// Divides the run at each start and end of `faults`, which are ordered by their starts.
+fn spans(nodes: &[String], fails_over: bool, faults: &[ActiveFault<'_>]) -> Vec<Span> {
+    let edges = faults
+        .iter()
+        .flat_map(|fault| [fault.begins, fault.healed, fault.ends]);
+    let edges: BTreeSet<Nanos> = edges.chain([0, Nanos::MAX]).collect();
+    let (mut in_force, mut pending) = (Vec::new(), faults.iter().peekable());
+    // For each node: since when it has been in a majority.
+    let mut available_since = vec![0; nodes.len()];
+    let mut spans = Vec::new();
+    for (&from, &until) in edges.iter().zip(edges.iter().skip(1)) {
+        while let Some(fault) = pending.next_if(|fault| fault.begins == from) {
+            in_force.push(fault);
+        }
+        in_force.retain(|fault: &&ActiveFault<'_>| fault.ends > from);
+        let is_harmless = |fault: &&ActiveFault<'_>| fault.impaired.as_ref().is_some_and(BTreeSet::is_empty);
+        let is_available = has_quorum(nodes, &in_force) && (fails_over || in_force.iter().all(is_harmless));
+        for (node, since) in nodes.iter().zip(&mut available_since) {
+            let mut impaired = in_force.iter().filter_map(|fault| fault.impaired.as_ref());
+            if !is_available || impaired.any(|impaired| impaired.contains(node.as_str())) {
+                *since = until;
+            }
+        }
+        let mut longest_first = available_since.clone();
+        longest_first.sort_unstable();
+        let unhealed = in_force.iter().filter(|fault| fault.healed > from);
+        let disturbed = unhealed.flat_map(|fault| &fault.disturbed);
+        spans.push(Span {
+            period: Period { from, until },
+            majority_since: is_available.then(|| longest_first[nodes.len() / 2]),
+            disturbed: disturbed.map(|node| (*node).to_owned()).collect(),
+            is_erratic: in_force.iter().any(|fault| fault.is_erratic),
+            has_joined_node: in_force.iter().any(|fault| !fault.joins.is_empty()),
+        });
+    }
+    spans
+}
+
+/// When the effect of a fault ends. A node that lost part of its log does not count until a leader has restored it.
+fn ends(
+    window: &FaultWindow,
+    fault: &Fault,
+    samples: &[NodeSample],
+    first_ack: &dyn Fn(Nanos) -> Option<Nanos>,
+) -> Nanos {
+    match window.healed {
+        Some(healed) if fault.node_effects().data != Data::Kept => {
+            let restored = |node: &String| lag::caught_up(samples, node, first_ack(healed)?);
+            let restored = window
+                .targets
+                .iter()
+                .map(|node| restored(node).unwrap_or(Nanos::MAX));
+            restored.max().unwrap_or(healed)
+        }
+        healed => healed.unwrap_or(Nanos::MAX),
+    }
+}
+
+/// Whether a quorum is available with all these faults in force. A joining node may or may not have its vote yet, so
+/// the permanent nodes have to suffice in both cases.
+fn has_quorum(nodes: &[String], faults: &[&ActiveFault<'_>]) -> bool {
+    let mut out: BTreeSet<&str> = BTreeSet::new();
+    for fault in faults {
+        match &fault.impaired {
+            Some(nodes) => out.extend(nodes),
+            None => return false,
+        }
+    }
+    let is_out = |node: &&String| out.contains(node.as_str());
+    let joined = faults.iter().flat_map(|fault| fault.joins);
+    let voters = nodes.len() + joined.filter(is_out).count();
+    2 * nodes.iter().filter(|node| !is_out(node)).count() > voters
+}
+
+/// The nodes that a fault keeps from serving, among the permanent and the joining ones.
+fn impaired<'a>(
+    (permanent, all_nodes): (&[String], &'a [String]),
+    window: &FaultWindow,
+    impact: Impact,
+    samples: &[NodeSample],
+) -> Impaired<'a> {
+    let nodes = || all_nodes.iter().map(String::as_str);
+    let is_target = |node: &&str| window.targets.iter().any(|target| target == node);
+    let targets: BTreeSet<&str> = nodes().filter(is_target).collect();
+    match impact {
+        Impact::None => Some(BTreeSet::new()),
+        Impact::Targets => Some(targets),
+        Impact::Minority if 2 * targets.len() > permanent.len() => {
+            Some(nodes().filter(|node| !targets.contains(node)).collect())
+        }
+        Impact::Minority => Some(targets),
+        Impact::Cluster => None,
+        Impact::Leader | Impact::TargetsOrLeader if may_have_led(&targets, window, samples) => None,
+        Impact::Leader => Some(BTreeSet::new()),
+        Impact::TargetsOrLeader => Some(targets),
+    }
+}
+
+/// Whether one of `targets` led while a fault was in force, or the leader is unknown.
+fn may_have_led(targets: &BTreeSet<&str>, window: &FaultWindow, samples: &[NodeSample]) -> bool {
+    let (from, until) = (window.injecting, window.healed.unwrap_or(Nanos::MAX));
+    let (before, later) = samples.split_at(samples.partition_point(|sample| sample.time < from));
+    // Only the last sample of each node counts.
+    let mut known = BTreeSet::new();
+    let recent = before
+        .iter()
+        .rev()
+        .take_while(|sample| sample.time + SAMPLE_AGE_MAX >= from);
+    let last = recent.filter(|sample| known.insert(sample.node.as_str()));
+    let meanwhile = later.iter().take_while(|sample| sample.time <= until);
+    let mut leaders = last
+        .chain(meanwhile)
+        .filter(|sample| sample.role == Role::Leader)
+        .peekable();
+    leaders.peek().is_none() || leaders.any(|leader| targets.contains(leader.node.as_str()))
+}
+
+/// When the effect of a fault begins. It may take nodes down one by one before it counts as injected, and so may a
+/// fault that fails halfway. A node whose data is being copied serves until the copy is restored. `None` if the fault
+/// had no targets.
+fn begins(window: &FaultWindow, fault: &Fault) -> Option<Nanos> {
+    let from = match fault.node_effects().data {
+        Data::Restored => window.healing?,
+        _ => window.injecting,
+    };
+    (!window.targets.is_empty()).then_some(from)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::fault::tests::window;
+
+    const SECOND: Nanos = 1_000_000_000;
+
+    /// If polls time out, the last sample before a fault is more than a second old.
+    #[test]
+    fn an_old_sample_still_shows_who_led() {
+        let fault = window(&["n2"], 10 * SECOND, 11 * SECOND);
+        let may_have_led_after = |node: &str, age: Nanos| {
+            let samples = [NodeSample::bare("n1", fault.injecting - age, Role::Leader)];
+            may_have_led(&BTreeSet::from([node]), &fault, &samples)
+        };
+        assert!(may_have_led_after("n1", 3 * SECOND / 2));
+        assert!(!may_have_led_after("n2", 3 * SECOND / 2));
+        assert!(may_have_led_after("n2", 3 * SECOND), "the leader is unknown");
+    }
+}

@@ -1,0 +1,70 @@
+//! What an operator has asked of the cluster during a run, and for how long.
+
+use std::sync::{Arc, Mutex, MutexGuard};
+
+use crate::Nanos;
+
+/// What is requested for a node.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Act {
+    /// It is to become the leader.
+    Transfer,
+    /// It is to become a member.
+    Join,
+    /// It is to become a voter.
+    Promotion,
+    /// It is to leave the cluster.
+    Removal,
+    /// It was removed, and a new node is to take its place.
+    Replacement,
+}
+
+/// A request that is repeated until it is done or given up.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Request {
+    /// What is requested.
+    pub act: Act,
+    /// For which node.
+    pub node: String,
+    /// The first attempt.
+    pub asked: Nanos,
+    /// The end of the last attempt; absent if the run ended first.
+    pub ended: Option<Nanos>,
+    /// Whether the cluster has done it.
+    pub is_done: bool,
+}
+
+/// All requests so far. Clones share them.
+#[derive(Debug, Clone, Default)]
+pub struct Requests(Arc<Mutex<Vec<Request>>>);
+
+impl Requests {
+    /// Records the first attempt of a request.
+    pub fn begin(&self, act: Act, node: &str, now: Nanos) {
+        self.lock().push(Request {
+            act,
+            node: node.to_owned(),
+            asked: now,
+            ended: None,
+            is_done: false,
+        });
+    }
+
+    /// Records the end of the open request for a node, if there is one.
+    pub fn end(&self, node: &str, now: Nanos, is_done: bool) {
+        let mut requests = self.lock();
+        let is_open = |request: &&mut Request| request.node == node && request.ended.is_none();
+        if let Some(request) = requests.iter_mut().rfind(is_open) {
+            (request.ended, request.is_done) = (Some(now), is_done);
+        }
+    }
+
+    /// In the order of their first attempts.
+    pub fn all(&self) -> Vec<Request> {
+        self.lock().clone()
+    }
+
+    fn lock(&self) -> MutexGuard<'_, Vec<Request>> {
+        self.0.lock().expect("no thread panics while it holds the lock")
+    }
+}
