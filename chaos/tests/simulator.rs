@@ -146,7 +146,7 @@ fn options_that_the_engine_does_not_support_are_rejected_before_any_run() {
 #[test]
 fn settings_that_the_simulator_would_ignore_are_refused() {
     let folder = folder();
-    let scenario = "name: a\nduration: 5s\ncluster: { with: { election-timeout: 3s } }\n";
+    let scenario = "name: a\nduration: 5s\ncluster: { with: { snapshot-rate: 0 } }\n";
     fs::write(folder.path().join("a.yaml"), scenario).unwrap();
     let output = chaos(folder.path(), "run --engine sim a.yaml");
     assert!(crate::runs::printed(&output, 2).contains("under `with`"));

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use std::str::FromStr;
 use std::time::Duration;
 
-use clap::Parser;
+use clap::{ArgAction, Parser};
 
 /// A node of a replicated key-value store.
 ///
@@ -119,7 +119,9 @@ pub struct Args {
     /// Safe as long as no node's clock runs 10 % faster than another's. Set it on all nodes or on none, with the same
     /// --election-timeout: a leader uses its lease only if all voters have leases too, and election timeouts no shorter
     /// than its own.
-    #[arg(long, help_heading = "Network", hide_short_help = true)]
+    #[arg(long, value_name = "BOOL", action = ArgAction::Set, num_args = 0..=1, require_equals = true)]
+    #[arg(default_value_t = false, default_missing_value = "true")]
+    #[arg(help_heading = "Network", hide_short_help = true)]
     pub lease_reads: bool,
 
     /// Require the token in this file for calls that change the cluster.
@@ -305,6 +307,20 @@ mod tests {
             parse("server --node-id node1 --port 50051 --peers localhost:50052,localhost:50053").unwrap();
         assert_eq!(args.peers.len(), 2);
         assert_eq!(args.data_dir(), PathBuf::from("data/node1"));
+    }
+
+    /// A scenario gives every setting a value.
+    #[test]
+    fn leases_are_a_switch_that_may_have_a_value() {
+        for (flag, is_on) in [
+            ("", false),
+            ("--lease-reads", true),
+            ("--lease-reads=true", true),
+            ("--lease-reads=false", false),
+        ] {
+            let args = parse(&format!("server {flag} --node-id n1 --port 1 --single-node")).unwrap();
+            assert_eq!(args.lease_reads, is_on, "{flag}");
+        }
     }
 
     #[test]

@@ -22,8 +22,10 @@ pub(crate) struct Counters {
 
 /// Kinds of client operations.
 #[derive(Debug, Clone, Copy)]
-pub(crate) enum Operation {
+pub enum Operation {
+    /// It changes nothing.
     Read,
+    /// It goes through the log.
     Write,
 }
 

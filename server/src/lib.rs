@@ -61,6 +61,8 @@ mod restore;
 pub mod run;
 mod seed;
 mod signals;
+#[doc(hidden)]
+pub mod simulation;
 pub mod snapshot;
 mod text_file;
 pub mod tls;

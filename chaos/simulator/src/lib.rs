@@ -3,7 +3,7 @@
 //!
 //! A [`Simulation`] runs in one thread and in simulated time. Its [`Setup`] and the calls to it decide everything.
 //!
-//! * `world`: the event loop, with the `machine`s, the `network` and the `clients`.
+//! * `world`: the event loop, with the `machine`s, the `network`, the `clients` of the load and the `auxiliary` ones.
 //! * `node`: the server's code on a `disk` that loses what was not synced.
 //! * `oracle`: invariants, checked after every step.
 //! * `faults`: the operations that faults use.
@@ -11,6 +11,7 @@
 //! This package knows no scenario and no verdict. Release builds optimise it but not `chaos`, so all code that runs for each simulated
 //! event belongs here.
 
+mod auxiliary;
 mod clients;
 mod clock;
 mod coverage;
@@ -18,6 +19,7 @@ mod disk;
 mod durable_state;
 mod event_queue;
 mod faults;
+mod final_reads;
 mod incarnations;
 mod joining;
 mod links;
@@ -32,8 +34,10 @@ mod processes;
 mod requests;
 mod response_checker;
 mod sessions;
+mod settings;
 mod simulation;
 mod stops;
+mod timer;
 mod watch;
 mod world;
 
@@ -42,6 +46,7 @@ pub use coverage::Coverage;
 pub use faults::ClockSkew;
 pub use joining::MEMBERSHIP_TIMEOUT;
 pub use links::{Directions, LinkFault};
+pub use settings::{SIMULATED_SETTINGS, SettingError, Settings};
 pub use simulation::{Observed, Setup, Simulation, Summary};
 pub use stops::Stopping;
 pub use watch::{OnSight, Sight};

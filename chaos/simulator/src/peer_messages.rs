@@ -35,9 +35,9 @@ impl World {
         let at = self.now + network.profile.delay;
         self.queue.expedite(at, |event| match event {
             SimEvent::Message { wire, .. } | SimEvent::Snapshot { wire, .. } => wires.contains(wire),
-            SimEvent::Request { node, .. } | SimEvent::Response { node, .. } => {
-                wires.contains(&network.find(None, *node))
-            }
+            SimEvent::Request { node, .. }
+            | SimEvent::Response { node, .. }
+            | SimEvent::AuxiliaryResponse { node, .. } => wires.contains(&network.find(None, *node)),
             _ => false,
         });
     }

@@ -6,6 +6,7 @@ use std::sync::Once;
 use std::time::Duration;
 
 use rand::RngExt;
+use rand::seq::SliceRandom;
 use record::{CheckName, Nanos};
 use server::clock::{TICK, next_tick};
 use server::faults::{DiskFaults, Loss};
@@ -386,7 +387,7 @@ impl World {
             }
         }
         let at = self.now + self.network.profile.delay;
-        for ticket in self.clients.waiting_for(node) {
+        for ticket in [self.clients.waiting_for(node), self.auxiliary.waiting_for(node)].concat() {
             self.queue.schedule(at, SimEvent::ConnectionLost { ticket });
         }
     }
@@ -420,6 +421,13 @@ impl World {
     pub(super) fn resume(&mut self, node: usize) {
         let machine = &mut self.machines[node];
         machine.paused = false;
+        // A process reads its connections in any order, and groups have many. So a late request may come first, even before a tick.
+        if self.clients.has_groups() && self.rng.random() {
+            let is_request = |event: &SimEvent| matches!(event, SimEvent::Request { .. });
+            machine.backlog.sort_by_key(|event| !is_request(event));
+            let requests = machine.backlog.partition_point(is_request);
+            machine.backlog[..requests].shuffle(&mut self.rng);
+        }
         for event in std::mem::take(&mut machine.backlog) {
             self.queue.schedule(self.now, event);
         }

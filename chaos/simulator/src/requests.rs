@@ -1,24 +1,26 @@
 //! Requests and responses between clients and nodes.
 
+use proto::raft::Consistency;
 use proxy::Stream;
-use record::{CheckName, EventKind, Nanos, OutcomeKind};
-use server::raft::Term;
+use record::{CheckName, Nanos, OutcomeKind};
+use server::raft::{Index, Term};
+use server::replica::Refusal;
+use server::simulation::{Failure, Query};
 use stores::outcome::Disposition;
 
-use super::clients::{BACKOFF, ClientAction, Request};
+use super::auxiliary::Auxiliary;
+use super::clients::{ClientAction, Request, disposition};
 use super::network::Delivery;
 use super::node::{Reply, Ticket};
 use super::oracle::Violation;
 use super::world::{MESSAGE_OVERHEAD_BYTES, SimEvent, World};
-
-/// How often the final reads and writes check for progress.
-const POLL_INTERVAL: Nanos = 5_000_000;
 
 impl World {
     pub(super) fn handle_client_event(&mut self, event: SimEvent) {
         let time = self.load_time();
         let action = match event {
             SimEvent::Arrival => {
+                self.arrival_timer.fired(self.now);
                 let mut client_actions = std::mem::take(&mut self.client_actions);
                 self.clients.arrive(time, &mut client_actions);
                 if let Some(next) = self.clients.next_arrival() {
@@ -30,22 +32,18 @@ impl World {
                 ticket,
                 node,
                 request,
-            } => return self.deliver_request(ticket, node, request),
+                committed,
+            } => return self.deliver_request(ticket, node, request, committed),
             SimEvent::Response {
                 ticket,
                 node,
                 term,
                 reply,
-            } => {
-                let leader = match &reply {
-                    Reply::NotLeader(Some(leader)) => self.machine_of(*leader),
-                    _ => None,
-                };
-                let action = self.clients.answered(ticket, (node, term), reply, leader, time);
-                if let Some(expired) = self.clients.expired.take() {
-                    self.report_violation((CheckName::ExactlyOnce, expired));
-                }
-                action
+            } => self.deliver_response(ticket, (node, term), reply, time),
+            SimEvent::AuxiliaryTimer(client) => return self.wake_auxiliary(client),
+            SimEvent::AuxiliaryResponse { ticket, .. } => return self.deliver_to_auxiliary(ticket),
+            SimEvent::Refused { ticket } | SimEvent::ConnectionLost { ticket } if Auxiliary::owns(ticket) => {
+                return self.auxiliary_disconnected(ticket);
             }
             SimEvent::Refused { ticket } => self.clients.failed(ticket, Disposition::NotSent, time),
             SimEvent::ConnectionLost { ticket } => {
@@ -54,7 +52,7 @@ impl World {
             }
             SimEvent::Retry { ticket } => self.clients.retry(ticket),
             SimEvent::Deadline => {
-                self.deadline_scheduled = false;
+                self.deadline_timer.fired(self.now);
                 let mut client_actions = std::mem::take(&mut self.client_actions);
                 client_actions.extend(std::iter::from_fn(|| self.clients.expire(time)));
                 self.clients.start_operations(time, &mut client_actions);
@@ -75,25 +73,29 @@ impl World {
         for action in client_actions.drain(..) {
             match action {
                 ClientAction::Send(ticket, node, request) => self.send_request(ticket, node, request),
-                ClientAction::Backoff(ticket) => self
-                    .queue
-                    .schedule(self.now + BACKOFF, SimEvent::Retry { ticket }),
+                ClientAction::Backoff(ticket, pause) => {
+                    self.queue.schedule(self.now + pause, SimEvent::Retry { ticket })
+                }
                 ClientAction::Done => {}
             }
         }
         self.client_actions = client_actions;
-        if !self.deadline_scheduled
-            && let Some(deadline) = self.clients.next_deadline()
+        let at = |time: Nanos| (self.load_start + time).max(self.now);
+        if let Some(deadline) = self.clients.next_deadline().map(at)
+            && self.deadline_timer.set(deadline)
         {
-            self.deadline_scheduled = true;
-            self.queue
-                .schedule(self.load_start + deadline, SimEvent::Deadline);
+            self.queue.schedule(deadline, SimEvent::Deadline);
+        }
+        if let Some(due) = self.clients.next_due().map(at)
+            && self.arrival_timer.set(due)
+        {
+            self.queue.schedule(due, SimEvent::Arrival);
         }
         self.check_history();
     }
 
     /// Checks the new events of the history.
-    fn check_history(&mut self) {
+    pub(super) fn check_history(&mut self) {
         let Some(order) = &mut self.index_order else {
             return;
         };
@@ -110,7 +112,7 @@ impl World {
         self.events_checked = self.clients.events.len();
     }
 
-    fn send_request(&mut self, ticket: Ticket, node: usize, request: Request) {
+    pub(super) fn send_request(&mut self, ticket: Ticket, node: usize, request: Request) {
         let wire = self.network.find(None, node);
         let bytes = match &request {
             Request::Write(payload) => payload.len() + MESSAGE_OVERHEAD_BYTES,
@@ -124,27 +126,79 @@ impl World {
             ticket,
             node,
             request,
+            committed: None,
         };
         self.transmit(ticket, (wire, Stream::Upstream), bytes, arrival);
     }
 
-    fn deliver_request(&mut self, ticket: Ticket, node: usize, request: Request) {
+    /// `committed` is what was committed when the request arrived at the machine, if its process has not read it at once.
+    fn deliver_request(&mut self, ticket: Ticket, node: usize, request: Request, committed: Option<Index>) {
         if self.machines[node].node.is_none() {
             let at = self.now + self.network.profile.delay;
             return self.queue.schedule(at, SimEvent::ConnectionLost { ticket });
         }
-        let committed = self.oracle.last_committed();
-        if let Request::Write(payload) = &request {
-            self.oracle.responses.requested(ticket, payload);
+        let committed = committed.unwrap_or_else(|| self.oracle.last_committed());
+        match &request {
+            Request::Write(payload) => self.oracle.responses.requested(ticket, payload),
+            // Its client has closed the stream already.
+            Request::Watch(_) if !self.auxiliary.is_awaited(ticket) => return,
+            _ => {}
         }
-        self.with(node, |node, actions| match request {
-            Request::Write(payload) => node.write(ticket, payload, actions),
-            Request::Read(key) => node.read((ticket, &key), committed, actions),
-            Request::StaleRead(key) => node.read_stale(ticket, &key, actions),
+        self.with(node, |node, actions| {
+            let (query, consistency) = match request {
+                Request::Write(payload) => return node.write(ticket, payload, actions),
+                Request::Watch(watch) => return node.watch(ticket, watch, actions),
+                Request::Read(key) => (Query::Key(String::from(&*key)), Consistency::Lease),
+                Request::StaleRead(key) => (Query::Key(String::from(&*key)), Consistency::Stale),
+                Request::Query(query, consistency) => (*query, consistency),
+            };
+            node.read((ticket, query, consistency), committed, actions);
         });
     }
 
+    fn deliver_response(
+        &mut self,
+        ticket: Ticket,
+        (node, term): (usize, Term),
+        reply: Reply,
+        time: Nanos,
+    ) -> Option<ClientAction> {
+        let leader = match &reply {
+            Reply::Refused(Refusal::NotLeader(Some(leader))) | Reply::Replaced(Some(leader)) => {
+                self.machine_of(*leader)
+            }
+            _ => None,
+        };
+        if self.clients.is_of_group(ticket)
+            && let Some(error) = self.failure_of(&reply, term).map(disposition)
+        {
+            let leader = leader.filter(|_| error == Disposition::Redirect);
+            return self.clients.failed_in_group(ticket, (error, leader), time);
+        }
+        let action = self.clients.answered(ticket, (node, term), reply, leader, time);
+        if let Some(expired) = self.clients.expired.take() {
+            self.report_violation((CheckName::ExactlyOnce, expired));
+        }
+        action
+    }
+
+    /// The failure that the server reports for a reply in this term, if any.
+    pub(super) fn failure_of(&self, reply: &Reply, term: Term) -> Option<Failure> {
+        match reply {
+            Reply::Refused(refusal) => Some(Failure::refused(*refusal, term, |leader| {
+                let name = self.machine_of(leader).map(|node| self.clients.node_name(node));
+                (name.unwrap_or_else(|| leader.to_string()), String::new())
+            })),
+            Reply::Replaced(_) => Some(Failure::Replaced { term }),
+            Reply::Unknown => Some(Failure::LeadershipLost { term }),
+            Reply::Applied(_) | Reply::Found(_) | Reply::Watching | Reply::Changes(_) => None,
+        }
+    }
+
     pub(super) fn send_response(&mut self, node: usize, (ticket, term, reply): (Ticket, Term, Reply)) {
+        if Auxiliary::owns(ticket) {
+            return self.send_to_auxiliary(node, (ticket, term, reply));
+        }
         let wire = self.network.find(None, node);
         let arrival = SimEvent::Response {
             ticket,
@@ -156,10 +210,17 @@ impl World {
         self.transmit(ticket, (wire, Stream::Downstream), bytes, arrival);
     }
 
-    /// Sends a request or its response over the link of the clients.
-    fn transmit(&mut self, ticket: Ticket, (wire, stream): (usize, Stream), bytes: usize, arrival: SimEvent) {
+    /// Sends a request or its response over the link of the clients. Returns whether it is going to arrive.
+    pub(super) fn transmit(
+        &mut self,
+        ticket: Ticket,
+        (wire, stream): (usize, Stream),
+        bytes: usize,
+        arrival: SimEvent,
+    ) -> bool {
         let (now, rng) = (self.now, &mut self.rng);
-        match self.network.send(wire, stream, (bytes, 0), now, rng) {
+        let delivery = self.network.send(wire, stream, (bytes, 0), now, rng);
+        match delivery {
             Delivery::Arrives(at, _) => self.queue.schedule(at, arrival),
             Delivery::Held => self.held_messages.push((wire, arrival)),
             Delivery::Cut => {
@@ -168,38 +229,6 @@ impl World {
             }
             Delivery::Lost => {}
         }
-    }
-
-    /// Reads every key until each read has succeeded, or `timeout` is over.
-    pub(super) fn read_every_key(&mut self, timeout: Nanos) {
-        let until = self.now + timeout;
-        for key in 0..self.clients.key_count() {
-            let mut is_read = false;
-            while !is_read && self.now < until && self.violation.is_none() {
-                let action = self.clients.read_key(key, self.load_time());
-                self.run_client_actions(vec![action]);
-                while !self.clients.is_idle() && self.violation.is_none() {
-                    self.run_until(self.now + POLL_INTERVAL);
-                }
-                is_read = self
-                    .clients
-                    .events
-                    .last()
-                    .is_some_and(|event| event.kind == EventKind::Ok);
-            }
-        }
-    }
-
-    /// Whether a write succeeds within `timeout`.
-    pub(super) fn final_write(&mut self, timeout: Nanos) -> bool {
-        let (until, before) = (self.now + timeout, self.clients.probes);
-        while self.clients.probes == before && self.now < until && self.violation.is_none() {
-            let action = self.clients.probe(self.load_time());
-            self.run_client_actions(vec![action]);
-            while !self.clients.is_idle() && self.violation.is_none() {
-                self.run_until(self.now + POLL_INTERVAL);
-            }
-        }
-        self.clients.probes > before
+        matches!(delivery, Delivery::Arrives(..) | Delivery::Held)
     }
 }

@@ -40,7 +40,7 @@ impl ResponseChecker {
 
     /// A node has responded. Fails if it refused a write that was applied.
     pub(super) fn answered(&mut self, ticket: Ticket, reply: &Reply) -> Result<(), String> {
-        let is_refused = matches!(reply, Reply::NotLeader(_) | Reply::Busy);
+        let is_refused = matches!(reply, Reply::Refused(_) | Reply::Replaced(_));
         let write = self.waiting.remove(&ticket).filter(|_| is_refused);
         let Some(attempts) = write.and_then(|write| self.attempts.get_mut(&write)) else {
             return Ok(());
@@ -79,6 +79,8 @@ fn applied_too_often(index: Index) -> String {
 
 #[cfg(test)]
 mod tests {
+    use server::replica::Refusal;
+
     use super::*;
 
     fn entry(index: Index, payload: &'static str) -> Entry {
@@ -103,11 +105,11 @@ mod tests {
         );
         assert!(checker.applied(&entry(3, "lost")).is_err());
         checker.requested(3, &"refused".into());
-        assert_eq!(checker.answered(3, &Reply::Busy), Ok(()));
+        assert_eq!(checker.answered(3, &Reply::Refused(Refusal::Overloaded)), Ok(()));
         assert!(checker.applied(&entry(4, "refused")).is_err());
         checker.requested(4, &"done".into());
         assert_eq!(checker.applied(&entry(5, "done")), Ok(()));
-        assert!(checker.answered(4, &Reply::NotLeader(None)).is_err());
+        assert!(checker.answered(4, &Reply::Replaced(None)).is_err());
         assert_eq!(checker.applied(&entry(6, "internal command")), Ok(()));
     }
 }

@@ -5,20 +5,27 @@ use std::path::Path;
 use std::time::Duration;
 
 use checker::IndexOrder;
+use engine::auxiliary::AuxiliaryConfig;
+use engine::groups::Group;
 use engine::run::LoadConfig;
 use record::sample_log::SampleLog;
-use record::{Event, Halt, Load, Messages, Nanos};
+use record::{Event, Halt, Load, Messages, Nanos, Observation};
+use server::clock::TICK;
 
+use super::auxiliary::Auxiliary;
 use super::clients::Clients;
 use super::coverage::Coverage;
 use super::faults::ActiveFaults;
 use super::message_log::MessageLog;
 use super::processes::silence_node_panics;
+use super::settings::Settings;
 use super::world::{SimEvent, World};
 
 pub(super) const SECOND: Nanos = 1_000_000_000;
 /// Time for a new cluster to elect its first leader.
 const STARTUP_TIMEOUT: Nanos = 10 * SECOND;
+/// The same in election timeouts, if that is longer.
+const STARTUP_ELECTIONS: u32 = 30;
 /// Time for operations in flight to complete after the load.
 const DRAIN_TIMEOUT: Nanos = 5 * SECOND;
 /// Time for each of the final steps: to read all keys, to write once more, and to let the nodes converge.
@@ -30,8 +37,14 @@ const MEMBERSHIP_INTERVAL: Nanos = SECOND / 20;
 pub struct Setup {
     /// The names of the nodes: `n1`, `n2` and so on.
     pub nodes: Vec<String>,
-    /// What the clients do.
+    /// The flags of the nodes. Without any, the seed chooses when they take snapshots, and whether they use leases.
+    pub settings: Option<Settings>,
+    /// What the clients do. With groups, it only has their keys and values.
     pub load: LoadConfig,
+    /// The groups of clients, if any.
+    pub groups: Vec<Group>,
+    /// The watches, scans and sessions beside the load.
+    pub auxiliary: AuxiliaryConfig,
     /// Clients read the local state of any node.
     pub stale_reads: bool,
     /// Responses are checked for freshness as they arrive.
@@ -64,6 +77,8 @@ pub struct Simulation {
 pub struct Observed {
     /// The history.
     pub events: Vec<Event>,
+    /// What watches, scans and sessions have seen.
+    pub observations: Vec<Observation>,
     /// The counts of the load.
     pub load: Load,
     /// When the last operation of the load ended.
@@ -108,9 +123,13 @@ impl Simulation {
     /// A cluster whose nodes are about to start.
     pub fn new(setup: Setup) -> Simulation {
         silence_node_panics();
+        let auxiliary = Auxiliary::new(&setup.auxiliary, &setup.nodes);
         let mut world = World::new(
-            setup.nodes.len(),
-            Clients::new(&setup.load, setup.nodes, setup.stale_reads),
+            (setup.nodes.len(), setup.settings.as_ref()),
+            (
+                Clients::new(&setup.load, &setup.groups, setup.nodes, setup.stale_reads),
+                auxiliary,
+            ),
             setup.samples,
             setup.checks_index_order.then(IndexOrder::default),
             (setup.seed, setup.clocks_are_right),
@@ -131,15 +150,19 @@ impl Simulation {
     pub fn start_load(&mut self) -> bool {
         let world = &mut self.world;
         world.queue.schedule(0, SimEvent::Poll);
-        while world.now < STARTUP_TIMEOUT && world.violation.is_none() {
+        let elections = TICK * world.machines[0].config.election_ticks_max() * STARTUP_ELECTIONS;
+        let timeout = STARTUP_TIMEOUT.max(elections.as_nanos() as Nanos);
+        while world.now < timeout && world.violation.is_none() {
             world.run_until(world.now + SECOND / 20);
             if world.has_ready_leader() {
                 world.start_load();
                 return true;
             }
         }
-        let no_leader = "the new cluster elected no leader within ten seconds";
-        world.crashes.push(no_leader.to_owned());
+        let seconds = timeout / SECOND;
+        world.crashes.push(format!(
+            "the new cluster elected no leader within {seconds} seconds"
+        ));
         false
     }
 
@@ -165,19 +188,35 @@ impl Simulation {
     /// After all faults are healed: lets operations in flight complete, and runs the final reads and writes.
     pub fn run_final_checks(&mut self) {
         let world = &mut self.world;
-        let until = world.now + DRAIN_TIMEOUT;
+        // Every operation has a deadline, and groups may have far ones.
+        let drain = if world.clients.has_groups() {
+            Nanos::MAX
+        } else {
+            DRAIN_TIMEOUT
+        };
+        let until = world.now.saturating_add(drain);
         while !world.clients.is_idle() && world.now < until && world.violation.is_none() {
             world.run_until(world.now + SECOND / 20);
         }
         self.ended = world.load_time();
+        world.finish_sessions(FINAL_CHECK_TIMEOUT);
         if world.violation.is_some() {
             return;
         }
         self.final_reads_from = Some(world.load_time());
         world.read_every_key(FINAL_CHECK_TIMEOUT);
-        if world.violation.is_none() {
-            self.final_write_acknowledged = Some(world.final_write(FINAL_CHECK_TIMEOUT));
-            world.wait_for_convergence(FINAL_CHECK_TIMEOUT);
+        world.read_keys_of_sessions(FINAL_CHECK_TIMEOUT);
+        if world.violation.is_some() {
+            return;
+        }
+        let is_acknowledged = world.final_write(FINAL_CHECK_TIMEOUT);
+        self.final_write_acknowledged = Some(is_acknowledged);
+        if is_acknowledged {
+            world.wait_for_watches(world.clients.probe_index, FINAL_CHECK_TIMEOUT);
+        }
+        world.wait_for_convergence(FINAL_CHECK_TIMEOUT);
+        if is_acknowledged && world.clients.has_groups() {
+            world.read_at_every_node(FINAL_CHECK_TIMEOUT);
         }
     }
 
@@ -208,6 +247,7 @@ impl Simulation {
         let mut world = self.world;
         Observed {
             events: world.take_events(),
+            observations: world.auxiliary.observations,
             load: Load {
                 counts: world.clients.counts,
                 planned: world.clients.planned,

@@ -11,9 +11,10 @@ use rand_chacha::rand_core::SeedableRng;
 use record::sample_log::{SAMPLE_INTERVAL, SampleLog};
 use record::{CheckName, Event, Nanos, NodeSample, Role};
 use server::faults::Loss;
-use server::raft::{Epoch, HardState, Message, NodeId, Term};
+use server::raft::{Epoch, HardState, Index, Message, NodeId, Term};
 use server::snapshot::Stored;
 
+use super::auxiliary::Auxiliary;
 use super::clients::{ClientAction, Clients, Request};
 use super::clock::SimClock;
 use super::coverage::Coverage;
@@ -25,10 +26,14 @@ use super::message_log::MessageLog;
 use super::network::{Network, NetworkProfile};
 use super::node::{Actions, Node, NodeConfig, Reply, Ticket};
 use super::oracle::{Oracle, Violation};
+use super::settings::Settings;
+use super::timer::Timer;
 use super::watch::Watch;
 
-/// No healthy cluster comes near this, even at thousands of operations per second.
+/// No healthy cluster comes near this.
 const EVENTS_PER_SECOND_MAX: u32 = 300_000;
+/// So many events do not count for each request of a client, which may cause them.
+const EVENTS_PER_REQUEST: u32 = 50;
 /// Sessions opened in runs that write in sessions.
 const SESSIONS: usize = 8;
 /// Size of a message without its entries.
@@ -68,6 +73,8 @@ pub(super) enum SimEvent {
         ticket: Ticket,
         node: usize,
         request: Request,
+        /// The last entry that was committed when it arrived, if it has to wait for a paused process.
+        committed: Option<Index>,
     },
     Response {
         ticket: Ticket,
@@ -75,6 +82,13 @@ pub(super) enum SimEvent {
         term: Term,
         reply: Reply,
     },
+    /// The next response to this call of an auxiliary client.
+    AuxiliaryResponse {
+        ticket: Ticket,
+        node: usize,
+    },
+    /// The step of this auxiliary client may be over.
+    AuxiliaryTimer(usize),
     /// Nothing was executed.
     Refused {
         ticket: Ticket,
@@ -86,7 +100,7 @@ pub(super) enum SimEvent {
     Retry {
         ticket: Ticket,
     },
-    /// The deadline of the oldest operation in flight.
+    /// The next deadline of an operation in flight.
     Deadline,
     /// Connects peers and samples all nodes.
     Poll,
@@ -122,6 +136,7 @@ pub(super) struct World {
     /// Messages on blocked links, each with its wire.
     pub(super) held_messages: Vec<(usize, SimEvent)>,
     pub(super) clients: Clients,
+    pub(super) auxiliary: Auxiliary,
     pub(super) samples: SampleLog,
     /// Whether nodes are sampled, which begins with the load.
     pub(super) sampling: bool,
@@ -149,14 +164,16 @@ pub(super) struct World {
     pub(super) actions: Actions,
     /// Buffer of the next steps of clients, kept for its memory.
     pub(super) client_actions: Vec<ClientAction>,
-    /// Whether a [`SimEvent::Deadline`] is queued.
-    pub(super) deadline_scheduled: bool,
+    /// For [`SimEvent::Deadline`].
+    pub(super) deadline_timer: Timer,
+    /// For the [`SimEvent::Arrival`] of groups.
+    pub(super) arrival_timer: Timer,
 }
 
 impl World {
     pub(super) fn new(
-        nodes: usize,
-        clients: Clients,
+        (nodes, settings): (usize, Option<&Settings>),
+        (clients, auxiliary): (Clients, Auxiliary),
         samples: SampleLog,
         index_order: Option<IndexOrder>,
         (seed, clocks_are_right): (u64, bool),
@@ -173,6 +190,7 @@ impl World {
             held_messages: Vec::new(),
             machines: Vec::new(),
             clients,
+            auxiliary,
             samples,
             sampling: false,
             watch: Watch::default(),
@@ -190,22 +208,14 @@ impl World {
             trace: seed,
             actions: Actions::default(),
             client_actions: Vec::new(),
-            deadline_scheduled: false,
+            deadline_timer: Timer::default(),
+            arrival_timer: Timer::default(),
             rng,
         };
-        // Sometimes low enough that logs begin after a snapshot even in a short run.
-        let snapshot_entries = 25 * 4u64.pow(world.rng.random_range(0..6));
-        let config = NodeConfig {
-            name: "".into(),
-            voters: nodes,
-            seed: 0,
-            snapshot_entries,
-            trailing: snapshot_entries / 4,
-            // With small messages, followers often hold only a part of their leader's log.
-            append_bytes_max: [200, 4 << 10, 256 << 10][world.rng.random_range(0..3)],
-            // Leases rely on clocks, so they are off when the scenario skews clocks.
-            leases: clocks_are_right && world.rng.random(),
-        };
+        let mut config = NodeConfig::draw(nodes, clocks_are_right, &mut world.rng);
+        if let Some(settings) = settings {
+            config.apply(settings);
+        }
         for number in 1..=nodes {
             world.add_machine(&format!("n{number}"), &config);
         }
@@ -268,6 +278,10 @@ impl World {
         self.load_start = self.now;
         self.sampling = true;
         self.queue.schedule(self.now, SimEvent::Arrival);
+        self.start_auxiliary_clients();
+        if self.clients.has_groups() {
+            return;
+        }
         self.clients.selector.stray_every = [0, 3, 10][self.rng.random_range(0..3)];
         let sessions = [0, SESSIONS][self.rng.random_range(0..2)];
         let opened = (0..sessions).map(|_| self.clients.open_session(0)).collect();
@@ -281,7 +295,7 @@ impl World {
                 break;
             };
             self.now = time;
-            self.check_message_storm();
+            self.check_message_storm(&event);
             self.handle(event);
             self.show_history();
         }
@@ -291,12 +305,15 @@ impl World {
     }
 
     /// Stops runs in which nodes flood each other with messages, which would take forever to simulate.
-    fn check_message_storm(&mut self) {
+    fn check_message_storm(&mut self, event: &SimEvent) {
         let second = self.now / 1_000_000_000;
         if self.events_this_second.0 != second {
             self.events_this_second = (second, 0);
         }
         self.events_this_second.1 += 1;
+        if let SimEvent::Request { .. } = event {
+            self.events_this_second.1 = self.events_this_second.1.saturating_sub(EVENTS_PER_REQUEST);
+        }
         if self.events_this_second.1 == EVENTS_PER_SECOND_MAX {
             let sentence = format!(
                 "{EVENTS_PER_SECOND_MAX} events in one second, nearly all of them messages between nodes"
@@ -311,7 +328,7 @@ impl World {
             .rotate_left(23);
     }
 
-    fn handle(&mut self, event: SimEvent) {
+    fn handle(&mut self, mut event: SimEvent) {
         if let Some(node) = self.target_node(&event)
             && self.machines[node].paused
         {
@@ -321,6 +338,9 @@ impl World {
                 && let Some(process) = &mut self.machines[node].node
             {
                 process.pause_mid_turn();
+            }
+            if let SimEvent::Request { committed, .. } = &mut event {
+                committed.get_or_insert(self.oracle.last_committed());
             }
             return self.machines[node].defer(event);
         }

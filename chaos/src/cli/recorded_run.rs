@@ -11,14 +11,14 @@ use clap::Parser;
 use hosts::place::Inventory;
 use reports::cli::run_path;
 use reports::printable;
-use reports::record::{Manifest, RunFolder, RunKind, SUITE_FILE, Verdict, own_sha256};
+use reports::record::{Manifest, OBSERVATIONS_FILE, RunFolder, RunKind, SUITE_FILE, Verdict, own_sha256};
 
 use super::evidence::EvidenceArgs;
 use super::place::load_place;
 use super::run::RunArgs;
 use super::selection::{ScenarioSource, SelectedScenario, refusal_errors};
 use super::{Cli, Command, print_stderr};
-use crate::runner::{Changes, PLACE_FILE, SCENARIO_FILE};
+use crate::runner::{Changes, Engine, PLACE_FILE, SCENARIO_FILE};
 use crate::scenario::{Demands, STORE_FILE, ScenarioSpec, admit_here};
 use crate::symptom::Symptom;
 
@@ -58,10 +58,15 @@ impl RecordedRun {
         if !scenario_path.is_file() {
             return Err(refuse("it has no scenario.yaml"));
         }
-        let scenario = ScenarioSpec::load(&scenario_path).map_err(|error| error.to_string())?;
+        let mut scenario = ScenarioSpec::load(&scenario_path).map_err(|error| error.to_string())?;
         let verdict: Option<Verdict> = folder.read_verdict().map_err(damaged)?;
         let arguments = arguments(&manifest, &folder, on)
             .ok_or_else(|| refuse("this version cannot parse the command in its manifest.json"))?;
+        // Earlier releases recorded the watches, scans and sessions that their simulator left out.
+        if arguments.engine == Engine::Sim && !folder.file(OBSERVATIONS_FILE).is_file() {
+            let workload = &mut scenario.workload;
+            (workload.watches, workload.scans, workload.sessions) = (0.into(), 0.into(), 0.into());
+        }
         let place = load_place(&arguments)?;
         let scenario = SelectedScenario {
             label: scenario.name.value.clone(),
@@ -70,7 +75,7 @@ impl RecordedRun {
             scenario,
         };
         let refusals = admit_here(
-            &scenario.scenario.with_clients_of(arguments.engine),
+            &scenario.scenario,
             place.as_ref(),
             arguments.engine,
             &super::executable(),

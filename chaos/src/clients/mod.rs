@@ -7,23 +7,21 @@
 //! They connect through the proxies, like all clients, and only record what they see. The
 //! [`checker`](crate::checker::check_observations) judges it. Their operations on single keys are part of the history.
 
-mod nodes;
-mod scan;
-mod session;
-mod watch;
+mod connected;
 
 use std::ops::ControlFlow;
 use std::sync::Arc;
 use std::time::Duration;
 
-use loadgen::{RunClock, Workload};
+pub(crate) use engine::auxiliary::session_key;
+use engine::auxiliary::{AuxiliaryClient, AuxiliaryConfig};
+use loadgen::RunClock;
 use reports::record::{Event, Observation};
 use tokio::sync::watch as state;
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 
-use self::nodes::Nodes;
-use self::session::Session;
+use self::connected::{Connected, connect};
 
 #[doc(hidden)]
 pub use crate::compat::clients::*;
@@ -55,7 +53,7 @@ pub trait EventSink: Send + Sync + 'static {
 /// The running clients. Dropping this stops them.
 pub struct Clients {
     stopping: state::Sender<bool>,
-    sessions: JoinSet<Session>,
+    sessions: JoinSet<Connected>,
     /// The last index that each watch client has received.
     progress: Vec<state::Receiver<u64>>,
     _others: JoinSet<()>,
@@ -87,31 +85,37 @@ impl Clients {
             progress: Vec::new(),
             _others: JoinSet::new(),
         };
-        // Start at different nodes.
-        let mut first_node = (0..nodes.len()).cycle();
-        let mut next_nodes = || Nodes::new(nodes, first_node.next().unwrap_or(0), config.timeout);
-        for number in 0..config.watches {
-            let (progress_sender, progress) = state::channel(0);
-            clients.progress.push(progress);
-            let watch = watch::Watch::new(number, prefix, next_nodes(), clock, config.seed);
-            clients
-                ._others
-                .spawn(watch.follow(Arc::clone(&sink), progress_sender));
-        }
-        for number in 0..config.scans {
-            clients._others.spawn(scan::scan(
-                number,
-                prefix.to_owned(),
-                next_nodes(),
+        let config = AuxiliaryConfig {
+            watches: config.watches,
+            scans: config.scans,
+            sessions: config.sessions,
+            timeout: config.timeout,
+            seed: config.seed,
+        };
+        let names: Vec<String> = nodes.iter().map(|(name, _)| name.clone()).collect();
+        for client in AuxiliaryClient::all(&config, prefix, &names) {
+            let (progress, received) = state::channel(0);
+            clients.progress.extend(client.watched_up_to().map(|_| received));
+            let mut connected = Connected {
+                client,
+                nodes: nodes
+                    .iter()
+                    .map(|(_, address)| connect(address, config.timeout))
+                    .collect(),
+                request_timeout: config.timeout,
                 clock,
-                config.seed,
-                Arc::clone(&sink),
-            ));
-        }
-        for number in 0..config.sessions {
-            let key = session_key(prefix, number);
-            let session = Session::new((number, key), next_nodes(), clock, config.seed, Arc::clone(&sink));
-            clients.sessions.spawn(session.run(stop_requested.clone()));
+                sink: Arc::clone(&sink),
+                stopping: stop_requested.clone(),
+                progress,
+            };
+            if connected.client.is_session() {
+                clients.sessions.spawn(async move {
+                    connected.run().await;
+                    connected
+                });
+            } else {
+                clients._others.spawn(async move { connected.run().await });
+            }
         }
         clients
     }
@@ -138,30 +142,17 @@ impl Clients {
     }
 }
 
-/// The key to which only session client `number` writes.
-pub(crate) fn session_key(prefix: &str, number: u32) -> String {
-    format!("{prefix}session-{number}")
-}
-
 /// Sessions that have stopped writing.
-pub struct FinishedSessions(Vec<Session>);
+pub struct FinishedSessions(Vec<Connected>);
 
 impl FinishedSessions {
     /// Reads the key of each session once more, retrying until `deadline`.
     pub async fn final_reads(&mut self, deadline: Instant) {
         for session in &mut self.0 {
-            session.final_read(deadline).await;
+            session.client.begin_final_read();
+            let _ = tokio::time::timeout_at(deadline, session.run()).await;
         }
     }
-}
-
-/// The value as the history represents it: the name that the load generator has given it, or else the whole value.
-fn name(key: &str, value: Option<String>, bytes: Option<impl AsRef<[u8]>>) -> Option<String> {
-    let text = match bytes {
-        Some(bytes) => String::from_utf8_lossy(bytes.as_ref()).into_owned(),
-        None => value?,
-    };
-    Some(Workload::name_of(key, &text).map_or_else(|| text.clone(), str::to_owned))
 }
 
 #[cfg(test)]

@@ -251,11 +251,12 @@ pub(crate) async fn execute(
     on_event: &(dyn Fn(RunEvent) + Send + Sync),
 ) -> Executed {
     let options = &effective_options(place, options);
-    let scenario = scenario.with_clients_of(options.engine);
-    let refusal = refusal(place, &scenario, options);
+    let refusal = refusal(place, scenario, options);
     // The record contains all random choices, so that the run can be repeated as it is.
-    let scenario = scenario.within_network(place, options.executable());
-    let scenario = &scenario.for_run(demands, place, options.seed);
+    let scenario = scenario.clone().within_network(place, options.executable());
+    let scenario = &scenario
+        .for_run(demands, place, options.seed)
+        .with_clients_of(options.engine);
     let (folder, mut manifest) = match begin_record(place, (scenario, demands), options) {
         Ok(begun) => begun,
         Err(error) => {

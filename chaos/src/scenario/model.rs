@@ -240,6 +240,15 @@ impl WorkloadSpec {
         }
     }
 
+    /// Removes the auxiliary clients that are only there by default.
+    pub(super) fn drop_default_clients(&mut self) {
+        for count in [&mut self.watches, &mut self.scans, &mut self.sessions] {
+            if count.value == 1 && count.location().is_none() {
+                *count = 0.into();
+            }
+        }
+    }
+
     /// Whether the load is an open or a closed loop.
     pub fn pace(&self) -> Pace {
         match &self.rate {

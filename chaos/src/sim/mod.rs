@@ -15,16 +15,19 @@
 //!
 //! The world is the package `simulator`. This module connects it to scenarios, faults and the verdict.
 //!
-//! The gRPC layer, the real transport with its handshakes, and clients that watch and scan are left to the process engine. Half of all
-//! runs write in sessions, and half of all runs with correct clocks serve reads under a leader lease.
+//! The gRPC layer, the real transport with its handshakes, and the connections of clients are left to the process engine. Without
+//! settings under `with`, half of all runs with correct clocks serve reads under a leader lease.
 
 mod testbed;
 
+#[cfg(test)]
+mod client_tests;
 #[cfg(test)]
 mod tests;
 
 use std::time::Duration;
 
+use engine::auxiliary::AuxiliaryConfig;
 use record::{EvidenceLevel, Nanos, NodeInfo, Outcome, RecordError, RunFolder, Verdict};
 pub use simulator::Coverage;
 use simulator::{Setup, Simulation, Summary};
@@ -82,7 +85,7 @@ pub fn refusals(scenario: &Scenario) -> Vec<String> {
 }
 
 /// Simulates a scenario with one seed. The run ends at the first broken invariant. With `keep_going` it ignores them, and is judged only
-/// by the checks for real processes. Watches, scans and sessions are left out; after any other [refusal](refusals), the outcome is an error.
+/// by the checks for real processes. After a [refusal](refusals), the outcome is an error.
 pub fn simulate(scenario: &Scenario, seed: u64, keep_going: bool) -> Simulated {
     simulate_demanding((&scenario.spec(), &Demands::default()), seed, keep_going)
 }
@@ -93,8 +96,7 @@ pub fn simulate_demanding(
     seed: u64,
     keep_going: bool,
 ) -> Simulated {
-    let scenario = scenario.with_clients_of(Engine::Sim);
-    if let Some(refusal) = admit(&scenario, None, Engine::Sim).first() {
+    if let Some(refusal) = admit(scenario, None, Engine::Sim).first() {
         return Simulated {
             verdict: Verdict {
                 outcome: Outcome::Error,
@@ -108,7 +110,7 @@ pub fn simulate_demanding(
             acknowledged: 0,
         };
     }
-    let scenario = &scenario.for_run(demands, None, seed);
+    let scenario = &scenario.for_run(demands, None, seed).with_clients_of(Engine::Sim);
     let names = names(scenario);
     let (mut record, summary) = Run::new(scenario, (seed, Stops::of(demands, keep_going)), None).finish();
     let measured: Measured = measure(scenario, &names, &mut record);
@@ -151,6 +153,14 @@ pub(crate) fn simulate_and_record(
         history.append(event)?;
     }
     history.finish()?;
+    let workload = &scenario.workload;
+    if workload.watches.value + workload.scans.value + workload.sessions.value > 0 {
+        let mut observations = folder.observation_writer()?;
+        for observation in &record.observations {
+            observations.append(observation)?;
+        }
+        observations.flush()?;
+    }
     Ok(record)
 }
 
@@ -189,7 +199,16 @@ impl Run {
         let plan = scenario.expand();
         let simulation = Simulation::new(Setup {
             nodes,
+            settings: scenario.simulated_settings().expect("the scenario was admitted"),
             load: scenario.load_config(seed),
+            groups: scenario.client_groups(),
+            auxiliary: AuxiliaryConfig {
+                watches: scenario.workload.watches.value,
+                scans: scenario.workload.scans.value,
+                sessions: scenario.workload.sessions.value,
+                timeout: scenario.workload.timeout.0,
+                seed,
+            },
             stale_reads: scenario.workload.reads == Reads::Serializable,
             checks_index_order: stops.indexes && scenario.wants_fresh_answers(),
             clocks_are_right: !scenario.has_fault(|effects| effects.skews_clocks),
@@ -231,6 +250,7 @@ impl Run {
         };
         let mut record = RunRecord {
             events: observed.events,
+            observations: observed.observations,
             samples: self.testbed.monitor.log().take_samples(),
             requests: self.testbed.monitor.log().requests().all(),
             final_reads_from: observed.final_reads_from,

@@ -169,8 +169,20 @@ fn unsupported_scenarios_are_refused_with_the_reason() {
     assert_eq!(reasons("name: a\nduration: 40s\nfaults: random\n"), [""; 0]);
     let refused = reasons("name: a\nduration: 10s\ncluster: { target: etcd }\n");
     assert!(refused[0].contains("etcd"), "{refused:?}");
-    let refused = reasons("name: a\nduration: 10s\nworkload: { scans: 2 }\n");
-    assert!(refused[0].contains("`scans`"), "{refused:?}");
+    assert_eq!(
+        reasons("name: a\nduration: 10s\nworkload: { scans: 2 }\n"),
+        [""; 0]
+    );
+    for (setting, expected) in [
+        ("max-connections: 20", "`max-connections` is not possible"),
+        ("election-timeout: 1ms", "must lie between"),
+        ("snapshot-entries: few", "invalid value 'few'"),
+    ] {
+        let refused = reasons(&format!(
+            "name: a\nduration: 10s\ncluster: {{ with: {{ {setting} }} }}\n"
+        ));
+        assert!(refused[0].contains(expected), "{refused:?}");
+    }
 }
 
 #[test]

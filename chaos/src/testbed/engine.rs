@@ -1,10 +1,10 @@
-//! The two engines, and what each offers.
+//! The two engines, and which stores each runs.
 
 use std::fmt;
 
 use clap::ValueEnum;
 
-use crate::store::{Capability, Store};
+use crate::store::Store;
 
 /// Where a scenario runs.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, ValueEnum)]
@@ -20,17 +20,6 @@ impl Engine {
     /// Whether it can run nodes of this store.
     pub(crate) fn runs(self, store: &Store) -> bool {
         self == Engine::Process || *store == Store::Raft
-    }
-
-    /// Whether scenarios on this engine may need this.
-    pub(crate) fn offers(self, capability: Capability) -> bool {
-        match self {
-            Engine::Process => true,
-            Engine::Sim => !matches!(
-                capability,
-                Capability::Watches | Capability::Scans | Capability::Sessions | Capability::Settings
-            ),
-        }
     }
 }
 

@@ -5,6 +5,7 @@
 //! package that uses them, so every loop that these two enter must lie behind a function that is neither: it returns a
 //! [`BoxFuture`]. For the same reason, they run their load with [`block_on`].
 
+pub mod auxiliary;
 pub mod client;
 pub mod clock;
 mod compat;

@@ -16,11 +16,11 @@ use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Request, Response, Status, Streaming};
 
 use super::refusal::{check_length, check_session, failure_status};
-use super::single::KeyRequest;
+use super::single::{UnaryRequest, write, written};
 use super::{KEY_BYTES_MAX, batch, deadline, watch};
 use crate::counters::{Counters, Operation};
 use crate::kv::{Applied, Reply, Scanned, Versioned};
-use crate::node::{Answer, Handle, Query, Read, header};
+use crate::node::{Answer, Handle, NodeRequest, Query, Read, ResultValue, header};
 use crate::problems::Problems;
 use crate::raft::Term;
 
@@ -58,7 +58,7 @@ impl KeyValueHandler {
         header(&self.node_id, term)
     }
 
-    async fn single<C: KeyRequest>(&self, request: Request<C>) -> Result<Response<C::Response>, Status> {
+    async fn single<C: UnaryRequest>(&self, request: Request<C>) -> Result<Response<C::Response>, Status> {
         let deadline = deadline::of(request.metadata());
         self.answer(request.into_inner(), deadline)
             .await
@@ -84,24 +84,31 @@ pub(super) fn stamp_to_storage(stamp: Stamp) -> storage::Stamp {
     }
 }
 
-/// The unary calls that concern no single key. `KeyValueService` counts their outcomes.
-impl KeyValueHandler {
-    async fn scan_now(&self, request: Request<ScanRequest>) -> Result<Response<ScanResponse>, Status> {
-        let deadline = deadline::of(request.metadata());
-        let request = request.into_inner();
-        let consistency = request.consistency();
-        for bound in [&request.start, &request.end] {
+impl UnaryRequest for ScanRequest {
+    type Response = ScanResponse;
+    const OPERATION: Operation = Operation::Read;
+
+    fn into_node_request(self) -> Result<(NodeRequest, String), Status> {
+        let consistency = self.consistency();
+        for bound in [&self.start, &self.end] {
             check_length("a bound of the range", bound.len(), KEY_BYTES_MAX)?;
         }
-        let limit = Some(request.limit).filter(|limit| (1..=SCAN_KEYS_MAX).contains(limit));
+        let limit = Some(self.limit).filter(|limit| (1..=SCAN_KEYS_MAX).contains(limit));
         let query = Query::Range {
-            start: request.start,
-            end: Some(request.end).filter(|end| !end.is_empty()),
+            start: self.start,
+            end: Some(self.end).filter(|end| !end.is_empty()),
             keys_max: limit.unwrap_or(SCAN_KEYS_MAX) as usize,
             bytes_max: SCAN_BYTES_MAX,
         };
-        let answer = self.node.read(query, consistency, deadline).await;
-        let Answer { term, value: found } = answer.map_err(failure_status)?;
+        Ok((NodeRequest::Read(query, consistency), String::new()))
+    }
+
+    fn respond(
+        header: Option<ResponseHeader>,
+        _: String,
+        answered: ResultValue,
+    ) -> Result<ScanResponse, Status> {
+        let found = answered.into_found();
         let Scanned { entries, next } = found_range(found.read)?;
         let entries = entries.into_iter().map(|(key, version)| {
             let (value, value_bytes) = text_or_bytes(version.value.unwrap_or_default());
@@ -112,28 +119,40 @@ impl KeyValueHandler {
                 index: version.index,
             }
         });
-        Ok(Response::new(ScanResponse {
-            header: self.header(term),
+        Ok(ScanResponse {
+            header,
             entries: entries.collect(),
             next_start: next.unwrap_or_default(),
             consistency: found.consistency.into(),
             applied_index: found.applied,
-        }))
+        })
+    }
+}
+
+impl UnaryRequest for OpenSessionRequest {
+    type Response = OpenSessionResponse;
+    const OPERATION: Operation = Operation::Write;
+
+    fn into_node_request(self) -> Result<(NodeRequest, String), Status> {
+        Ok((
+            write(Kind::OpenSession(storage::OpenSession {}), None),
+            String::new(),
+        ))
     }
 
-    async fn open_session_now(
-        &self,
-        request: Request<OpenSessionRequest>,
-    ) -> Result<Response<OpenSessionResponse>, Status> {
-        let deadline = deadline::of(request.metadata());
-        let open = Kind::OpenSession(storage::OpenSession {});
-        let opened = self.write(open, deadline).await?;
-        Ok(Response::new(OpenSessionResponse {
-            header: self.header(opened.term),
-            session_id: opened.value.index,
-        }))
+    fn respond(
+        header: Option<ResponseHeader>,
+        _: String,
+        answered: ResultValue,
+    ) -> Result<OpenSessionResponse, Status> {
+        Ok(OpenSessionResponse {
+            header,
+            session_id: written(answered)?.index,
+        })
     }
+}
 
+impl KeyValueHandler {
     async fn close_session_now(
         &self,
         request: Request<CloseSessionRequest>,
@@ -178,7 +197,7 @@ impl KeyValueService for KeyValueHandler {
     }
 
     async fn scan(&self, request: Request<ScanRequest>) -> Result<Response<ScanResponse>, Status> {
-        self.counters.count(Operation::Read, self.scan_now(request)).await
+        self.single(request).await
     }
 
     async fn watch(&self, request: Request<WatchRequest>) -> Result<Response<Self::WatchStream>, Status> {
@@ -205,9 +224,7 @@ impl KeyValueService for KeyValueHandler {
         &self,
         request: Request<OpenSessionRequest>,
     ) -> Result<Response<OpenSessionResponse>, Status> {
-        self.counters
-            .count(Operation::Write, self.open_session_now(request))
-            .await
+        self.single(request).await
     }
 
     async fn close_session(

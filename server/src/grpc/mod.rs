@@ -14,9 +14,11 @@ mod watch;
 pub(crate) use admin::{AdminAccess, AdminHandler};
 pub(crate) use key_value::KeyValueHandler;
 pub(crate) use maintenance::MaintenanceHandler;
+pub use refusal::failure_status;
 pub(crate) use refusal::request_too_large;
-pub(crate) use single::KeyRequest;
+pub use single::UnaryRequest;
 pub(crate) use state::StateHandler;
+pub use watch::WatchCursor;
 
 /// Longest key, in bytes.
 pub(crate) const KEY_BYTES_MAX: usize = 4096;

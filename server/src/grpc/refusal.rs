@@ -68,7 +68,7 @@ pub(crate) fn request_too_large() -> Status {
 }
 
 /// Translates a failure according to the table in `kv.proto`.
-pub(super) fn failure_status(failure: Failure) -> Status {
+pub fn failure_status(failure: Failure) -> Status {
     match failure {
         Failure::NotLeader { term, leader } => not_leader(term, leader),
         Failure::Transferring => with_metadata(

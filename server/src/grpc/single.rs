@@ -22,9 +22,11 @@ use crate::node::{Answer, NodeRequest, Query, ResultValue, header};
 /// Longest part of a key in an error message.
 const SHOWN_CHARS_MAX: usize = 100;
 
-/// A request for one key.
-pub(crate) trait KeyRequest: Message + Default {
+/// A request that takes one read or one write of the node.
+pub trait UnaryRequest: Message + Default {
+    /// Its response.
     type Response: Message;
+    /// How it is counted.
     const OPERATION: Operation;
 
     /// The request to the node, and the key if the response may have to name it. An error if the request is invalid.
@@ -41,7 +43,7 @@ pub(crate) trait KeyRequest: Message + Default {
 impl KeyValueHandler {
     /// Submits the call to the node at once; the future waits for the result. Not an `async fn`, which would copy the
     /// call several times.
-    pub(crate) fn answer<C: KeyRequest>(
+    pub(crate) fn answer<C: UnaryRequest>(
         &self,
         call: C,
         deadline: Option<Instant>,
@@ -66,7 +68,7 @@ impl KeyValueHandler {
     }
 }
 
-fn write(kind: Kind, stamp: Option<Stamp>) -> NodeRequest {
+pub(super) fn write(kind: Kind, stamp: Option<Stamp>) -> NodeRequest {
     NodeRequest::Write(Command {
         kind: Some(kind),
         stamp: stamp.map(stamp_to_storage),
@@ -75,13 +77,13 @@ fn write(kind: Kind, stamp: Option<Stamp>) -> NodeRequest {
 }
 
 /// The result of a write, or an error if its session did not allow it.
-fn written(answered: ResultValue) -> Result<Applied, Status> {
+pub(super) fn written(answered: ResultValue) -> Result<Applied, Status> {
     let written = answered.into_applied();
     check_session(&written.reply)?;
     Ok(written)
 }
 
-impl KeyRequest for PutRequest {
+impl UnaryRequest for PutRequest {
     type Response = PutResponse;
     const OPERATION: Operation = Operation::Write;
 
@@ -109,7 +111,7 @@ impl KeyRequest for PutRequest {
     }
 }
 
-impl KeyRequest for GetRequest {
+impl UnaryRequest for GetRequest {
     type Response = GetResponse;
     const OPERATION: Operation = Operation::Read;
 
@@ -139,7 +141,7 @@ impl KeyRequest for GetRequest {
     }
 }
 
-impl KeyRequest for DeleteRequest {
+impl UnaryRequest for DeleteRequest {
     type Response = DeleteResponse;
     const OPERATION: Operation = Operation::Write;
 
@@ -166,7 +168,7 @@ impl KeyRequest for DeleteRequest {
     }
 }
 
-impl KeyRequest for CompareAndSwapRequest {
+impl UnaryRequest for CompareAndSwapRequest {
     type Response = CompareAndSwapResponse;
     const OPERATION: Operation = Operation::Write;
 

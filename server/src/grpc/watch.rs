@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use proto::metadata;
-use proto::raft::{Event, WatchRequest, WatchResponse};
+use proto::raft::{Event, ResponseHeader, WatchRequest, WatchResponse};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
 use tokio::time::Instant;
 use tokio_stream::wrappers::ReceiverStream;
@@ -14,14 +14,12 @@ use tonic::{Code, Status};
 use super::KEY_BYTES_MAX;
 use super::key_value::text_or_bytes;
 use super::refusal::{check_length, failure_status, not_executed, with_metadata};
-use crate::kv::TooOld;
+use crate::kv::{Events, TooOld};
 use crate::node::{Failure, Handle, header};
 use crate::raft::Index;
 
 /// Most concurrent watches on one node.
 const WATCHERS_MAX: usize = 1024;
-/// Target size of a message.
-const MESSAGE_BYTES: usize = 256 << 10;
 /// A watch without events reports its position this often, however many changes other keys have.
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(5);
 
@@ -42,23 +40,18 @@ impl Watchers {
         node_id: &str,
         request: WatchRequest,
     ) -> Result<ReceiverStream<Result<WatchResponse, Status>>, Status> {
-        check_length("the prefix", request.prefix.len(), KEY_BYTES_MAX)?;
+        let cursor = WatchCursor::start(request, *node.applied().borrow())?;
         let permit = self.0.clone().try_acquire_owned().map_err(|_| {
             let text = format!("this node already serves {WATCHERS_MAX} watches; try another node");
             not_executed(Code::ResourceExhausted, &text)
         })?;
-        let next = match request.start_index {
-            0 => *node.applied().borrow() + 1,
-            index => index,
-        };
         // Fail now if the start index is no longer available.
-        first_available(&node, next).await?;
+        first_available(&node, cursor.next).await?;
         let (messages, stream) = mpsc::channel(1);
         let watch = Watch {
             node,
             node_id: node_id.to_owned(),
-            prefix: request.prefix,
-            next,
+            cursor,
             _permit: permit,
         };
         tokio::spawn(watch.run(messages));
@@ -85,12 +78,61 @@ fn too_old(TooOld { first }: TooOld) -> Status {
     )
 }
 
+/// The position of a watch.
+#[derive(Debug)]
+pub struct WatchCursor {
+    /// What the watched keys begin with.
+    pub prefix: String,
+    /// The first index that the client has not received.
+    pub next: Index,
+}
+
+impl WatchCursor {
+    /// Target size of a message.
+    pub const MESSAGE_BYTES: usize = 256 << 10;
+
+    /// The position at which a watch begins, on a node that has applied all entries up to `applied`.
+    pub fn start(request: WatchRequest, applied: Index) -> Result<WatchCursor, Status> {
+        check_length("the prefix", request.prefix.len(), KEY_BYTES_MAX)?;
+        let next = match request.start_index {
+            0 => applied + 1,
+            index => index,
+        };
+        Ok(WatchCursor {
+            prefix: request.prefix,
+            next,
+        })
+    }
+
+    /// Makes a message of the changes that the node has found at this position, and moves on. An error ends the watch.
+    pub fn advance(
+        &mut self,
+        header: Option<ResponseHeader>,
+        found: Result<Events, TooOld>,
+    ) -> Result<WatchResponse, Status> {
+        let found = found.map_err(too_old)?;
+        self.next = found.up_to + 1;
+        let events = found.events.into_iter().map(|event| {
+            let (value, value_bytes) = event.value.map(text_or_bytes).unzip();
+            Event {
+                key: event.key,
+                value,
+                value_bytes: value_bytes.flatten(),
+                index: event.index,
+            }
+        });
+        Ok(WatchResponse {
+            header,
+            events: events.collect(),
+            index: found.up_to,
+        })
+    }
+}
+
 struct Watch {
     node: Handle,
     node_id: String,
-    prefix: String,
-    /// The first index that the client has not received.
-    next: Index,
+    cursor: WatchCursor,
     _permit: OwnedSemaphorePermit,
 }
 
@@ -100,7 +142,7 @@ impl Watch {
         let mut progress_at = Instant::now() + PROGRESS_INTERVAL;
         loop {
             let waited = tokio::select! {
-                waited = tokio::time::timeout_at(progress_at, applied.wait_for(|applied| *applied >= self.next)) => {
+                waited = tokio::time::timeout_at(progress_at, applied.wait_for(|applied| *applied >= self.cursor.next)) => {
                     waited.map(|applied| applied.is_ok())
                 }
                 () = messages.closed() => return,
@@ -124,26 +166,9 @@ impl Watch {
     }
 
     async fn more(&mut self) -> Result<WatchResponse, Status> {
-        let events = self
-            .node
-            .events(self.prefix.clone(), self.next, MESSAGE_BYTES)
-            .await;
+        let (prefix, next) = (self.cursor.prefix.clone(), self.cursor.next);
+        let events = self.node.events(prefix, next, WatchCursor::MESSAGE_BYTES).await;
         let (term, found) = events.map_err(failure_status)?;
-        let found = found.map_err(too_old)?;
-        self.next = found.up_to + 1;
-        let events = found.events.into_iter().map(|event| {
-            let (value, value_bytes) = event.value.map(text_or_bytes).unzip();
-            Event {
-                key: event.key,
-                value,
-                value_bytes: value_bytes.flatten(),
-                index: event.index,
-            }
-        });
-        Ok(WatchResponse {
-            header: header(&self.node_id, term),
-            events: events.collect(),
-            index: found.up_to,
-        })
+        self.cursor.advance(header(&self.node_id, term), found)
     }
 }

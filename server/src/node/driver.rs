@@ -259,21 +259,12 @@ impl Driver {
     }
 
     fn failure(&self, refusal: Refusal) -> Failure {
-        match refusal {
-            Refusal::NotLeader(leader) => self.not_leader(leader),
-            Refusal::Overloaded => Failure::Overloaded,
-            Refusal::Transferring => Failure::Transferring,
-            Refusal::DiskFull => Failure::DiskFull,
-            Refusal::Stopping => Failure::Stopping,
-            Refusal::DeadlineExceeded => Failure::DeadlineExceeded { begun: false },
-        }
+        let locate = |leader| self.parts.members.name_and_address(leader);
+        Failure::refused(refusal, self.replica.core().term(), locate)
     }
 
     pub(super) fn not_leader(&self, leader: Option<NodeId>) -> Failure {
-        Failure::NotLeader {
-            term: self.replica.core().term(),
-            leader: leader.map(|leader| self.parts.members.name_and_address(leader)),
-        }
+        self.failure(Refusal::NotLeader(leader))
     }
 
     fn send(&self, to: NodeId, message: Message) {

@@ -25,12 +25,12 @@ pub(crate) use driver::{Driver, Parts};
 pub(crate) use frozen::FrozenState;
 pub(crate) use inbox::Inbox;
 pub(crate) use quarantine::Evidence;
-pub(crate) use requests::{
-    Answer, ClientRequest, Failure, Found, NodeRequest, Query, Read, ReadRequest, Responder, ResultValue,
-};
+pub(crate) use requests::{Answer, ClientRequest, ReadRequest, Responder};
+pub use requests::{Failure, Found, NodeRequest, Query, Read, ResultValue};
 pub(crate) use roles::{RoleChange, Roles, RolesReader};
 pub(crate) use snapshots::SnapshotManager;
-pub(crate) use status::{header, role};
+pub use status::header;
+pub(crate) use status::role;
 
 use std::future::Future;
 use std::sync::Arc;

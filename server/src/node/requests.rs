@@ -7,8 +7,8 @@ use tokio::time::Instant;
 
 use super::admin::Reply;
 use crate::kv::{Applied, Events, Scanned, Store, TooOld, Versioned};
-use crate::raft::{Index, Term};
-use crate::replica::{PendingRequest, RequestIds};
+use crate::raft::{Index, NodeId, Term};
+use crate::replica::{PendingRequest, Refusal, RequestIds};
 
 /// A request of a client.
 pub(crate) enum ClientRequest {
@@ -29,8 +29,10 @@ pub(crate) enum ClientRequest {
 }
 
 /// The content of a request, without a responder.
-pub(crate) enum NodeRequest {
+pub enum NodeRequest {
+    /// A command for the log.
     Write(Command),
+    /// A read with this consistency.
     Read(Query, Consistency),
 }
 
@@ -58,18 +60,26 @@ impl PendingRequest for ReadRequest {
 }
 
 /// What to read.
-pub(crate) enum Query {
+#[derive(Debug, Clone)]
+pub enum Query {
+    /// One key.
     Key(String),
+    /// A page of a range of keys.
     Range {
+        /// The first key.
         start: String,
+        /// The key after the last one.
         end: Option<String>,
+        /// Most keys in the page.
         keys_max: usize,
+        /// Most bytes in the page.
         bytes_max: usize,
     },
 }
 
 impl Query {
-    pub(super) fn run(&self, store: &Store) -> Read {
+    /// Reads from this state.
+    pub fn run(&self, store: &Store) -> Read {
         match self {
             Query::Key(key) => Read::Key(store.get(key)),
             Query::Range {
@@ -125,8 +135,10 @@ pub(crate) struct Answer<T> {
 
 /// The result of a write or a read.
 #[derive(Debug, Clone)]
-pub(crate) enum ResultValue {
+pub enum ResultValue {
+    /// Of a write.
     Applied(Applied),
+    /// Of a read.
     Found(Found),
 }
 
@@ -159,26 +171,32 @@ impl ResultValue {
 
 /// The result of a read.
 #[derive(Debug, Clone)]
-pub(crate) struct Found {
-    pub(crate) read: Read,
+pub struct Found {
+    /// What was read.
+    pub read: Read,
     /// The consistency that the read actually had.
-    pub(crate) consistency: Consistency,
+    pub consistency: Consistency,
     /// The last applied index at that time.
-    pub(crate) applied: Index,
+    pub applied: Index,
 }
 
+/// What a [`Query`] has found.
 #[derive(Debug, Clone)]
-pub(crate) enum Read {
+pub enum Read {
+    /// For one key.
     Key(Versioned),
+    /// For a range.
     Range(Scanned),
 }
 
 /// Why a request failed, and whether it may have been executed.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) enum Failure {
+pub enum Failure {
     /// Not executed: this node is not the leader.
     NotLeader {
+        /// The term of this node.
         term: Term,
+        /// Name and address of the leader, if it is known.
         leader: Option<(String, String)>,
     },
     /// Not executed: too many requests are queued.
@@ -190,15 +208,41 @@ pub(crate) enum Failure {
     /// Not executed: the node is stopping.
     Stopping,
     /// Not executed: another leader's entry replaced the write in the log.
-    Replaced { term: Term },
+    Replaced {
+        /// The term of this node.
+        term: Term,
+    },
     /// Unknown: leadership was lost, or the node stopped, with the write in the log.
-    LeadershipLost { term: Term },
+    LeadershipLost {
+        /// The term of this node.
+        term: Term,
+    },
     /// Unknown: the node stopped before it reported the outcome.
     Interrupted,
     /// The deadline has passed. The outcome is unknown if execution had begun.
-    DeadlineExceeded { begun: bool },
+    DeadlineExceeded {
+        /// Whether it had.
+        begun: bool,
+    },
     /// Not executed: the state of the cluster does not allow it.
     NotAllowed(String),
     /// Not executed: the attempt failed. A retry may succeed.
     Failed(String),
+}
+
+impl Failure {
+    /// The failure of a request that a node has refused in `term`. `locate` gives the name and the address of the leader.
+    pub fn refused(refusal: Refusal, term: Term, locate: impl FnOnce(NodeId) -> (String, String)) -> Failure {
+        match refusal {
+            Refusal::NotLeader(leader) => Failure::NotLeader {
+                term,
+                leader: leader.map(locate),
+            },
+            Refusal::Overloaded => Failure::Overloaded,
+            Refusal::Transferring => Failure::Transferring,
+            Refusal::DiskFull => Failure::DiskFull,
+            Refusal::Stopping => Failure::Stopping,
+            Refusal::DeadlineExceeded => Failure::DeadlineExceeded { begun: false },
+        }
+    }
 }

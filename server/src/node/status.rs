@@ -12,7 +12,7 @@ use crate::clock::monotonic_ns;
 use crate::raft::{Configuration, Index, NodeId, RoleKind, Term};
 
 /// The header of a response of the node with this name.
-pub(crate) fn header(node_id: &str, term: Term) -> Option<ResponseHeader> {
+pub fn header(node_id: &str, term: Term) -> Option<ResponseHeader> {
     Some(ResponseHeader {
         node_id: node_id.to_owned(),
         term,

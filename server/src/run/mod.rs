@@ -21,6 +21,8 @@ use tokio::net::TcpListener;
 use tokio::sync::{mpsc, watch};
 
 use opening::{Opened, open_members, open_state};
+#[doc(hidden)]
+pub use opening::{core_config, min_election_timeout_ms, snapshot_limits};
 use serving::Serving;
 
 use crate::clock::{Clock, OsClock};
@@ -34,7 +36,7 @@ use crate::node::{
     CONTROL_MAX, Driver, Evidence, Handle, Inbox, Parts, REQUESTS_MAX, Roles, SnapshotManager,
 };
 use crate::raft::{Core, Index};
-use crate::replica::{Replica, SnapshotLimits};
+use crate::replica::Replica;
 use crate::snapshot::SnapshotError;
 use crate::tls::{CertificateReporter, Renewal};
 use crate::token::Token;
@@ -259,11 +261,7 @@ fn assemble(
         // The receiver is gone once the node has stopped.
         let _ = durable_in.send(progress);
     });
-    let limits = SnapshotLimits {
-        entries: args.snapshot_entries,
-        bytes: args.snapshot_bytes,
-        trailing: args.snapshot_trailing,
-    };
+    let limits = snapshot_limits(args);
     let newest = opened.newest.as_ref().map(|newest| newest.meta.last);
     let replica = Replica::new(
         members.own_id,

@@ -14,6 +14,7 @@ use crate::identity::{Identity, IdentityError};
 use crate::kv::{Store, cluster_id_of, first_unknown};
 use crate::mutants::is_any_planted;
 use crate::raft::{Config, Configuration, Core, NodeId, Recovered};
+use crate::replica::SnapshotLimits;
 use crate::seed::random;
 use crate::snapshot::{Found, SnapshotDir, Stored};
 use crate::tls::ClientTls;
@@ -245,7 +246,8 @@ pub(super) fn identity_unknown(error: IdentityError) -> NodeError {
     NodeError::Members(format!("{error}{}", causes(&error)))
 }
 
-fn core_config(args: &Args) -> Config {
+/// The configuration of the Raft core for these flags, with a random seed.
+pub fn core_config(args: &Args) -> Config {
     // A joining node counts no voters, not even itself.
     let voters = if args.join { 0 } else { args.peers.len() + 1 };
     let mut config = Config::new(NodeId::of(&args.node_id.0), voters, random());
@@ -259,13 +261,22 @@ fn core_config(args: &Args) -> Config {
     config
 }
 
+/// When a node with these flags takes a snapshot.
+pub fn snapshot_limits(args: &Args) -> SnapshotLimits {
+    SnapshotLimits {
+        entries: args.snapshot_entries,
+        bytes: args.snapshot_bytes,
+        trailing: args.snapshot_trailing,
+    }
+}
+
 fn election_ticks(args: &Args) -> u32 {
     (args.election_timeout.as_millis() / TICK.as_millis()) as u32
 }
 
 /// The shortest election timeout, as the node reports it to its peers; 0 without leases, as it would not honour them
 /// after a restart.
-fn min_election_timeout_ms(args: &Args) -> u64 {
+pub fn min_election_timeout_ms(args: &Args) -> u64 {
     let shortest = u64::from(election_ticks(args)) * TICK.as_millis() as u64;
     if args.lease_reads { shortest } else { 0 }
 }

@@ -18,7 +18,7 @@ use tonic::body::Body;
 use tonic::codegen::http::{HeaderMap, HeaderValue, Response, header};
 use tonic::metadata::MetadataMap;
 
-use crate::grpc::{KeyRequest, KeyValueHandler, REQUEST_BYTES_MAX, deadline};
+use crate::grpc::{KeyValueHandler, REQUEST_BYTES_MAX, UnaryRequest, deadline};
 
 /// gRPC's prefix of a message: a compression flag, and the length.
 const PREFIX_BYTES: usize = 5;
@@ -58,7 +58,7 @@ impl Call {
     }
 }
 
-fn answer<C: KeyRequest + 'static>(
+fn answer<C: UnaryRequest + 'static>(
     service: &KeyValueHandler,
     headers: HeaderMap,
     message: Bytes,

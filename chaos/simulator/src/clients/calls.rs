@@ -4,12 +4,19 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use prost::Message as _;
+use proto::raft::{Consistency, WatchRequest};
 use proto::storage::command::Kind;
 use proto::storage::{Command, CompareAndSwap, Delete, Put, Stamp};
 use record::OutcomeKind;
 use server::kv::{Applied, Reply as KvReply, Versioned};
+use server::replica::Refusal;
+use server::simulation::{Failure, Found, Query, Read, failure_status};
 use stores::call::Call;
 use stores::outcome::{Answer, Disposition};
+use stores::raft::client::Raft;
+use stores::target::Target;
+use stores::wire::RpcStatus;
+use tonic::metadata::KeyAndValueRef;
 
 use super::Reply;
 
@@ -17,9 +24,13 @@ use super::Reply;
 #[derive(Debug, Clone)]
 pub(crate) enum Request {
     Write(Bytes),
+    /// Served under the leader's lease, if nodes have leases.
     Read(Arc<str>),
     /// Served from the local state of any node, which may be stale.
     StaleRead(Arc<str>),
+    /// Any other read.
+    Query(Box<Query>, Consistency),
+    Watch(WatchRequest),
 }
 
 impl Request {
@@ -57,7 +68,10 @@ impl Request {
 pub(super) fn answer(reply: Reply) -> Result<Answer, Disposition> {
     let text = |value: Option<Bytes>| value.map(|value| String::from_utf8_lossy(&value).into_owned());
     match reply {
-        Reply::Found(Versioned { value, index }) => Ok(Answer::Read {
+        Reply::Found(Found {
+            read: Read::Key(Versioned { value, index }),
+            ..
+        }) => Ok(Answer::Read {
             value: text(value),
             index,
         }),
@@ -70,8 +84,27 @@ pub(super) fn answer(reply: Reply) -> Result<Answer, Disposition> {
             },
             _ => Answer::Written { index },
         }),
-        Reply::NotLeader(_) => Err(Disposition::Redirect),
-        Reply::Busy => Err(Disposition::Again),
+        Reply::Refused(Refusal::NotLeader(_)) | Reply::Replaced(_) => Err(Disposition::Redirect),
+        Reply::Refused(_) => Err(Disposition::Again),
         Reply::Unknown => Err(Disposition::Ambiguous(OutcomeKind::Unsure)),
+        Reply::Found(_) | Reply::Watching | Reply::Changes(_) => {
+            unreachable!("the load neither scans nor watches")
+        }
     }
+}
+
+/// How the client of real runs reacts to the error that the server makes of a failure.
+pub(crate) fn disposition(failure: Failure) -> Disposition {
+    let status = failure_status(failure);
+    let fields = status.metadata().iter().filter_map(|field| match field {
+        KeyAndValueRef::Ascii(name, value) => {
+            Some((name.as_str().to_owned(), value.to_str().ok()?.to_owned()))
+        }
+        KeyAndValueRef::Binary(..) => None,
+    });
+    Raft.disposition(&RpcStatus {
+        code: status.code() as u32,
+        message: String::new(),
+        metadata: fields.collect(),
+    })
 }

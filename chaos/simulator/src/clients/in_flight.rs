@@ -1,13 +1,25 @@
 //! The operations in flight, by ticket, with their deadlines.
 
-use std::collections::VecDeque;
+use std::cmp::Reverse;
+use std::collections::BinaryHeap;
 
+use engine::groups::Started;
 use engine::history::EventTemplate;
 use proto::storage::Stamp;
 use record::Nanos;
 use stores::call::Call;
 
 use super::{Request, Ticket};
+
+/// Where the attempts of an operation go.
+#[derive(Debug, Clone, Copy)]
+pub(crate) enum Route {
+    /// To the leader, as far as its client knows.
+    Leader,
+    Node(usize),
+    /// Where the rules of its group say.
+    Group(Started),
+}
 
 /// An operation in flight.
 #[derive(Debug)]
@@ -16,6 +28,7 @@ pub(super) struct Pending {
     /// Its part in the history, if any.
     pub(super) recorded: Option<Recorded>,
     pub(super) request: Request,
+    pub(super) route: Route,
     /// Its session, if any, in which retries are safe.
     pub(super) stamp: Option<Stamp>,
     pub(super) deadline: Nanos,
@@ -52,8 +65,9 @@ pub(super) struct Recorded {
 pub(super) struct InFlight {
     slots: Vec<Option<Pending>>,
     free: Vec<usize>,
-    /// Slot and deadline of every operation, the oldest first. Operations that have ended stay until they reach the front.
-    deadlines: VecDeque<(usize, Nanos)>,
+    /// Deadline, number and slot of every operation. Operations that have ended stay until they reach the top.
+    deadlines: BinaryHeap<Reverse<(Nanos, u64, usize)>>,
+    inserted: u64,
 }
 
 impl InFlight {
@@ -69,7 +83,9 @@ impl InFlight {
             self.slots.len() - 1
         });
         operation.ticket = slot as Ticket;
-        self.deadlines.push_back((slot, operation.deadline));
+        self.inserted += 1;
+        self.deadlines
+            .push(Reverse((operation.deadline, self.inserted, slot)));
         self.slots[slot] = Some(operation);
         slot as Ticket
     }
@@ -89,12 +105,12 @@ impl InFlight {
 
     /// The next deadline of an operation in flight.
     pub(super) fn next_deadline(&mut self) -> Option<Nanos> {
-        while let Some((slot, deadline)) = self.deadlines.front() {
+        while let Some(Reverse((deadline, _, slot))) = self.deadlines.peek() {
             let operation = self.slots[*slot].as_ref();
             if operation.is_some_and(|operation| operation.deadline == *deadline) {
                 return Some(*deadline);
             }
-            self.deadlines.pop_front();
+            self.deadlines.pop();
         }
         None
     }
@@ -102,7 +118,7 @@ impl InFlight {
     /// Removes the deadline of an overdue operation, and returns its ticket.
     pub(super) fn pop_overdue(&mut self, now: Nanos) -> Option<Ticket> {
         self.next_deadline().filter(|deadline| *deadline <= now)?;
-        let (slot, _) = self.deadlines.pop_front()?;
+        let Reverse((_, _, slot)) = self.deadlines.pop()?;
         Some(self.slots[slot].as_ref()?.ticket)
     }
 

@@ -3,14 +3,20 @@
 //! They follow the rules of the load generator: when operations arrive ([`Schedule`]), what they are ([`KnownKeys::call`]), whether a
 //! failed attempt may have been executed ([`Disposition`]), and what the history says about them ([`EventTemplate`]). An operation is
 //! retried until its deadline if it was not executed, or if repeating it is harmless.
+//!
+//! Clients of a single load go beyond real ones: each finds the leader by itself, and in some runs they stray to other nodes or write in
+//! sessions. Clients in [`groups`] do exactly what real ones do.
 
 mod calls;
+mod final_reads;
+mod groups;
 mod in_flight;
 
 use std::collections::VecDeque;
 
 use bytes::Bytes;
 use engine::KnownKeys;
+use engine::groups::{Group, Groups};
 use engine::history::{EventTemplate, Processes};
 use engine::run::LoadConfig;
 use engine::schedule::Schedule;
@@ -21,22 +27,26 @@ use record::{Counts, Event, Nanos, OutcomeKind};
 use stores::call::Call;
 use stores::outcome::{Disposition, Failure, Outcome};
 
-pub(super) use self::calls::Request;
+pub(super) use self::calls::{Request, disposition};
+use self::final_reads::FinalReads;
+pub(super) use self::in_flight::Route;
 use self::in_flight::{InFlight, Pending, Recorded};
 use super::node::{Reply, Ticket};
 use super::node_selector::NodeSelector;
 use super::sessions::Sessions;
 
 /// Pause before the next attempt.
-pub(super) const BACKOFF: Nanos = 20_000_000;
+const BACKOFF: Nanos = 20_000_000;
+/// The key of writes that are not in the history.
+pub(super) const PROBE_KEY: &str = "whitewater-probe";
 
 /// The next step of an operation.
 #[derive(Debug)]
 pub(super) enum ClientAction {
     /// Send the request to this node.
     Send(Ticket, usize, Request),
-    /// Retry after a pause.
-    Backoff(Ticket),
+    /// Retry after this pause.
+    Backoff(Ticket, Nanos),
     /// The operation has ended.
     Done,
 }
@@ -45,6 +55,11 @@ pub(super) enum ClientAction {
 pub(super) struct Clients {
     workload: Workload,
     schedule: Option<Schedule>,
+    /// They replace the schedule and the closed loop.
+    groups: Option<Groups>,
+    /// Whether the load is over.
+    has_ended: bool,
+    final_reads: Option<FinalReads>,
     timeout: Nanos,
     max_in_flight: usize,
     in_flight: InFlight,
@@ -66,17 +81,28 @@ pub(super) struct Clients {
     pub(super) corrupt_values: u64,
     /// Acknowledged writes that are not in the history.
     pub(super) probes: u64,
+    /// The index of the last of them.
+    pub(super) probe_index: u64,
     sessions: Sessions,
     /// How the store refused an open session, which is a violation.
     pub(super) expired: Option<String>,
 }
 
 impl Clients {
-    pub(super) fn new(config: &LoadConfig, node_names: Vec<String>, stale_reads: bool) -> Clients {
+    pub(super) fn new(
+        config: &LoadConfig,
+        groups: &[Group],
+        node_names: Vec<String>,
+        stale_reads: bool,
+    ) -> Clients {
         let workload = Workload::new(config.workload.clone(), config.seed);
         let workload = workload.expect("a scenario whose workload makes no sense was refused");
         Clients {
             schedule: config.arrivals.schedule(config.duration, config.seed),
+            groups: (!groups.is_empty())
+                .then(|| Groups::new(groups, &workload, node_names.len(), config.seed, 0)),
+            has_ended: false,
+            final_reads: None,
             timeout: config.timeout.as_nanos() as Nanos,
             max_in_flight: config.max_in_flight,
             in_flight: InFlight::default(),
@@ -94,6 +120,7 @@ impl Clients {
             planned: 0,
             corrupt_values: 0,
             probes: 0,
+            probe_index: 0,
             sessions: Sessions::default(),
             expired: None,
             workload,
@@ -116,7 +143,11 @@ impl Clients {
 
     /// Starts operations until all clients are busy.
     pub(super) fn start_operations(&mut self, now: Nanos, actions: &mut Vec<ClientAction>) {
-        while self.in_flight.len() < self.max_in_flight {
+        if self.has_groups() {
+            self.start_in_groups(now, actions);
+            return self.start_final_reads(now, actions);
+        }
+        while !self.has_ended && self.in_flight.len() < self.max_in_flight {
             let number = match (&self.schedule, self.backlog.pop_front()) {
                 (_, Some(number)) => number,
                 (Some(_), None) => return,
@@ -128,7 +159,7 @@ impl Clients {
             };
             let (operation, key) = self.known_keys.operation(&self.workload, number);
             let call = self.known_keys.call(&self.workload, operation, number, key);
-            actions.push(self.execute(key, call, true, now));
+            actions.push(self.execute((key, call), Route::Leader, true, now));
         }
     }
 
@@ -137,7 +168,7 @@ impl Clients {
         self.counts.unsent += self.backlog.len() as u64;
         self.backlog.clear();
         self.schedule = None;
-        self.max_in_flight = 0;
+        self.has_ended = true;
     }
 
     pub(super) fn is_idle(&self) -> bool {
@@ -145,18 +176,20 @@ impl Clients {
     }
 
     pub(super) fn key_count(&self) -> u64 {
-        self.workload.key_count()
+        self.groups
+            .as_ref()
+            .map_or(self.workload.key_count(), Groups::key_count)
     }
 
     /// Reads a key after the run.
-    pub(super) fn read_key(&mut self, key: u64, now: Nanos) -> ClientAction {
+    pub(super) fn read_key(&mut self, key: u64, route: Route, now: Nanos) -> ClientAction {
         let name = self.workload.key(key);
-        self.execute(key, Call::Get { key: name }, false, now)
+        self.execute((key, Call::Get { key: name }), route, false, now)
     }
 
     /// Writes a key that is not in the history.
     pub(super) fn probe(&mut self, now: Nanos) -> ClientAction {
-        let (key, value) = ("whitewater-probe".into(), Bytes::new());
+        let (key, value) = (PROBE_KEY.into(), Bytes::new());
         self.write_unrecorded(Kind::Put(Put { key, value }), now)
     }
 
@@ -167,11 +200,16 @@ impl Clients {
 
     fn write_unrecorded(&mut self, kind: Kind, now: Nanos) -> ClientAction {
         let process = self.processes.take();
-        self.submit(process, None, (Request::write(kind, None), None), now)
+        self.submit(
+            (process, Route::Leader),
+            None,
+            (Request::write(kind, None), None),
+            now,
+        )
     }
 
     /// Starts an operation of the history.
-    fn execute(&mut self, key: u64, call: Call, is_load: bool, now: Nanos) -> ClientAction {
+    fn execute(&mut self, (key, call): (u64, Call), route: Route, is_load: bool, now: Nanos) -> ClientAction {
         let process = self.processes.take();
         let template = EventTemplate::of(process, &call, &self.workload).expect("the load has no scans");
         self.record(template.invocation(), now);
@@ -183,12 +221,12 @@ impl Clients {
             template,
             is_load,
         };
-        self.submit(process, Some(recorded), (request, stamp), now)
+        self.submit((process, route), Some(recorded), (request, stamp), now)
     }
 
     fn submit(
         &mut self,
-        process: u64,
+        (process, route): (u64, Route),
         recorded: Option<Recorded>,
         (request, stamp): (Request, Option<Stamp>),
         now: Nanos,
@@ -197,8 +235,12 @@ impl Clients {
             process,
             recorded,
             request,
+            route,
             stamp,
-            deadline: now + self.timeout,
+            deadline: match route {
+                Route::Group(started) => started.deadline,
+                Route::Leader | Route::Node(_) => now + self.timeout,
+            },
             ticket: 0,
             node: 0,
             is_pending: false,
@@ -212,13 +254,23 @@ impl Clients {
     pub(super) fn retry(&mut self, ticket: Ticket) -> Option<ClientAction> {
         let op = self.in_flight.get_mut(ticket)?;
         let any_node = matches!(op.request, Request::StaleRead(_));
-        op.node = self
-            .selector
-            .choose(op.process, any_node, self.attempts, self.nodes);
+        op.node = match op.route {
+            Route::Leader => self
+                .selector
+                .choose(op.process, any_node, self.attempts, self.nodes),
+            Route::Node(node) => node,
+            Route::Group(started) => started.node,
+        };
         op.is_pending = true;
+        let (node, request) = (op.node, op.request.clone());
+        Some(ClientAction::Send(self.renew_ticket(ticket)?, node, request))
+    }
+
+    fn renew_ticket(&mut self, ticket: Ticket) -> Option<Ticket> {
+        let op = self.in_flight.get_mut(ticket)?;
         self.attempts = self.attempts.wrapping_add(1);
         op.ticket = u64::from(self.attempts) << 32 | u64::from(ticket as u32);
-        Some(ClientAction::Send(op.ticket, op.node, op.request.clone()))
+        Some(op.ticket)
     }
 
     /// The next deadline of an operation in flight.
@@ -230,13 +282,20 @@ impl Clients {
     pub(super) fn expire(&mut self, now: Nanos) -> Option<ClientAction> {
         let ticket = self.in_flight.pop_overdue(now)?;
         let op = self.in_flight.get_mut(ticket)?;
+        if let Route::Group(_) = op.route {
+            return self.failed(ticket, Disposition::Ambiguous(OutcomeKind::TimeoutClient), now);
+        }
         self.selector.forget_leader(op.process, op.node);
         self.give_up(ticket, OutcomeKind::TimeoutClient, now)
     }
 
     /// Attempts that wait for a response from this node.
     pub(super) fn waiting_for(&self, node: usize) -> Vec<Ticket> {
-        let waiting = self.in_flight.iter().filter(|op| op.node == node);
+        let is_pausing = |op: &Pending| !op.is_pending && matches!(op.route, Route::Group(_));
+        let waiting = self
+            .in_flight
+            .iter()
+            .filter(|op| op.node == node && !is_pausing(op));
         waiting.map(|op| op.ticket).collect()
     }
 
@@ -250,7 +309,7 @@ impl Clients {
         now: Nanos,
     ) -> Option<ClientAction> {
         let op = self.in_flight.get_mut(ticket)?;
-        let leader = leader.filter(|leader| *leader != node);
+        let leader = leader.filter(|leader| *leader != node && matches!(op.route, Route::Leader));
         // Two nodes may redirect to each other, so the second redirect in a row waits.
         op.was_redirected = leader.is_some() && !op.was_redirected;
         if let Reply::Applied(applied) = &reply {
@@ -258,7 +317,9 @@ impl Clients {
         }
         match calls::answer(reply) {
             Ok(answer) => {
-                self.selector.set_leader(op.process, Some(node));
+                if let Route::Leader = op.route {
+                    self.selector.set_leader(op.process, Some(node));
+                }
                 Some(self.end(ticket, Outcome::Ok(answer), Some(term), now))
             }
             Err(Disposition::Redirect) => {
@@ -276,6 +337,9 @@ impl Clients {
     /// An attempt has failed. Retries the operation after a pause, unless it could be executed twice.
     pub(super) fn failed(&mut self, ticket: Ticket, error: Disposition, now: Nanos) -> Option<ClientAction> {
         let op = self.in_flight.get_mut(ticket)?;
+        if let Route::Group(_) = op.route {
+            return self.failed_in_group(ticket, (error, None), now);
+        }
         if let Disposition::NotSent | Disposition::Ambiguous(OutcomeKind::Transport) = error {
             // The node may no longer be the leader.
             self.selector.forget_leader(op.process, op.node);
@@ -289,7 +353,7 @@ impl Clients {
             }
             _ => op.is_pending = false,
         }
-        Some(ClientAction::Backoff(ticket))
+        Some(ClientAction::Backoff(ticket, BACKOFF))
     }
 
     /// Ends an operation without an answer.
@@ -313,25 +377,37 @@ impl Clients {
         }
         let Some(recorded) = op.recorded else {
             // Without an answer, the process is not used again.
-            if let Outcome::Ok(_) = outcome {
+            if let Outcome::Ok(answer) = &outcome {
                 self.probes += 1;
+                self.probe_index = answer.index();
                 self.processes.give_back(op.process, &outcome);
             }
             return ClientAction::Done;
         };
         self.processes.give_back(op.process, &outcome);
-        let node = term.map(|_| match self.node_names.get(op.node) {
-            Some(name) => name.clone(),
-            None => format!("n{}", op.node + 1),
-        });
+        let names_node = term.is_some() || !matches!(op.route, Route::Leader);
+        let node = names_node.then(|| self.node_name(op.node));
         let (event, is_intact) = recorded
             .template
             .completion_of(&outcome, (node, term), &self.workload);
         self.record(event, now);
         self.corrupt_values += u64::from(!is_intact);
+        if let Some(reads) = self
+            .final_reads
+            .as_mut()
+            .filter(|_| !matches!(op.route, Route::Group(_)))
+        {
+            reads.ended(recorded.key, matches!(outcome, Outcome::Ok(_)), now);
+        }
         let count = match outcome {
             Outcome::Ok(answer) => {
-                self.known_keys.update(recorded.key, recorded.call, answer);
+                match (&mut self.groups, op.route) {
+                    (Some(groups), Route::Group(started)) => {
+                        groups.answered(started, recorded.call, answer, now)
+                    }
+                    (Some(_), _) => {}
+                    (None, _) => self.known_keys.update(recorded.key, recorded.call, answer),
+                }
                 &mut self.counts.ok
             }
             Outcome::Failed(_) => &mut self.counts.failed,
@@ -341,7 +417,14 @@ impl Clients {
         ClientAction::Done
     }
 
-    fn record(&mut self, mut event: Event, now: Nanos) {
+    /// The name of a node in the history.
+    pub(super) fn node_name(&self, node: usize) -> String {
+        let name = self.node_names.get(node).cloned();
+        name.unwrap_or_else(|| format!("n{}", node + 1))
+    }
+
+    /// Appends an event to the history.
+    pub(super) fn record(&mut self, mut event: Event, now: Nanos) {
         // Times are unique, so that the order of events is always known.
         let last = self.events.last().map_or(0, |event| event.time);
         event.time = now.max(last + 1);

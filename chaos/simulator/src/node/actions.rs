@@ -1,8 +1,12 @@
 //! What a simulated node asks the simulator to do, and its replies to clients.
 
+use proto::raft::WatchResponse;
 use record::Nanos;
-use server::kv::{Applied, Versioned};
+use server::kv::Applied;
 use server::raft::{Entry, Index, Io, Message, NodeId, Term, Violation};
+use server::replica::Refusal;
+use server::simulation::Found;
+use tonic::Status;
 
 /// Identifies an attempt of a client to execute an operation.
 pub(crate) type Ticket = u64;
@@ -11,13 +15,17 @@ pub(crate) type Ticket = u64;
 #[derive(Debug, Clone)]
 pub(crate) enum Reply {
     Applied(Applied),
-    Found(Versioned),
-    /// Not executed. Names the leader if the node knows it.
-    NotLeader(Option<NodeId>),
+    Found(Found),
     /// Not executed.
-    Busy,
+    Refused(Refusal),
+    /// Not executed, because another leader's entry has replaced the write. Names the leader if the node knows it.
+    Replaced(Option<NodeId>),
     /// The outcome is unknown.
     Unknown,
+    /// The stream of a watch is open.
+    Watching,
+    /// A message of that stream, or the error that ends it.
+    Changes(Box<Result<WatchResponse, Status>>),
 }
 
 /// Why a received snapshot was not installed.

@@ -7,48 +7,31 @@ use std::collections::{BTreeMap, VecDeque};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use bytes::Bytes;
-use proto::raft::Consistency;
 use record::{Nanos, NodeLog, NodeSample, Role};
-use server::kv::{Frozen, Store, Versioned};
+use server::kv::{Frozen, Store};
 use server::raft::{
     Change, Config, Core, Epoch, Index, Io, IoSeq, Message, NodeId, RoleKind, SnapshotMeta, Term, Violation,
 };
-use server::replica::waiting::Fate;
-use server::replica::{
-    Bootstrap, Clocks, Effects, PeerInfo, PendingRequest, Refusal, Replica, RequestIds, SnapshotLimits,
-};
+use server::replica::{Clocks, Effects, PeerInfo, PendingRequest, Replica, RequestIds};
+use server::simulation::WatchCursor;
 use server::snapshot::{SnapshotDir, Stored};
 use server::wal::{Wal, WalError, WalOptions};
 
+use self::calls::PendingRead;
 use super::disk::SimDisk;
 
 mod actions;
+mod calls;
+mod config;
 mod snapshots;
 
 pub(super) use actions::{Actions, Reply, SnapshotError, Ticket};
+pub(super) use config::NodeConfig;
 
 /// Size of a log segment: small, so that even short runs fill several.
 const SEGMENT_BYTES: u64 = 256 << 10;
 const LOG: &str = "wal";
 const SNAPSHOTS: &str = "snapshots";
-
-/// Shortest election timeout with default settings, for which a node ignores candidates after it has heard from its leader.
-const MIN_ELECTION_TIMEOUT_MS: u64 = 150;
-/// Duration of a leader lease with that timeout, as computed in `server::run`.
-const LEASE_MS: u64 = 121;
-
-/// More than any run writes, so that the log always keeps enough for slow followers.
-const SNAPSHOT_BYTES: u64 = 1 << 40;
-
-/// A read that waits for its response.
-#[derive(Debug)]
-struct PendingRead {
-    ticket: Ticket,
-    key: String,
-    /// The last entry that any node had committed when the read arrived. The read has to see it.
-    committed: Index,
-}
 
 /// An admin request. The simulator checks the cluster itself and ignores the response.
 #[derive(Debug)]
@@ -66,34 +49,6 @@ impl RequestIds for Tickets {
 impl PendingRequest for PendingRead {}
 
 impl PendingRequest for AdminRequest {}
-
-/// Configuration of a node.
-#[derive(Debug, Clone)]
-pub(super) struct NodeConfig {
-    pub(super) name: Arc<str>,
-    /// Number of initial voters; zero for a node that joins later.
-    pub(super) voters: usize,
-    pub(super) seed: u64,
-    /// Entries between two snapshots.
-    pub(super) snapshot_entries: u64,
-    /// Entries that stay in the log after a snapshot.
-    pub(super) trailing: u64,
-    /// Size limit of an append, unless a single entry is larger.
-    pub(super) append_bytes_max: usize,
-    /// Whether the leader may serve reads under its lease.
-    pub(super) leases: bool,
-}
-
-impl Bootstrap for NodeConfig {
-    fn members(&self) -> Option<Vec<(String, String)>> {
-        let names = (1..=self.voters).map(|number| format!("n{number}"));
-        Some(names.map(|name| (name.clone(), name)).collect())
-    }
-
-    fn cluster_id(&self) -> u64 {
-        self.seed.max(1)
-    }
-}
 
 /// A running process.
 pub(super) struct Node {
@@ -125,6 +80,8 @@ pub(super) struct Node {
     connections: BTreeMap<NodeId, Epoch>,
     /// The term and connection in which each follower last installed a snapshot.
     snapshots_sent: BTreeMap<NodeId, (Term, Epoch)>,
+    /// The open watches.
+    watches: Vec<(Ticket, WatchCursor)>,
     /// Whether input is batched and processed in a [turn](Node::take_turn), as in the real node.
     batches: bool,
     /// A turn has begun: the node has read its clocks and is collecting input.
@@ -172,9 +129,12 @@ impl Node {
             .unwrap_or_default();
         let options = options(&config.name);
         let own_id = NodeId::of(&config.name);
-        let mut core_config = Config::new(own_id, config.voters, config.seed);
-        core_config.append_bytes_max = config.append_bytes_max;
-        core_config.lease_ms = if config.leases { LEASE_MS } else { 0 };
+        let core_config = Config {
+            id: own_id,
+            voters: config.voters,
+            seed: config.seed,
+            ..config.core.clone()
+        };
         let (wal, mut recovered, info) =
             Wal::open(disk, Path::new(LOG), options, snapshot.last).map_err(|error| explain(&error))?;
         let last = snapshot.last;
@@ -184,11 +144,7 @@ impl Node {
             damaged: info.damage.is_some(),
             repaired: info.mended > 0 || !found.damaged.is_empty(),
         };
-        let limits = SnapshotLimits {
-            entries: config.snapshot_entries,
-            bytes: SNAPSHOT_BYTES,
-            trailing: config.trailing,
-        };
+        let limits = config.snapshots;
         let node = Node {
             config,
             replica: Replica::new(own_id, Core::new(core_config, recovered), store, last, limits),
@@ -207,6 +163,7 @@ impl Node {
             release: None,
             connections: BTreeMap::new(),
             snapshots_sent: BTreeMap::new(),
+            watches: Vec::new(),
             batches,
             in_turn: false,
             has_stopped: false,
@@ -238,7 +195,7 @@ impl Node {
     pub(super) fn peer_up(&mut self, peer: NodeId, epoch: Epoch, actions: &mut Actions) {
         let greeting = PeerInfo {
             store_id: 0,
-            min_election_timeout_ms: MIN_ELECTION_TIMEOUT_MS,
+            min_election_timeout_ms: self.config.min_election_timeout_ms,
             stores_cluster_id: true,
         };
         self.connections.insert(peer, epoch);
@@ -269,37 +226,6 @@ impl Node {
         }
         self.after_input(actions);
         Ok(())
-    }
-
-    pub(super) fn write(&mut self, ticket: Ticket, payload: Bytes, actions: &mut Actions) {
-        self.replica.write(|| payload, None, ticket);
-        self.after_input(actions);
-    }
-
-    /// `committed` is the last entry that any node has committed.
-    pub(super) fn read(&mut self, (ticket, key): (Ticket, &str), committed: Index, actions: &mut Actions) {
-        let read = PendingRead {
-            ticket,
-            key: key.to_owned(),
-            committed,
-        };
-        let now = self.now;
-        let found = self.replica.read(
-            read,
-            (Consistency::Lease, None),
-            |read, store| store.get(&read.key),
-            || now.clock_ms,
-        );
-        if let Some((read, found, _)) = found {
-            self.reply_to_read(&read, found, actions);
-        }
-        self.after_input(actions);
-    }
-
-    /// Responds with the local state, which may be stale.
-    pub(super) fn read_stale(&self, ticket: Ticket, key: &str, actions: &mut Actions) {
-        let found = Reply::Found(self.replica.store().get(key));
-        actions.replies.push((ticket, self.core().term(), found));
     }
 
     /// The current disk write has ended. Returns false if the disk was full and the write has to be retried. After an error the node
@@ -416,6 +342,7 @@ impl Node {
         });
         self.reply(&mut effects, actions);
         self.handle_snapshot_effects(&mut effects, actions);
+        self.feed_watches(actions);
         effects.leadership_changed = false;
         if std::mem::take(&mut effects.configuration_changed) {
             self.disconnect_removed_peers(actions);
@@ -428,36 +355,6 @@ impl Node {
         self.effects = effects;
         self.start_write(actions);
         actions.turn_by = self.replica.next_turn_at().map(|time| time.as_nanos() as Nanos);
-    }
-
-    fn reply(&mut self, effects: &mut Effects<Tickets>, actions: &mut Actions) {
-        let (term, leader) = (self.core().term(), self.core().leader());
-        let written = effects.completed_writes.drain(..).map(|(ticket, outcome)| {
-            let reply = match outcome {
-                Ok(Fate::Applied(applied)) => Reply::Applied(applied),
-                Ok(Fate::Replaced) => Reply::NotLeader(leader),
-                Ok(Fate::Unknown) => Reply::Unknown,
-                Err(refusal) => refusal_reply(refusal),
-            };
-            (ticket, term, reply)
-        });
-        actions.replies.extend(written);
-        for read in effects.ready_reads.drain(..) {
-            let found = self.replica.store().get(&read.key);
-            self.reply_to_read(&read, found, actions);
-        }
-        let unreadable = effects.failed_reads.drain(..);
-        let refused = unreadable.map(|(read, refusal)| (read.ticket, term, refusal_reply(refusal)));
-        actions.replies.extend(refused);
-        effects.admin.clear();
-    }
-
-    fn reply_to_read(&self, read: &PendingRead, found: Versioned, actions: &mut Actions) {
-        if self.applied() < read.committed {
-            actions.stale = Some(read.committed);
-        }
-        let reply = (read.ticket, self.core().term(), Reply::Found(found));
-        actions.replies.push(reply);
     }
 
     /// Closes the connections to nodes that are no longer members.
@@ -542,13 +439,6 @@ fn role(role: RoleKind) -> Role {
         RoleKind::PreCandidate => Role::PreCandidate,
         RoleKind::Candidate => Role::Candidate,
         RoleKind::Leader => Role::Leader,
-    }
-}
-
-fn refusal_reply(refusal: Refusal) -> Reply {
-    match refusal {
-        Refusal::NotLeader(leader) => Reply::NotLeader(leader),
-        _ => Reply::Busy,
     }
 }
 

@@ -89,7 +89,7 @@ fn tables() -> String {
     let by_site = sites.map(|(title, site)| -> Column<'_> {
         (title, Box::new(move |need| site.offers(need, &Store::Raft)))
     });
-    let simulator: Column<'_> = ("simulator", Box::new(|need| Engine::Sim.offers(need)));
+    let simulator: Column<'_> = ("simulator", Box::new(|need| Store::Raft.offers(need)));
     let by_site = table(&by_site.into_iter().chain([simulator]).collect::<Vec<_>>());
 
     let mut places = head(&stores.iter().map(|(name, _)| *name).collect::<Vec<_>>());

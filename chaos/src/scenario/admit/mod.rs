@@ -5,7 +5,7 @@
 //! | a fault | the [`Capability`]s that it needs | `NEEDS` and `needs` in its file |
 //! | a store | those that it offers | [`Store::offers`], from its `StoreInfo` |
 //! | a place | the same | [`Site::offers`] |
-//! | an engine | the same | [`Engine::offers`] |
+//! | an engine | the stores that it runs; the simulator also its settings | [`Engine::runs`], [`simulator::SIMULATED_SETTINGS`] |
 //!
 //! `chaos/docs/matrix.md` is generated from these declarations. The linter reports [the refusals of the store](by_store) with their
 //! lines, so a scenario that was parsed has none.
@@ -76,8 +76,9 @@ pub(crate) fn admit(scenario: &ScenarioSpec, place: Option<&Inventory>, engine: 
     let (site, needs) = (Site::of(place), scenario.needs());
     let by_site = first_missing(&needs, &|capability| site.offers(capability, store));
     refusals.extend(by_site.into_iter().map(|need| Refusal::SiteLacks(site, need)));
-    let by_engine = first_missing(&needs, &|capability| engine.offers(capability));
-    refusals.extend(by_engine.into_iter().map(Refusal::SimulatorLacks));
+    if engine == Engine::Sim {
+        refusals.extend(scenario.simulated_settings().err().map(Refusal::SimulatorSetting));
+    }
     refusals
 }
 
@@ -246,13 +247,21 @@ impl ScenarioSpec {
         needs
     }
 
-    /// The scenario without the auxiliary clients that the engine does not offer.
-    pub(crate) fn with_clients_of(&self, engine: Engine) -> ScenarioSpec {
-        let mut scenario = self.clone();
-        scenario
-            .workload
-            .retain_clients(&|capability| engine.offers(capability));
-        scenario
+    /// The flags of simulated nodes, if there are any under `with`.
+    pub(crate) fn simulated_settings(&self) -> Result<Option<simulator::Settings>, simulator::SettingError> {
+        let settings = self.cluster.settings();
+        (!settings.is_empty())
+            .then(|| simulator::Settings::parse(&settings))
+            .transpose()
+    }
+
+    /// A scenario whose faults are drawn, with the auxiliary clients that run on this engine. Without groups and episodes, the simulator
+    /// runs only those that the scenario names, so that its seeds keep their runs.
+    pub(crate) fn with_clients_of(mut self, engine: Engine) -> ScenarioSpec {
+        if engine == Engine::Sim && self.workload.groups.is_empty() && self.episodes.is_empty() {
+            self.workload.drop_default_clients();
+        }
+        self
     }
 
     /// The scenario as it runs: a plain `random` is limited to what the place offers, and the rest to what the store does; the faults are

@@ -4,6 +4,7 @@ use std::fmt;
 
 use hosts::netns::Unavailable;
 use reports::count;
+use simulator::{SIMULATED_SETTINGS, SettingError};
 
 use super::site::{Control, Site};
 use super::{Need, RunOption};
@@ -18,7 +19,7 @@ pub(crate) enum Refusal {
     /// The store has none of the operations in the mix.
     NoOperations(Store),
     SiteLacks(Site, Need),
-    SimulatorLacks(Need),
+    SimulatorSetting(SettingError),
     /// The simulator has no nodes of this store.
     NotSimulated(Store),
     /// External clusters of this store cannot be tested.
@@ -56,7 +57,7 @@ impl Refusal {
     pub(crate) fn is_of_engine(&self) -> bool {
         matches!(
             self,
-            Refusal::SimulatorLacks(_) | Refusal::NotSimulated(_) | Refusal::OptionNeeds(..)
+            Refusal::SimulatorSetting(_) | Refusal::NotSimulated(_) | Refusal::OptionNeeds(..)
         )
     }
 
@@ -93,10 +94,17 @@ impl Refusal {
                 "add `put` and `get` to the mix, or the operations to the client in the store file",
             ),
             Refusal::SiteLacks(site, need) => site_lacks(*site, need),
-            Refusal::SimulatorLacks(need) => {
-                let why = format!("the simulator cannot {}", need.capability);
-                (not_here(&need.subject, &why), USE_PROCESSES)
+            Refusal::SimulatorSetting(SettingError::NotSimulated(name)) => {
+                let why = format!(
+                    "under `with`, the simulator takes only {}",
+                    SIMULATED_SETTINGS.join(", ")
+                );
+                (not_here(name, &why), USE_PROCESSES)
             }
+            Refusal::SimulatorSetting(SettingError::Invalid(why)) => (
+                format!("the store does not start with the settings under `with`: {why}"),
+                "`server --help` describes them",
+            ),
             Refusal::NotSimulated(store) => (
                 format!("the simulator supports only the built-in store, but this scenario targets {store}"),
                 USE_PROCESSES,

@@ -2,6 +2,7 @@
 
 pub mod client;
 mod launch;
+mod lease_reads;
 mod observe;
 pub(crate) mod status;
 
@@ -11,6 +12,7 @@ use std::sync::Arc;
 
 use hosts::security::client::Security;
 use proto::raft::state_service_client::StateServiceClient;
+use storefile::yaml_switch;
 
 use crate::store::probe::channel;
 use crate::store::{
@@ -52,7 +54,15 @@ struct Raft {
 
 impl StoreKind for Raft {
     fn target(&self) -> Arc<dyn Target> {
-        Arc::new(client::Raft)
+        match self
+            .options
+            .settings
+            .get("lease-reads")
+            .and_then(|value| yaml_switch(value))
+        {
+            Some(true) => Arc::new(lease_reads::LeaseReads),
+            _ => Arc::new(client::Raft),
+        }
     }
 
     fn command(&self, plan: &Plan, node: usize) -> Result<Command, LocalError> {

@@ -263,17 +263,21 @@ pub struct NodeOptions {
 }
 
 impl NodeOptions {
-    /// The additional arguments, with the settings as flags. Switches only take `true` and `false`, so the other words that YAML has for
-    /// them are translated.
+    /// The additional arguments, with the settings as flags.
     pub(crate) fn with_flags(&self) -> Vec<String> {
         let flags = self
             .settings
             .iter()
-            .map(|(name, value)| match yaml_switch(value) {
-                Some(on) => format!("--{name}={on}"),
-                None => format!("--{name}={value}"),
-            });
+            .map(|(name, value)| setting_flag(name, value));
         flags.chain(self.arguments.iter().cloned()).collect()
+    }
+}
+
+/// A setting as a flag. Switches only take `true` and `false`, so the other words that YAML has for them are translated.
+pub fn setting_flag(name: &str, value: &str) -> String {
+    match yaml_switch(value) {
+        Some(on) => format!("--{name}={on}"),
+        None => format!("--{name}={value}"),
     }
 }
 

@@ -24,7 +24,9 @@ pub use feature::Feature;
 pub use guarantees::{Allowance, Allows, Crashed, Guarantees, POWER_LOSS, Setup, Statement};
 pub(crate) use inspector::{Formation, Inspector, Manual};
 pub(crate) use kind::observe_each;
-pub use kind::{Answer, Attempt, Configure, Introduction, NodeOptions, Observer, StoreInfo, StoreKind};
+pub use kind::{
+    Answer, Attempt, Configure, Introduction, NodeOptions, Observer, StoreInfo, StoreKind, setting_flag,
+};
 pub use placeholder::Placeholder;
 pub use probe::{Ping, ProbeConnection, Protocol, channel};
 pub use quota::{QuotaGauge, QuotaUsage};

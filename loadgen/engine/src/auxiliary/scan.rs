@@ -1,18 +1,15 @@
 //! A client that reads ranges of keys.
 
-use std::sync::Arc;
 use std::time::Duration;
 
-use loadgen::RunClock;
 use proto::raft::{Consistency, ScanRequest, ScanResponse};
 use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::SeedableRng;
-use reports::record::{Change, Nanos, Observation, ScanAnswer};
-use tokio::time::sleep;
+use record::{Change, Nanos, Observation, ScanAnswer};
 
 use super::nodes::Nodes;
-use super::{EventSink, name};
+use super::{Report, Request, Response, Step, StepResult, name};
 
 /// Pause between two scans.
 const SCAN_INTERVAL: Duration = Duration::from_millis(100);
@@ -20,34 +17,51 @@ const SCAN_INTERVAL: Duration = Duration::from_millis(100);
 const LIMITS: [u32; 2] = [100, 5];
 
 /// Scans the keys that begin with `prefix`, forever. Each scan continues after the last key of the previous one, on the next node.
-pub(super) async fn scan(
-    number: u32,
+pub(super) struct Scan {
     prefix: String,
-    mut nodes: Nodes,
-    clock: RunClock,
-    seed: u64,
-    sink: Arc<dyn EventSink>,
-) {
-    let mut rng = ChaCha8Rng::seed_from_u64(seed ^ (u64::from(number) << 32));
-    let (mut start, end) = (prefix.clone(), end_of(&prefix));
-    loop {
-        let request = ScanRequest {
-            start: start.clone(),
-            end: end.clone(),
-            limit: LIMITS[usize::from(rng.random_bool(0.5))],
-            consistency: Consistency::Linearizable.into(),
-        };
-        let begun = clock.now();
-        let answer = nodes.call(request, async |node, request| node.scan(request).await);
-        if let Ok(answer) = answer.await {
-            let next = Some(answer.next_start.clone()).filter(|next| !next.is_empty());
-            let node = nodes.name().to_owned();
-            let (range, times) = ((start, end.clone()), (begun, clock.now()));
-            sink.observe(Observation::Scan(to_answer(answer, node, range, times)));
-            start = next.unwrap_or_else(|| prefix.clone());
+    nodes: Nodes,
+    rng: ChaCha8Rng,
+    /// The first key of the current scan.
+    start: String,
+    /// When it began.
+    begun: Nanos,
+}
+
+impl Scan {
+    pub(super) fn new(number: u32, prefix: &str, nodes: Nodes, seed: u64) -> Scan {
+        Scan {
+            prefix: prefix.to_owned(),
+            nodes,
+            rng: ChaCha8Rng::seed_from_u64(seed ^ (u64::from(number) << 32)),
+            start: prefix.to_owned(),
+            begun: 0,
         }
-        nodes.use_next();
-        sleep(SCAN_INTERVAL).await;
+    }
+
+    pub(super) fn step(&mut self, result: StepResult, now: Nanos, reports: &mut Vec<Report>) -> Step {
+        let end = end_of(&self.prefix);
+        let Some(result) = result else {
+            self.begun = now;
+            return self.nodes.call(Request::Scan(ScanRequest {
+                start: self.start.clone(),
+                end,
+                limit: LIMITS[usize::from(self.rng.random_bool(0.5))],
+                consistency: Consistency::Linearizable.into(),
+            }));
+        };
+        if let Ok(Response::Scan(answer)) = result {
+            let next = Some(&answer.next_start).filter(|next| !next.is_empty());
+            let start = std::mem::replace(&mut self.start, next.unwrap_or(&self.prefix).clone());
+            let answer = to_answer(
+                answer,
+                self.nodes.name().to_owned(),
+                (start, end),
+                (self.begun, now),
+            );
+            reports.push(Report::Observation(Observation::Scan(answer)));
+        }
+        self.nodes.use_next();
+        Step::Sleep(SCAN_INTERVAL)
     }
 }
 

@@ -1,22 +1,18 @@
 //! A client that watches all keys, or those of its run.
 
 use std::collections::BTreeSet;
-use std::sync::Arc;
 use std::time::Duration;
 
-use loadgen::RunClock;
 use proto::metadata;
 use proto::raft::{WatchRequest, WatchResponse};
 use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::SeedableRng;
-use reports::record::{Change, Observation, WatchMessage};
-use tokio::sync::watch::Sender;
-use tokio::time::{Instant, sleep, timeout};
-use tonic::{Code, Status, Streaming};
+use record::{Change, Nanos, Observation, WatchMessage};
+use tonic::{Code, Status};
 
 use super::nodes::Nodes;
-use super::{EventSink, name};
+use super::{Report, Request, Response, Step, StepResult, name};
 
 /// Changes the node at least this often, because resuming on another node is part of the test.
 const STREAM_DURATION_MAX: Duration = Duration::from_secs(4);
@@ -30,8 +26,9 @@ pub(super) struct Watch {
     /// What all watched keys begin with.
     prefix: String,
     nodes: Nodes,
-    clock: RunClock,
     rng: ChaCha8Rng,
+    /// While a stream is open: when it is time to change the node.
+    leave_at: Option<Nanos>,
     /// The first index that has not been received.
     next_index: u64,
     /// The lowest index that any of the refusing nodes still has.
@@ -41,12 +38,12 @@ pub(super) struct Watch {
 }
 
 impl Watch {
-    pub(super) fn new(number: u32, prefix: &str, nodes: Nodes, clock: RunClock, seed: u64) -> Watch {
+    pub(super) fn new(number: u32, prefix: &str, nodes: Nodes, seed: u64) -> Watch {
         Watch {
             number,
             prefix: prefix.to_owned(),
             nodes,
-            clock,
+            leave_at: None,
             rng: ChaCha8Rng::seed_from_u64(seed ^ u64::from(number)),
             next_index: 1,
             earliest_available: None,
@@ -54,50 +51,43 @@ impl Watch {
         }
     }
 
-    /// Watches forever, and publishes the last index received.
-    pub(super) async fn follow(mut self, sink: Arc<dyn EventSink>, progress: Sender<u64>) {
-        loop {
-            let request = WatchRequest {
-                prefix: self.prefix.clone(),
-                start_index: self.next_index,
-            };
-            let stream = self
-                .nodes
-                .call(request, async |node, request| node.watch(request).await);
-            match stream.await {
-                Ok(stream) => {
-                    if let Err(error) = self.read_stream(stream, &*sink, &progress).await {
-                        self.handle_error(&error);
-                    }
-                }
-                Err(error) => self.handle_error(&error),
+    /// The last index that was received.
+    pub(super) fn received(&self) -> u64 {
+        self.next_index - 1
+    }
+
+    /// Reads a stream until it ends or is silent for too long, or until it is time to change the node.
+    pub(super) fn step(&mut self, result: StepResult, now: Nanos, reports: &mut Vec<Report>) -> Step {
+        match result {
+            None if self.leave_at.is_none() => {
+                return self.nodes.call(Request::Watch(WatchRequest {
+                    prefix: self.prefix.clone(),
+                    start_index: self.next_index,
+                }));
             }
-            self.nodes.use_next();
-            sleep(RECONNECT_PAUSE).await;
+            None => {}
+            Some(Err(error)) => self.handle_error(&error),
+            Some(Ok(response)) => {
+                if let Response::Changes(message) = response {
+                    self.clear_refusals();
+                    self.record(message, now, reports);
+                }
+                let leave_at = self.leave_at.get_or_insert_with(|| {
+                    now + STREAM_DURATION_MAX
+                        .mul_f64(self.rng.random_range(0.25..1.0))
+                        .as_nanos() as Nanos
+                });
+                if now < *leave_at {
+                    return Step::Receive(SILENCE_TIMEOUT);
+                }
+            }
         }
+        self.leave_at = None;
+        self.nodes.use_next();
+        Step::Sleep(RECONNECT_PAUSE)
     }
 
-    /// Reads until the stream ends or is silent for too long, or until it is time to change the node.
-    async fn read_stream(
-        &mut self,
-        mut stream: Streaming<WatchResponse>,
-        sink: &dyn EventSink,
-        progress: &Sender<u64>,
-    ) -> Result<(), Status> {
-        let until = Instant::now() + STREAM_DURATION_MAX.mul_f64(self.rng.random_range(0.25..1.0));
-        while Instant::now() < until {
-            let Ok(message) = timeout(SILENCE_TIMEOUT, stream.message()).await else {
-                return Ok(());
-            };
-            let Some(message) = message? else { return Ok(()) };
-            self.clear_refusals();
-            self.record(message, sink);
-            progress.send_replace(self.next_index - 1);
-        }
-        Ok(())
-    }
-
-    fn record(&mut self, message: WatchResponse, sink: &dyn EventSink) {
+    fn record(&mut self, message: WatchResponse, now: Nanos, reports: &mut Vec<Report>) {
         let changes: Vec<Change> = message
             .events
             .into_iter()
@@ -114,7 +104,7 @@ impl Watch {
         let message = WatchMessage {
             watch: self.number,
             prefix: self.prefix.clone(),
-            time: self.clock.now(),
+            time: now,
             node: message
                 .header
                 .map_or_else(|| self.nodes.name().to_owned(), |header| header.node_id),
@@ -123,7 +113,7 @@ impl Watch {
             changes,
         };
         self.next_index = self.next_index.max(message.index + 1);
-        sink.observe(Observation::Watch(message));
+        reports.push(Report::Observation(Observation::Watch(message)));
     }
 
     /// A node may have compacted the next changes away. If all nodes have, the client skips them, which the record shows.

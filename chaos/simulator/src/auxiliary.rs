@@ -1,0 +1,331 @@
+//! Watches, scans and sessions: takes the steps of the [clients of real runs](engine::auxiliary) in simulated time. The server's own code
+//! translates their requests, and makes the responses and the errors.
+
+use std::collections::VecDeque;
+
+use engine::auxiliary::{
+    self, AuxiliaryClient, AuxiliaryConfig, Report, Response, Step, StepResult, timed_out,
+};
+use prost::Message as _;
+use proto::raft::ResponseHeader;
+use proxy::Stream;
+use record::{Nanos, Observation};
+use server::raft::{Index, Term};
+use server::simulation::{NodeRequest, ResultValue, UnaryRequest, failure_status, header};
+use tonic::Status;
+
+use super::clients::Request;
+use super::node::{Reply, Ticket};
+use super::timer::Timer;
+use super::world::{MESSAGE_OVERHEAD_BYTES, SimEvent, World};
+
+/// Marks the tickets of these clients. The bits below it are the number of the client.
+const AUXILIARY: Ticket = 1 << 31;
+
+/// Makes the response to a call from the result of the node.
+type Respond = Box<dyn FnOnce(Option<ResponseHeader>, ResultValue) -> Result<Response, Status>>;
+
+/// All auxiliary clients, and what they have observed.
+#[derive(Default)]
+pub(super) struct Auxiliary {
+    clients: Vec<Client>,
+    request_timeout: Nanos,
+    calls: u32,
+    /// Buffer, kept for its memory.
+    reports: Vec<Report>,
+    pub(super) observations: Vec<Observation>,
+}
+
+struct Client {
+    rules: AuxiliaryClient,
+    state: State,
+    /// When its current step ends at the latest.
+    deadline: Nanos,
+    timer: Timer,
+    /// Its current call or stream.
+    call: Option<Call>,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq)]
+enum State {
+    Calling,
+    /// For a message, or for the end of a pause.
+    Waiting,
+    Done,
+    /// A session that did not finish in time.
+    Abandoned,
+}
+
+struct Call {
+    ticket: Ticket,
+    node: usize,
+    respond: Option<Respond>,
+    /// What the node has sent. It arrives in this order, as on a connection.
+    in_transit: VecDeque<Result<Response, Status>>,
+    /// Something was lost, so nothing after it arrives.
+    is_broken: bool,
+}
+
+impl Auxiliary {
+    pub(super) fn new(config: &AuxiliaryConfig, names: &[String]) -> Auxiliary {
+        let clients = AuxiliaryClient::all(config, "", names).into_iter();
+        let clients = clients.map(|rules| Client {
+            rules,
+            state: State::Waiting,
+            deadline: 0,
+            timer: Timer::default(),
+            call: None,
+        });
+        Auxiliary {
+            clients: clients.collect(),
+            request_timeout: config.timeout.as_nanos() as Nanos,
+            ..Auxiliary::default()
+        }
+    }
+
+    /// Whether a ticket is that of an auxiliary client.
+    pub(super) fn owns(ticket: Ticket) -> bool {
+        ticket & AUXILIARY != 0
+    }
+
+    /// The calls and streams at this node.
+    pub(super) fn waiting_for(&self, node: usize) -> Vec<Ticket> {
+        let calls = self.clients.iter().filter_map(|client| client.call.as_ref());
+        calls
+            .filter(|call| call.node == node)
+            .map(|call| call.ticket)
+            .collect()
+    }
+
+    /// Whether the client of a call has not gone on.
+    pub(super) fn is_awaited(&mut self, ticket: Ticket) -> bool {
+        self.call(ticket).is_some()
+    }
+
+    fn call(&mut self, ticket: Ticket) -> Option<&mut Call> {
+        let call = self.clients[client_of(ticket)].call.as_mut();
+        call.filter(|call| call.ticket == ticket)
+    }
+
+    fn sessions(&mut self) -> impl Iterator<Item = &mut Client> {
+        self.clients.iter_mut().filter(|client| client.rules.is_session())
+    }
+
+    fn has_active_session(&self) -> bool {
+        let is_active = |client: &Client| matches!(client.state, State::Calling | State::Waiting);
+        self.clients
+            .iter()
+            .any(|client| client.rules.is_session() && is_active(client))
+    }
+}
+
+fn client_of(ticket: Ticket) -> usize {
+    (ticket & (AUXILIARY - 1)) as usize
+}
+
+impl World {
+    pub(super) fn start_auxiliary_clients(&mut self) {
+        for number in 0..self.auxiliary.clients.len() {
+            self.take_step(number, None);
+        }
+    }
+
+    /// The timer of a client has fired.
+    pub(super) fn wake_auxiliary(&mut self, number: usize) {
+        let client = &mut self.auxiliary.clients[number];
+        client.timer.fired(self.now);
+        match client.state {
+            State::Done | State::Abandoned => {}
+            _ if self.now < client.deadline => self.set_timer(number),
+            State::Calling => self.take_step(number, Some(Err(timed_out()))),
+            State::Waiting => self.take_step(number, None),
+        }
+    }
+
+    /// The connection of a call was refused, or has ended.
+    pub(super) fn auxiliary_disconnected(&mut self, ticket: Ticket) {
+        if self.auxiliary.is_awaited(ticket) {
+            self.take_step(client_of(ticket), Some(Err(Status::unavailable("no connection"))));
+        }
+    }
+
+    /// Sends the reply of a node to an auxiliary client.
+    pub(super) fn send_to_auxiliary(&mut self, node: usize, (ticket, term, reply): (Ticket, Term, Reply)) {
+        let Some(call) = self.auxiliary.call(ticket).filter(|call| !call.is_broken) else {
+            return;
+        };
+        let respond = call.respond.take();
+        let respond = |value| {
+            let respond = respond.expect("a node answers a call once");
+            respond(header(&self.clients.node_name(node), term), value)
+        };
+        let result = match (self.failure_of(&reply, term), reply) {
+            (Some(failure), _) => Err(failure_status(failure)),
+            (_, Reply::Applied(applied)) => respond(ResultValue::Applied(applied)),
+            (_, Reply::Found(found)) => respond(ResultValue::Found(found)),
+            (_, Reply::Changes(message)) => message.map(Response::Changes),
+            _ => Ok(Response::Watch),
+        };
+        let bytes = match &result {
+            Ok(Response::Changes(message)) => message.encoded_len(),
+            Ok(Response::Scan(page)) => page.encoded_len(),
+            _ => MESSAGE_OVERHEAD_BYTES,
+        };
+        let (wire, arrival) = (
+            self.network.find(None, node),
+            SimEvent::AuxiliaryResponse { ticket, node },
+        );
+        let arrives = self.transmit(
+            ticket,
+            (wire, Stream::Downstream),
+            bytes + MESSAGE_OVERHEAD_BYTES,
+            arrival,
+        );
+        if let Some(call) = self.auxiliary.call(ticket) {
+            call.is_broken = !arrives;
+            call.in_transit.extend(arrives.then_some(result));
+        }
+    }
+
+    /// The next response of a call has arrived.
+    pub(super) fn deliver_to_auxiliary(&mut self, ticket: Ticket) {
+        if let Some(result) = self
+            .auxiliary
+            .call(ticket)
+            .and_then(|call| call.in_transit.pop_front())
+        {
+            self.take_step(client_of(ticket), Some(result));
+        }
+    }
+
+    /// Gives a client the result of its last step, records what it has seen, and begins its next step.
+    fn take_step(&mut self, number: usize, result: StepResult) {
+        let (time, auxiliary) = (self.load_time(), &mut self.auxiliary);
+        let step = auxiliary.clients[number]
+            .rules
+            .step(result, time, &mut auxiliary.reports);
+        for report in auxiliary.reports.drain(..) {
+            match report {
+                Report::Event(event) => self.clients.record(event, time),
+                Report::Observation(observation) => auxiliary.observations.push(observation),
+            }
+        }
+        self.check_history();
+        if !matches!(step, Step::Receive(_)) {
+            self.hang_up(number);
+        }
+        let (state, limit) = match step {
+            Step::Call(node, request) => {
+                self.begin_call(number, node, request);
+                (State::Calling, self.auxiliary.request_timeout)
+            }
+            Step::Receive(limit) | Step::Sleep(limit) => (State::Waiting, limit.as_nanos() as Nanos),
+            Step::Done => (State::Done, 0),
+        };
+        let client = &mut self.auxiliary.clients[number];
+        (client.state, client.deadline) = (state, self.now + limit);
+        self.set_timer(number);
+    }
+
+    fn set_timer(&mut self, number: usize) {
+        let client = &mut self.auxiliary.clients[number];
+        if client.timer.set(client.deadline) {
+            self.queue
+                .schedule(client.deadline, SimEvent::AuxiliaryTimer(number));
+        }
+    }
+
+    /// Ends the call or the stream of a client.
+    fn hang_up(&mut self, number: usize) {
+        if let Some(call) = self.auxiliary.clients[number].call.take()
+            && let Some(process) = &mut self.machines[call.node].node
+        {
+            process.close_watch(call.ticket);
+        }
+    }
+
+    fn begin_call(&mut self, number: usize, node: usize, request: auxiliary::Request) {
+        let (request, respond) = match request {
+            auxiliary::Request::Watch(watch) => (Request::Watch(watch), None),
+            auxiliary::Request::Scan(scan) => unary(scan, Response::Scan),
+            auxiliary::Request::OpenSession(open) => unary(open, Response::OpenSession),
+            auxiliary::Request::Get(get) => unary(get, Response::Get),
+            auxiliary::Request::Put(put) => unary(put, Response::Put),
+            auxiliary::Request::Delete(delete) => unary(delete, Response::Delete),
+            auxiliary::Request::CompareAndSwap(swap) => unary(swap, Response::CompareAndSwap),
+        };
+        self.auxiliary.calls = self.auxiliary.calls.wrapping_add(1);
+        let ticket = Ticket::from(self.auxiliary.calls) << 32 | AUXILIARY | number as Ticket;
+        self.auxiliary.clients[number].call = Some(Call {
+            ticket,
+            node,
+            respond,
+            in_transit: VecDeque::new(),
+            is_broken: false,
+        });
+        self.send_request(ticket, node, request);
+    }
+
+    /// Lets the sessions complete their current operations within `timeout`, and stops them.
+    pub(super) fn finish_sessions(&mut self, timeout: Nanos) {
+        self.auxiliary
+            .sessions()
+            .for_each(|session| session.rules.stop_writing());
+        self.wait_for_sessions(timeout);
+    }
+
+    /// Reads the key of each session once more.
+    pub(super) fn read_keys_of_sessions(&mut self, timeout: Nanos) {
+        for number in 0..self.auxiliary.clients.len() {
+            let client = &mut self.auxiliary.clients[number];
+            if client.state == State::Done {
+                client.rules.begin_final_read();
+                self.take_step(number, None);
+            }
+        }
+        self.wait_for_sessions(timeout);
+    }
+
+    fn wait_for_sessions(&mut self, timeout: Nanos) {
+        self.run_while(timeout, |world| world.auxiliary.has_active_session());
+        for session in self
+            .auxiliary
+            .sessions()
+            .filter(|session| session.state != State::Done)
+        {
+            (session.state, session.call) = (State::Abandoned, None);
+        }
+    }
+
+    /// Runs until every watch has received everything up to `index`, or `timeout` is over.
+    pub(super) fn wait_for_watches(&mut self, index: Index, timeout: Nanos) {
+        self.run_while(timeout, |world| {
+            let mut received = world
+                .auxiliary
+                .clients
+                .iter()
+                .filter_map(|client| client.rules.watched_up_to());
+            received.any(|received| received < index)
+        });
+    }
+}
+
+/// What the server asks its node for a call, and how it responds.
+fn unary<C: UnaryRequest + 'static>(
+    call: C,
+    wrap: fn(C::Response) -> Response,
+) -> (Request, Option<Respond>) {
+    let (request, key) = call
+        .into_node_request()
+        .expect("the clients send only valid requests");
+    let request = match request {
+        NodeRequest::Write(command) => Request::Write(command.encode_to_vec().into()),
+        NodeRequest::Read(query, consistency) => Request::Query(Box::new(query), consistency),
+    };
+    (
+        request,
+        Some(Box::new(move |header, value| {
+            C::respond(header, key, value).map(wrap)
+        })),
+    )
+}

@@ -1,0 +1,72 @@
+//! The operations of groups of clients. [`Groups`] decides everything about them, as it does in real runs.
+
+use engine::groups::Next;
+use record::Nanos;
+use stores::outcome::{Disposition, Failure, Outcome};
+
+use super::in_flight::Route;
+use super::{ClientAction, Clients, Ticket};
+
+impl Clients {
+    pub(crate) fn has_groups(&self) -> bool {
+        self.groups.is_some()
+    }
+
+    /// Whether this is the current attempt of an operation of a group.
+    pub(crate) fn is_of_group(&mut self, ticket: Ticket) -> bool {
+        let op = self.in_flight.get_mut(ticket);
+        op.is_some_and(|op| matches!(op.route, Route::Group(_)))
+    }
+
+    /// When the groups may start their next operation, while the load lasts.
+    pub(crate) fn next_due(&self) -> Option<Nanos> {
+        self.groups.as_ref().filter(|_| !self.has_ended)?.next_due()
+    }
+
+    /// Starts the operations that are due.
+    pub(super) fn start_in_groups(&mut self, now: Nanos, actions: &mut Vec<ClientAction>) {
+        while !self.has_ended
+            && let Some(groups) = &mut self.groups
+            && let Some((started, call)) = groups.start(&self.workload, now)
+        {
+            self.planned += 1;
+            actions.push(self.execute((started.key, call), Route::Group(started), true, now));
+        }
+    }
+
+    /// An attempt of a group has failed. `leader` is the node that its error names as the leader. Returns nothing for other attempts.
+    pub(crate) fn failed_in_group(
+        &mut self,
+        ticket: Ticket,
+        (error, leader): (Disposition, Option<usize>),
+        now: Nanos,
+    ) -> Option<ClientAction> {
+        let op = self.in_flight.get_mut(ticket)?;
+        let Route::Group(started) = &mut op.route else {
+            return None;
+        };
+        let next = self.groups.as_mut()?.failed(started, error, leader, now);
+        if let Next::Retry(pause) = next {
+            // Whatever else comes from the failed attempt is too late.
+            let ticket = self.renew_ticket(ticket)?;
+            self.in_flight.get_mut(ticket)?.is_pending = false;
+            return Some(ClientAction::Backoff(ticket, pause));
+        }
+        if next == Next::Refused
+            && let Some(recorded) = &mut op.recorded
+        {
+            recorded.is_load = false;
+            self.planned -= 1;
+        }
+        let failure = Failure {
+            kind: error.kind(),
+            place: String::new(),
+            detail: String::new(),
+        };
+        let outcome = match error {
+            Disposition::Ambiguous(_) if op.is_write() => Outcome::Unknown(failure),
+            _ => Outcome::Failed(failure),
+        };
+        Some(self.end(ticket, outcome, None, now))
+    }
+}

@@ -1,0 +1,74 @@
+//! The reads and the write after the load.
+
+use record::{EventKind, Nanos};
+
+use super::clients::{PROBE_KEY, Route};
+use super::world::World;
+
+/// How often the final reads and writes check for progress.
+const POLL_INTERVAL: Nanos = 5_000_000;
+
+impl World {
+    /// Runs while a condition holds, at most for `timeout`.
+    pub(super) fn run_while(&mut self, timeout: Nanos, condition: impl Fn(&World) -> bool) {
+        let until = self.now.saturating_add(timeout);
+        while condition(self) && self.now < until && self.violation.is_none() {
+            self.run_until(self.now + POLL_INTERVAL);
+        }
+    }
+
+    fn wait_until_idle(&mut self) {
+        self.run_while(Nanos::MAX, |world| !world.clients.is_idle());
+    }
+
+    /// Reads every key until each read has succeeded, or `timeout` is over.
+    pub(super) fn read_every_key(&mut self, timeout: Nanos) {
+        if self.clients.has_groups() {
+            return self.read_keys_together(Route::Leader, timeout);
+        }
+        let until = self.now + timeout;
+        for key in 0..self.clients.key_count() {
+            let mut is_read = false;
+            while !is_read && self.now < until && self.violation.is_none() {
+                let action = self.clients.read_key(key, Route::Leader, self.load_time());
+                self.run_client_actions(vec![action]);
+                self.wait_until_idle();
+                let last = self.clients.events.last();
+                is_read = last.is_some_and(|event| event.kind == EventKind::Ok);
+            }
+        }
+    }
+
+    /// Reads every key of the groups at each node that shows the final write.
+    pub(super) fn read_at_every_node(&mut self, timeout: Nanos) {
+        for node in 0..self.clients.nodes {
+            let process = self.machines[node].node.as_ref();
+            if process.is_some_and(|process| process.last_change(PROBE_KEY) >= self.clients.probe_index) {
+                self.read_keys_together(Route::Node(node), timeout);
+            }
+        }
+    }
+
+    /// Reads all keys, several at a time. Groups may have written any number, so it gives up only after `silence` without an answer.
+    fn read_keys_together(&mut self, route: Route, silence: Nanos) {
+        if self.violation.is_some() {
+            return;
+        }
+        let (mut actions, time) = (Vec::new(), self.load_time());
+        self.clients.begin_final_reads(route, silence, time);
+        self.clients.start_operations(time, &mut actions);
+        self.run_client_actions(actions);
+        self.wait_until_idle();
+    }
+
+    /// Whether a write succeeds within `timeout`.
+    pub(super) fn final_write(&mut self, timeout: Nanos) -> bool {
+        let (until, before) = (self.now + timeout, self.clients.probes);
+        while self.clients.probes == before && self.now < until && self.violation.is_none() {
+            let action = self.clients.probe(self.load_time());
+            self.run_client_actions(vec![action]);
+            self.wait_until_idle();
+        }
+        self.clients.probes > before
+    }
+}

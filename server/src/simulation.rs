@@ -1,0 +1,7 @@
+//! Internal: what a node does without I/O around its [replica](crate::replica), so that a simulator can do the same. It may change with any
+//! release.
+
+pub use crate::counters::Operation;
+pub use crate::grpc::{UnaryRequest, WatchCursor, failure_status};
+pub use crate::node::{Failure, Found, NodeRequest, Query, Read, ResultValue, header};
+pub use crate::run::{core_config, min_election_timeout_ms, snapshot_limits};
