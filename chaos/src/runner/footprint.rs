@@ -5,7 +5,7 @@ use std::fmt;
 use record::format::{self, plural};
 
 use crate::fault::{PlannedFault, Process};
-use crate::scenario::{Pace, ScenarioSpec};
+use crate::scenario::{Mix, Pace, ScenarioSpec};
 
 /// What a store keeps of a write besides its value: the key, revisions, and the headers of its pages.
 const WRITE_OVERHEAD_BYTES: u64 = 100;
@@ -19,24 +19,30 @@ pub(crate) struct WriteVolume {
 }
 
 impl WriteVolume {
-    /// Every compare-and-swap counts, although some will fail.
+    /// Every compare-and-swap counts, although some will fail, and so does every write of a pool, although its node may refuse it.
     pub(crate) fn of(scenario: &ScenarioSpec) -> WriteVolume {
-        let workload = &scenario.workload;
-        let mix = workload.mix.value;
-        let with_value = u64::from(mix.put) + u64::from(mix.cas);
-        let writing = with_value + u64::from(mix.delete);
-        let writes = match workload.pace() {
-            _ if writing == 0 => Some(0),
-            Pace::Open(rate) => {
-                let share = writing as f64 / mix.total() as f64;
-                Some((rate * scenario.duration.0.as_secs_f64() * share).round() as u64)
-            }
-            Pace::Closed => None,
+        let (workload, nodes) = (&scenario.workload, scenario.cluster.nodes.value);
+        let groups = workload.groups.iter();
+        let groups = groups.map(|group| (group.mix.value, group.rate.0 * f64::from(group.pools(nodes))));
+        let (loads, is_closed): (Vec<(Mix, f64)>, _) = match workload.pace() {
+            _ if !workload.groups.is_empty() => (groups.collect(), false),
+            Pace::Open(rate) => (vec![(workload.mix.value, rate)], false),
+            Pace::Closed => (vec![(workload.mix.value, 1.0)], true),
         };
-        let value_bytes = u64::from(workload.value_size.value).saturating_mul(with_value) / writing.max(1);
+        let per_second = |weight: fn(&Mix) -> u32| -> f64 {
+            let shares = loads
+                .iter()
+                .map(|(mix, rate)| rate * f64::from(weight(mix)) / mix.total() as f64);
+            shares.sum()
+        };
+        let with_value = per_second(|mix| mix.put) + per_second(|mix| mix.cas);
+        let writing = with_value + per_second(|mix| mix.delete);
+        let share_with_value = if writing > 0.0 { with_value / writing } else { 0.0 };
         WriteVolume {
-            writes,
-            bytes_each: value_bytes + WRITE_OVERHEAD_BYTES,
+            writes: (!is_closed || writing == 0.0)
+                .then(|| (writing * scenario.duration.0.as_secs_f64()).round() as u64),
+            bytes_each: (f64::from(workload.value_size.value) * share_with_value).round() as u64
+                + WRITE_OVERHEAD_BYTES,
         }
     }
 
@@ -97,6 +103,8 @@ mod tests {
             |workload: &str| WriteVolume::of(&scenario(&format!("workload: {workload}"))).to_string();
         let large = "{ mix: { put: 60, get: 30, cas: 10 }, rate: 60/s, value_size: 8000 }";
         assert_eq!(volume(large), "about 9.73 MiB in 1,260 writes");
+        let groups = "{ groups: [{ mix: { put: 1, get: 1 }, rate: 20/s }, { at: leader, mix: { put: 1 }, rate: 10/s }] }";
+        assert!(volume(groups).ends_with("in 1,200 writes"));
         let closed = "{ mix: { put: 1, delete: 1 }, closed: true, value_size: 200 }";
         assert_eq!(
             volume(closed),

@@ -4,6 +4,7 @@
 //! begins with, and the run deletes them at its end.
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use loadgen::{Answer, Client, WorkloadConfig};
@@ -16,8 +17,10 @@ use crate::monitor::SAMPLE_INTERVAL;
 
 /// Key of the first and the last write, which are not part of the history.
 const PROBE_KEY: &str = "whitewater-probe";
-/// Time for deleting all keys.
+/// Time for deleting a few keys.
 const DELETE_TIMEOUT: Duration = Duration::from_secs(15);
+/// So many keys get a further second.
+const KEYS_PER_SECOND: u64 = 100;
 /// Timeout of one delete, after which its key is tried again.
 const DELETE_ATTEMPT_TIMEOUT: Duration = Duration::from_secs(1);
 /// Keys that are deleted concurrently.
@@ -25,8 +28,8 @@ const DELETES_CONCURRENT_MAX: usize = 16;
 
 #[derive(Debug)]
 pub(super) struct Keys {
-    /// The load writes those from 0 up to this number.
-    count: u32,
+    /// The load writes those from 0 up to this number, which grows with each write-once key.
+    count: Arc<AtomicU64>,
     /// The number of clients that write in sessions, each to a key of its own.
     sessions: u32,
     /// Key of the first and the last write.
@@ -43,12 +46,12 @@ impl Keys {
         };
         let own_prefix = run.is_external().then(new_prefix);
         let workload = &run.scenario.workload;
-        Keys::new((workload.keys.value, workload.sessions.value), own_prefix)
+        Keys::new((workload.shared_keys(), workload.sessions.value), own_prefix)
     }
 
     fn new((count, sessions): (u32, u32), own_prefix: Option<String>) -> Keys {
         Keys {
-            count,
+            count: Arc::new(AtomicU64::new(count.into())),
             sessions,
             probe: match &own_prefix {
                 Some(prefix) => format!("{prefix}probe"),
@@ -56,6 +59,16 @@ impl Keys {
             },
             own_prefix,
         }
+    }
+
+    /// The number of keys of the load so far.
+    pub(super) fn count(&self) -> u64 {
+        self.count.load(Ordering::Relaxed)
+    }
+
+    /// Where the load keeps that number.
+    pub(super) fn counter(&self) -> Arc<AtomicU64> {
+        Arc::clone(&self.count)
     }
 
     /// What they begin with, if they have to be deleted.
@@ -78,10 +91,11 @@ impl Keys {
     /// Deletes them, if they have to be deleted. Returns a note if some may be left.
     pub(super) async fn delete(&self, client: &Client) -> Option<String> {
         let prefix = self.own_prefix()?;
-        let load = (0..self.count).map(|number| format!("{prefix}{number}"));
+        let load = (0..self.count()).map(|number| format!("{prefix}{number}"));
         let sessions = (0..self.sessions).map(|number| session_key(prefix, number));
         let keys: Arc<[String]> = load.chain(sessions).chain([self.probe.clone()]).collect();
-        let deadline = Instant::now() + DELETE_TIMEOUT;
+        let limit = DELETE_TIMEOUT + Duration::from_secs(self.count() / KEYS_PER_SECOND);
+        let deadline = Instant::now() + limit;
         while Instant::now() < deadline {
             // A write without a response may take effect after the first round.
             if were_gone(client, &keys, deadline).await {
@@ -90,7 +104,7 @@ impl Keys {
             sleep(SAMPLE_INTERVAL).await;
         }
         Some(format!(
-            "not all keys of this run could be deleted within {DELETE_TIMEOUT:?}; delete those that begin with `{prefix}`"
+            "not all keys of this run could be deleted within {limit:?}; delete those that begin with `{prefix}`"
         ))
     }
 }
@@ -137,7 +151,7 @@ mod tests {
     /// Those of the load.
     fn names(keys: &Keys) -> Vec<String> {
         let mut config = WorkloadConfig {
-            keys: keys.count.into(),
+            keys: keys.count(),
             ..WorkloadConfig::default()
         };
         keys.name(&mut config);

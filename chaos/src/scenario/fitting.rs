@@ -82,7 +82,9 @@ impl ScenarioSpec {
 
     /// The scenario as its store can run it. Its record then claims nothing that was not done.
     pub(super) fn fitted(mut self) -> ScenarioSpec {
-        self.workload.mix.value = self.offered(self.workload.mix.value);
+        if self.workload.groups.is_empty() {
+            self.workload.mix.value = self.offered(self.workload.mix.value);
+        }
         let mut groups = std::mem::take(&mut self.workload.groups);
         for group in &mut groups {
             group.mix.value = self.offered(group.mix.value);
@@ -133,7 +135,11 @@ mod tests {
                 Err(error) if error.lack().is_some() => skipped.push(included.name),
                 loaded => {
                     let run = loaded.unwrap().for_run(&Demands::default(), None, 1);
-                    assert_eq!((run.workload.mix.cas, run.workload.mix.delete), (0, 0));
+                    let groups = run.workload.groups.iter().map(|group| group.mix.value);
+                    for mix in groups.chain(run.workload.groups.is_empty().then_some(run.workload.mix.value))
+                    {
+                        assert_eq!((mix.cas, mix.delete), (0, 0));
+                    }
                     assert!(!run.expand().iter().any(|fault| needs_leader(fault.target)));
                     assert_eq!(ScenarioSpec::parse(included.name, &run.to_yaml()).unwrap(), run);
                 }
@@ -186,6 +192,10 @@ mod tests {
         for (rest, why) in [
             (
                 "workload: { mix: { cas: 1 } }",
+                "bare has none of the operations in the mix",
+            ),
+            (
+                "workload: { groups: [{ mix: { cas: 1 } }, { mix: { get: 1 } }] }",
                 "bare has none of the operations in the mix",
             ),
             (

@@ -14,7 +14,7 @@ const LATENESS_LIMIT: Duration = Duration::from_millis(20);
 impl ScenarioSpec {
     /// The groups of clients, with their times in figures. The failover time has to be known if they refer to it.
     pub(crate) fn client_groups(&self) -> Vec<groups::Group> {
-        let failover_time = self.failover_time.map_or(self.workload.timeout.0, |time| time.0);
+        let failover_time = self.failover_time_or_nominal();
         let resolved = self.workload.groups.iter().map(|group| groups::Group {
             at: match group.at.value {
                 At::EachNode => groups::At::EachNode,

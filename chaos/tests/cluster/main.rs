@@ -12,6 +12,7 @@ mod compat;
 mod end_to_end;
 mod etcd;
 mod foreign;
+mod groups;
 mod machine_faults;
 mod namespaces;
 mod old_reads;

@@ -18,6 +18,9 @@ use crate::verdict::Agreement;
 const READ_TIMEOUT: Duration = Duration::from_secs(2);
 /// After so many errors in a row, a node gets no more reads in this round.
 const ERRORS_MAX: usize = 3;
+/// The most concurrent readers at a node, and the fewest keys that are worth one.
+const READERS_MAX: usize = 16;
+const READER_KEYS_MIN: usize = 32;
 const ROUND_PAUSE: Duration = Duration::from_millis(200);
 
 /// What some nodes hold, by their names: a digest, or the name of a value.
@@ -56,7 +59,7 @@ impl Readers {
     }
 
     /// Reads the keys at all nodes, until as many as before the faults return the same value for each.
-    pub(super) async fn compare(&self, workload: &Workload, deadline: &Deadline) -> Agreement {
+    pub(super) async fn compare(&self, keys: &[Arc<str>], deadline: &Deadline) -> Agreement {
         if self.serving < 2 {
             return agreement(
                 CheckStatus::Skipped,
@@ -64,17 +67,14 @@ impl Readers {
             );
         }
         let began = Instant::now();
-        let keys = (0..workload.key_count()).map(|number| (workload.key(number), Holdings::new()));
-        let mut open: BTreeMap<Arc<str>, Holdings> = keys.collect();
+        let open = keys.iter().map(|key| (Arc::clone(key), Holdings::new()));
+        let mut open: BTreeMap<Arc<str>, Holdings> = open.collect();
         loop {
             let is_last = began.elapsed() >= deadline.limit;
             self.read_round(&mut open).await;
             open.retain(|_, held| held.len() < self.serving || differ(held));
             if open.is_empty() {
-                let (nodes, keys) = (
-                    count(self.serving, "node"),
-                    count_all(workload.key_count() as usize, "key"),
-                );
+                let (nodes, keys) = (count(self.serving, "node"), count_all(keys.len(), "key"));
                 let took = began.elapsed().as_secs_f64();
                 return agreement(
                     CheckStatus::Pass,
@@ -89,12 +89,12 @@ impl Readers {
     }
 
     /// Withdraws a finding of different digests if all nodes return the same values. That is no pass: they may forward their reads.
-    pub(super) async fn confirm(&self, by_digests: Agreement, workload: &Workload) -> Agreement {
+    pub(super) async fn confirm(&self, by_digests: Agreement, keys: &[Arc<str>]) -> Agreement {
         if by_digests.differing.is_none() || self.serving < self.clients.len() {
             return by_digests;
         }
         let deadline = Deadline::written(READ_TIMEOUT, "the comparison by reads");
-        let by_reads = self.compare(workload, &deadline).await.check;
+        let by_reads = self.compare(keys, &deadline).await.check;
         if by_reads.status != CheckStatus::Pass {
             return by_digests;
         }
@@ -109,9 +109,12 @@ impl Readers {
     /// Replaces the holdings of each key with what the nodes return now.
     async fn read_round(&self, open: &mut BTreeMap<Arc<str>, Holdings>) {
         let mut readers = JoinSet::new();
-        for (node, client) in self.clients.iter().cloned() {
-            let keys: Vec<Arc<str>> = open.keys().cloned().collect();
-            readers.spawn(async move { (node, read_keys(&client, keys).await) });
+        let keys: Vec<Arc<str>> = open.keys().cloned().collect();
+        for keys in keys.chunks(keys.len().div_ceil(READERS_MAX).max(READER_KEYS_MIN)) {
+            for (node, client) in self.clients.iter().cloned() {
+                let keys = keys.to_vec();
+                readers.spawn(async move { (node, read_keys(&client, keys).await) });
+            }
         }
         open.values_mut().for_each(Holdings::clear);
         for (node, values) in readers.join_all().await {

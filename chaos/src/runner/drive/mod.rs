@@ -1,6 +1,7 @@
 //! The active part of a run: load, faults, and the final checks after them.
 
 mod agreement;
+mod connections;
 mod own_store;
 mod settings;
 mod settle;
@@ -11,6 +12,7 @@ use std::ops::ControlFlow;
 use std::sync::Arc;
 use std::time::Duration;
 
+use engine::run::{GroupLoad, run_groups};
 use loadgen::target::Target;
 use loadgen::{
     Client, ClientOptions, EventWatch, LoadConfig, LoadError, Outcome, Outputs, Route, RunClock, RunData,
@@ -221,14 +223,9 @@ impl Driver<'_> {
 
     /// A client for the strongest read of the store and the keys for it, if the reads of the load are weaker.
     fn strong_reader(&self, config: &LoadConfig) -> Result<Option<(Client, Workload)>, Failure> {
-        let Some(settings) = self.guarantees.strongest_read else {
+        let Some(target) = self.strongest_target() else {
             return Ok(None);
         };
-        let settings = settings
-            .iter()
-            .map(|(name, value)| ((*name).to_owned(), (*value).to_owned()));
-        let target = self.service.target.with_settings(&settings.collect());
-        let target = target.expect("a store knows the settings of its own clients");
         let options = client_options(self.run.scenario, &self.service, Reads::Linearizable);
         let client = connect_with(target, &self.service, options)?;
         // The load reports a workload that is invalid.
@@ -261,14 +258,14 @@ impl Driver<'_> {
     async fn generate_load(
         &self,
         config: LoadConfig,
-        client: Client,
+        (client, groups): (Client, Option<GroupLoad>),
         strong_reader: Option<(Client, Workload)>,
         outputs: Outputs,
         end: impl Future<Output = ()> + Send,
     ) -> Result<RunData, LoadError> {
         let (scenario, on_event) = (self.run.scenario, self.run.on_event);
         let mut roles = RoleTracker::default();
-        let progress = |progress: &loadgen::Progress| {
+        let mut progress = |progress: &loadgen::Progress| {
             roles.changes(&self.monitor).into_iter().for_each(on_event);
             on_event(RunEvent::Progress {
                 elapsed: progress.elapsed,
@@ -299,8 +296,24 @@ impl Driver<'_> {
                 None => std::future::pending().await,
             }
         };
+        let load = async {
+            match groups {
+                Some(groups) => {
+                    run_groups(
+                        (config, groups),
+                        client,
+                        self.clock,
+                        outputs,
+                        &mut progress,
+                        Box::pin(stop),
+                    )
+                    .await
+                }
+                None => loadgen::run(config, client, self.clock, outputs, progress, stop).await,
+            }
+        };
         tokio::select! {
-            load = loadgen::run(config, client, self.clock, outputs, progress, stop) => load,
+            load = load => load,
             never = strong_reads => match never {},
         }
     }
@@ -314,10 +327,7 @@ impl Driver<'_> {
         if self.own.is_some() {
             config.duration += PROLONGATION_MAX;
         }
-        let client = match scenario.workload.reads {
-            Reads::Linearizable => self.client.clone(),
-            reads => connect(scenario, &self.service, reads)?,
-        };
+        let client = self.load_clients().await?;
         let strong_reader = self.strong_reader(&config)?;
         let begin = self.clock.now();
         let failed = Notify::new();
@@ -504,11 +514,20 @@ fn attempt_timeout(scenario: &ScenarioSpec) -> Duration {
 
 /// Writes a key until a write is acknowledged. Returns its index, or nothing after `limit`.
 async fn write_once(scenario: &ScenarioSpec, client: &Client, key: &str, limit: Duration) -> Option<u64> {
+    write_value(scenario, client, (key, "probe"), limit).await
+}
+
+async fn write_value(
+    scenario: &ScenarioSpec,
+    client: &Client,
+    (key, value): (&str, &str),
+    limit: Duration,
+) -> Option<u64> {
     let deadline = Instant::now() + limit;
     let attempt = async {
         loop {
             let until = Instant::now() + attempt_timeout(scenario);
-            let result = client.put(key, "probe", until.into()).await;
+            let result = client.put(key, value, until.into()).await;
             if let Outcome::Ok(answer) = result.outcome {
                 return answer.index();
             }

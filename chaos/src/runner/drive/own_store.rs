@@ -2,14 +2,15 @@
 
 use std::time::Duration;
 
-use loadgen::{Client, ClientOptions, Route, Workload};
+use loadgen::{ClientOptions, Route, Workload};
 use record::{CheckStatus, Nanos};
 use storefile::StoreFile;
 use stores::store::Allows;
 
 use super::agreement::{Readers, agreement, compare_digests};
-use super::settle::{CONVERGE_TIMEOUT, FINAL_READS_TIMEOUT};
-use super::{Driver, Failure, attempt_timeout, client_options, connect, connect_with, write_once};
+use super::connections::node_client;
+use super::settle::{CONVERGE_TIMEOUT, FINAL_READS_TIMEOUT, FinalReadPlan};
+use super::{Driver, Failure, attempt_timeout, client_options, connect, connect_with};
 use crate::fault::{Deadline, Pacer, Patience, PlannedFault};
 use crate::scenario::{Reads, ScenarioSpec};
 use crate::syntax::Within;
@@ -45,16 +46,13 @@ impl OwnRun {
             pacer.adapt(fails_over);
         }
         let clients = service.nodes.iter().map(|node| {
-            let options = ClientOptions {
-                retries: Some(0),
-                names: vec![node.id.clone()],
-                dial_hints: false,
-                ..client_options(scenario, service, Reads::Linearizable)
-            };
-            Ok((
-                node.id.clone(),
-                Client::of(service.target.clone(), &[&node.endpoint], options)?,
-            ))
+            let client = node_client(
+                scenario,
+                service,
+                node,
+                (service.target.clone(), Reads::Linearizable),
+            )?;
+            Ok((node.id.clone(), client))
         });
         let clients = clients.collect::<Result<_, Failure>>()?;
         let readers = Readers::new(clients, probe).await;
@@ -86,23 +84,20 @@ impl Driver<'_> {
             .await;
     }
 
-    /// Before the final reads, which could be stale otherwise: waits for a write, and until the nodes agree. Returns the client for these
-    /// reads, and the time for them.
+    /// Before the final reads, which could be stale otherwise: waits for a write, and until the nodes agree.
     pub(super) async fn wait_for_own_store(
         &self,
         own: &OwnRun,
         workload: &Workload,
         record: &mut RunRecord,
-    ) -> Result<(Client, Duration), Failure> {
+    ) -> Result<FinalReadPlan, Failure> {
         let (scenario, patience) = (self.run.scenario, own.pacer.patience());
         let limit = if own.pacer.has_missed_deadline(self.clock.now()) {
             FINAL_READS_TIMEOUT
         } else {
             patience.recovery().limit.max(FINAL_READS_TIMEOUT)
         };
-        let mut serves = write_once(scenario, &self.client, self.keys.probe(), limit)
-            .await
-            .is_some();
+        let mut serves = self.write_last(&self.client, limit).await.is_some();
         record.final_write_acknowledged = Some(serves);
         if !serves && self.serves_new_client().await? {
             serves = true;
@@ -130,13 +125,22 @@ impl Driver<'_> {
             None => patience.measured(),
         };
         let nodes = replicas(&self.service.names(), &self.guarantees, &self.monitor.samples());
+        let keys: Vec<_> = (0..self.keys.count()).map(|key| workload.key(key)).collect();
+        let mut were_read = false;
         let agreed = if !serves {
             agreement(CheckStatus::Skipped, "the store does not serve".to_owned())
         } else if let Some(agreed) = compare_digests(&self.monitor, &nodes, self.clock.now(), &deadline).await
         {
-            own.readers.confirm(agreed, workload).await
+            own.readers.confirm(agreed, &keys).await
         } else {
-            own.readers.compare(workload, &deadline).await
+            were_read = true;
+            own.readers.compare(&keys, &deadline).await
+        };
+        let at_nodes = match agreed.check.status {
+            CheckStatus::Pass => !were_read,
+            // If its reads may be stale, a node that differs may only be late.
+            CheckStatus::Liveness => !self.guarantees.allows(Allows::StaleReads),
+            _ => false,
         };
         if let Some(store) = &mut record.own_store {
             store.agreement = Some(agreed);
@@ -147,7 +151,11 @@ impl Driver<'_> {
             ..client_options(scenario, &self.service, Reads::Linearizable)
         };
         let client = connect_with(self.service.target.clone(), &self.service, options)?;
-        Ok((client, if serves { limit } else { FINAL_READS_TIMEOUT }))
+        Ok(FinalReadPlan {
+            client,
+            limit: if serves { limit } else { FINAL_READS_TIMEOUT },
+            at_nodes,
+        })
     }
 
     /// Whether a client program gets a write acknowledged at once if it is started again: with the time for one attempt at each node.
@@ -158,9 +166,7 @@ impl Driver<'_> {
         let scenario = self.run.scenario;
         let client = connect(scenario, &self.service, Reads::Linearizable)?;
         let limit = attempt_timeout(scenario) * self.service.nodes.len() as u32;
-        Ok(write_once(scenario, &client, self.keys.probe(), limit)
-            .await
-            .is_some())
+        Ok(self.write_last(&client, limit).await.is_some())
     }
 
     /// What the verdict needs after a load of this length.

@@ -1,22 +1,37 @@
-//! After the load: reads every key, writes once more, and waits until all nodes agree.
+//! After the load: reads every key, writes once more, waits until all nodes agree, and reads the keys at each of them.
 
 use std::sync::Arc;
 use std::time::Duration;
 
-use loadgen::{Workload, final_reads};
+use engine::ReadBack;
+use loadgen::{Client, FinalReads, Workload};
 use reports::record::{CheckStatus, Nanos};
+use stores::store::Allows;
 use tokio::time::{Instant, sleep};
 
-use super::{Driver, Failure, SETTLE_TIMEOUT, write_once};
+use super::{Driver, Failure, SETTLE_TIMEOUT, write_value};
 use crate::clients::Clients;
 use crate::monitor::SAMPLE_INTERVAL;
+use crate::syntax::Within;
 use crate::testbed::Processes;
 use crate::verdict::{RunRecord, convergence_check, replicas};
 
-/// Time for the final reads. Keys that are not read by then stay unread.
+/// The final reads end after this time without an answer. Keys that are not read by then stay unread.
 pub(super) const FINAL_READS_TIMEOUT: Duration = Duration::from_secs(15);
 /// How long to wait for convergence if no check sets a limit.
 pub(super) const CONVERGE_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// The value of the write after the load. A node that has it has all writes of the load.
+const LAST_VALUE: &str = "last";
+
+/// How the keys are read after the load.
+pub(super) struct FinalReadPlan {
+    pub(super) client: Client,
+    /// The time for the first answer.
+    pub(super) limit: Duration,
+    /// Whether they are then read at each node.
+    pub(super) at_nodes: bool,
+}
 
 /// The end of the load, from which the final reads continue the history.
 pub(super) struct FinalReadInput {
@@ -36,37 +51,67 @@ impl Driver<'_> {
         // If they never agree, the final reads and the check of convergence will show it.
         testbed.wait_until_settled(SETTLE_TIMEOUT).await;
         let (workload, process) = (&final_read_input.workload, final_read_input.next_process);
-        let (client, limit) = match &self.own {
+        let plan = match &self.own {
             Some(own) => self.wait_for_own_store(own, workload, record).await?,
-            None => (self.client.clone(), FINAL_READS_TIMEOUT),
+            None => FinalReadPlan {
+                client: self.client.clone(),
+                limit: FINAL_READS_TIMEOUT,
+                at_nodes: true,
+            },
         };
         let from = self.clock.now();
         record.final_reads_from = Some(from);
-        let deadline = Instant::now() + limit;
-        let reads = final_reads(&client, workload, self.clock, process, deadline.into()).await;
-        record.final_integrity_errors = reads.integrity_errors;
-        let mut halted = false;
-        for event in reads.events {
-            self.recorder.append(&event)?;
-            halted |= self.online.check_event(&event).is_break();
-        }
-        sessions.final_reads(deadline).await;
-        if halted || self.online.halt().is_some() || self.own.is_some() {
+        let keys = ReadBack::new(
+            plan.client,
+            Arc::clone(workload),
+            self.keys.count(),
+            self.clock,
+            process,
+        );
+        let reads = keys
+            .through_cluster((Instant::now() + plan.limit).into(), FINAL_READS_TIMEOUT)
+            .await;
+        // The sessions get no time of their own if the cluster has stopped answering.
+        let time_left = if reads.unread.is_empty() {
+            FINAL_READS_TIMEOUT
+        } else {
+            Duration::ZERO
+        };
+        self.record_reads(reads, record)?;
+        sessions.final_reads(Instant::now() + time_left).await;
+        if self.online.halt().is_some() {
             return Ok(());
         }
-        self.wait_for_convergence(from, clients, record).await;
+        if self.own.is_none() {
+            self.wait_for_convergence(from, clients, record).await;
+        }
+        let must_agree =
+            self.run.scenario.checks.converges != Within::Off && !self.guarantees.allows(Allows::Divergence);
+        if plan.at_nodes && must_agree && record.final_write_acknowledged == Some(true) {
+            let last = (self.keys.probe(), LAST_VALUE);
+            self.record_reads(keys.at_nodes(self.node_readers()?, last).await, record)?;
+        }
         Ok(())
+    }
+
+    fn record_reads(&self, reads: FinalReads, record: &mut RunRecord) -> Result<(), Failure> {
+        record.final_integrity_errors += reads.integrity_errors;
+        for event in reads.events {
+            self.recorder.append(&event)?;
+            // The checker keeps a violation.
+            let _ = self.online.check_event(&event);
+        }
+        Ok(())
+    }
+
+    /// Writes once more after the load. Returns the index of that write, or nothing after `limit`.
+    pub(super) async fn write_last(&self, client: &Client, limit: Duration) -> Option<u64> {
+        write_value(self.run.scenario, client, (self.keys.probe(), LAST_VALUE), limit).await
     }
 
     /// Makes a last write, which every watch has to deliver, and waits until all nodes agree.
     async fn wait_for_convergence(&self, from: Nanos, clients: &mut Clients, record: &mut RunRecord) {
-        let last = write_once(
-            self.run.scenario,
-            &self.client,
-            self.keys.probe(),
-            FINAL_READS_TIMEOUT,
-        )
-        .await;
+        let last = self.write_last(&self.client, FINAL_READS_TIMEOUT).await;
         record.final_write_acknowledged = Some(last.is_some());
         if let Some(index) = last {
             clients

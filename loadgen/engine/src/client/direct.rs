@@ -4,12 +4,12 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use stores::outcome::OperationResult;
+use stores::outcome::{Disposition, Failure, OperationResult};
 use stores::wire::{CallId, Cancelled, Completion, Completions};
 
 use super::endpoint::{AttemptReason, Endpoint};
 use super::idle::Lease;
-use super::retry_loop::{AttemptResult, OnRefusal, RetryLoop};
+use super::retry_loop::{AttemptResult, OnRefusal, RetryLoop, is_claimed};
 use super::{AttemptError, Call, Client, Reads};
 
 /// A first attempt that is in flight.
@@ -35,7 +35,25 @@ pub(crate) enum AttemptOutcome {
 
 /// A first attempt that failed.
 #[derive(Debug)]
-pub(crate) struct FailedAttempt(AttemptResult);
+pub(crate) struct FailedAttempt {
+    index: usize,
+    began: Instant,
+    at: Instant,
+    error: AttemptError,
+}
+
+/// What a failed attempt means.
+#[derive(Debug)]
+pub(crate) struct Explained {
+    pub(crate) disposition: Disposition,
+    pub(crate) failure: Failure,
+    /// The index of the endpoint that the error names as the leader.
+    pub(crate) leader: Option<usize>,
+    /// Only a store file says that it was not executed.
+    pub(crate) is_claimed: bool,
+    pub(crate) took: Duration,
+    pub(crate) at: Instant,
+}
 
 impl Client {
     /// Sends the first attempt of an operation. Its result will arrive in `completions` with `token`. Returns `None` if
@@ -53,19 +71,73 @@ impl Client {
         if endpoint.is_suspect() {
             return None;
         }
-        endpoint.count_attempt(AttemptReason::First);
+        let (to, times) = ((index, AttemptReason::First), (began, began + timeout));
+        Some(self.submit(endpoint, to, call, times, token, completions))
+    }
+
+    /// Sends an attempt to the endpoint with this index, whatever its health. If it fails, continue with [`Client::explain`].
+    pub(crate) fn start_attempt_at(
+        &self,
+        to: (usize, AttemptReason),
+        call: &Call,
+        times: (Instant, Instant),
+        token: u64,
+        completions: &Arc<Completions>,
+    ) -> FirstAttempt {
+        self.submit(self.shared.endpoint(to.0), to, call, times, token, completions)
+    }
+
+    fn submit(
+        &self,
+        endpoint: Arc<Endpoint>,
+        (index, reason): (usize, AttemptReason),
+        call: &Call,
+        (began, deadline): (Instant, Instant),
+        token: u64,
+        completions: &Arc<Completions>,
+    ) -> FirstAttempt {
+        endpoint.count_attempt(reason);
         self.shared.backoff.attempt_started();
         let serializable = self.shared.options.reads == Reads::Serializable;
         let (connection, lease) = endpoint.connection();
-        let id = connection.submit(call, serializable, timeout, token, completions);
-        Some(FirstAttempt {
+        let id = connection.submit(call, serializable, deadline - began, token, completions);
+        FirstAttempt {
             index,
             endpoint,
             id,
             _lease: lease,
             began,
-            deadline: began + timeout,
-        })
+            deadline,
+        }
+    }
+
+    /// What a failed attempt means, for a caller that decides on retries itself.
+    pub(crate) fn explain(&self, failed: FailedAttempt) -> Explained {
+        let FailedAttempt {
+            index,
+            began,
+            at,
+            error,
+        } = failed;
+        let (endpoint, disposition) = (self.shared.endpoint(index), self.shared.disposition(&error));
+        let failure = Failure::new(disposition.kind(), error.to_string()).at(&endpoint.address);
+        let is_redirect = disposition == Disposition::Redirect;
+        if is_redirect {
+            endpoint.count_redirected_away();
+        }
+        Explained {
+            disposition,
+            leader: is_redirect.then(|| self.shared.hinted_endpoint(&error)).flatten(),
+            is_claimed: is_claimed(&failure),
+            failure,
+            took: at.saturating_duration_since(began),
+            at,
+        }
+    }
+
+    /// The name in results of the node at the endpoint with this index, once known.
+    pub(crate) fn node_name(&self, index: usize) -> Option<Arc<str>> {
+        self.shared.endpoint(index).name()
     }
 
     /// Evaluates the completion of a first attempt.
@@ -123,7 +195,22 @@ impl Client {
     ) -> OperationResult {
         let retries = RetryLoop::new(&self.shared, call, deadline).reporting(on_refusal);
         match failed {
-            Some(failed) => retries.resume(failed.0).await,
+            Some(FailedAttempt {
+                index,
+                began,
+                at,
+                error,
+            }) => {
+                let result = Err(error);
+                retries
+                    .resume(AttemptResult {
+                        index,
+                        began,
+                        at,
+                        result,
+                    })
+                    .await
+            }
             None => retries.run().await,
         }
     }
@@ -131,11 +218,11 @@ impl Client {
 
 impl FirstAttempt {
     fn failed(self, error: AttemptError, at: Instant) -> FailedAttempt {
-        FailedAttempt(AttemptResult {
+        FailedAttempt {
             index: self.index,
             began: self.began,
             at,
-            result: Err(error),
-        })
+            error,
+        }
     }
 }

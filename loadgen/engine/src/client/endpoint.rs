@@ -58,7 +58,7 @@ struct Counts {
 
 /// Why an attempt is made.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum AttemptReason {
+pub(crate) enum AttemptReason {
     First,
     Redirect,
     Retry,

@@ -169,7 +169,7 @@ impl<'a> RetryLoop<'a> {
             self.unnamed_leader = self.shared.unnamed_leader(index, &error);
         }
         update_health(endpoint, disposition, began, at);
-        let is_claimed = matches!(Claim::of(&failure.detail), Some((Claim::Fail(_), _)));
+        let is_claimed = is_claimed(&failure);
         let next = match disposition {
             // Such an error names no leader, so each node is asked once before a pause.
             Disposition::Elsewhere
@@ -263,6 +263,11 @@ impl<'a> RetryLoop<'a> {
             ..result
         }
     }
+}
+
+/// Whether only a store file says that the attempt was not executed.
+pub(super) fn is_claimed(failure: &Failure) -> bool {
+    matches!(Claim::of(&failure.detail), Some((Claim::Fail(_), _)))
 }
 
 /// Updates the health of an endpoint after an error.

@@ -233,7 +233,11 @@ impl Groups {
                 self.next_key += 1;
                 self.next_key - 1
             }
-            Keys::Fresh => *self.recent.get(pool.below(self.recent.len() as u64) as usize)?,
+            Keys::Fresh if self.recent.is_empty() => {
+                pool.skip(now);
+                return None;
+            }
+            Keys::Fresh => self.recent[pool.below(self.recent.len() as u64) as usize],
         };
         let operation = self.known.possible(operation, key);
         if pool.group.at == At::Any || !self.nodes.contains(&pool.node) && !pool.is_pinned() {

@@ -8,6 +8,8 @@ use crate::workload::mix_bits;
 
 /// A pinned pool without a free client still starts so many reads within one timeout.
 pub(super) const EXTRA_READS: u64 = 16;
+/// The least time after an arrival that has started nothing. At a high rate, these would take all the time of the caller.
+const SKIP_PAUSE: Nanos = 1_000_000;
 /// Pauses are fractions of the timeout, which follows the speed of the store, as long as it is within these limits.
 const TIME_SCALE: (Nanos, Nanos) = (200_000_000, 2_000_000_000);
 /// The first pause after a failure is the timeout divided by this.
@@ -122,7 +124,16 @@ impl Pool {
         })?;
         let due = self.due_of(operation.is_write(), acknowledged);
         self.draw_arrival(now);
-        due.is_some_and(|due| due <= now).then_some(operation)
+        if due.is_none_or(|due| due > now) {
+            self.skip(now);
+            return None;
+        }
+        Some(operation)
+    }
+
+    /// An arrival has started nothing.
+    pub(super) fn skip(&mut self, now: Nanos) {
+        self.next_arrival = self.next_arrival.max(now + SKIP_PAUSE);
     }
 
     /// The gaps are those of a Poisson process.

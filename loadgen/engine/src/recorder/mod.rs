@@ -205,6 +205,14 @@ impl Recorder {
         }
     }
 
+    /// Takes back an operation of a closed loop that was planned for `at` and is not to be counted.
+    pub(crate) fn withdraw(&mut self, at: Nanos) {
+        self.planned -= 1;
+        if let Some(open) = self.open_at(at) {
+            open.planned -= 1;
+        }
+    }
+
     /// Records how long an operation waited for a free slot after it was noticed.
     pub fn queued(&mut self, wait: Nanos) {
         self.queue.record(wait);

@@ -15,6 +15,7 @@ use stores::wire::{Completion, Completions};
 use tokio::task::JoinSet;
 use tokio::time::{MissedTickBehavior, interval, sleep_until};
 
+use super::grouped::{GroupLoad, Grouped};
 use super::in_flight::InFlight;
 use super::operations::{KnownKeys, RetryResult};
 use super::source::{Source, plan_length};
@@ -53,6 +54,8 @@ pub(super) struct Driver {
     pub(super) history: Arc<HistoryLog>,
     pub(super) clock: RunClock,
     pub(super) source: Source,
+    /// If there are groups, they start the operations of the closed loop.
+    pub(super) grouped: Option<Grouped>,
     pub(super) writer: Writer,
     pub(super) recorder: Recorder,
     pub(super) warmup: Counts,
@@ -158,6 +161,7 @@ impl Driver {
         let begins = clock.nanos_of(origin);
         Ok(Driver {
             source,
+            grouped: None,
             writer,
             recorder: Recorder::new(open_loop, begins + nanos(config.warmup), nanos(config.interval)),
             warmup: Counts::default(),
@@ -189,6 +193,19 @@ impl Driver {
         })
     }
 
+    /// The same with these groups as its clients.
+    pub(super) fn with_groups(mut self, load: GroupLoad) -> Driver {
+        let seed = self.config.seed;
+        self.grouped = Some(Grouped::new(
+            load,
+            &self.workload,
+            &self.client,
+            seed,
+            self.begins,
+        ));
+        self
+    }
+
     pub(super) async fn drive(
         mut self,
         progress: &mut OnProgress<'_>,
@@ -213,6 +230,7 @@ impl Driver {
             if self.history.is_ended() {
                 self.halt();
             }
+            self.resend_due();
             let more = self.start_due();
             if self.is_over() {
                 break None;
@@ -256,6 +274,10 @@ impl Driver {
 
     /// When the next arrival is due.
     fn next_due(&self) -> Option<Instant> {
+        if let Some(grouped) = &self.grouped {
+            let due = grouped.next_due(matches!(self.phase, Phase::Running));
+            return due.map(|due| self.clock.instant_of(due));
+        }
         match self.phase {
             Phase::Running if !self.stopped => {
                 let at = self.source.next_at()?;
@@ -355,6 +377,9 @@ impl Driver {
         let (measured_from, begins) = (self.measured_from(), self.begins);
         let running = matches!(self.phase, Phase::Running);
         let plan_end = self.plan_end();
+        if self.grouped.is_some() {
+            return running && self.start_of_groups(plan_end);
+        }
         match &mut self.source {
             Source::Planned(plan) => {
                 if in_flight >= self.config.max_in_flight {
@@ -443,6 +468,9 @@ impl Driver {
 
     fn flush(&mut self, progress: &mut OnProgress<'_>) -> Result<(), WriterError> {
         self.sample_backlog();
+        if let Some(grouped) = &mut self.grouped {
+            grouped.follow_leader();
+        }
         self.writer.events(self.history.take())?;
         let closed = self.recorder.close_intervals(self.noticed_until);
         self.unwritten.extend(closed);

@@ -136,7 +136,9 @@ impl Driver {
             client_cpu: cpu.by_now,
             longest_write_gap: writes.then_some((gap, since)),
             write_gaps: if writes { totals.write_gaps } else { Vec::new() },
-            own_backoff_in_gap: writes.then(|| nanos(self.client.own_backoff(from, to))),
+            // The client does not see the pauses of groups.
+            own_backoff_in_gap: (writes && self.grouped.is_none())
+                .then(|| nanos(self.client.own_backoff(from, to))),
             integrity_errors: totals.integrity_errors,
             ..Load::default()
         };

@@ -9,6 +9,7 @@ use std::time::Instant;
 use record::{Nanos, Operation, OutcomeKind};
 use stores::outcome::OperationResult;
 
+use super::grouped::GroupPart;
 use crate::client::{Call, FirstAttempt};
 use crate::history::EventTemplate;
 
@@ -35,6 +36,8 @@ pub(super) struct Pending {
     pub(super) part: Part,
     /// The completed read of a read-modify-write.
     pub(super) read: Option<Box<ReadPart>>,
+    /// Set for an operation of a group, each of whose attempts is a `first_attempt`.
+    pub(super) group: Option<Box<GroupPart>>,
 }
 
 /// The completed read of a read-modify-write.
@@ -94,7 +97,18 @@ impl InFlight {
 
     /// Puts an operation into its reserved slot. Cheap as long as deadlines do not decrease.
     pub(super) fn insert(&mut self, token: u64, pending: Pending) {
-        let deadline = pending.deadline;
+        self.add_deadline(token, pending.deadline);
+        self.slots[index(token)].pending = Some(pending);
+    }
+
+    /// An operation has a further attempt in flight. Its deadline may have been dropped while it had none.
+    pub(super) fn watch_deadline(&mut self, token: u64) {
+        if let Some(deadline) = self.get_mut(token).map(|pending| pending.deadline) {
+            self.add_deadline(token, deadline);
+        }
+    }
+
+    fn add_deadline(&mut self, token: u64, deadline: Instant) {
         match self.deadlines.back() {
             Some((last, _)) if *last > deadline => {
                 let place = self.deadlines.partition_point(|(other, _)| *other <= deadline);
@@ -102,7 +116,6 @@ impl InFlight {
             }
             _ => self.deadlines.push_back((deadline, token)),
         }
-        self.slots[index(token)].pending = Some(pending);
     }
 
     /// The operation with this token, unless it has ended.
@@ -197,6 +210,7 @@ mod tests {
             template: None,
             part: Part::Whole,
             read: None,
+            group: None,
         }
     }
 

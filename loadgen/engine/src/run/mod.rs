@@ -7,6 +7,7 @@
 mod attempts;
 mod driver;
 mod finish;
+mod grouped;
 mod in_flight;
 mod operations;
 mod source;
@@ -33,6 +34,8 @@ use crate::verdict::decision::{check_generator, set_verdict};
 use crate::workload::{Workload, WorkloadConfig, WorkloadError};
 use crate::writer::Outputs;
 use driver::Driver;
+
+pub use grouped::GroupLoad;
 
 /// Shortest interval: each one keeps its histograms in memory while one of its operations is open.
 pub(crate) const INTERVAL_MIN: Duration = Duration::from_millis(10);
@@ -291,6 +294,24 @@ pub fn measure<'a>(
     Box::pin(execute(config, client, clock, outputs, sampler, progress, stop))
 }
 
+/// Like [`run()`], with groups as the clients of a closed loop without a warm-up. The workload has their shared keys, and all their
+/// operations in its mix.
+pub fn run_groups<'a>(
+    (config, groups): (LoadConfig, GroupLoad),
+    client: Client,
+    clock: RunClock,
+    outputs: Outputs,
+    progress: &'a mut OnProgress<'a>,
+    mut stop: BoxFuture<'a, ()>,
+) -> BoxFuture<'a, Result<RunData, LoadError>> {
+    Box::pin(async move {
+        let workload = checked_workload(&config, &client)?;
+        let driver = Driver::start(config, workload, client, clock, outputs, &mut stop).await?;
+        let data = driver.with_groups(groups).drive(progress, &mut stop).await?;
+        Ok(set_verdict(data))
+    })
+}
+
 /// Receives the progress of a run.
 pub type OnProgress<'a> = dyn FnMut(&Progress) + Send + 'a;
 
@@ -303,16 +324,7 @@ async fn execute(
     progress: &mut OnProgress<'_>,
     mut stop: BoxFuture<'_, ()>,
 ) -> Result<RunData, LoadError> {
-    check(&config)?;
-    let workload = Arc::new(Workload::new(config.workload.clone(), config.seed)?);
-    for operation in config.workload.mix.weights().keys() {
-        if !client.target().supports(*operation) {
-            return Err(LoadError::Unsupported {
-                target: client.target().scheme(),
-                operation: *operation,
-            });
-        }
-    }
+    let workload = checked_workload(&config, &client)?;
     let usage = match (sampler, config.client_cores) {
         (None, Some(_)) => cpu_usage(&client, clock).await,
         // The CPU time of a process that does other work too says nothing about the generator.
@@ -328,6 +340,21 @@ async fn execute(
         Some(usage) => check_generator(data, &usage.finish(0)),
         None => data,
     })
+}
+
+/// The workload of a configuration with which this client can run.
+fn checked_workload(config: &LoadConfig, client: &Client) -> Result<Arc<Workload>, LoadError> {
+    check(config)?;
+    let workload = Arc::new(Workload::new(config.workload.clone(), config.seed)?);
+    for operation in config.workload.mix.weights().keys() {
+        if !client.target().supports(*operation) {
+            return Err(LoadError::Unsupported {
+                target: client.target().scheme(),
+                operation: *operation,
+            });
+        }
+    }
+    Ok(workload)
 }
 
 /// Measures the CPU time of generator, servers on this machine and other processes from now on. `None` if that is not

@@ -40,12 +40,8 @@ impl Driver {
         };
         let call = self.keys.call(&self.workload, first, number, key);
         let process = self.processes.take();
-        if measured && self.baseline.is_none() {
-            self.baseline = Some(Baseline {
-                at: self.clock.now(),
-                cpu: process_cpu(),
-                endpoints: self.client.endpoint_loads(),
-            });
+        if measured {
+            self.begin_measuring();
         }
         let began = Instant::now();
         let now = self.clock.nanos_of(began);
@@ -66,12 +62,24 @@ impl Driver {
             first_attempt: None,
             part,
             read: None,
+            group: None,
         };
         self.send(pending, began);
     }
 
+    /// Notes the counters, if this is the first operation after the warm-up.
+    pub(super) fn begin_measuring(&mut self) {
+        if self.baseline.is_none() {
+            self.baseline = Some(Baseline {
+                at: self.clock.now(),
+                cpu: process_cpu(),
+                endpoints: self.client.endpoint_loads(),
+            });
+        }
+    }
+
     /// The history events of a call, if a history is kept.
-    fn template(&self, process: u64, call: &Call) -> Option<EventTemplate> {
+    pub(super) fn template(&self, process: u64, call: &Call) -> Option<EventTemplate> {
         if !self.history.is_kept() {
             return None;
         }
@@ -141,6 +149,10 @@ impl Driver {
         let Some(pending) = self.in_flight.get_mut(token) else {
             return;
         };
+        let failed = match failed {
+            Some(failed) if pending.group.is_some() => return self.attempt_of_group_failed(token, failed),
+            failed => failed,
+        };
         let (client, call, deadline) = (self.client.clone(), pending.call.clone(), pending.deadline);
         let template = pending.template.as_ref().filter(|_| call.is_write());
         let mut attempts = template.map(|template| Attempts {
@@ -180,10 +192,14 @@ impl Driver {
     }
 
     /// Completes an operation, or one part of it.
-    fn ended(&mut self, token: u64, mut result: OperationResult) {
-        let Some(pending) = self.in_flight.take(token) else {
+    pub(super) fn ended(&mut self, token: u64, mut result: OperationResult) {
+        let Some(mut pending) = self.in_flight.take(token) else {
             return;
         };
+        let mut group = pending.group.take();
+        if let Some(part) = &mut group {
+            part.complete(&mut result, &self.client);
+        }
         let intact = match &pending.template {
             Some(template) => {
                 let (event, intact) = template.completion(&result, &self.workload);
@@ -198,6 +214,15 @@ impl Driver {
         }
         self.processes.give_back(pending.process, &result.outcome);
         let ended = self.measurement(&pending, &mut result, intact);
+        if let Some((part, grouped)) = group.zip(self.grouped.as_mut()) {
+            grouped.ended(&part, pending, result.outcome, ended.done);
+            if part.is_expected_refusal {
+                self.recorder.withdraw(ended.planned);
+            } else {
+                self.recorder.ended(&ended);
+            }
+            return;
+        }
         if pending.operation == Operation::Insert {
             self.keys.inserts.end(pending.key, result.is_ok());
         }

@@ -6,7 +6,8 @@
 //!   never used again.
 //! - No event is dropped.
 
-use std::collections::BTreeSet;
+pub(crate) mod read_back;
+
 use std::fmt;
 use std::ops::ControlFlow;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -15,10 +16,8 @@ use std::time::{Duration, Instant};
 
 use record::{Event, EventKind, Function, MISMATCH, Nanos, Value};
 use stores::outcome::{Answer, OperationResult, Outcome};
-use tokio::task::JoinSet;
-use tokio::time::sleep;
 
-use crate::BoxFuture;
+use self::read_back::ReadBack;
 use crate::client::{Call, Client};
 use crate::clock::RunClock;
 use crate::workload::{Inspected, Workload};
@@ -276,13 +275,6 @@ pub struct FinalReads {
     pub integrity_errors: u64,
 }
 
-/// Keys that [`final_reads`] reads concurrently.
-const FINAL_READS_CONCURRENT_MAX: usize = 16;
-/// Timeout of one read, after which the key is tried again.
-const FINAL_READ_TIMEOUT: Duration = Duration::from_secs(1);
-/// Pause between two reads of the same key.
-const FINAL_READ_PAUSE: Duration = Duration::from_millis(50);
-
 /// Reads every key of the workload, retrying each until it is answered or the deadline passes. Process identifiers
 /// start at `first_process`, which must be beyond those of the run ([`crate::RunData::next_process`]).
 pub async fn final_reads(
@@ -292,73 +284,9 @@ pub async fn final_reads(
     first_process: u64,
     deadline: Instant,
 ) -> FinalReads {
-    read_all_keys(client, workload, clock, first_process, deadline).await
-}
-
-fn read_all_keys<'a>(
-    client: &'a Client,
-    workload: &'a Arc<Workload>,
-    clock: RunClock,
-    first_process: u64,
-    deadline: Instant,
-) -> BoxFuture<'a, FinalReads> {
-    Box::pin(async move {
-        let log = Arc::new(HistoryLog::new(clock, true));
-        let mut readers = JoinSet::new();
-        let count = workload.key_count().min(FINAL_READS_CONCURRENT_MAX as u64) as usize;
-        for reader in 0..count {
-            let (client, workload, log) = (client.clone(), Arc::clone(workload), Arc::clone(&log));
-            let process = first_process + reader as u64;
-            readers.spawn(async move {
-                let mut unread = Vec::new();
-                let mut errors = 0;
-                for number in (reader as u64..workload.key_count()).step_by(count) {
-                    let key = workload.key(number);
-                    match read_key(&client, &workload, &log, process, &key, deadline).await {
-                        Some(intact) => errors += u64::from(!intact),
-                        None => unread.push(key.to_string()),
-                    }
-                }
-                (unread, errors)
-            });
-        }
-        let mut unread = BTreeSet::new();
-        let mut integrity_errors = 0;
-        for (missing, errors) in readers.join_all().await {
-            unread.extend(missing);
-            integrity_errors += errors;
-        }
-        FinalReads {
-            events: log.take(),
-            unread: unread.into_iter().collect(),
-            integrity_errors,
-        }
-    })
-}
-
-/// Reads one key until it is answered. Returns whether its value was intact, or `None` if the deadline passed.
-async fn read_key(
-    client: &Client,
-    workload: &Workload,
-    log: &HistoryLog,
-    process: u64,
-    key: &Arc<str>,
-    deadline: Instant,
-) -> Option<bool> {
-    let call = Call::Get { key: Arc::clone(key) };
-    let template = EventTemplate::of(process, &call, workload).expect("a read has one key");
-    while Instant::now() < deadline {
-        log.append(template.invocation());
-        let limit = deadline.min(Instant::now() + FINAL_READ_TIMEOUT);
-        let result = client.execute(&call, limit).await;
-        let (event, intact) = template.completion(&result, workload);
-        log.append(event);
-        if result.is_ok() {
-            return Some(intact);
-        }
-        sleep(FINAL_READ_PAUSE).await;
-    }
-    None
+    let keys = workload.key_count();
+    let reads = ReadBack::new(client.clone(), Arc::clone(workload), keys, clock, first_process);
+    reads.through_cluster(deadline, Duration::ZERO).await
 }
 
 #[cfg(test)]

@@ -1,0 +1,95 @@
+//! The clients of a run besides the one for the whole cluster: that of the groups, and those that ask a single node.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use engine::NodeReader;
+use engine::run::GroupLoad;
+use loadgen::target::Target;
+use loadgen::{Client, ClientOptions};
+use record::NodeInfo;
+
+use super::{Driver, Failure, client_options, connect, connect_with};
+use crate::scenario::{Reads, ScenarioSpec};
+use crate::testbed::Service;
+use crate::verdict::replicas;
+
+/// Time for the nodes to say what they call themselves.
+const INTRODUCTION_TIMEOUT: Duration = Duration::from_secs(1);
+
+impl Driver<'_> {
+    /// The client of the load, and its groups if it has any.
+    pub(super) async fn load_clients(&self) -> Result<(Client, Option<GroupLoad>), Failure> {
+        let (scenario, groups) = (self.run.scenario, self.run.scenario.client_groups());
+        let reads = scenario.workload.reads;
+        let Some(longest) = groups.iter().map(|group| group.timeout).max() else {
+            return match reads {
+                Reads::Linearizable => Ok((self.client.clone(), None)),
+                reads => Ok((connect(scenario, &self.service, reads)?, None)),
+            };
+        };
+        let options = ClientOptions {
+            // A silent connection is closed after twice this time.
+            timeout: longest.max(scenario.workload.timeout.0),
+            ..client_options(scenario, &self.service, reads)
+        };
+        let client = connect_with(self.service.target.clone(), &self.service, options)?;
+        if client.target().gives_leader_hints() {
+            // Otherwise a hint at one of these nodes would be taken for a node that has joined, and its proxy be bypassed.
+            client.probe_all(INTRODUCTION_TIMEOUT).await;
+        }
+        let monitor = self.monitor.clone();
+        let load = GroupLoad {
+            groups,
+            leader: Box::new(move || monitor.leader()),
+            key_count: self.keys.counter(),
+        };
+        Ok((client, Some(load)))
+    }
+
+    /// The protocol with the strongest reads of the store, if those of the load are weaker.
+    pub(super) fn strongest_target(&self) -> Option<Arc<dyn Target>> {
+        let settings = self.guarantees.strongest_read?.iter();
+        let settings = settings.map(|(name, value)| ((*name).to_owned(), (*value).to_owned()));
+        let target = self.service.target.with_settings(&settings.collect());
+        Some(target.expect("a store knows the settings of its own clients"))
+    }
+
+    /// For each node that holds the data: its strongest reads, or else those of its own data, which a follower may serve too.
+    pub(super) fn node_readers(&self) -> Result<Vec<NodeReader>, Failure> {
+        let (scenario, service) = (self.run.scenario, &self.service);
+        let replicas = replicas(&service.names(), &self.guarantees, &self.monitor.samples());
+        let strongest = self.strongest_target().unwrap_or_else(|| service.target.clone());
+        let nodes = service.nodes.iter().filter(|node| replicas.contains(&node.id));
+        let readers = nodes.map(|node| {
+            let clients = vec![
+                node_client(scenario, service, node, (strongest.clone(), Reads::Linearizable))?,
+                node_client(
+                    scenario,
+                    service,
+                    node,
+                    (service.target.clone(), Reads::Serializable),
+                )?,
+            ];
+            let name = node.id.clone();
+            Ok(NodeReader { name, clients })
+        });
+        readers.collect()
+    }
+}
+
+/// A client that asks one node, once.
+pub(super) fn node_client(
+    scenario: &ScenarioSpec,
+    service: &Service,
+    node: &NodeInfo,
+    (target, reads): (Arc<dyn Target>, Reads),
+) -> Result<Client, Failure> {
+    let options = ClientOptions {
+        retries: Some(0),
+        names: vec![node.id.clone()],
+        dial_hints: false,
+        ..client_options(scenario, service, reads)
+    };
+    Ok(Client::of(target, &[&node.endpoint], options)?)
+}

@@ -1,0 +1,381 @@
+//! The reads after a load: each key through the cluster, and then at each node.
+//!
+//! A node's own data may lag, so it is only asked once it shows a write that followed the load. It then has to return what the cluster has
+//! returned. If it does not, the history gets its read, and is no longer linearizable.
+
+use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::{Duration, Instant};
+
+use record::{Event, EventKind};
+use stores::outcome::Answer;
+use tokio::task::JoinSet;
+use tokio::time::sleep;
+
+use super::{EventTemplate, FinalReads, HistoryLog};
+use crate::BoxFuture;
+use crate::client::{Call, Client};
+use crate::clock::RunClock;
+use crate::workload::Workload;
+
+/// Keys that are read concurrently, through the cluster or at one node.
+const CONCURRENT_MAX: u64 = 16;
+/// Timeout of one read, after which the key is tried again.
+const READ_TIMEOUT: Duration = Duration::from_secs(1);
+/// Pause between two reads of the same key.
+const READ_PAUSE: Duration = Duration::from_millis(50);
+/// Time for a node to show the last write, and again to return what the cluster has returned.
+const CATCH_UP_TIME: Duration = Duration::from_secs(2);
+/// A node gets no more reads after so many keys for which it has returned something else, or nothing.
+const DIFFERENCES_MAX: usize = 16;
+
+/// The reads of the keys of one run.
+#[derive(Debug)]
+pub struct ReadBack {
+    client: Client,
+    workload: Arc<Workload>,
+    keys: u64,
+    clock: RunClock,
+    next_process: AtomicU64,
+    /// The number of each key that the cluster has answered for, and the end of that read.
+    answers: Mutex<Vec<(u64, Event)>>,
+}
+
+/// One node, and how to read from it alone.
+#[derive(Debug)]
+pub struct NodeReader {
+    /// Its name in the history.
+    pub name: String,
+    /// Clients with this node as their only endpoint, the one with the strongest reads first. The first that it serves is used.
+    pub clients: Vec<Client>,
+}
+
+impl ReadBack {
+    /// For the first so many `keys` of a workload. Process identifiers start at `first_process`, which must be beyond those of the load.
+    pub fn new(
+        client: Client,
+        workload: Arc<Workload>,
+        keys: u64,
+        clock: RunClock,
+        first_process: u64,
+    ) -> Arc<ReadBack> {
+        Arc::new(ReadBack {
+            client,
+            workload,
+            keys,
+            clock,
+            next_process: AtomicU64::new(first_process),
+            answers: Mutex::default(),
+        })
+    }
+
+    /// Reads each key until it is answered, or until the `deadline`. That is never less than `patience` after an answer, so the time grows
+    /// with the keys.
+    pub fn through_cluster(
+        self: &Arc<Self>,
+        deadline: Instant,
+        patience: Duration,
+    ) -> BoxFuture<'_, FinalReads> {
+        Box::pin(async move {
+            let log = Arc::new(HistoryLog::new(self.clock, true));
+            let (next, deadline) = (Arc::new(AtomicU64::new(0)), Arc::new(Mutex::new(deadline)));
+            let mut readers = JoinSet::new();
+            for _ in 0..self.keys.min(CONCURRENT_MAX) {
+                let (this, log, process) = (Arc::clone(self), Arc::clone(&log), self.new_process());
+                let (next, deadline) = (Arc::clone(&next), Arc::clone(&deadline));
+                readers.spawn(async move {
+                    let (mut unread, mut corrupt) = (Vec::new(), 0);
+                    let numbers = std::iter::repeat_with(|| next.fetch_add(1, Ordering::Relaxed));
+                    for number in numbers.take_while(|number| *number < this.keys) {
+                        match this.read_until(&deadline, &log, process, number).await {
+                            Some(is_intact) => {
+                                corrupt += u64::from(!is_intact);
+                                let mut deadline = lock(&deadline);
+                                *deadline = (*deadline).max(Instant::now() + patience);
+                            }
+                            None => unread.push(this.workload.key(number).to_string()),
+                        }
+                    }
+                    (unread, corrupt)
+                });
+            }
+            let (unread, corrupt): (Vec<_>, Vec<u64>) = readers.join_all().await.into_iter().unzip();
+            let mut unread = unread.concat();
+            unread.sort_unstable();
+            FinalReads {
+                events: log.take(),
+                unread,
+                integrity_errors: corrupt.into_iter().sum(),
+            }
+        })
+    }
+
+    /// Reads one key until it is answered. Returns whether its value was intact, or `None` if the deadline has passed.
+    async fn read_until(
+        &self,
+        deadline: &Mutex<Instant>,
+        log: &HistoryLog,
+        process: u64,
+        number: u64,
+    ) -> Option<bool> {
+        let (call, template) = self.read_of(process, number);
+        loop {
+            let (now, deadline) = (Instant::now(), *lock(deadline));
+            if now >= deadline {
+                return None;
+            }
+            log.append(template.invocation());
+            let result = self.client.execute(&call, deadline.min(now + READ_TIMEOUT)).await;
+            let (event, is_intact) = template.completion(&result, &self.workload);
+            log.append(event.clone());
+            if result.is_ok() {
+                lock(&self.answers).push((number, event));
+                return Some(is_intact);
+            }
+            sleep(READ_PAUSE).await;
+        }
+    }
+
+    /// After [`ReadBack::through_cluster`]: reads the keys again, at each of the `nodes` that returns the `value` of this `key`. That must
+    /// have been written after the load. The history gets only reads with an answer.
+    pub fn at_nodes<'a>(
+        self: &'a Arc<Self>,
+        nodes: Vec<NodeReader>,
+        (key, value): (&'a str, &'a str),
+    ) -> BoxFuture<'a, FinalReads> {
+        Box::pin(async move {
+            let answers = Arc::new(std::mem::take(&mut *lock(&self.answers)));
+            let mut readers = JoinSet::new();
+            for node in nodes {
+                let (this, answers) = (Arc::clone(self), Arc::clone(&answers));
+                let (key, value) = (key.to_owned(), value.to_owned());
+                readers.spawn(async move {
+                    match node.client_that_shows(&key, &value).await {
+                        Some(client) => this.at_node(node.name.as_str().into(), client, answers).await,
+                        None => Vec::new(),
+                    }
+                });
+            }
+            let reads: Vec<Read> = readers.join_all().await.into_iter().flatten().collect();
+            let integrity_errors = reads.iter().filter(|read| !read.is_intact).count() as u64;
+            let mut events: Vec<Event> = reads
+                .into_iter()
+                .flat_map(|read| [read.invocation, read.end])
+                .collect();
+            events.sort_by_key(|event| event.time);
+            FinalReads {
+                events,
+                unread: Vec::new(),
+                integrity_errors,
+            }
+        })
+    }
+
+    async fn at_node(
+        self: Arc<Self>,
+        name: Arc<str>,
+        client: &Client,
+        answers: Arc<Vec<(u64, Event)>>,
+    ) -> Vec<Read> {
+        let (next, differences) = (Arc::new(AtomicUsize::new(0)), Arc::new(AtomicUsize::new(0)));
+        let mut readers = JoinSet::new();
+        for _ in 0..self.keys.min(CONCURRENT_MAX) {
+            let (this, client, process) = (Arc::clone(&self), client.clone(), self.new_process());
+            let (name, answers) = (Arc::clone(&name), Arc::clone(&answers));
+            let (next, differences) = (Arc::clone(&next), Arc::clone(&differences));
+            readers.spawn(async move {
+                let mut reads = Vec::new();
+                while differences.load(Ordering::Relaxed) < DIFFERENCES_MAX
+                    && let Some((number, expected)) = answers.get(next.fetch_add(1, Ordering::Relaxed))
+                {
+                    if expected.node.as_deref() == Some(&*name) {
+                        continue;
+                    }
+                    match this.compare(&client, process, *number, expected).await {
+                        // The index of an absent key may be that of the moment, by which nodes need not agree.
+                        Some(read) if read.end.value == expected.value => {
+                            reads.extend((read.end.index == expected.index).then_some(read));
+                        }
+                        other => {
+                            differences.fetch_add(1, Ordering::Relaxed);
+                            reads.extend(other);
+                        }
+                    }
+                }
+                reads
+            });
+        }
+        readers.join_all().await.into_iter().flatten().collect()
+    }
+
+    /// Reads a key at a node until that returns the `expected` value. Another value is only returned if it stays, and if the cluster still
+    /// has the expected one afterwards: a write of unknown outcome may take effect at any time.
+    async fn compare(&self, node: &Client, process: u64, number: u64, expected: &Event) -> Option<Read> {
+        let (began, mut other) = (Instant::now(), None);
+        while began.elapsed() < CATCH_UP_TIME {
+            match self.read_once(node, process, number).await {
+                Some(read) if read.end.value == expected.value => return Some(read),
+                read => other = read.or(other),
+            }
+            sleep(READ_PAUSE).await;
+        }
+        let other = other?;
+        let again = self.read_once(&self.client, process, number).await?;
+        (again.end.value == expected.value).then_some(other)
+    }
+
+    async fn read_once(&self, client: &Client, process: u64, number: u64) -> Option<Read> {
+        let (call, template) = self.read_of(process, number);
+        let mut invocation = template.invocation();
+        invocation.time = self.clock.now();
+        let result = client.execute(&call, Instant::now() + READ_TIMEOUT).await;
+        let (mut end, is_intact) = template.completion(&result, &self.workload);
+        end.time = self.clock.now();
+        (end.kind == EventKind::Ok).then_some(Read {
+            invocation,
+            end,
+            is_intact,
+        })
+    }
+
+    fn read_of(&self, process: u64, number: u64) -> (Call, EventTemplate) {
+        let key = self.workload.key(number);
+        let call = Call::Get { key };
+        let template = EventTemplate::of(process, &call, &self.workload);
+        (call, template.expect("a read has one key"))
+    }
+
+    fn new_process(&self) -> u64 {
+        self.next_process.fetch_add(1, Ordering::Relaxed)
+    }
+}
+
+/// A read with an answer.
+struct Read {
+    invocation: Event,
+    end: Event,
+    is_intact: bool,
+}
+
+impl NodeReader {
+    /// The first client that gets this value of a key from the node.
+    async fn client_that_shows(&self, key: &str, value: &str) -> Option<&Client> {
+        let began = Instant::now();
+        while began.elapsed() < CATCH_UP_TIME {
+            let mut serves = false;
+            for client in &self.clients {
+                let result = client.get(key, Instant::now() + READ_TIMEOUT).await;
+                match result.answer() {
+                    Some(Answer::Read {
+                        value: Some(read), ..
+                    }) if read == value => return Some(client),
+                    answer => serves |= answer.is_some(),
+                }
+            }
+            if !serves {
+                break;
+            }
+            sleep(READ_PAUSE).await;
+        }
+        None
+    }
+}
+
+fn lock<T>(mutex: &Mutex<T>) -> std::sync::MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used)]
+
+    use std::collections::BTreeMap;
+
+    use record::Value;
+    use stores::null::Null;
+    use stores::target::{Malformed, NodeStatus, Reply, Target};
+
+    use super::*;
+    use crate::client::ClientOptions;
+    use crate::workload::WorkloadConfig;
+
+    /// A store in this process that answers each read after a delay.
+    #[derive(Debug)]
+    struct Store(Mutex<BTreeMap<String, String>>, Duration);
+
+    impl Target for Store {
+        fn scheme(&self) -> &'static str {
+            "test"
+        }
+
+        fn answer<'a>(&self, call: &Call, _: &'a [u8]) -> Result<Reply<'a>, Malformed> {
+            let Call::Get { key } = call else {
+                return Err(Malformed("only reads are expected".to_owned()));
+            };
+            std::thread::sleep(self.1);
+            let value = lock(&self.0).get(&**key).cloned();
+            Ok(Reply {
+                answer: Answer::Read { value, index: 0 },
+                node: "",
+                term: None,
+            })
+        }
+
+        fn probed(&self, body: &[u8]) -> Result<NodeStatus, Malformed> {
+            Null.probed(body)
+        }
+
+        fn is_in_process(&self) -> bool {
+            true
+        }
+    }
+
+    fn workload() -> Arc<Workload> {
+        Arc::new(Workload::new(WorkloadConfig::default(), 1).unwrap())
+    }
+
+    /// A store in which each key has the value of the write with this number, and the key `last` has this value.
+    fn store(writes: [u64; 2], last: &str, delay: Duration) -> (Arc<Store>, Client) {
+        let keys = ["k0", "k1"].into_iter().zip(writes);
+        let values = keys.map(|(key, number)| (key.to_owned(), workload().value(number, key).0));
+        let values = values.chain([("last".to_owned(), last.to_owned())]).collect();
+        let store = Arc::new(Store(Mutex::new(values), delay));
+        let client = Client::of::<&str>(store.clone(), &[], ClientOptions::default()).unwrap();
+        (store, client)
+    }
+
+    #[tokio::test]
+    async fn the_time_grows_with_the_keys() {
+        let (_, client) = store([1, 2], "", Duration::from_millis(5));
+        for (patience, is_complete) in [(Duration::ZERO, false), (Duration::from_secs(60), true)] {
+            let reads = ReadBack::new(client.clone(), workload(), 100, RunClock::start(), 0);
+            let deadline = Instant::now() + Duration::from_millis(400);
+            assert_eq!(
+                reads.through_cluster(deadline, patience).await.unread.is_empty(),
+                is_complete
+            );
+        }
+    }
+
+    #[tokio::test]
+    async fn only_a_node_that_has_diverged_gets_another_value_into_the_history() {
+        let (cluster, client) = store([1, 2], "final", Duration::ZERO);
+        let reads = ReadBack::new(client, workload(), 2, RunClock::start(), 0);
+        let deadline = Instant::now() + Duration::from_secs(60);
+        assert_eq!(
+            reads.through_cluster(deadline, Duration::ZERO).await.events.len(),
+            4
+        );
+        // A write of unknown outcome takes effect.
+        lock(&cluster.0).insert("k1".to_owned(), workload().value(3, "k1").0);
+        let nodes = [([1, 3], "final"), ([8, 8], "earlier"), ([9, 3], "final")];
+        let nodes = nodes.map(|(writes, last)| NodeReader {
+            name: "n".to_owned(),
+            clients: vec![store(writes, last, Duration::ZERO).1],
+        });
+        let events = reads.at_nodes(nodes.into(), ("last", "final")).await.events;
+        let ends = events.into_iter().filter(|event| event.kind == EventKind::Ok);
+        let values: Vec<Value> = ends.map(|event| event.value).collect();
+        assert_eq!(values, ["v1", "v9"].map(|name| Value::One(name.to_owned())));
+    }
+}
