@@ -42,13 +42,16 @@ fn scenario(scratch: &Scratch, rest: &str) -> String {
 /// Writes a built-in scenario with a load that an unoptimised `chaos` can send on a busy machine, and returns its path.
 fn with_light_load(scratch: &Scratch, name: &str) -> String {
     let built_in = built_in(name);
-    let lines = built_in
-        .lines()
-        .map(|line| match line.trim_start().split_once(':') {
-            Some(("rate", _)) => "  rate: 100/s\n".to_owned(),
-            _ => format!("{line}\n"),
-        });
-    scratch.write(&without_deadlines(&lines.collect::<String>()))
+    let mut scenario: serde_yaml::Value = serde_yaml::from_str(&built_in).unwrap();
+    let workload = &mut scenario["workload"];
+    match workload
+        .get_mut("groups")
+        .and_then(|groups| groups.as_sequence_mut())
+    {
+        Some(groups) => groups.iter_mut().for_each(|group| group["rate"] = "15/s".into()),
+        None => workload["rate"] = "100/s".into(),
+    }
+    scratch.write(&without_deadlines(&serde_yaml::to_string(&scenario).unwrap()))
 }
 
 /// The store acknowledges writes before a majority has them.
