@@ -8,7 +8,7 @@
 //! | `latency.hlog` | HdrHistogram interval log | latencies in nanoseconds, with a tag per operation, outcome and measure |
 //! | `load.json` | [`Load`] | counts and percentiles, in total and per interval |
 //! | `resources.json` | [`Resources`] | CPU, memory and disk usage of client and servers, and the bottleneck |
-//! | `timeline.json` | [`Timeline`] | faults with their measured effect; role and term of each node |
+//! | `timeline.json` | [`Timeline`] | faults with their measured effect, and their episodes; role and term of each node |
 //! | `messages.json` | [`Messages`] | the last messages between nodes, for simulated runs |
 //! | `verdict.json` | [`Verdict`] | the outcome, check by check, and each [`Anomaly`] |
 //! | `report.html` | | the page |

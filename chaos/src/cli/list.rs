@@ -57,7 +57,7 @@ fn describe(source: &ScenarioSource) -> Result<serde_json::Value, ScenarioError>
         "about": scenario.about,
         "nodes": scenario.cluster.nodes.value,
         "seconds": scenario.duration.0.as_secs_f64(),
-        "faults": scenario.expand().len(),
+        "faults": scenario.expand().len() + scenario.steps().count(),
     }))
 }
 

@@ -1,6 +1,7 @@
 //! `chaos validate`: checks scenarios and the file given with `--on`, and says what a run would do. It starts no program, and connects to
 //! nothing.
 
+use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::process::ExitCode;
 
@@ -14,6 +15,7 @@ use super::selection::{Conditions, SelectedScenario, select_scenarios};
 use super::session::print_warnings;
 use super::store_args::StoreArgs;
 use super::{exit_code, print_stdout, usage_error};
+use crate::fault::episode::Who;
 use crate::fault::{PlannedFault, Process};
 use crate::runner::{QUOTA_PERCENT_MAX, WriteVolume, hazards, needs_trial_restarts};
 use crate::scenario::{ScenarioSpec, Target};
@@ -130,6 +132,9 @@ impl Preview {
             ),
             None => steps_if_managed(&scenario),
         });
+        if scenario.lacks_failover_time() {
+            steps.push("measure the failover time T before the load, by taking the leader away".to_owned());
+        }
         let faults = scenario.expand();
         Preview {
             schema: 1,
@@ -144,6 +149,7 @@ impl Preview {
             faults: faults
                 .iter()
                 .map(|fault| FaultPreview::new(fault, &hosts))
+                .chain(FaultPreview::of_steps(&scenario, &hosts))
                 .collect(),
             hosts,
         }
@@ -236,6 +242,53 @@ impl FaultPreview {
             hosts: candidates,
             count: fault.target.count(hosts.len()),
         }
+    }
+
+    /// One for each step of the background and of the episodes.
+    fn of_steps(scenario: &ScenarioSpec, hosts: &[String]) -> Vec<FaultPreview> {
+        let no_roles = BTreeMap::new();
+        let episodes = scenario.episodes.iter().map(|episode| {
+            let roles = episode
+                .roles
+                .iter()
+                .map(|(name, nodes)| format!(", {name}: {}", nodes.value));
+            let times = episode
+                .times
+                .map(|times| format!(", {}", count(times.value, "time")));
+            let title = format!(
+                "episode {}{}{}",
+                episode.name.value,
+                times.unwrap_or_default(),
+                roles.collect::<String>()
+            );
+            (title, &episode.steps, &episode.roles)
+        });
+        let scopes = [("background".to_owned(), &scenario.background, &no_roles)]
+            .into_iter()
+            .chain(episodes);
+        let mut previews = Vec::new();
+        for (title, steps, roles) in scopes {
+            previews.extend(steps.iter().map(|step| {
+                let members: Vec<&Who> = step.sides().flat_map(|nodes| nodes.members(roles)).collect();
+                let named = members.iter().map(|who| match who {
+                    Who::Target(Target::Node(number)) => hosts.get(usize::from(*number) - 1).cloned(),
+                    _ => None,
+                });
+                let named = named
+                    .collect::<Option<Vec<String>>>()
+                    .filter(|named| !named.is_empty());
+                let most = step
+                    .sides()
+                    .map(|nodes| nodes.count_max(roles, hosts.len()))
+                    .reduce(|one, other| one + other);
+                FaultPreview {
+                    what: format!("{} ({title})", step.value),
+                    hosts: named.unwrap_or_else(|| hosts.to_vec()),
+                    count: most.unwrap_or(hosts.len()).min(hosts.len()),
+                }
+            }));
+        }
+        previews
     }
 
     fn describe(&self) -> String {

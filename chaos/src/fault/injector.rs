@@ -6,17 +6,17 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use reports::record::{FaultWindow, Nanos, Recovery};
+use reports::record::{Evidence, FaultWindow, Nanos, Recovery};
 
 use super::target::{TargetPicker, needs_leader};
 use super::{Fault, Impact, PlannedFault};
 use crate::cluster::ClusterError;
 use crate::monitor::Monitor;
 use crate::syntax::Condition;
-use crate::testbed::{Injection, Result, Testbed, evidence_of, neutral_evidence};
+use crate::testbed::{Injection, LinkFault, Result, Route, Testbed, evidence_of, neutral_evidence};
 
 /// How long healing may take after a run: a new node may have to wait for three membership changes of up to ten seconds each.
-const HEAL_TIMEOUT: Duration = Duration::from_secs(35);
+pub(super) const HEAL_TIMEOUT: Duration = Duration::from_secs(35);
 const HEAL_POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 pub(crate) struct Injector {
@@ -39,6 +39,19 @@ struct Active {
     length: Duration,
     /// The nodes that the fault was applied to, and that have to be healed. A node that was already down belongs to another fault.
     nodes: Vec<usize>,
+    /// Set if it hits other links than those of its kind.
+    links: Option<LinkFault>,
+}
+
+/// What a fault hits.
+#[derive(Debug, Default)]
+pub(crate) struct Aim {
+    /// Their order matters to some routes. Empty for a fault that adds its own node.
+    pub(crate) nodes: Vec<usize>,
+    /// Replaces the route of a fault of links.
+    pub(crate) route: Option<Route>,
+    /// Replaces the usual label.
+    pub(crate) label: Option<String>,
 }
 
 enum Step {
@@ -73,10 +86,36 @@ impl Injector {
         plan_index: usize,
         fault: &PlannedFault,
     ) -> Result<String> {
+        let nodes = self
+            .target_picker
+            .pick(fault, &testbed.running(), testbed.monitor());
+        let aim = Aim {
+            nodes,
+            ..Aim::default()
+        };
+        self.inject_at(testbed, plan_index, fault, aim).await
+    }
+
+    /// Derives the random choices of the next faults from this seed.
+    pub(super) fn reseed(&mut self, seed: u64) {
+        self.target_picker = TargetPicker::new(seed);
+    }
+
+    /// Like [`Injector::inject`], with the target already resolved.
+    pub(crate) async fn inject_at(
+        &mut self,
+        testbed: &mut impl Testbed,
+        plan_index: usize,
+        fault: &PlannedFault,
+        Aim {
+            mut nodes,
+            route,
+            label,
+        }: Aim,
+    ) -> Result<String> {
         self.collect_proofs(testbed);
         let injecting = testbed.now();
         let running = testbed.running();
-        let mut nodes = self.target_picker.pick(fault, &running, testbed.monitor());
         assert!(
             nodes.iter().all(|node| *node < running.len()),
             "`{fault}` is aimed at {nodes:?} of {} nodes",
@@ -89,9 +128,9 @@ impl Injector {
         };
         if names.is_empty() {
             let why = format!("no node matches `{}`; nothing was done", fault.target);
-            return Ok(self.give_up(testbed.now(), plan_index, fault, why));
+            return Ok(self.give_up(testbed.now(), plan_index, (fault, label), why));
         }
-        let window = self.open(plan_index, fault, names, injecting);
+        let window = self.open(plan_index, (fault, label), names, injecting);
         if fault.action.needs_running_node() {
             for node in nodes.extract_if(.., |node| !running[*node]) {
                 let (name, window) = (testbed.name(node), &mut self.windows[window].1);
@@ -107,6 +146,9 @@ impl Injector {
             fault: fault.action.clone(),
             length: fault.length,
             nodes,
+            links: route
+                .zip(fault.action.on_links())
+                .map(|(route, links)| LinkFault { route, ..links }),
         };
         let result = self.step(testbed, &active, Step::Inject).await;
         self.windows[window].1.injected =
@@ -117,12 +159,12 @@ impl Injector {
         Ok(self.windows[window].1.label.clone())
     }
 
-    /// Records a fault that could not be injected, and why. Returns its label.
+    /// Records a fault that could not be injected, and why. Returns its label, which is the usual one unless another is given.
     pub(crate) fn give_up(
         &mut self,
         now: Nanos,
         plan_index: usize,
-        fault: &PlannedFault,
+        fault: (&PlannedFault, Option<String>),
         why: String,
     ) -> String {
         let window = self.open(plan_index, fault, Vec::new(), now);
@@ -134,13 +176,13 @@ impl Injector {
     fn open(
         &mut self,
         plan_index: usize,
-        fault: &PlannedFault,
+        (fault, own_label): (&PlannedFault, Option<String>),
         names: Vec<String>,
         injecting: Nanos,
     ) -> usize {
         let window = FaultWindow {
             kind: fault.action.name().to_owned(),
-            label: label(fault, &names),
+            label: own_label.unwrap_or_else(|| label(fault, &names)),
             targets: names,
             injecting,
             injected: None,
@@ -158,10 +200,18 @@ impl Injector {
         testbed.act_at_once(self.acts_at_once);
         let rng = self.target_picker.rng();
         let mut injection = Injection::new(active.plan_index, &active.nodes, active.length, rng);
-        let result = match step {
-            Step::Inject => active.fault.inject(testbed, &mut injection).await.map(|()| true),
-            Step::Heal => active.fault.heal(testbed, &mut injection).await,
-            Step::Abandon => {
+        let result = match (step, &active.links) {
+            (Step::Inject, None) => active.fault.inject(testbed, &mut injection).await.map(|()| true),
+            (Step::Inject, Some(links)) => testbed
+                .inject_link_fault(links, &mut injection)
+                .await
+                .map(|()| true),
+            (Step::Heal, None) => active.fault.heal(testbed, &mut injection).await,
+            (Step::Heal, Some(links)) => testbed
+                .heal_link_fault(links, &mut injection)
+                .await
+                .map(|()| true),
+            (Step::Abandon, _) => {
                 testbed.discard_copies(&mut injection);
                 Ok(true)
             }
@@ -258,6 +308,13 @@ impl Injector {
         } else {
             evidence_of(false, format!("{until} did not hold within {lasted:.1?}"))
         });
+    }
+
+    /// Adds to the evidence of a fault that is in force.
+    pub(super) fn note(&mut self, plan_index: usize, evidence: Evidence) {
+        if let Some(active) = self.active.iter().find(|active| active.plan_index == plan_index) {
+            self.windows[active.window].1.evidence.push(evidence);
+        }
     }
 
     /// Whether a fault was injected and is not healed yet.

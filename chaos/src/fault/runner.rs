@@ -1,9 +1,11 @@
-//! Runs the faults of a plan on schedule.
+//! Runs the faults of a plan on schedule, and the steps of episodes as they become due.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use reports::record::Nanos;
 
+use super::episode::{EpisodePlan, Faults, Order, Series, Wakeup};
 use super::injector::{Injector, condition_never_held};
 use super::pacer::Step;
 use super::schedule::{FaultAction, Next, Schedule};
@@ -17,6 +19,11 @@ pub(crate) struct FaultRunner {
     aborts: bool,
     /// Set if the run waits for its store.
     pub(crate) pacer: Option<Pacer>,
+    pub(crate) episodes: Option<Series>,
+    /// The faults by their numbers: those of the plan, and then the steps that became due.
+    pub(crate) faults: Vec<PlannedFault>,
+    /// The numbers of those that an error has left in force.
+    unhealed: BTreeSet<usize>,
 }
 
 /// The progress of a fault.
@@ -61,7 +68,17 @@ impl FaultRunner {
             injector: Injector::new(seed),
             aborts: false,
             pacer: None,
+            episodes: None,
+            faults: Vec::new(),
+            unhealed: BTreeSet::new(),
         }
+    }
+
+    /// Also runs these episodes. All faults then act at once, and the load has to go on until [`FaultRunner::run`] returns.
+    pub(crate) fn with_episodes(mut self, episodes: Option<EpisodePlan>) -> FaultRunner {
+        self.injector.acts_at_once = episodes.is_some();
+        self.episodes = episodes.map(Series::new);
+        self
     }
 
     /// The same for an external cluster. It injects nothing more after the first fault that cannot be injected or healed, nor once a
@@ -73,7 +90,8 @@ impl FaultRunner {
         }
     }
 
-    /// Injects and heals the faults of `plan`. Their times count from `begin`; the run lasts for `length`.
+    /// Injects and heals the faults of `plan`. Their times count from `begin`; the run lasts for `length`. With episodes, it returns
+    /// when those are over; but not before the run is, if there is a plan too.
     pub(crate) async fn run(
         &mut self,
         testbed: &mut impl Testbed,
@@ -82,17 +100,30 @@ impl FaultRunner {
         report: impl Fn(FaultProgress),
     ) {
         let mut schedule = Schedule::new(plan, length);
+        self.faults = plan.to_vec();
         let pacer = self.pacer.clone();
         let begin = || begin + pacer.as_ref().map_or(0, Pacer::delay);
         while !self.must_abort(testbed) {
             let now = elapsed(testbed, begin());
             let monitor = testbed.monitor();
             match schedule.next(now, |condition| monitor.holds(condition)) {
-                Next::Over => return,
-                Next::Wait(until) => {
-                    if !testbed.wait_until(begin() + until.as_nanos() as Nanos).await {
+                next @ (Next::Over | Next::Wait(_)) => {
+                    let (mut wakeup, end) = (Wakeup::NEVER, begin() + length.as_nanos() as Nanos);
+                    if let Some(order) = self.next_step(testbed, end, &mut wakeup) {
+                        self.obey(testbed, order, &report).await;
+                        continue;
+                    }
+                    match (next, &self.episodes) {
+                        (Next::Wait(until), _) => wakeup.by(begin() + until.as_nanos() as Nanos),
+                        (_, Some(episodes)) if !episodes.is_over() => {}
+                        (_, Some(_)) if !plan.is_empty() && now < length => wakeup.by(end),
+                        _ => return,
+                    }
+                    assert!(wakeup.at < Nanos::MAX, "every wait of an episode has a deadline");
+                    if !testbed.wait_for(&wakeup.awaited, wakeup.at).await {
                         break;
                     }
+                    self.injector.collect_proofs(testbed);
                 }
                 Next::Do(action, number) => {
                     let fault = &plan[number];
@@ -116,13 +147,9 @@ impl FaultRunner {
                     if let Some(pacer) = &pacer {
                         pacer.after((from, testbed.now()), matches!(action, FaultAction::Heal { .. }));
                     }
-                    let injected = self
-                        .injector
-                        .injected_at(number)
-                        .filter(|_| action == FaultAction::Inject);
                     if action == FaultAction::Inject {
                         // An injection may have had to wait for a leader, or for its proof.
-                        let at = injected.unwrap_or_else(|| testbed.now());
+                        let at = self.injector.injected_at(number).unwrap_or_else(|| testbed.now());
                         schedule.schedule_heal(number, Duration::from_nanos(at.saturating_sub(begin())));
                     }
                     let heals = matches!(action, FaultAction::Heal { .. }) && result.is_ok();
@@ -130,7 +157,7 @@ impl FaultRunner {
                     if heals && self.injector.is_in_force(number) && elapsed(testbed, begin()) < length {
                         schedule.retry_heal(number, elapsed(testbed, begin()));
                     }
-                    self.report(testbed, action, (number, fault), injected, result, &report);
+                    self.report(testbed, action, number, result, &report);
                 }
             }
         }
@@ -139,8 +166,54 @@ impl FaultRunner {
         }
         for number in schedule.waiting() {
             let why = condition_never_held(&plan[number]);
-            self.injector.give_up(testbed.now(), number, &plan[number], why);
+            self.injector
+                .give_up(testbed.now(), number, (&plan[number], None), why);
         }
+    }
+
+    /// The step of an episode that is due, if any. Episodes have to fit in before `end`.
+    fn next_step(&mut self, testbed: &impl Testbed, end: Nanos, wakeup: &mut Wakeup) -> Option<Order> {
+        let episodes = self.episodes.as_mut()?;
+        if let Some(pacer) = &self.pacer {
+            episodes.plan.deadline = episodes.plan.deadline.max(pacer.patience().recovery().limit);
+        }
+        let faults = Faults {
+            next_number: self.faults.len(),
+            is_healing: &|number| self.injector.is_in_force(number) && !self.unhealed.contains(&number),
+        };
+        episodes.next(testbed, &faults, end, wakeup)
+    }
+
+    async fn obey(&mut self, testbed: &mut impl Testbed, order: Order, report: &impl Fn(FaultProgress)) {
+        let (from, next) = (testbed.now(), self.faults.len());
+        let (action, number, result) = match order {
+            Order::Inject(fault, aim, seed) => {
+                self.faults.push(fault);
+                self.injector.reseed(seed);
+                let result = self
+                    .injector
+                    .inject_at(testbed, next, &self.faults[next], aim)
+                    .await;
+                (FaultAction::Inject, next, result.map(Some))
+            }
+            Order::Skip(fault, label, why) => {
+                let label = self.injector.give_up(from, next, (&fault, Some(label)), why);
+                self.faults.push(fault);
+                (FaultAction::GiveUp, next, Ok(Some(label)))
+            }
+            Order::Heal(number, ending) => {
+                if let Some(ending) = ending {
+                    self.injector.note(number, ending);
+                }
+                let result = self.injector.heal(testbed, number).await;
+                self.unhealed.extend(result.is_err().then_some(number));
+                (FaultAction::Heal { early: false }, number, result)
+            }
+        };
+        if let Some(pacer) = &self.pacer {
+            pacer.after((from, testbed.now()), matches!(action, FaultAction::Heal { .. }));
+        }
+        self.report(testbed, action, number, result, report);
     }
 
     fn must_abort(&self, testbed: &mut impl Testbed) -> bool {
@@ -177,7 +250,12 @@ impl FaultRunner {
             FaultAction::Inject => self.injector.inject(testbed, number, fault).await.map(Some),
             FaultAction::GiveUp => {
                 let why = condition_never_held(fault);
-                Ok(Some(self.injector.give_up(testbed.now(), number, fault, why)))
+                Ok(Some(self.injector.give_up(
+                    testbed.now(),
+                    number,
+                    (fault, None),
+                    why,
+                )))
             }
             FaultAction::Heal { early } => {
                 if let Some(until) = fault.until {
@@ -189,17 +267,23 @@ impl FaultRunner {
     }
 
     fn report(
-        &mut self,
+        &self,
         testbed: &mut impl Testbed,
         action: FaultAction,
-        (number, fault): (usize, &PlannedFault),
-        injected: Option<Nanos>,
+        number: usize,
         result: Result<Option<String>>,
         report: &impl Fn(FaultProgress),
     ) {
+        let fault = &self.faults[number];
+        let injected = self
+            .injector
+            .injected_at(number)
+            .filter(|_| action == FaultAction::Inject);
         let (done, step) = match action {
             // No node matched the target.
-            FaultAction::Inject if injected.is_none() && result.is_ok() => ("given up", FaultStep::Failed),
+            FaultAction::Inject if !self.injector.is_in_force(number) && result.is_ok() => {
+                ("given up", FaultStep::Failed)
+            }
             FaultAction::GiveUp => ("given up", FaultStep::Failed),
             FaultAction::Inject if fault.length.is_zero() => ("injected", FaultStep::Happened),
             FaultAction::Inject => ("injected", FaultStep::Began),

@@ -34,12 +34,21 @@ impl TargetPicker {
         if fault.action.node_effects().adds_member {
             Vec::new()
         } else {
-            self.resolve(fault.action.effective_target(fault.target), runs, monitor)
+            self.resolve(
+                fault.action.effective_target(fault.target),
+                (runs, monitor.leader()),
+                monitor,
+            )
         }
     }
 
     /// The nodes that match `target` now, in ascending order. Empty if none does, for example `leader` without a leader.
-    fn resolve(&mut self, target: Target, runs: &[bool], monitor: &Monitor) -> Vec<usize> {
+    pub(super) fn resolve(
+        &mut self,
+        target: Target,
+        (runs, leader): (&[bool], Option<usize>),
+        monitor: &Monitor,
+    ) -> Vec<usize> {
         let all_nodes = 0..runs.len();
         match target {
             Target::All => all_nodes.collect(),
@@ -54,7 +63,6 @@ impl TargetPicker {
             }
             // Include the leader if it is known: that side is the harder case.
             Target::Minority | Target::Majority => {
-                let leader = monitor.leader();
                 let mut all: Vec<usize> = all_nodes.collect();
                 all.shuffle(&mut self.0);
                 // Prefer running nodes: a fault on one that is still down from an earlier fault has no effect.
@@ -63,9 +71,8 @@ impl TargetPicker {
                 all.sort_unstable();
                 all
             }
-            Target::Leader => monitor.leader().into_iter().collect(),
+            Target::Leader => leader.into_iter().collect(),
             Target::Follower | Target::MostBehind | Target::MostUpToDate => {
-                let leader = monitor.leader();
                 let running = |node: &usize| Some(*node) != leader && runs[*node];
                 let mut followers: Vec<usize> = all_nodes.filter(running).collect();
                 // Break ties at random.

@@ -17,6 +17,8 @@ pub(crate) struct Finished {
     /// What its directory holds, always with a manifest and a verdict.
     pub(crate) run: record::Run,
     anomalies: Vec<Anomaly>,
+    /// Those that ran. Their steps refer to the faults of the timeline.
+    pub(crate) episodes: record::Episodes,
     /// All faults that it was to inject; its seed may have drawn them.
     pub(crate) plan: Vec<PlannedFault>,
     /// Its page, unless that could not be written.
@@ -61,11 +63,16 @@ impl Finished {
         folder.write_manifest(&manifest)?;
         folder.write_verdict_with(&verdict, &anomalies)?;
         (results.manifest, results.verdict) = (Some(manifest), Some(verdict));
+        let episodes = record
+            .as_ref()
+            .map(|record| record.episodes.clone())
+            .unwrap_or_default();
         let detail = add_observed(&mut results, folder, record);
         let mut finished = Finished {
             folder: folder.clone(),
             run: results,
             anomalies,
+            episodes,
             plan: run.scenario.expand(),
             report: None,
         };
@@ -92,7 +99,7 @@ impl Finished {
 
     /// The run for summaries and pages.
     pub(crate) fn judged(&self) -> JudgedRun<'_> {
-        JudgedRun::new(&self.run, self.anomalies.clone())
+        JudgedRun::new(&self.run, self.anomalies.clone()).with_episodes(self.episodes.clone())
     }
 }
 

@@ -4,12 +4,39 @@ use std::time::Duration;
 
 use super::{Fault, ScenarioSpec, Span, Spanned};
 use crate::fault::NodeEffects;
-use crate::fault::episode::Step;
+use crate::fault::episode::{EpisodePlan, Step};
 
 /// Stands in for `T` in the defaults of a scenario that has none, and needs none.
 const NOMINAL_FAILOVER_TIME: Duration = Duration::from_secs(1);
+/// Far more than the last episode and the wait after it can take.
+const OVERTIME_MAX: Duration = Duration::from_secs(3600);
+/// How long an episode waits for the nodes if the scenario has no deadlines: this, or as many times `T`, whichever is longer.
+const DEADLINE_DEFAULT: (Duration, u32) = (Duration::from_secs(10), 20);
 
 impl ScenarioSpec {
+    /// Its episodes for a run with this seed, if it has any. The failover time has to be known if they refer to it.
+    pub(crate) fn episode_plan(&self, seed: u64) -> Option<EpisodePlan> {
+        let failover_time = self.failover_time_or_nominal();
+        let deadline = self
+            .checks
+            .recovers_within
+            .deadline()
+            .max(self.checks.converges.deadline());
+        (!self.episodes.is_empty()).then(|| EpisodePlan {
+            background: self.background.clone(),
+            episodes: self.episodes.clone(),
+            failover_time,
+            deadline: deadline.unwrap_or(DEADLINE_DEFAULT.0.max(failover_time * DEADLINE_DEFAULT.1)),
+            listed: self.faults.len(),
+            seed,
+        })
+    }
+
+    /// The longest that the load may last. With episodes, it is ended when they are over, which may be after `duration`.
+    pub(super) fn load_length_max(&self) -> Duration {
+        self.duration.0 + OVERTIME_MAX * u32::from(!self.episodes.is_empty())
+    }
+
     /// The steps of the background and of all episodes.
     pub(crate) fn steps(&self) -> impl Iterator<Item = &Spanned<Step>> {
         let in_episodes = self.episodes.iter().flat_map(|episode| &episode.steps);

@@ -3,6 +3,7 @@
 use storefile::model::Operation;
 
 use super::{FaultsSpec, Group, Mix, ScenarioSpec, Target};
+use crate::fault::episode::Who;
 use crate::fault::needs_leader;
 use crate::store::Capability;
 
@@ -70,8 +71,19 @@ impl ScenarioSpec {
 
     /// What a user has to know if faults that aim at a role are going to hit a random node.
     pub(crate) fn note_on_roles(&self) -> Option<String> {
-        let mut targets = self.faults.iter().filter_map(|fault| fault.target());
-        (self.ignores_roles() && targets.any(|target| needs_leader(target.value))).then(|| {
+        let listed = self.faults.iter().filter_map(|fault| Some(fault.target()?.value));
+        let roles = self
+            .episodes
+            .iter()
+            .flat_map(|episode| episode.roles.values().map(|nodes| &nodes.value));
+        let names = roles
+            .chain(self.steps().flat_map(|step| step.sides()))
+            .flat_map(|nodes| &nodes.0);
+        let in_episodes = names.filter_map(|who| match who {
+            Who::Target(target) => Some(*target),
+            _ => None,
+        });
+        (self.ignores_roles() && listed.chain(in_episodes).any(needs_leader)).then(|| {
             format!(
                 "{} reports no roles, so faults that aim at the leader or a follower hit a node that the seed chooses; \
                  `status` or `leader` in its store file would tell them apart",

@@ -73,7 +73,7 @@ impl ScenarioSpec {
                 ..WorkloadConfig::default()
             },
             arrivals,
-            duration: self.duration.0,
+            duration: self.load_length_max(),
             timeout: workload.timeout.0,
             max_in_flight: clients.max(1),
             // The load shares its thread with proxies and observers. The run measures outages of hundreds of

@@ -28,7 +28,7 @@ pub struct ScenarioSpec {
     /// The operations of the clients.
     #[serde(default)]
     pub workload: WorkloadSpec,
-    /// How long the load lasts.
+    /// How long the load lasts. With `episodes`, the time in which they have to fit: the load ends when they and a quiet phase are over.
     pub duration: Spanned<Span>,
     /// The seed of everything random. By default, each run draws one.
     #[serde(default, skip_serializing_if = "Option::is_none")]

@@ -221,7 +221,7 @@ impl Run {
         });
         let mut run = Run {
             testbed: SimulatedCluster::new(simulation, monitor),
-            faults: FaultRunner::new(seed),
+            faults: FaultRunner::new(seed).with_episodes(scenario.episode_plan(seed)),
             plan,
             interrupted: false,
         };
@@ -235,7 +235,11 @@ impl Run {
         let testbed = &mut self.testbed;
         if testbed.simulation.start_load() {
             run_now(self.faults.run(testbed, &self.plan, (0, length), |_| {}));
-            self.interrupted = testbed.simulation.end_load(length);
+            let end = match &self.faults.episodes {
+                Some(_) => Duration::from_nanos(testbed.simulation.now()),
+                None => length,
+            };
+            self.interrupted = testbed.simulation.end_load(end);
             run_now(self.faults.heal_all(testbed));
             testbed.simulation.run_final_checks();
         }
@@ -258,7 +262,7 @@ impl Run {
             interrupted: self.interrupted,
             halt: observed.halt,
             messages: observed.messages,
-            ..RunRecord::after_load(load, self.faults, &self.plan)
+            ..RunRecord::after_load(load, self.faults)
         };
         record.errors.crashes = observed.crashes;
         (record, observed.summary)

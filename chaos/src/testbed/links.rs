@@ -23,6 +23,8 @@ pub(crate) enum Route {
     Cut(Shape),
     /// All links of this kind.
     All(Links),
+    /// The links between the `first` so many target nodes and the other ones; or only what the former send to the latter.
+    Between { first: usize, is_one_way: bool },
 }
 
 impl Route {
@@ -30,7 +32,7 @@ impl Route {
     pub(crate) fn links(self) -> Links {
         match self {
             Route::Cut(Shape::ClientsOnly) => Links::Clients,
-            Route::Cut(_) => Links::Peers,
+            Route::Cut(_) | Route::Between { .. } => Links::Peers,
             Route::All(links) => links,
         }
     }
@@ -67,6 +69,9 @@ pub(crate) fn directions(
         Route::Cut(shape) if shape.involves_all() => is_cut_between(shape, nodes, from, to),
         // Links between the target nodes and the rest; each side stays connected.
         Route::Cut(Shape::Split | Shape::OneWay | Shape::Deaf) => hit(from) != hit(to),
+        Route::Between { first, .. } => {
+            hit(from) && hit(to) && nodes[..first].contains(&from) != nodes[..first].contains(&to)
+        }
         // All links of the target nodes, including those among themselves.
         _ => hit(from) || hit(to),
     };
@@ -77,6 +82,11 @@ pub(crate) fn directions(
         Route::Cut(Shape::OneWay) => &[Stream::Downstream],
         Route::Cut(Shape::Deaf) if hit(from) => &[Stream::Downstream],
         Route::Cut(Shape::Deaf) => &[Stream::Upstream],
+        Route::Between {
+            first,
+            is_one_way: true,
+        } if nodes[..first].contains(&from) => &[Stream::Upstream],
+        Route::Between { is_one_way: true, .. } => &[Stream::Downstream],
         _ => BOTH,
     }
 }
@@ -163,6 +173,7 @@ mod tests {
         const BOTH: &[Stream] = &Stream::BOTH;
         let (up, down) = (&[Stream::Upstream][..], &[Stream::Downstream][..]);
         let cut = Route::Cut;
+        let between = |is_one_way| Route::Between { first: 1, is_one_way };
         let table = [
             // Three nodes; node 0 is the target unless listed otherwise.
             (cut(Shape::Isolate), Some(0), 1, &[0][..], BOTH),
@@ -179,6 +190,12 @@ mod tests {
             (cut(Shape::ClientsOnly), None, 0, &[0], BOTH),
             (cut(Shape::ClientsOnly), None, 1, &[0], &[]),
             (cut(Shape::ClientsOnly), Some(0), 1, &[0], &[]),
+            (between(false), Some(0), 2, &[2, 0], BOTH),
+            (between(false), Some(1), 2, &[2, 0], &[]),
+            (between(false), Some(0), 1, &[2, 0, 1], &[]),
+            (between(false), None, 2, &[2, 0], &[]),
+            (between(true), Some(2), 0, &[2, 0], up),
+            (between(true), Some(0), 2, &[2, 0], down),
             (Route::All(Links::Peers), Some(1), 0, &[0], BOTH),
             (Route::All(Links::Peers), None, 0, &[0], &[]),
             (Route::All(Links::Clients), Some(1), 0, &[0], &[]),

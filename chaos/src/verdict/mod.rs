@@ -55,6 +55,7 @@ pub(crate) struct RunRecord {
     pub(crate) windows: Vec<FaultWindow>,
     /// The planned fault of each window. Shorter than the plan of the scenario if the run ended early.
     pub(crate) plan: Vec<PlannedFault>,
+    pub(crate) episodes: record::Episodes,
     pub(crate) samples: Vec<NodeSample>,
     /// The leadership transfers and membership changes that were repeated until they were done or given up.
     pub(crate) requests: Vec<Request>,
@@ -126,7 +127,7 @@ pub(crate) fn judge(
         final_reads_from: record.final_reads_from,
         halt: record.halt.clone(),
     };
-    folder.write_timeline(&timeline)?;
+    folder.write_timeline_with(&timeline, &record.episodes)?;
     let judgement = verdict((scenario, demands), &nodes, record, &measured);
     Ok((judgement, timeline))
 }
@@ -225,7 +226,7 @@ pub(crate) fn verdict(
     checks.extend(record.halt.as_ref().map(online_check));
     // A load that was stopped early says nothing about the remaining faults and recoveries.
     let whole_load = record.halt.is_none() || record.final_reads_from.is_some();
-    if whole_load && !record.windows.is_empty() {
+    if whole_load && !(record.windows.is_empty() && scenario.episodes.is_empty()) {
         checks.push(validity::faults_effective(scenario, record));
     }
     if whole_load {

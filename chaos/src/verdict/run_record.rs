@@ -3,25 +3,34 @@
 use record::Load;
 
 use super::{LoadPeriod, RunRecord};
-use crate::fault::{FaultRunner, PlannedFault};
+use crate::fault::FaultRunner;
+use crate::fault::episode::Series;
 use crate::store::Settings;
 use crate::testbed::RunErrors;
 
 impl RunRecord {
-    /// The record of a load and of the faults of this plan. The engine adds what it has observed.
-    pub(crate) fn after_load(load: LoadPeriod, faults: FaultRunner, plan: &[PlannedFault]) -> RunRecord {
+    /// The record of a load and of its faults. The engine adds what it has observed.
+    pub(crate) fn after_load(load: LoadPeriod, faults: FaultRunner) -> RunRecord {
         let mut injector = faults.injector;
         let unreported_damage = injector.take_unreported_damage();
-        let windows = injector.into_windows().into_iter();
-        let (plan, windows) = windows
-            .map(|(number, window)| (plan[number].clone(), window))
-            .unzip();
+        let (numbers, windows): (Vec<usize>, _) = injector.into_windows().into_iter().unzip();
+        let plan = numbers
+            .iter()
+            .map(|number| faults.faults[*number].clone())
+            .collect();
+        let mut episodes = faults.episodes.map(Series::into_record).unwrap_or_default();
+        // A listed fault that was never due has no window.
+        let in_runs = episodes.runs.iter_mut().flat_map(|run| &mut run.steps);
+        for step in episodes.background.iter_mut().chain(in_runs) {
+            step.fault = numbers.partition_point(|number| *number < step.fault);
+        }
         RunRecord {
             events: Vec::new(),
             observations: Vec::new(),
             load,
             windows,
             plan,
+            episodes,
             samples: Vec::new(),
             requests: Vec::new(),
             final_reads_from: None,

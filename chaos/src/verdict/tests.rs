@@ -27,6 +27,7 @@ pub(super) fn empty_record(scenario: &ScenarioSpec) -> RunRecord {
         },
         windows: Vec::new(),
         plan: scenario.expand(),
+        episodes: record::Episodes::default(),
         samples: Vec::new(),
         requests: Vec::new(),
         final_reads_from: None,

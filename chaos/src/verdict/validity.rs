@@ -1,11 +1,12 @@
 //! Whether a run is conclusive: its faults took effect, and clients sent enough traffic to notice.
 
+use analysis::seconds;
 use analysis::writes::Writes;
 use record::format::count_all;
 use record::{Check, CheckName, CheckStatus, FaultWindow, LoadVerdict, Nanos, Phase};
 
 use super::RunRecord;
-use crate::scenario::ScenarioSpec;
+use crate::scenario::{ScenarioSpec, Span};
 
 /// Minimum number of acknowledged operations, unless the scenario sets another.
 const ACKNOWLEDGED_MIN: u64 = 100;
@@ -24,6 +25,9 @@ const INSTANT_FAULT_LENGTH: Nanos = 1_000_000_000;
 
 /// Whether every fault took effect, or the share that the scenario requires.
 pub(super) fn faults_effective(scenario: &ScenarioSpec, record: &RunRecord) -> Check {
+    if let Some(why) = untested_episodes(scenario, record) {
+        return CheckName::FaultsEffective.check(CheckStatus::Inconclusive, why);
+    }
     let windows = &record.windows;
     let ineffective = windows.iter().filter_map(|window| {
         let doubt = window.doubt()?;
@@ -49,7 +53,36 @@ pub(super) fn faults_effective(scenario: &ScenarioSpec, record: &RunRecord) -> C
         }
         _ => (CheckStatus::Inconclusive, join_reasons(ineffective)),
     };
-    CheckName::FaultsEffective.check(status, detail)
+    let planned: usize = scenario
+        .episodes
+        .iter()
+        .map(|episode| episode.repetitions() as usize)
+        .sum();
+    let episodes = match record.episodes.runs.len() {
+        0 => String::new(),
+        ran if ran < planned => format!("; {ran} of {planned} episodes fitted into `duration`"),
+        ran => format!("; {} ran", record::format::count(ran, "episode")),
+    };
+    CheckName::FaultsEffective.check(status, detail + &episodes)
+}
+
+/// Why the episodes of a scenario have not tested what they should.
+fn untested_episodes(scenario: &ScenarioSpec, record: &RunRecord) -> Option<String> {
+    if let Some(wait) = record.episodes.waits.iter().find(|wait| !wait.has_ended) {
+        let who = match &wait.not_serving[..] {
+            [] => "the cluster".to_owned(),
+            nodes => nodes.join(" and "),
+        };
+        let (from, length) = (seconds(wait.from), seconds(wait.until - wait.from));
+        return Some(format!(
+            "{who} did not serve for {length} from {from} on, so no further episode began"
+        ));
+    }
+    let is_idle = !scenario.episodes.is_empty() && record.episodes.runs.is_empty() && !record.interrupted;
+    is_idle.then(|| {
+        let failover_time = Span(scenario.failover_time_or_nominal());
+        format!("no episode fitted into the run, with T = {failover_time}; raise `duration`")
+    })
 }
 
 /// Whether there was enough traffic before, during and after the faults.
@@ -118,6 +151,12 @@ fn without_writes(record: &RunRecord, writes: &Writes) -> Vec<String> {
     let without_writes = faults.filter(|(window, fault)| {
         let until = if fault.length.is_zero() {
             window.injecting + INSTANT_FAULT_LENGTH
+        } else if !record.episodes.is_empty() {
+            // A step may be shorter than the time between two writes. The next ones show what it has done.
+            window
+                .healed
+                .unwrap_or(Nanos::MAX)
+                .max(window.injecting + INSTANT_FAULT_LENGTH)
         } else {
             window.healed.unwrap_or(Nanos::MAX)
         };

@@ -15,6 +15,7 @@ mod check_name;
 mod compat;
 #[cfg(feature = "runs")]
 pub mod detail;
+mod episodes;
 mod evidence_level;
 pub mod format;
 mod history;
@@ -36,6 +37,7 @@ mod verdict;
 
 pub use causes::with_causes;
 pub use check_name::CheckName;
+pub use episodes::{EpisodeRun, Episodes, ServiceWait, StepRun};
 pub use evidence_level::EvidenceLevel;
 pub use history::{Event, EventKind, Function, MISMATCH, Value};
 pub use observation::{Change, Observation, ScanAnswer, StampReply, StampedAnswer, WatchMessage};

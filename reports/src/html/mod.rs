@@ -9,6 +9,7 @@ mod axis;
 mod chart;
 mod compare;
 mod curve;
+mod episodes;
 mod explanation;
 mod fault_lane;
 mod gallery;
@@ -86,11 +87,12 @@ pub(crate) fn render_in_site(run: &JudgedRun<'_>, detail: &Detail, index: &str) 
 fn page(judged: &JudgedRun<'_>, detail: &Detail, files: RecordFiles, navigation: &Markup) -> String {
     let (run, opening) = (judged.run, judged.opening());
     let title = format!("{}: {}", opening.headline.word, run.name());
-    let content = html! { (navigation) (body(run, detail, files, &opening)) };
+    let content = html! { (navigation) (body(judged, detail, files, &opening)) };
     shell::page(&title, &content, SCRIPT)
 }
 
-fn body(run: &Run, detail: &Detail, files: RecordFiles, opening: &Opening<'_>) -> Markup {
+fn body(judged: &JudgedRun<'_>, detail: &Detail, files: RecordFiles, opening: &Opening<'_>) -> Markup {
+    let run = judged.run;
     let traffic = Traffic::of(run);
     let no_timeline = Timeline::default();
     let timeline = run.timeline.as_ref().unwrap_or(&no_timeline);
@@ -106,6 +108,7 @@ fn body(run: &Run, detail: &Detail, files: RecordFiles, opening: &Opening<'_>) -
         (witnesses(run, detail, files, timeline))
         (last_messages(run).unwrap_or_default())
         (checks)
+        (episodes::section(&judged.episodes, &timeline.faults, files).unwrap_or_default())
         @if !timeline.faults.is_empty() { (tables::faults(&timeline.faults, files)) }
         @if let Some(traffic) = traffic.as_ref().filter(|t| !t.operations.is_empty()) {
             @if let Some(slices) = &detail.latencies { (curve::section(slices).unwrap_or_default()) }

@@ -2,8 +2,8 @@
 
 use record::format::grouped;
 use record::{
-    Anomaly, AnomalyKind, Check, CheckName, CheckStatus, Citation, Event, EventKind, Function, Outcome, Run,
-    RunFolder, Value, Witness,
+    Anomaly, AnomalyKind, Check, CheckName, CheckStatus, Citation, Episodes, Event, EventKind, Function,
+    Outcome, Run, RunFolder, Value, Witness,
 };
 
 use super::Tone;
@@ -16,6 +16,7 @@ const HEADLINE_MAX: usize = 80;
 pub struct JudgedRun<'a> {
     pub(crate) run: &'a Run,
     pub(crate) anomalies: Vec<Anomaly>,
+    pub(crate) episodes: Episodes,
 }
 
 /// A violation, an allowed anomaly, or a check that could not decide.
@@ -38,12 +39,24 @@ pub(crate) struct Finding<'a> {
 impl<'a> JudgedRun<'a> {
     /// A run with these anomalies.
     pub fn new(run: &'a Run, anomalies: Vec<Anomaly>) -> JudgedRun<'a> {
-        JudgedRun { run, anomalies }
+        let episodes = Episodes::default();
+        JudgedRun {
+            run,
+            anomalies,
+            episodes,
+        }
+    }
+
+    /// The same with the episodes that ran.
+    #[doc(hidden)]
+    pub fn with_episodes(self, episodes: Episodes) -> JudgedRun<'a> {
+        JudgedRun { episodes, ..self }
     }
 
     /// A run with the anomalies in its directory. If they cannot be read, the checks of the verdict stand for them.
     pub fn read(folder: &RunFolder, run: &'a Run) -> JudgedRun<'a> {
         JudgedRun::new(run, folder.read_anomalies().unwrap_or_default())
+            .with_episodes(folder.read_episodes().unwrap_or_default())
     }
 
     pub(crate) fn of(run: &'a Run) -> JudgedRun<'a> {

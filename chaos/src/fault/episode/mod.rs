@@ -1,9 +1,15 @@
 //! Episodes: short chains of related faults on nodes that are bound to roles, timed in multiples of the failover time `T`, and set off by
 //! what the cluster does.
+//!
+//! [`Series`] and `steps` only decide what is due, as the schedule of a list does. The runner injects and heals it.
 
 mod action;
 mod nodes;
+mod roles;
+mod series;
+mod steps;
 mod trigger;
+mod words;
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -13,6 +19,8 @@ use serde::{Deserialize, Serialize};
 
 pub(crate) use self::action::Action;
 pub(crate) use self::nodes::{Nodes, Who};
+pub(crate) use self::series::{EpisodePlan, Series};
+pub(super) use self::steps::{Faults, Order, Wakeup};
 pub(crate) use self::trigger::Trigger;
 use crate::syntax::{Spanned, Time};
 

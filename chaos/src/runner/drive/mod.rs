@@ -269,10 +269,13 @@ impl Driver<'_> {
             roles.changes(&self.monitor).into_iter().for_each(on_event);
             on_event(RunEvent::Progress {
                 elapsed: progress.elapsed,
-                total: self.own.as_ref().map_or(progress.total, |own| {
-                    let delay = Duration::from_nanos(own.pacer.delay());
-                    progress.elapsed.max(scenario.duration.0 + delay)
-                }),
+                total: match &self.own {
+                    Some(own) => progress
+                        .elapsed
+                        .max(scenario.duration.0 + Duration::from_nanos(own.pacer.delay())),
+                    None if scenario.episodes.is_empty() => progress.total,
+                    None => progress.elapsed.max(scenario.duration.0),
+                },
                 counts: progress.counts,
                 ok_per_second: progress.ok_per_second,
             });
@@ -330,10 +333,16 @@ impl Driver<'_> {
         let client = self.load_clients().await?;
         let strong_reader = self.strong_reader(&config)?;
         let begin = self.clock.now();
-        let failed = Notify::new();
+        let (failed, faults_over) = (Notify::new(), Notify::new());
         let plan = scenario.expand();
         let load = async {
-            let end = self.end_of_load(begin, &plan);
+            let end = async {
+                if scenario.episodes.is_empty() {
+                    self.end_of_load(begin, &plan).await;
+                } else {
+                    faults_over.notified().await;
+                }
+            };
             let load = self
                 .generate_load(config, client, strong_reader, outputs, end)
                 .await;
@@ -342,11 +351,12 @@ impl Driver<'_> {
             }
             load
         };
-        let mut faults = if self.run.is_external() {
+        let faults = if self.run.is_external() {
             FaultRunner::for_external_cluster(seed)
         } else {
             FaultRunner::new(seed)
         };
+        let mut faults = faults.with_episodes(scenario.episode_plan(seed));
         let pacer = self.own.as_ref().map(|own| &own.pacer);
         faults.pacer = pacer.cloned();
         let report = |told: FaultProgress| {
@@ -367,6 +377,7 @@ impl Driver<'_> {
                 () = self.abort.requested() => {}
             }
             pacer.inspect(|pacer| pacer.end_faults());
+            faults_over.notify_one();
         };
         let (load, ()) = tokio::join!(load, inject_faults);
         // Paused nodes stay as they are, but an external cluster keeps running.
@@ -392,7 +403,7 @@ impl Driver<'_> {
             settings_in_force: self.settings_in_force.clone(),
             latencies: Some(load.latencies),
             own_store: self.own_store(period.ended.saturating_sub(period.started)),
-            ..RunRecord::after_load(period, faults, &plan)
+            ..RunRecord::after_load(period, faults)
         };
         Ok((record, final_read_input))
     }

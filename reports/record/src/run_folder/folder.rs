@@ -17,6 +17,7 @@ use super::{
     History, HistoryReader, HistoryWriter, LineReader, LineWriter, Lines, Load, Manifest, RecordError,
     SCHEMA_VERSION, rfc3339,
 };
+use crate::Episodes;
 use crate::output_file::OutputFile;
 use crate::{Observation, Timeline, Verdict};
 
@@ -136,6 +137,33 @@ impl RunFolder {
     /// Writes `timeline.json`.
     pub fn write_timeline(&self, timeline: &Timeline) -> Result<(), RecordError> {
         self.write_json(TIMELINE_FILE, timeline)
+    }
+
+    /// The same, with the episodes of the run if it had any.
+    #[doc(hidden)]
+    pub fn write_timeline_with(&self, timeline: &Timeline, episodes: &Episodes) -> Result<(), RecordError> {
+        #[derive(Serialize)]
+        struct Document<'a> {
+            #[serde(skip_serializing_if = "Option::is_none")]
+            episodes: Option<&'a Episodes>,
+            #[serde(flatten)]
+            timeline: &'a Timeline,
+        }
+        let episodes = Some(episodes).filter(|episodes| !episodes.is_empty());
+        self.write_json(TIMELINE_FILE, &Document { episodes, timeline })
+    }
+
+    /// Reads the episodes in `timeline.json`.
+    #[doc(hidden)]
+    #[inline]
+    pub fn read_episodes(&self) -> Result<Episodes, RecordError> {
+        #[derive(Deserialize)]
+        struct Document {
+            #[serde(default)]
+            episodes: Episodes,
+        }
+        let read: Option<Document> = self.read_json(TIMELINE_FILE)?;
+        Ok(read.map(|read| read.episodes).unwrap_or_default())
     }
 
     /// Reads `timeline.json`, if there is one.

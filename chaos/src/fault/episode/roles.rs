@@ -1,0 +1,193 @@
+//! Binds the roles of an episode to nodes, and finds the nodes of a step.
+
+use std::collections::BTreeMap;
+
+use reports::record::Nanos;
+
+use super::{Nodes, Who};
+use crate::fault::target::{TargetPicker, needs_leader};
+use crate::syntax::{Occurrence, Spanned, Target};
+use crate::testbed::{Awaited, Testbed};
+
+/// The roles of one run of an episode.
+pub(super) struct Roles {
+    /// With nodes by name in the place of targets. `None` if the cluster had no node for it.
+    bound: BTreeMap<String, Option<Nodes>>,
+    /// The nodes that were bound one by one.
+    taken: Vec<usize>,
+    /// The election that gives the successor.
+    succession: Awaited,
+}
+
+/// Why there are no such nodes.
+#[derive(Debug, PartialEq, Eq)]
+pub(super) enum Missing {
+    /// They may be there after an election.
+    Yet(String),
+    ForGood(String),
+}
+
+/// What chooses the nodes of a step.
+pub(super) struct Choice<'a> {
+    pub(super) picker: &'a mut TargetPicker,
+    /// The node of the event that has set the step off.
+    pub(super) source: Option<usize>,
+}
+
+impl Roles {
+    /// Binds them now. A named node and the leader are what they are; every other role of a single node gets one that has no role yet.
+    /// Without a leader, it is any such node.
+    pub(super) fn bind(
+        roles: &BTreeMap<String, Spanned<Nodes>>,
+        testbed: &impl Testbed,
+        picker: &mut TargetPicker,
+    ) -> Roles {
+        let (running, leader, monitor) = (testbed.running(), testbed.leader(), testbed.monitor());
+        let mut targets = Vec::new();
+        let mut bound = BTreeMap::new();
+        for (name, nodes) in roles {
+            let mut others = Vec::new();
+            for who in &nodes.0 {
+                match who {
+                    Who::Target(target) => targets.push((name, *target)),
+                    other => others.push(other.clone()),
+                }
+            }
+            bound.insert(name.clone(), Some(Nodes(others)));
+        }
+        // Those that fewer nodes fit come first.
+        targets.sort_by_key(|(_, target)| match target {
+            Target::Node(_) => 0,
+            Target::Leader => 1,
+            Target::MostBehind | Target::MostUpToDate => 2,
+            Target::Follower => 3,
+            Target::Random | Target::All | Target::Minority | Target::Majority => 4,
+        });
+        let mut taken = Vec::new();
+        for (name, target) in targets {
+            let target = if target == Target::Leader && leader.is_none() {
+                Target::Random
+            } else {
+                target
+            };
+            let nodes = if Who::is_one(target) {
+                let free = |must_run: bool| -> Vec<bool> {
+                    let is_free = |node| !taken.contains(&node) && (running[node] || !must_run);
+                    (0..running.len()).map(is_free).collect()
+                };
+                let mut nodes = picker.resolve(target, (&free(true), leader), monitor);
+                if nodes.is_empty() {
+                    // It may be running again when its step is due.
+                    nodes = picker.resolve(target, (&free(false), leader), monitor);
+                }
+                taken.extend(&nodes);
+                nodes
+            } else {
+                picker.resolve(target, (&running, leader), monitor)
+            };
+            let role = bound.entry(name.clone()).or_default();
+            match role {
+                Some(Nodes(names)) if !nodes.is_empty() => {
+                    names.extend(nodes.into_iter().map(|node| Who::Target(named(node))))
+                }
+                _ => *role = None,
+            }
+        }
+        let succession = Awaited {
+            kind: Occurrence::Election,
+            since: testbed.now(),
+            nodes: (0..running.len())
+                .filter(|node| Some(*node) != leader || running.len() == 1)
+                .collect(),
+        };
+        Roles {
+            bound,
+            taken,
+            succession,
+        }
+    }
+
+    /// When they were bound.
+    pub(super) fn since(&self) -> Nanos {
+        self.succession.since
+    }
+
+    /// The nodes of these names now, each once, in the order in which they are named.
+    pub(super) fn find(
+        &self,
+        names: &[Who],
+        testbed: &impl Testbed,
+        choice: &mut Choice<'_>,
+    ) -> Result<Vec<usize>, Missing> {
+        let mut found = Vec::new();
+        for who in names {
+            for node in self.find_one(who, testbed, choice)? {
+                if !found.contains(&node) {
+                    found.push(node);
+                }
+            }
+        }
+        Ok(found)
+    }
+
+    fn find_one(
+        &self,
+        who: &Who,
+        testbed: &impl Testbed,
+        choice: &mut Choice<'_>,
+    ) -> Result<Vec<usize>, Missing> {
+        let running = testbed.running();
+        let successor = || testbed.happened(&self.succession).map(|event| event.node);
+        let mut nodes: Vec<usize> = match who {
+            Who::Role(name) => match self.bound.get(name) {
+                Some(Some(nodes)) => self.find(&nodes.0, testbed, choice)?,
+                _ => Vec::new(),
+            },
+            Who::Successor => {
+                vec![successor().ok_or_else(|| Missing::Yet("no successor was elected".to_owned()))?]
+            }
+            Who::Source => choice.source.into_iter().collect(),
+            Who::Rest => {
+                let has_role = |node: &usize| self.taken.contains(node) || Some(*node) == successor();
+                (0..running.len()).filter(|node| !has_role(node)).collect()
+            }
+            Who::Target(target) => {
+                let (monitor, leader) = (testbed.monitor(), testbed.leader());
+                let target = match *target {
+                    target if !needs_leader(target) || leader.is_some() => target,
+                    _ if monitor.events().has_roles() => {
+                        return Err(Missing::Yet("there was no leader".to_owned()));
+                    }
+                    _ => Target::Random,
+                };
+                choice.picker.resolve(target, (&running, leader), monitor)
+            }
+        };
+        // An event may be that of a node that has joined.
+        nodes.retain(|node| *node < running.len());
+        if nodes.is_empty() {
+            return Err(Missing::ForGood(format!("no node matches `{who}`")));
+        }
+        Ok(nodes)
+    }
+
+    /// The names of the nodes in each role so far, and of the successor if there is one.
+    pub(super) fn describe(
+        &self,
+        testbed: &impl Testbed,
+        choice: &mut Choice<'_>,
+    ) -> BTreeMap<String, Vec<String>> {
+        let roles = self.bound.keys().map(|name| Who::Role(name.clone()));
+        let known = roles.chain([Who::Successor]).filter_map(|who| {
+            let nodes = self.find_one(&who, testbed, choice).unwrap_or_default();
+            let names: Vec<String> = nodes.into_iter().map(|node| testbed.name(node)).collect();
+            (who != Who::Successor || !names.is_empty()).then(|| (who.to_string(), names))
+        });
+        known.collect()
+    }
+}
+
+/// The target that is always this node.
+pub(super) fn named(node: usize) -> Target {
+    Target::Node(u8::try_from(node + 1).unwrap_or(u8::MAX))
+}

@@ -1,0 +1,269 @@
+//! Runs the episodes of a scenario one after the other, with the background around them and the waits between them.
+//!
+//! ```text
+//! warm-up ─► background ─► episode ─► wait ─► episode … ─► background healed ─► wait ─► quiet phase
+//! ```
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use record::{EpisodeRun, Episodes, Nanos, ServiceWait};
+
+use super::steps::{Faults, Order, POLL_INTERVAL, Steps, Wakeup, nanos};
+use super::{Episode, Step};
+use crate::syntax::{Occurrence, Spanned};
+use crate::testbed::{Awaited, Testbed};
+
+/// Twice what the check `traffic` needs before and after the faults.
+const QUIET_WRITES: usize = 20;
+/// A deadline is waited out by this much, so that the history shows that it was missed.
+const MARGIN: Duration = Duration::from_secs(2);
+
+/// The episodes of a run.
+#[derive(Debug, Clone)]
+pub(crate) struct EpisodePlan {
+    pub(crate) background: Vec<Spanned<Step>>,
+    pub(crate) episodes: Vec<Episode>,
+    pub(crate) failover_time: Duration,
+    /// How long the nodes may take until all serve.
+    pub(crate) deadline: Duration,
+    /// The number of entries in the scenario's list of faults.
+    pub(crate) listed: usize,
+    pub(crate) seed: u64,
+}
+
+/// The progress of an [`EpisodePlan`].
+pub(crate) struct Series {
+    pub(crate) plan: EpisodePlan,
+    stage: Stage,
+    background: Option<Steps>,
+    /// The index of the next episode, and how often it has run.
+    upcoming: (usize, u32),
+    record: Episodes,
+}
+
+enum Stage {
+    New,
+    /// Until every node has served since this time.
+    Wait(Nanos, Then),
+    /// Until enough writes were acknowledged since this time.
+    Quiet(Nanos, Then),
+    /// The next episode is chosen. The last one has ended at this time, unless the nodes were waited for since.
+    Choose(Option<Nanos>),
+    Episode(usize, Box<Steps>),
+    /// Until the background is healed.
+    Close,
+    Over,
+}
+
+/// What follows a wait.
+#[derive(Clone, Copy)]
+enum Then {
+    Background,
+    Episode,
+    End,
+}
+
+impl Series {
+    pub(crate) fn new(plan: EpisodePlan) -> Series {
+        Series {
+            plan,
+            stage: Stage::New,
+            background: None,
+            upcoming: (0, 0),
+            record: Episodes::default(),
+        }
+    }
+
+    pub(crate) fn is_over(&self) -> bool {
+        matches!(self.stage, Stage::Over)
+    }
+
+    /// What has happened so far. Each step has the number of its fault.
+    pub(crate) fn into_record(self) -> Episodes {
+        self.record
+    }
+
+    /// What is to be done now. If nothing is, and it is not over, `wakeup` says when that may change. An episode begins only if it will
+    /// be over by `end`.
+    pub(crate) fn next(
+        &mut self,
+        testbed: &impl Testbed,
+        faults: &Faults<'_>,
+        end: Nanos,
+        wakeup: &mut Wakeup,
+    ) -> Option<Order> {
+        let now = testbed.now();
+        loop {
+            if let Some(background) = &mut self.background
+                && let Some(order) = background.next(testbed, faults, wakeup)
+            {
+                self.record.background = background.record(0, testbed).steps;
+                return Some(order);
+            }
+            self.stage = match &mut self.stage {
+                Stage::New => Stage::Wait(now, Then::Background),
+                &mut Stage::Wait(since, then) => self.wait((since, then), testbed, wakeup)?,
+                &mut Stage::Quiet(since, then) => self.be_quiet((since, then), testbed, wakeup)?,
+                &mut Stage::Choose(ended) => self.choose(ended, end, testbed),
+                Stage::Episode(index, steps) => {
+                    let order = steps.next(testbed, faults, wakeup);
+                    // The run may end at any time.
+                    keep(&mut self.record.runs, steps.record(*index, testbed));
+                    if order.is_some() || !steps.is_over() {
+                        return order;
+                    }
+                    if steps.is_stuck {
+                        self.close()
+                    } else {
+                        Stage::Choose(Some(now))
+                    }
+                }
+                Stage::Close if self.background.as_ref().is_some_and(|steps| !steps.is_over()) => {
+                    return None;
+                }
+                Stage::Close if self.record.waits.iter().any(|wait| !wait.has_ended) => Stage::Over,
+                Stage::Close => Stage::Wait(now, Then::End),
+                Stage::Over => return None,
+            };
+        }
+    }
+
+    fn wait(
+        &mut self,
+        (since, then): (Nanos, Then),
+        testbed: &impl Testbed,
+        wakeup: &mut Wakeup,
+    ) -> Option<Stage> {
+        let (now, has_ended) = (testbed.now(), testbed.all_serve(since));
+        if !has_ended && now < since + nanos(self.plan.deadline + MARGIN) {
+            wakeup.by(now + POLL_INTERVAL);
+            return None;
+        }
+        let not_serving = testbed.not_serving(since).into_iter().filter(|_| !has_ended);
+        self.record.waits.push(ServiceWait {
+            from: since,
+            until: now,
+            has_ended,
+            not_serving: not_serving.map(|node| testbed.name(node)).collect(),
+        });
+        Some(match then {
+            _ if !has_ended => self.close(),
+            Then::Episode => Stage::Choose(None),
+            Then::Background | Then::End => Stage::Quiet(now, then),
+        })
+    }
+
+    fn be_quiet(
+        &mut self,
+        (since, then): (Nanos, Then),
+        testbed: &impl Testbed,
+        wakeup: &mut Wakeup,
+    ) -> Option<Stage> {
+        let next_write = |since: Nanos| {
+            let (kind, nodes) = (Occurrence::Acknowledgement, Vec::new());
+            testbed
+                .happened(&Awaited { kind, since, nodes })
+                .map(|write| write.at + 1)
+        };
+        let has_writes = (0..QUIET_WRITES)
+            .try_fold(since, |since, _| next_write(since))
+            .is_some();
+        let length = if has_writes {
+            self.plan.failover_time
+        } else {
+            self.plan.deadline
+        };
+        if testbed.now() < since + nanos(length) {
+            wakeup.by(testbed.now() + POLL_INTERVAL);
+            return None;
+        }
+        if matches!(then, Then::End) {
+            return Some(Stage::Over);
+        }
+        let background = Episode {
+            name: "background".to_owned().into(),
+            roles: BTreeMap::new(),
+            steps: self.plan.background.clone(),
+            wait: true,
+            times: None,
+            stream: None,
+        };
+        let plan = &self.plan;
+        let mut steps = Steps::begin(
+            background,
+            (plan.listed, 0),
+            (plan.failover_time, plan.seed),
+            testbed,
+        );
+        steps.holds = true;
+        self.background = Some(steps);
+        Some(Stage::Choose(None))
+    }
+
+    /// Begins the next episode that fits, or the wait before it.
+    fn choose(&mut self, ended: Option<Nanos>, end: Nanos, testbed: &impl Testbed) -> Stage {
+        let plan = &self.plan;
+        while let Some(episode) = plan.episodes.get(self.upcoming.0) {
+            let (index, repetition) = self.upcoming;
+            if repetition == episode.repetitions()
+                || testbed.now() + nanos(episode.longest(plan.failover_time)) > end
+            {
+                self.upcoming = (index + 1, 0);
+                continue;
+            }
+            if let Some(ended) = ended.filter(|_| episode.wait) {
+                return Stage::Wait(ended, Then::Episode);
+            }
+            self.upcoming.1 += 1;
+            let before: usize = plan.episodes[..index]
+                .iter()
+                .map(|episode| episode.steps.len())
+                .sum();
+            let first_line = (plan.listed + plan.background.len() + before, repetition);
+            let times = (plan.failover_time, plan.seed_of(index, repetition));
+            let mut steps = Steps::begin(episode.clone(), first_line, times, testbed);
+            self.record.runs.push(steps.record(index, testbed));
+            return Stage::Episode(index, Box::new(steps));
+        }
+        self.close()
+    }
+
+    fn close(&mut self) -> Stage {
+        if let Some(background) = &mut self.background {
+            background.holds = false;
+        }
+        Stage::Close
+    }
+}
+
+/// Replaces the record of the episode that runs.
+fn keep(runs: &mut [EpisodeRun], latest: EpisodeRun) {
+    if let Some(last) = runs.last_mut() {
+        *last = latest;
+    }
+}
+
+impl EpisodePlan {
+    /// The seed of one run of an episode. It does not depend on other episodes, unless they have its name and it has no `stream`.
+    fn seed_of(&self, index: usize, repetition: u32) -> u64 {
+        let episode = &self.episodes[index];
+        let namesakes = self.episodes[..index]
+            .iter()
+            .filter(|other| other.name == episode.name);
+        let stream: Vec<u64> = match episode.stream {
+            Some(stream) => vec![stream.into()],
+            None => episode
+                .name
+                .bytes()
+                .map(u64::from)
+                .chain([namesakes.count() as u64])
+                .collect(),
+        };
+        // As in FNV-1a. The generator that gets the result spreads its bits.
+        let words = [self.seed].into_iter().chain(stream).chain([repetition.into()]);
+        words.fold(0xcbf2_9ce4_8422_2325, |hash: u64, word| {
+            (hash ^ word).wrapping_mul(0x0100_0000_01b3)
+        })
+    }
+}

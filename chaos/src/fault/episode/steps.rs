@@ -1,0 +1,542 @@
+//! Decides when the steps of one run of an episode begin and end, and which nodes they hit.
+
+use std::time::Duration;
+
+use rand::RngExt;
+use rand::seq::SliceRandom;
+use record::{EpisodeRun, Evidence, Nanos, StepRun};
+
+use super::roles::{Choice, Missing, Roles, named};
+use super::{Episode, Nodes, Relation, Step, Trigger, Who};
+use crate::fault::injector::{Aim, HEAL_TIMEOUT};
+use crate::fault::target::TargetPicker;
+use crate::fault::{Fault, PlannedFault};
+use crate::syntax::{Occurrence, Shape, Spanned, Target};
+use crate::testbed::{Awaited, ClusterEvent, Route, Testbed, neutral_evidence};
+
+/// For what no event announces: conditions, and the end of a healing.
+pub(super) const POLL_INTERVAL: Nanos = 10_000_000;
+
+/// What the runner is to do.
+#[derive(Debug)]
+pub(crate) enum Order {
+    /// Inject this as the next fault of the run, with this seed for its random choices.
+    Inject(PlannedFault, Aim, u64),
+    /// Record it as the next fault, with its label and why nothing was done.
+    Skip(PlannedFault, String, String),
+    /// Heal the fault with this number, and add what has ended it to its evidence.
+    Heal(usize, Option<Evidence>),
+}
+
+/// When to ask again.
+#[derive(Debug)]
+pub(crate) struct Wakeup {
+    pub(crate) at: Nanos,
+    /// Or after one of these.
+    pub(crate) awaited: Vec<Awaited>,
+}
+
+/// What the runner knows.
+pub(crate) struct Faults<'a> {
+    /// The number that the next fault gets.
+    pub(crate) next_number: usize,
+    /// Whether the fault with this number is in force, and another attempt may heal it.
+    pub(crate) is_healing: &'a dyn Fn(usize) -> bool,
+}
+
+/// One run of an episode, or the background.
+pub(super) struct Steps {
+    episode: Episode,
+    /// In the scenario, counted through its list of faults, its background and its episodes, and how often the episode has run before.
+    first_line: (usize, u32),
+    failover_time: Duration,
+    roles: Roles,
+    picker: TargetPicker,
+    progress: Vec<Progress>,
+    /// Whether the steps without a length stay in force, although the others are over.
+    pub(super) holds: bool,
+    /// Set if a fault was still not healed after its deadline.
+    pub(super) is_stuck: bool,
+    /// For the record. Each has the number of its fault.
+    ran: Vec<StepRun>,
+}
+
+#[derive(Default)]
+struct Progress {
+    state: State,
+    /// When it begins `during` another step, as a share of that.
+    share: f64,
+    seed: u64,
+    number: usize,
+    /// The event that has set it off.
+    source: Option<ClusterEvent>,
+    began: Option<Nanos>,
+    /// From when on later steps begin `after` it.
+    ended: Option<Nanos>,
+}
+
+#[derive(Default, Clone, Copy, PartialEq, Eq)]
+enum State {
+    /// It waits for another step, or for its `on`.
+    #[default]
+    Pending,
+    /// It begins at this time, or as soon as it has its nodes.
+    Due(Nanos),
+    Injecting,
+    /// Until this time at most.
+    InForce(Option<Nanos>),
+    /// It is to be healed. With `until`, whether that came.
+    Ending(bool),
+    /// The first and the last attempt.
+    Healing(Nanos, Nanos),
+    Over,
+    Skipped,
+}
+
+/// What a step wants now. Of several, the least comes first.
+enum Wish {
+    Skip(String),
+    /// The node may be the target of the next step.
+    Restore,
+    /// A crash or a cut comes before other faults end, so that the cluster cannot repair itself in between.
+    Strike(Sides),
+    Heal,
+    /// It may take a working cluster.
+    Request(Sides),
+}
+
+/// The nodes of a target, or of the two sides of `between`.
+type Sides = Vec<Vec<usize>>;
+
+impl Wish {
+    fn rank(&self) -> u8 {
+        match self {
+            Wish::Skip(_) => 0,
+            Wish::Restore => 1,
+            Wish::Strike(_) => 2,
+            Wish::Heal => 3,
+            Wish::Request(_) => 4,
+        }
+    }
+}
+
+impl Wakeup {
+    pub(crate) const NEVER: Wakeup = Wakeup {
+        at: Nanos::MAX,
+        awaited: Vec::new(),
+    };
+
+    /// At the latest, at this time.
+    pub(crate) fn by(&mut self, time: Nanos) {
+        self.at = self.at.min(time);
+    }
+}
+
+pub(super) fn nanos(duration: Duration) -> Nanos {
+    duration.as_nanos() as Nanos
+}
+
+impl Steps {
+    /// Begins an episode now. `seed` decides all its random choices.
+    pub(super) fn begin(
+        episode: Episode,
+        first_line: (usize, u32),
+        (failover_time, seed): (Duration, u64),
+        testbed: &impl Testbed,
+    ) -> Steps {
+        let mut picker = TargetPicker::new(seed);
+        let roles = Roles::bind(&episode.roles, testbed, &mut picker);
+        let progress = episode.steps.iter().map(|_| Progress {
+            share: picker.rng().random(),
+            seed: picker.rng().random(),
+            ..Progress::default()
+        });
+        Steps {
+            progress: progress.collect(),
+            episode,
+            first_line,
+            failover_time,
+            roles,
+            picker,
+            holds: false,
+            is_stuck: false,
+            ran: Vec::new(),
+        }
+    }
+
+    pub(super) fn is_over(&self) -> bool {
+        self.progress
+            .iter()
+            .all(|step| matches!(step.state, State::Over | State::Skipped))
+    }
+
+    /// What has happened so far. `index` is that of the episode in its scenario.
+    pub(super) fn record(&mut self, index: usize, testbed: &impl Testbed) -> EpisodeRun {
+        let mut choice = Choice {
+            picker: &mut self.picker,
+            source: None,
+        };
+        EpisodeRun {
+            index,
+            name: self.episode.name.value.clone(),
+            began: self.roles.since(),
+            roles: self.roles.describe(testbed, &mut choice),
+            ended: self.is_over().then(|| testbed.now()),
+            steps: self.ran.clone(),
+        }
+    }
+
+    /// What is to be done now. If nothing is, and it is not over, `wakeup` says when that may change.
+    pub(super) fn next(
+        &mut self,
+        testbed: &impl Testbed,
+        faults: &Faults<'_>,
+        wakeup: &mut Wakeup,
+    ) -> Option<Order> {
+        let indexes = 0..self.progress.len();
+        let mut wishes: Vec<(usize, Wish)> = indexes
+            .clone()
+            .filter_map(|index| Some((index, self.advance(index, testbed, faults, wakeup)?)))
+            .collect();
+        let is_done =
+            |step: &Progress| matches!(step.state, State::InForce(None) | State::Over | State::Skipped);
+        if !self.holds && self.progress.iter().all(is_done) {
+            // In reverse order, because faults can build on each other.
+            let last = indexes
+                .rev()
+                .find(|index| self.progress[*index].state == State::InForce(None));
+            wishes.extend(last.map(|index| (index, Wish::Heal)));
+        }
+        let (index, wish) = wishes.into_iter().min_by_key(|(_, wish)| wish.rank())?;
+        Some(match wish {
+            Wish::Skip(why) => self.skip(index, why, testbed, faults.next_number),
+            Wish::Strike(sides) | Wish::Request(sides) => {
+                self.inject(index, sides, testbed, faults.next_number)
+            }
+            Wish::Restore | Wish::Heal => self.heal(index, testbed.now()),
+        })
+    }
+
+    /// Moves a step on as far as that takes no action.
+    fn advance(
+        &mut self,
+        index: usize,
+        testbed: &impl Testbed,
+        faults: &Faults<'_>,
+        wakeup: &mut Wakeup,
+    ) -> Option<Wish> {
+        let (now, step) = (testbed.now(), self.episode.steps[index].value.clone());
+        let kind = step.action.kind();
+        let is_outage = kind.node_effects().is_outage();
+        let heal = if is_outage { Wish::Restore } else { Wish::Heal };
+        loop {
+            self.progress[index].state = match self.progress[index].state {
+                State::Pending => match self.start(index, &step, testbed, wakeup) {
+                    Ok(start) => State::Due(start?),
+                    Err(why) => return Some(Wish::Skip(why)),
+                },
+                State::Due(at) => {
+                    return match self.aim(index, (&step, at), testbed, wakeup) {
+                        Ok(sides) if is_outage || kind.on_links().is_some() => sides.map(Wish::Strike),
+                        Ok(sides) => sides.map(Wish::Request),
+                        Err(why) => Some(Wish::Skip(why)),
+                    };
+                }
+                State::Injecting if step.is_open_ended() => State::InForce(None),
+                State::Injecting => State::InForce(Some(now + nanos(step.length_at(self.failover_time)))),
+                State::InForce(end) => {
+                    let (end, began) = (end?, self.progress[index].began?);
+                    let until = step.until.as_ref();
+                    let has_come = until
+                        .is_some_and(|until| self.comes(until, (began, index), testbed, wakeup).is_some());
+                    if !has_come && now < end {
+                        wakeup.by(end);
+                        return None;
+                    }
+                    if !is_outage {
+                        self.progress[index].ended = Some(now);
+                    }
+                    State::Ending(has_come)
+                }
+                State::Ending(_) => return Some(heal),
+                State::Healing(first, last) => {
+                    let is_healing = (faults.is_healing)(self.progress[index].number);
+                    if is_healing && now < first + nanos(HEAL_TIMEOUT) {
+                        wakeup.by(last + POLL_INTERVAL);
+                        return (now >= last + POLL_INTERVAL).then_some(heal);
+                    }
+                    self.is_stuck |= is_healing;
+                    self.progress[index].ended.get_or_insert(last);
+                    State::Over
+                }
+                State::Over | State::Skipped => return None,
+            };
+        }
+    }
+
+    /// When a pending step begins, if that is known by now. An error is why it never does.
+    fn start(
+        &mut self,
+        index: usize,
+        step: &Step,
+        testbed: &impl Testbed,
+        wakeup: &mut Wakeup,
+    ) -> Result<Option<Nanos>, String> {
+        let (now, anchor) = (testbed.now(), step.anchor(&self.episode.steps));
+        let from = match anchor {
+            None => Some(self.roles.since()),
+            Some((_, other)) if self.progress[other].state == State::Skipped => {
+                return Err(format!("`{}` was skipped", self.id(other)));
+            }
+            Some((Relation::With | Relation::During, other)) => self.progress[other].began,
+            Some((Relation::After, other)) => self.progress[other].ended,
+        };
+        let Some(from) = from else { return Ok(None) };
+        let offset = step.offset.map(|offset| nanos(offset.at(self.failover_time)));
+        let Some(on) = &step.on else {
+            let at_random = self.enclosing(step).map_or(0, |other| {
+                let length = self.episode.steps[other].length;
+                let length = length.map_or(self.failover_time, |length| length.at(self.failover_time));
+                nanos(length.mul_f64(self.progress[index].share))
+            });
+            return Ok(Some(from + offset.unwrap_or(at_random)));
+        };
+        let deadline = self.deadline(step, from);
+        let earlier = anchor.map_or(index, |(_, other)| other);
+        match self.comes(on, (from, earlier), testbed, wakeup) {
+            Some((at, source)) if at <= deadline => {
+                self.progress[index].source = source;
+                Ok(Some(at + offset.unwrap_or(0)))
+            }
+            _ if now >= deadline => Err(format!("`{}` did not come in time", on.value)),
+            _ => {
+                wakeup.by(deadline);
+                Ok(None)
+            }
+        }
+    }
+
+    /// The step `during` which this one begins.
+    fn enclosing(&self, step: &Step) -> Option<usize> {
+        let (relation, other) = step.anchor(&self.episode.steps)?;
+        (relation == Relation::During).then_some(other)
+    }
+
+    /// Until when a step waits that has begun to wait at `from`.
+    fn deadline(&self, step: &Step, from: Nanos) -> Nanos {
+        let own = from + nanos(step.patience(self.failover_time));
+        let enclosing = self
+            .enclosing(step)
+            .filter(|other| self.episode.steps[*other].length.is_some());
+        match enclosing {
+            // Its end wakes the runner anyway.
+            Some(other) => {
+                let end = self.progress[other].ended.unwrap_or(Nanos::MAX);
+                step.within.map_or(end, |_| own.min(end))
+            }
+            None => own,
+        }
+    }
+
+    /// When a trigger has come since a time, with its event. The event that has set off the step `earlier` does not count again.
+    fn comes(
+        &mut self,
+        trigger: &Trigger,
+        (since, earlier): (Nanos, usize),
+        testbed: &impl Testbed,
+        wakeup: &mut Wakeup,
+    ) -> Option<(Nanos, Option<ClusterEvent>)> {
+        let now = testbed.now();
+        let (kind, who) = match trigger {
+            Trigger::Event(kind, who) => (*kind, who),
+            Trigger::Holds(condition) => {
+                wakeup.by(now + POLL_INTERVAL);
+                return testbed.monitor().holds(*condition).then_some((now, None));
+            }
+        };
+        // The same choice at every look.
+        let mut choice = Choice {
+            picker: &mut TargetPicker::new(self.progress[earlier].seed),
+            source: None,
+        };
+        let Ok(nodes) = self.roles.find(who.as_slice(), testbed, &mut choice) else {
+            wakeup.by(now + POLL_INTERVAL);
+            return None;
+        };
+        let used = self.progress[earlier].source.filter(|source| source.kind == kind);
+        let since = used.map_or(since, |used| since.max(used.at + 1));
+        let awaited = Awaited { kind, since, nodes };
+        let event = testbed.happened(&awaited);
+        wakeup.awaited.extend(event.is_none().then_some(awaited));
+        event.map(|event| (event.at, Some(event)))
+    }
+
+    /// The nodes of a step that is due `at`, if it is to begin now. An error is why it never does.
+    fn aim(
+        &self,
+        index: usize,
+        (step, at): (&Step, Nanos),
+        testbed: &impl Testbed,
+        wakeup: &mut Wakeup,
+    ) -> Result<Option<Sides>, String> {
+        let now = testbed.now();
+        if let Some(other) = self.enclosing(step)
+            && self.progress[other].ended.is_some_and(|ended| ended < at)
+        {
+            return Err(format!("`{}` was over", self.id(other)));
+        }
+        if now < at {
+            wakeup.by(at);
+            return Ok(None);
+        }
+        let mut choice = Choice {
+            picker: &mut TargetPicker::new(self.progress[index].seed),
+            source: self.progress[index].source.map(|event| event.node),
+        };
+        let (kind, mut sides) = (step.action.kind(), Sides::new());
+        for names in step.sides() {
+            let effective = names.0.iter().map(|who| match who {
+                Who::Target(target) => Who::Target(kind.effective_target(*target)),
+                other => other.clone(),
+            });
+            match self
+                .roles
+                .find(&effective.collect::<Vec<_>>(), testbed, &mut choice)
+            {
+                Ok(mut nodes) => {
+                    // Two roles may have turned out to be the same node.
+                    nodes.retain(|node| sides.iter().all(|side| !side.contains(node)));
+                    if nodes.is_empty() {
+                        return Err("both sides are the same node".to_owned());
+                    }
+                    sides.push(nodes);
+                }
+                Err(Missing::Yet(_)) if now < self.deadline(step, at) => {
+                    wakeup.by(now + POLL_INTERVAL);
+                    wakeup.awaited.push(Awaited {
+                        kind: Occurrence::Election,
+                        since: now + 1,
+                        nodes: Vec::new(),
+                    });
+                    return Ok(None);
+                }
+                Err(Missing::Yet(why) | Missing::ForGood(why)) => return Err(why),
+            }
+        }
+        Ok(Some(sides))
+    }
+
+    fn id(&self, index: usize) -> &str {
+        self.episode.steps[index].id.as_ref().map_or("", |id| id.as_str())
+    }
+
+    fn inject(&mut self, index: usize, sides: Sides, testbed: &impl Testbed, number: usize) -> Order {
+        let (step, size) = (&self.episode.steps[index], testbed.running().len());
+        let names = |nodes: &Vec<usize>| nodes.iter().map(|node| testbed.name(*node)).collect::<Vec<_>>();
+        let names: Vec<Vec<String>> = sides.iter().map(names).collect();
+        let mut nodes = sides.concat();
+        let route = step.action.kind().on_links().map(|links| links.route);
+        if matches!(route, Some(Route::Cut(shape)) if shape.involves_all()) {
+            let mut others: Vec<usize> = (0..size).filter(|node| !nodes.contains(node)).collect();
+            others.shuffle(self.picker.rng());
+            nodes.extend(others);
+        }
+        let target = match nodes[..] {
+            [node] => named(node),
+            [_, ..] if 2 * nodes.len() <= size => Target::Minority,
+            [_, ..] if nodes.len() < size => Target::Majority,
+            _ => Target::All,
+        };
+        let fault = self.planned(index, target, testbed.now());
+        let aim = Aim {
+            label: step.sides().next().map(|_| self.label(step, &names)),
+            route: step.between.as_ref().map(|_| Route::Between {
+                first: sides[0].len(),
+                is_one_way: route == Some(Route::Cut(Shape::OneWay)),
+            }),
+            nodes,
+        };
+        let between = if step.between.is_some() { names } else { Vec::new() };
+        self.ran.push(StepRun {
+            index,
+            fault: number,
+            is_skipped: false,
+            between,
+        });
+        let progress = &mut self.progress[index];
+        (progress.state, progress.number, progress.began) = (State::Injecting, number, Some(testbed.now()));
+        Order::Inject(fault, aim, progress.seed)
+    }
+
+    fn skip(&mut self, index: usize, why: String, testbed: &impl Testbed, number: usize) -> Order {
+        self.progress[index].state = State::Skipped;
+        self.ran.push(StepRun {
+            index,
+            fault: number,
+            is_skipped: true,
+            between: Vec::new(),
+        });
+        let label = self.label(&self.episode.steps[index], &[]);
+        Order::Skip(
+            self.planned(index, Target::Random, testbed.now()),
+            label,
+            format!("skipped: {why}"),
+        )
+    }
+
+    fn heal(&mut self, index: usize, now: Nanos) -> Order {
+        let progress = &mut self.progress[index];
+        let (first, has_come) = match progress.state {
+            State::Healing(first, _) => (first, None),
+            State::Ending(has_come) => (now, Some(has_come)),
+            _ => (now, None),
+        };
+        progress.state = State::Healing(first, now);
+        let until = self.episode.steps[index].until.as_deref();
+        let ending = until.zip(has_come).map(|(until, has_come)| {
+            neutral_evidence(if has_come {
+                format!("ended early, by `{until}`")
+            } else {
+                format!("`{until}` did not come while it lasted")
+            })
+        });
+        Order::Heal(progress.number, ending)
+    }
+
+    /// The step as the verdict knows faults.
+    fn planned(&self, index: usize, target: Target, now: Nanos) -> PlannedFault {
+        let (step, at) = (&self.episode.steps[index], Duration::from_nanos(now));
+        let length = if step.is_open_ended() {
+            self.episode.longest(self.failover_time).max(self.failover_time)
+        } else {
+            step.length_at(self.failover_time)
+        };
+        let mut action = step.action.fault(target, (at, length), self.failover_time);
+        if let (Fault::Partition(partition), Some(_)) = (&mut action, &step.between) {
+            // As in a bridge, both sides may still reach the others.
+            partition.shape = Shape::Bridge.into();
+        }
+        PlannedFault {
+            at,
+            length,
+            when: None,
+            until: None,
+            action,
+            target,
+            fault: self.first_line.0 + index,
+            repetition: self.first_line.1,
+        }
+    }
+
+    /// One line for reports, with the `names` of the nodes on each side if they are known.
+    fn label(&self, step: &Spanned<Step>, names: &[Vec<String>]) -> String {
+        let side = |(index, asked): (usize, &Nodes)| match (asked.to_string(), names.get(index)) {
+            (asked, Some(names)) if asked != names.join("+") => format!("{asked} {}", names.join(" ")),
+            (asked, _) => asked,
+        };
+        step.describe(
+            &step.sides().enumerate().map(side).collect::<Vec<_>>(),
+            self.failover_time,
+        )
+    }
+}

@@ -1,0 +1,80 @@
+//! The key `episodes` of `timeline.json`: which episodes ran, when, and with which nodes in their roles.
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+
+use crate::Nanos;
+
+/// The episodes of a run.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Episodes {
+    /// The steps that were in force during all of them.
+    pub background: Vec<StepRun>,
+    /// Those that began, in order of time.
+    pub runs: Vec<EpisodeRun>,
+    /// The waits before the first, between them, and after the last.
+    pub waits: Vec<ServiceWait>,
+}
+
+/// One run of an episode.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct EpisodeRun {
+    /// Its index among the episodes of the scenario.
+    pub index: usize,
+    /// Its name there.
+    pub name: String,
+    /// When its roles were bound.
+    pub began: Nanos,
+    /// When its last step was over; absent if the run ended first.
+    pub ended: Option<Nanos>,
+    /// The nodes in each role; none if the cluster had no node for it. `successor` is there if one was elected.
+    pub roles: BTreeMap<String, Vec<String>>,
+    /// The steps that began or were skipped, in order of time.
+    pub steps: Vec<StepRun>,
+}
+
+/// What became of a step.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct StepRun {
+    /// Its index among the steps of its episode.
+    pub index: usize,
+    /// Its index among the faults of the timeline.
+    pub fault: usize,
+    /// Whether nothing was done. The evidence of its fault says why.
+    #[serde(rename = "skipped", default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_skipped: bool,
+    /// The two sides, if it has hit only the links between them.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub between: Vec<Vec<String>>,
+}
+
+/// A wait until every node serves.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ServiceWait {
+    /// Its start.
+    pub from: Nanos,
+    /// When all nodes served, or when it was given up.
+    pub until: Nanos,
+    /// False if it was given up.
+    #[serde(rename = "ended")]
+    pub has_ended: bool,
+    /// The nodes that did not serve then. If there are none, a write or a leader was missing.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub not_serving: Vec<String>,
+}
+
+impl Episodes {
+    /// Whether the run had none.
+    pub fn is_empty(&self) -> bool {
+        *self == Episodes::default()
+    }
+
+    /// The steps of the background and of all episodes.
+    pub fn steps(&self) -> impl Iterator<Item = &StepRun> {
+        self.background
+            .iter()
+            .chain(self.runs.iter().flat_map(|run| &run.steps))
+    }
+}
