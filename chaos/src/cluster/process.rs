@@ -1,14 +1,16 @@
 //! One node of a cluster, on this machine or on another host: the public side of a [`Node`].
 
+use std::sync::Arc;
+
 use loadgen::target::{NodeSpec, Plan};
 use server::faults::{self, Answer, Loss};
 
 use super::{ClusterError, DataCopy, Exit};
-use crate::node::{Node, RawExit, SharedPid};
+use crate::node::{Node, RawExit, SharedNode, SharedPid};
 
 /// A node with its command line, and with its process while there is one.
 pub struct NodeProcess {
-    node: Box<dyn Node>,
+    node: SharedNode,
     /// Its name and ports. All hosts and this machine reach them at the same addresses.
     spec: NodeSpec,
     /// The name of its host; `None` for this machine.
@@ -16,7 +18,7 @@ pub struct NodeProcess {
     pid: SharedPid,
     starts: u32,
     /// Called whenever it has become ready.
-    once_ready: Option<Box<dyn Fn() + Send + Sync>>,
+    once_ready: Option<Arc<dyn Fn() + Send + Sync>>,
 }
 
 impl NodeProcess {
@@ -33,7 +35,7 @@ impl NodeProcess {
             "a node has the specification of another one"
         );
         NodeProcess {
-            node,
+            node: SharedNode::new(node, pid.clone()),
             spec,
             host,
             pid,
@@ -44,12 +46,20 @@ impl NodeProcess {
 
     /// The node with something to call whenever it has become ready.
     pub(super) fn once_ready(self, once_ready: Option<Box<dyn Fn() + Send + Sync>>) -> NodeProcess {
-        NodeProcess { once_ready, ..self }
+        NodeProcess {
+            once_ready: once_ready.map(Arc::from),
+            ..self
+        }
     }
 
     /// All operations on the node, including those that are not public.
     pub(crate) fn as_node(&mut self) -> &mut dyn Node {
-        self.node.as_mut()
+        &mut self.node
+    }
+
+    /// The same for a task that runs beside the owner of the cluster.
+    pub(crate) fn shared(&self) -> SharedNode {
+        self.node.clone()
     }
 
     /// Changes its addresses and command line; this takes effect at the next start. Only on this machine.
@@ -122,6 +132,18 @@ impl NodeProcess {
             call();
         }
         Ok(())
+    }
+
+    /// Like [`NodeProcess::ready`], but the process may be suspended or killed meanwhile. Returns false if it ended before it responded.
+    pub(crate) fn started(&self) -> impl Future<Output = Result<bool, ClusterError>> + Send + use<> {
+        let (started, once_ready) = (self.node.started(), self.once_ready.clone());
+        async move {
+            let responds = started.await?;
+            if let Some(call) = once_ready.filter(|_| responds) {
+                call();
+            }
+            Ok(responds)
+        }
     }
 
     /// Kills the process (SIGKILL) and waits until it is gone. Returns its process id.

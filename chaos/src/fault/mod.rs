@@ -53,7 +53,7 @@ use crate::testbed::{Injection, LinkFault, Result, Route, Testbed};
 pub(crate) use availability::{Availability, Needs, Tolerance};
 use fields::Fields;
 pub(crate) use pacer::Pacer;
-pub(crate) use patience::{Deadline, Patience};
+pub(crate) use patience::{Deadline, FAILOVERS_PER_DEADLINE, Patience};
 
 #[doc(hidden)]
 pub use crate::compat::fault::*;

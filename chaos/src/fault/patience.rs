@@ -8,6 +8,8 @@ use crate::syntax::Span;
 const MEASURED_MIN: Duration = Duration::from_secs(60);
 /// An election may need several rounds, each with a random timeout.
 const MEASURED_FACTOR: u32 = 4;
+/// A deadline is at least so many times the failover time `T`, if that is known.
+pub(crate) const FAILOVERS_PER_DEADLINE: u32 = 20;
 
 /// A time limit, and where it comes from.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -23,6 +25,7 @@ pub(crate) struct Patience {
     /// The deadline for recoveries that the user has written.
     written: Option<Deadline>,
     slowest: (Duration, &'static str),
+    failover_time: Duration,
 }
 
 impl Deadline {
@@ -37,7 +40,19 @@ impl Patience {
     /// For a cluster that has taken `start` until its first write.
     pub(crate) fn new(written: Option<Deadline>, start: Duration) -> Patience {
         let slowest = (start, "start");
-        Patience { written, slowest }
+        Patience {
+            written,
+            slowest,
+            failover_time: Duration::ZERO,
+        }
+    }
+
+    /// The same for a store whose failover time may be known.
+    pub(crate) fn with_failover_time(self, failover_time: Option<Duration>) -> Patience {
+        Patience {
+            failover_time: failover_time.unwrap_or_default(),
+            ..self
+        }
     }
 
     /// Takes into account that the store has needed this time for `what`.
@@ -49,6 +64,17 @@ impl Patience {
     pub(crate) fn measured(&self) -> Deadline {
         let (took, what) = self.slowest;
         let limit = Duration::from_secs((took * MEASURED_FACTOR).as_secs()).max(MEASURED_MIN);
+        let failovers = self.failover_time * FAILOVERS_PER_DEADLINE;
+        if failovers > limit {
+            let why = format!(
+                "{}: {FAILOVERS_PER_DEADLINE} times the failover time",
+                Span(failovers)
+            );
+            return Deadline {
+                limit: failovers,
+                why,
+            };
+        }
         let why = format!(
             "{} s: {MEASURED_FACTOR} times the slowest step of this run (a {what} of {:.1} s), and at least {} s",
             limit.as_secs(),
@@ -80,6 +106,8 @@ mod tests {
             limit == seconds(84) && why.contains("a restart of 21.0 s"),
             "{why}"
         );
+        patience = patience.with_failover_time(Some(seconds(5)));
+        assert_eq!(patience.recovery().limit, seconds(100));
         patience.written = Some(Deadline::written(seconds(3), "a.yaml:7"));
         assert_eq!(patience.recovery().why, "3s, as written in a.yaml:7");
     }

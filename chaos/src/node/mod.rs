@@ -8,6 +8,8 @@
 //! | [`ExternalNode`] | a member of an external cluster, which outlives the run; it is controlled by the agent on its host |
 //! | `agent::RemoteNode` | one of these two behind an agent; it forwards every operation |
 //!
+//! A cluster holds each of them in a [`SharedNode`], so that a task can wait for a start or a stop while faults go on.
+//!
 //! To add an operation, declare it in `operations.rs`, and implement it for the nodes that support it. Its request, its response, and
 //! both ends of the agent's connection follow from the declaration. The other nodes return [`NodeError::Unsupported`].
 
@@ -21,6 +23,7 @@ pub(crate) mod external;
 mod files;
 mod freezer;
 mod operations;
+mod shared;
 
 pub(crate) use child::ChildNode;
 pub(crate) use cleanup_guard::CleanupGuard;
@@ -32,3 +35,4 @@ pub(crate) use files::free_bytes;
 pub use freezer::Freezer;
 pub(crate) use freezer::{FreezeHost, SharedPid};
 pub(crate) use operations::{Node, NodeRequest, NodeResponse, RawExit, TimedAnswer};
+pub(crate) use shared::SharedNode;

@@ -52,6 +52,11 @@ impl FaultProxy {
         matches!(self, Self::Embedded(_) | Self::OnHosts(_))
     }
 
+    /// Whether its proxies [count](Self::counters) their traffic.
+    pub(crate) fn has_counters(&self) -> bool {
+        !matches!(self, Self::Remote(_))
+    }
+
     /// Creates an enabled proxy to `upstream` on a free loopback port and returns its address.
     ///
     /// The port is on the machine where the proxy runs; use [`Self::create_at`] for another address.

@@ -10,7 +10,8 @@ use crate::fault::FaultStep;
 /// Progress of a run.
 #[derive(Debug, Clone, PartialEq)]
 pub enum RunEvent {
-    /// News about the hosts of the nodes, if those do not run on this machine, or about the store of a store file.
+    /// News about the hosts of the nodes, if those do not run on this machine, about the store of a store file, or about
+    /// the measurement of the failover time.
     Host {
         /// What is being done to prepare them; how far away one is, and how far its clock is off; or which keys are written there.
         what: String,

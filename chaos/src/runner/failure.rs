@@ -52,6 +52,10 @@ pub(crate) enum Failure {
         given: String,
         in_force: String,
     },
+    #[error(
+        "cannot measure the failover time T: {0}; write it into the scenario, for example `failover_time: 1s`"
+    )]
+    FailoverTime(String),
     #[error("nothing was done to the cluster: {0}")]
     Quota(String),
     #[error("no fault was injected")]

@@ -70,6 +70,13 @@ impl fmt::Display for WriteVolume {
 /// Whether the command that starts a node has to be tried on each host before the faults. If it fails during a run, the nodes that are down
 /// then stay down, and with these faults, that could cost the majority. The faults have to be drawn.
 pub(crate) fn needs_trial_restarts(scenario: &ScenarioSpec) -> bool {
+    // The steps of an episode may overlap in any way.
+    if scenario
+        .steps()
+        .any(|step| step.action.kind().node_effects().process == Process::Ends)
+    {
+        return true;
+    }
     let nodes = scenario.cluster.nodes.value as usize;
     let mut plan = scenario.expand();
     plan.retain(|fault| fault.action.node_effects().process == Process::Ends);

@@ -9,7 +9,7 @@ use tokio::net::TcpListener;
 
 use super::abort;
 use super::cleanup::clean_up;
-use super::drive::{connect, drive};
+use super::drive::{check_measurable, connect, drive};
 use super::failure::Failure;
 use super::footprint::WriteVolume;
 use super::keys::Keys;
@@ -25,6 +25,7 @@ use crate::verdict::RunRecord;
 
 /// Runs a scenario on real processes, and leaves nothing running.
 pub(super) async fn run(run: &Run<'_>, manifest: &mut Manifest) -> Result<RunRecord, Failure> {
+    check_measurable(run)?;
     let hosts = match run.place {
         Some(place) => {
             let hosts = hosts::open(run, place).await?;

@@ -117,6 +117,8 @@ pub(crate) struct Executed {
 pub(crate) struct Run<'a> {
     /// With all random choices drawn.
     scenario: &'a ScenarioSpec,
+    /// The same with the failover time, once that has been measured.
+    timed: OnceLock<ScenarioSpec>,
     demands: &'a Demands,
     options: &'a RunOptions,
     /// Where real nodes run, if not on this machine.
@@ -135,9 +137,20 @@ impl Run<'_> {
         self.place.is_some_and(|place| place.running().is_some())
     }
 
+    /// The run with the scenario that has the measured failover time, if there is one.
+    fn with_measured_time(&self) -> Run<'_> {
+        Run {
+            scenario: self.timed.get().unwrap_or(self.scenario),
+            timed: OnceLock::new(),
+            interrupt: self.interrupt.clone(),
+            abort_notice: OnceLock::new(),
+            ..*self
+        }
+    }
+
     /// Checks what an engine has recorded, writes the results, and removes the data of a pass.
     fn finish(self, manifest: Manifest, ended: Result<RunRecord, Failure>) -> Executed {
-        let result = Finished::judge(&self, manifest, ended);
+        let result = Finished::judge(&self.with_measured_time(), manifest, ended);
         let has_passed = result
             .as_ref()
             .is_ok_and(|finished| finished.verdict().outcome == Outcome::Pass);
@@ -256,7 +269,8 @@ pub(crate) async fn execute(
     let scenario = scenario.clone().within_network(place, options.executable());
     let scenario = &scenario
         .for_run(demands, place, options.seed)
-        .with_clients_of(options.engine);
+        .with_clients_of(options.engine)
+        .timed_for(options.engine);
     let (folder, mut manifest) = match begin_record(place, (scenario, demands), options) {
         Ok(begun) => begun,
         Err(error) => {
@@ -269,6 +283,7 @@ pub(crate) async fn execute(
 
     let run = Run {
         scenario,
+        timed: OnceLock::new(),
         demands,
         options,
         place,
@@ -297,15 +312,24 @@ fn begin_record(
     demands.record(&mut manifest);
     store_record::begin(scenario, &mut manifest);
     folder.write_manifest(&manifest)?;
-    scenario.write_to(&folder, demands)?;
-    origin::seal(
-        &folder,
-        &hazards(scenario, &options.node_arguments, options.toxiproxy.as_deref()),
-    )?;
+    store_scenario(&folder, (scenario, demands), options)?;
     if let Some(place) = place {
         folder.write_file(PLACE_FILE, place.text().as_bytes())?;
     }
     Ok((folder, manifest))
+}
+
+/// Writes the scenario into the run folder, and seals it.
+fn store_scenario(
+    folder: &RunFolder,
+    (scenario, demands): (&ScenarioSpec, &Demands),
+    options: &RunOptions,
+) -> Result<(), RecordError> {
+    scenario.write_to(folder, demands)?;
+    origin::seal(
+        folder,
+        &hazards(scenario, &options.node_arguments, options.toxiproxy.as_deref()),
+    )
 }
 
 #[cfg(test)]
@@ -404,6 +428,7 @@ mod tests {
         let notice = "n2 is down: start it there by hand";
         let run = Run {
             scenario: &scenario,
+            timed: OnceLock::new(),
             demands: &demands,
             options: &options,
             place: None,

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::{Fault, ScenarioSpec, Span, Spanned};
+use super::{Fault, ScenarioSpec, Spanned};
 use crate::fault::NodeEffects;
 use crate::fault::episode::{EpisodePlan, Step};
 
@@ -56,14 +56,6 @@ impl ScenarioSpec {
         let is_used = timeouts.any(|timeout| timeout.is_relative())
             || self.steps().any(|step| step.uses_failover_time());
         is_used && self.failover_time.is_none()
-    }
-
-    /// The scenario for a store with this failover time.
-    pub(crate) fn with_failover_time(&self, failover_time: Duration) -> ScenarioSpec {
-        ScenarioSpec {
-            failover_time: Some(Span(failover_time).into()),
-            ..self.clone()
-        }
     }
 
     /// `T`, or one second as long as it is unknown.

@@ -59,6 +59,7 @@
 mod admit;
 mod demands;
 mod episodes;
+mod failover_time;
 mod faults;
 mod fitting;
 mod groups;

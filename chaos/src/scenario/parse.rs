@@ -105,6 +105,8 @@ impl ScenarioSpec {
         }
         if scenario.cluster.target.file().is_some() {
             scenario.checks.leave_to_the_run(text);
+        } else if !scenario.episodes.is_empty() {
+            scenario.checks.leave_to_the_failover_time(text);
         }
         if scenario.workload.rate.is_none() && !scenario.workload.closed.value {
             scenario.workload.rate = Some(Spanned::from(WorkloadSpec::DEFAULT_RATE));
@@ -201,6 +203,13 @@ pub(super) struct NamedChecks {
 }
 
 impl Checks {
+    /// For a scenario with episodes: marks the deadlines that its text does not name.
+    fn leave_to_the_failover_time(&mut self, text: &str) {
+        let named = Written::parse(text).unwrap_or_default().checks;
+        self.converges = named.converges.unwrap_or(Within::MEASURED);
+        self.recovers_within = named.recovers_within.unwrap_or(Within::MEASURED);
+    }
+
     /// For a store file: replaces the limits that suit the reference store. These are the defaults, and those of a built-in scenario.
     /// `text` is that of the scenario.
     fn leave_to_the_run(&mut self, text: &str) {

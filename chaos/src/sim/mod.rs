@@ -110,7 +110,10 @@ pub fn simulate_demanding(
             acknowledged: 0,
         };
     }
-    let scenario = &scenario.for_run(demands, None, seed).with_clients_of(Engine::Sim);
+    let scenario = &scenario
+        .for_run(demands, None, seed)
+        .with_clients_of(Engine::Sim)
+        .timed_for(Engine::Sim);
     let names = names(scenario);
     let (mut record, summary) = Run::new(scenario, (seed, Stops::of(demands, keep_going)), None).finish();
     let measured: Measured = measure(scenario, &names, &mut record);

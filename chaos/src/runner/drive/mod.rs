@@ -2,6 +2,7 @@
 
 mod agreement;
 mod connections;
+mod failover;
 mod own_store;
 mod settings;
 mod settle;
@@ -23,6 +24,7 @@ use stores::declared::Adapter;
 use tokio::sync::Notify;
 use tokio::time::{Instant, sleep, timeout};
 
+pub(super) use self::failover::check_measurable;
 use self::own_store::{OwnRun, PROLONGATION_MAX};
 use self::settle::FinalReadInput;
 use super::failure::Failure;
@@ -87,10 +89,17 @@ pub(super) async fn drive(
     }
     // It would slow the load down.
     drop(ports);
-    let own = match scenario.cluster.target.file() {
-        Some(file) => {
-            Some(OwnRun::new(file, scenario, &service, (keys.probe(), start + began.elapsed())).await?)
+    let start = start + began.elapsed();
+    if scenario.lacks_failover_time() {
+        tokio::select! {
+            measured = failover::measure(run, testbed, &client, keys.probe()) => failover::adopt(run, measured?)?,
+            () = wait_for_interrupt(&mut interrupt) => return Err(Failure::Interrupted),
         }
+    }
+    let run = &run.with_measured_time();
+    let scenario = run.scenario;
+    let own = match scenario.cluster.target.file() {
+        Some(file) => Some(OwnRun::new(file, scenario, &service, (keys.probe(), start)).await?),
         None => None,
     };
     let settings_in_force = settings::in_force(run, testbed).await?;

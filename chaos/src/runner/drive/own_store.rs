@@ -40,7 +40,8 @@ impl OwnRun {
         let within = scenario.checks.recovers_within;
         let in_file = file.recovery_time().zip(file.recovers_within.as_ref());
         let in_file = in_file.map(|(limit, field)| Deadline::written(limit, &file.cite(field.location())));
-        let pacer = Pacer::new(Patience::new(written(within).or(in_file), start));
+        let patience = Patience::new(written(within).or(in_file), start);
+        let pacer = Pacer::new(patience.with_failover_time(scenario.failover_time.map(|time| time.0)));
         let fails_over = file.failover.unwrap_or(true);
         if within == Within::ADAPTIVE {
             pacer.adapt(fails_over);

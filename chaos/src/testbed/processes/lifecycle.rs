@@ -158,7 +158,7 @@ impl Processes {
     /// Ends everything that it has started. Returns the errors of the whole run that are not the effect of a fault.
     pub(crate) async fn shut_down(mut self) -> RunErrors {
         // Nobody asks the nodes any more.
-        (self._guard, self.host_monitor) = (None, None);
+        (self._guard, self.host_monitor, self.burst_watch) = (None, None, None);
         self.joining_nodes.clear();
         self.links.clear();
         self.check_for_crashes();

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use futures_util::future::join_all;
 use proxy::network::LinkState;
 use reports::record::Evidence;
 
@@ -142,25 +143,31 @@ pub(super) struct CounterSnapshot {
 impl CounterSnapshot {
     pub(super) async fn take(proxy: &FaultProxy, changes: &[Change]) -> CounterSnapshot {
         let mut snapshot = CounterSnapshot::default();
+        let mut asked = BTreeMap::new();
         for change in changes {
-            if !snapshot.counters.contains_key(&change.link)
-                && let Ok(Some(now)) = proxy.counters(&change.link).await
+            asked.entry(&change.link).or_insert(change);
+        }
+        let mut counting = Vec::new();
+        for link in asked.keys() {
+            counting.push(proxy.counters(link));
+        }
+        let counted = join_all(counting).await;
+        for (change, counted) in asked.into_values().zip(counted) {
+            let Ok(Some(now)) = counted else { continue };
+            snapshot.counters.insert(change.link.clone(), now);
+            if let ChangeKind::Toxic(Toxic {
+                kind: ToxicKind::SlowClose { .. },
+                ..
+            }) = change.kind
             {
-                snapshot.counters.insert(change.link.clone(), now);
-                if let ChangeKind::Toxic(Toxic {
-                    kind: ToxicKind::SlowClose { .. },
-                    ..
-                }) = change.kind
-                {
-                    snapshot.late_closes += proxy.late_closes(&change.link).await.unwrap_or(0);
-                }
+                snapshot.late_closes += proxy.late_closes(&change.link).await.unwrap_or(0);
             }
         }
         snapshot
     }
 
     /// Whether the proxies have no counters.
-    pub(super) fn is_empty(&self) -> bool {
+    fn is_empty(&self) -> bool {
         self.counters.is_empty()
     }
 

@@ -2,11 +2,13 @@
 
 mod admin;
 mod backup;
+mod bursts;
 mod clocks;
 mod commands;
 mod disks;
 mod host_monitor;
 mod lifecycle;
+mod link_faults;
 mod links;
 mod members;
 mod membership;
@@ -14,30 +16,31 @@ mod outage;
 mod power;
 mod probe;
 mod process;
+mod proofs;
 mod relocation;
 
 use std::collections::BTreeMap;
 use std::ops::DerefMut;
 use std::time::Duration;
-use std::vec;
 
 use loadgen::RunClock;
-use proxy::network::LinkState;
 use reports::record::Nanos;
 use server::faults::{DamageKind, DiskFaults};
 use tokio::sync::watch;
+use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep_until};
 
-use super::{Awaited, Injection, LinkFault, Proof, Result, RunErrors, Testbed};
-use crate::cluster::{Cluster, NodeProcess};
+use super::{Awaited, Injection, LinkFault, Occurrence, Proof, Result, RunErrors, Testbed};
+use crate::cluster::Cluster;
 use crate::monitor::{Monitor, MonitorGuard};
 use crate::syntax::{Drift, Jump};
 use backup::Backup;
 use clocks::ClockFault;
 use disks::DiskFault;
 use host_monitor::HostMonitor;
-use links::{Change, CounterSnapshot};
+use link_faults::ActiveLinkFault;
 use membership::JoiningNode;
+use proofs::{Proofs, record};
 
 const CRASH_CHECK_INTERVAL: Duration = Duration::from_millis(100);
 
@@ -59,21 +62,15 @@ pub(crate) struct Processes<C = Box<Cluster>> {
     notices_crashes: bool,
     /// External nodes that were restarted, and have not been seen in their cluster since.
     restarted: Vec<usize>,
+    proofs: Proofs,
+    /// Looks for snapshots on the links, since a fault has first waited for one.
+    burst_watch: Option<JoinSet<()>>,
     // What has to be undone, keyed by the fault's index in the plan.
     disks: BTreeMap<usize, DiskFault>,
     clocks: BTreeMap<usize, Vec<ClockFault>>,
     copies: BTreeMap<usize, Vec<Backup>>,
     joining_nodes: BTreeMap<usize, JoiningNode>,
     links: BTreeMap<usize, ActiveLinkFault>,
-}
-
-/// A link fault in force.
-struct ActiveLinkFault {
-    changes: Vec<Change>,
-    state: LinkState,
-    /// The counters of the affected links right before the fault.
-    before: CounterSnapshot,
-    proof: probe::Proof,
 }
 
 impl Processes {
@@ -106,6 +103,8 @@ impl Processes<()> {
             is_held: false,
             notices_crashes: false,
             restarted: Vec::new(),
+            proofs: Proofs::default(),
+            burst_watch: None,
             disks: BTreeMap::new(),
             clocks: BTreeMap::new(),
             copies: BTreeMap::new(),
@@ -129,6 +128,8 @@ impl<C> Processes<C> {
             is_held: self.is_held,
             notices_crashes: self.notices_crashes,
             restarted: self.restarted,
+            proofs: self.proofs,
+            burst_watch: self.burst_watch,
             disks: self.disks,
             clocks: self.clocks,
             copies: self.copies,
@@ -167,35 +168,6 @@ impl<C: DerefMut<Target = Cluster>> Processes<C> {
             }
         }
     }
-
-    /// Invalidates running probes on links that are about to change.
-    fn invalidate_proofs(&self, changes: &[Change]) {
-        for other in self.links.values() {
-            let shared = |change: &Change| other.changes.iter().any(|theirs| theirs.link == change.link);
-            if changes.iter().any(shared) {
-                other.proof.invalidate();
-            }
-        }
-    }
-
-    /// Tells the cluster what the faults in force do to new connections.
-    fn publish_link_states(&self) {
-        self.cluster.set_link_states(&|link| {
-            let faults = self.links.values();
-            let faults = faults.filter(|fault| fault.changes.iter().any(|change| change.link == link));
-            faults
-                .map(|fault| fault.state)
-                .max()
-                .unwrap_or(LinkState::Connected)
-        });
-    }
-
-    /// The changes of all link faults in force.
-    fn changes(&self) -> vec::IntoIter<&Change> {
-        // Collected, because the compiler cannot prove that a future is `Send` if it holds this closure.
-        let changes = self.links.values().flat_map(|other| &other.changes);
-        changes.collect::<Vec<_>>().into_iter()
-    }
 }
 
 /// Waits until the run is to be interrupted; forever if the sender is gone.
@@ -215,6 +187,9 @@ impl<C: DerefMut<Target = Cluster>> Testbed for Processes<C> {
     }
 
     async fn wait_for(&mut self, awaited: &[Awaited], time: Nanos) -> bool {
+        if self.burst_watch.is_none() && awaited.iter().any(|awaited| awaited.kind == Occurrence::Snapshot) {
+            self.burst_watch = Some(bursts::watch(&self.cluster, &self.monitor));
+        }
         let time = Instant::from(self.clock.instant_of(time));
         loop {
             let next_check = Instant::now() + CRASH_CHECK_INTERVAL;
@@ -241,14 +216,17 @@ impl<C: DerefMut<Target = Cluster>> Testbed for Processes<C> {
         }
     }
 
-    fn act_at_once(&mut self, _: bool) {}
+    fn act_at_once(&mut self, at_once: bool) {
+        // Each step on an external cluster has to succeed before the next one begins.
+        self.proofs.are_deferred = at_once && !self.cluster.is_external();
+    }
 
-    fn is_proving(&self, _: usize) -> bool {
-        false
+    fn is_proving(&self, number: usize) -> bool {
+        self.proofs.is_pending(number)
     }
 
     fn take_proofs(&mut self) -> Vec<Proof> {
-        Vec::new()
+        self.proofs.take()
     }
 
     fn errors(&mut self) -> &mut RunErrors {
@@ -264,30 +242,41 @@ impl<C: DerefMut<Target = Cluster>> Testbed for Processes<C> {
     }
 
     fn running(&self) -> Vec<bool> {
-        self.cluster.nodes().iter().map(NodeProcess::runs).collect()
+        let nodes = self.cluster.nodes().iter().enumerate();
+        nodes
+            .map(|(node, process)| process.runs() && !self.proofs.is_stopping(node))
+            .collect()
     }
 
     async fn kill(&mut self, injection: &mut Injection<'_>) -> Result {
         self.confirm_restarts().await?;
-        process::kill(&mut self.cluster, &self.monitor, injection).await
+        record(
+            process::kill(&self.cluster, &self.monitor, injection.nodes).await,
+            injection,
+        )
     }
 
     async fn stop(&mut self, injection: &mut Injection<'_>) -> Result {
         self.confirm_restarts().await?;
-        process::stop(&mut self.cluster, &self.monitor, injection).await
+        // Beside the schedule, other faults may keep any store from stopping.
+        let may_kill = self.proofs.are_deferred || self.cluster.kills_after_stop_timeout();
+        let stopped = process::stop(&self.cluster, &self.monitor, injection.nodes, may_kill);
+        self.proofs.conclude(self.clock, injection, stopped).await?;
+        self.proofs.note_stopping(injection);
+        Ok(())
     }
 
     async fn pause(&mut self, injection: &mut Injection<'_>) -> Result {
-        process::pause(&mut self.cluster, injection).await
+        record(process::pause(&self.cluster, injection.nodes).await, injection)
     }
 
     async fn resume(&mut self, injection: &mut Injection<'_>) -> Result {
-        process::resume(&mut self.cluster, injection).await
+        record(process::resume(&self.cluster, injection.nodes).await, injection)
     }
 
     async fn restart(&mut self, injection: &mut Injection<'_>) -> Result {
-        let evidence = &mut injection.evidence;
-        process::restart(&mut self.cluster, injection.nodes, &self.monitor, evidence).await?;
+        let started = process::start(&mut self.cluster, injection.nodes, &self.monitor).await;
+        self.proofs.conclude(self.clock, injection, started).await?;
         self.check_restarts(injection.nodes).await
     }
 
@@ -393,75 +382,11 @@ impl<C: DerefMut<Target = Cluster>> Testbed for Processes<C> {
     }
 
     async fn inject_link_fault(&mut self, fault: &LinkFault, injection: &mut Injection<'_>) -> Result {
-        let changes = links::changes(&self.cluster, injection.number, fault, injection.nodes);
-        if changes.is_empty() {
-            injection.add_evidence(false, "no links match; nothing was done");
-            return Ok(());
-        }
-        let taken = self.changes().map(|change| change.link.clone()).collect();
-        let mut probes = probe::prepare(&self.cluster, fault.symptom, &changes, &taken).await;
-        let before = CounterSnapshot::take(self.cluster.proxy(), &changes).await;
-        probes.keep_used(&before);
-        self.invalidate_proofs(&changes);
-        let mut done = Vec::new();
-        let mut result = Ok(());
-        for change in changes {
-            let applied = change.apply(self.cluster.proxy(), self.changes()).await;
-            // Even if it failed: a partial change must be undone.
-            done.push(change);
-            if let Err(error) = applied {
-                result = Err(error.into());
-                break;
-            }
-        }
-        let proof = match &result {
-            Err(_) => probe::Proof::default(),
-            Ok(()) => {
-                let proxy_limitation = links::proxy_limitation(self.cluster.proxy(), fault);
-                injection.evidence.extend(proxy_limitation);
-                let (proxy, timeout) = (
-                    self.cluster.proxy().clone(),
-                    probe::probe_timeout(fault.symptom, injection.length),
-                );
-                probe::Proof::begin(proxy, fault.symptom, done.clone(), probes, timeout)
-            }
-        };
-        let active = ActiveLinkFault {
-            changes: done,
-            state: links::link_state(fault.symptom),
-            before,
-            proof,
-        };
-        self.links.insert(injection.number, active);
-        self.publish_link_states();
-        result
+        self.change_links(fault, injection).await
     }
 
     async fn heal_link_fault(&mut self, fault: &LinkFault, injection: &mut Injection<'_>) -> Result {
-        let Some(mut active) = self.links.remove(&injection.number) else {
-            return Ok(());
-        };
-        let proxy = &self.cluster.proxy().clone();
-        let result = active.proof.end().await;
-        injection.evidence.extend(result.evidence);
-        let counted = result
-            .links
-            .difference(&active.before, proxy, fault.symptom)
-            .await;
-        injection.evidence.extend(counted);
-        self.invalidate_proofs(&active.changes);
-        for change in active.changes.iter().rev() {
-            let undone = change.undo(proxy, self.changes()).await;
-            if let Err(error) = undone {
-                self.links.insert(injection.number, active);
-                return Err(error.into());
-            }
-        }
-        self.publish_link_states();
-        let kept: Vec<Change> = self.changes().cloned().collect();
-        let healed = probe::healed(proxy, &active.changes, &kept).await;
-        injection.evidence.push(healed);
-        Ok(())
+        self.restore_links(fault, injection).await
     }
 
     async fn transfer_leadership(&mut self, injection: &mut Injection<'_>) -> Result {

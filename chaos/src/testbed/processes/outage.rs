@@ -10,10 +10,7 @@ use crate::testbed::{Injection, PowerCut, Result};
 pub(super) async fn cut(cluster: &mut Cluster, monitor: &Monitor, injection: &mut Injection<'_>) -> Result {
     let (nodes, leader) = (injection.nodes, monitor.leader());
     // First of all: a machine without power does not respond, not even with an error of its disk.
-    let mut paused = Ok(());
-    for &node in nodes {
-        paused = paused.and(cluster.node_mut(node).pause().await.map(drop));
-    }
+    let (_, paused) = process::pause(cluster, nodes).await;
     if let Err(error) = paused {
         // Nobody would resume the others.
         let _ = kill(cluster, nodes, leader, monitor).await;

@@ -1,94 +1,174 @@
-//! Process faults. The operating system must confirm each before it counts as injected.
+//! Process faults. They hit all their targets together, and the operating system must confirm each before it counts as injected.
 
+use std::pin::Pin;
+
+use futures_util::future::join_all;
 use reports::record::Evidence;
 
-use crate::cluster::Cluster;
+use super::proofs::Observed;
+use crate::cluster::{Cluster, ClusterError};
 use crate::monitor::Monitor;
-use crate::testbed::{Injection, Result, evidence_of};
+use crate::node::Node;
+use crate::testbed::{Result, evidence_of, neutral_evidence};
 
-pub(super) async fn kill(cluster: &mut Cluster, monitor: &Monitor, injection: &mut Injection<'_>) -> Result {
+/// An operation on one node, which needs no cluster.
+type Task = Pin<Box<dyn Future<Output = Result<Evidence>> + Send>>;
+
+/// Runs the tasks together. In an external cluster, it runs one after the other, and none after an error.
+fn together(cluster: &Cluster, tasks: Vec<Task>) -> impl Future<Output = Observed> + Send + use<> {
+    let is_external = cluster.is_external();
+    async move {
+        let mut results = Vec::new();
+        if is_external {
+            for task in tasks {
+                results.push(task.await);
+                if matches!(results.last(), Some(Err(_))) {
+                    break;
+                }
+            }
+        } else {
+            results = join_all(tasks).await;
+        }
+        let mut observed = (Vec::new(), Ok(()));
+        for result in results {
+            match result {
+                Ok(evidence) => observed.0.push(evidence),
+                Err(error) => observed.1 = observed.1.and(Err(error)),
+            }
+        }
+        observed
+    }
+}
+
+pub(super) fn kill(
+    cluster: &Cluster,
+    monitor: &Monitor,
+    nodes: &[usize],
+) -> impl Future<Output = Observed> + Send + use<> {
     // The leader at this moment, before the observer notices the kill.
     let leader = monitor.leader();
-    for &node in injection.nodes {
-        let killed = cluster.node_mut(node).kill().await;
-        monitor.set_down(node, true);
-        let process = describe(cluster, node, killed?, leader);
-        injection.add_evidence(true, format!("{process} was killed (SIGKILL)"));
-    }
-    Ok(())
+    let tasks = nodes.iter().map(|&node| -> Task {
+        let (mut process, monitor) = (cluster.nodes()[node].shared(), monitor.clone());
+        Box::pin(async move {
+            let killed = process.kill().await;
+            monitor.set_down(node, true);
+            let process = describe_named(process.name(), killed?, leader == Some(node));
+            Ok(evidence_of(true, format!("{process} was killed (SIGKILL)")))
+        })
+    });
+    together(cluster, tasks.collect())
 }
 
 /// Names the process that a node had, and says whether it led.
 pub(super) fn describe(cluster: &Cluster, node: usize, pid: i32, leader: Option<usize>) -> String {
-    let led = if leader == Some(node) { ", which led," } else { "" };
-    format!("process {pid} of {}{led}", cluster.nodes()[node].name())
+    describe_named(cluster.nodes()[node].name(), pid, leader == Some(node))
 }
 
-pub(super) async fn stop(cluster: &mut Cluster, monitor: &Monitor, injection: &mut Injection<'_>) -> Result {
-    for &node in injection.nodes {
-        let may_kill = cluster.kills_after_stop_timeout();
+fn describe_named(name: &str, pid: i32, has_led: bool) -> String {
+    let led = if has_led { ", which led," } else { "" };
+    format!("process {pid} of {name}{led}")
+}
+
+/// With `may_kill`, a process that does not exit in time is killed.
+pub(super) fn stop(
+    cluster: &Cluster,
+    monitor: &Monitor,
+    nodes: &[usize],
+    may_kill: bool,
+) -> impl Future<Output = Observed> + Send + use<> {
+    let tasks = nodes.iter().map(|&node| -> Task {
+        let (mut process, monitor) = (cluster.nodes()[node].shared(), monitor.clone());
+        Box::pin(async move {
+            let (stopped, how) = match process.stop().await.map_err(ClusterError::from) {
+                Err(error) if may_kill && !error.is_crash() && process.pid().is_some() => (
+                    process.kill().await.map_err(ClusterError::from),
+                    format!("was killed (SIGKILL) after SIGTERM: {error}"),
+                ),
+                stopped => (stopped, "stopped gracefully (SIGTERM)".to_owned()),
+            };
+            monitor.set_down(node, true);
+            Ok(evidence_of(
+                true,
+                format!("process {} of {} {how}", stopped?, process.name()),
+            ))
+        })
+    });
+    together(cluster, tasks.collect())
+}
+
+pub(super) fn pause(cluster: &Cluster, nodes: &[usize]) -> impl Future<Output = Observed> + Send + use<> {
+    let tasks = nodes.iter().map(|&node| -> Task {
+        let mut process = cluster.nodes()[node].shared();
+        Box::pin(async move {
+            let pid = process.pause().await?;
+            Ok(evidence_of(
+                true,
+                format!("process {pid} of {} is suspended", process.name()),
+            ))
+        })
+    });
+    together(cluster, tasks.collect())
+}
+
+pub(super) fn resume(cluster: &Cluster, nodes: &[usize]) -> impl Future<Output = Observed> + Send + use<> {
+    let paused = nodes
+        .iter()
+        .map(|node| &cluster.nodes()[*node])
+        .filter(|node| node.is_paused());
+    let tasks = paused.map(|node| -> Task {
+        let mut process = node.shared();
+        Box::pin(async move {
+            let pid = process.resume().await?;
+            Ok(evidence_of(
+                true,
+                format!("process {pid} of {} resumed", process.name()),
+            ))
+        })
+    });
+    together(cluster, tasks.collect())
+}
+
+/// Starts the nodes that have no process. What it returns waits until each responds, or has been ended again.
+pub(super) async fn start(
+    cluster: &mut Cluster,
+    nodes: &[usize],
+    monitor: &Monitor,
+) -> impl Future<Output = Observed> + Send + use<> {
+    let mut tasks: Vec<Task> = Vec::new();
+    for &node in nodes {
         let process = cluster.node_mut(node);
-        let (stopped, how) = match process.stop().await {
-            Err(error) if may_kill && !error.is_crash() && process.pid().is_some() => (
-                process.kill().await,
-                format!("was killed (SIGKILL) after SIGTERM: {error}"),
-            ),
-            stopped => (stopped, "stopped gracefully (SIGTERM)".to_owned()),
-        };
-        monitor.set_down(node, true);
-        injection.add_evidence(true, format!("process {} of {} {how}", stopped?, process.name()));
+        if process.pid().is_some() {
+            continue;
+        }
+        // One that does not start must not keep the others down.
+        if let Err(error) = process.start().await {
+            tasks.insert(0, Box::pin(std::future::ready(Err(error))));
+            continue;
+        }
+        let pid = process.pid().unwrap_or_default();
+        let what = format!("{} restarted as process {pid}", process.name());
+        let (started, monitor) = (process.started(), monitor.clone());
+        tasks.push(Box::pin(async move {
+            if !started.await? {
+                return Ok(neutral_evidence(format!(
+                    "{what}, which ended before it responded"
+                )));
+            }
+            monitor.set_down(node, false);
+            Ok(evidence_of(true, what))
+        }));
     }
-    Ok(())
+    together(cluster, tasks)
 }
 
-pub(super) async fn pause(cluster: &mut Cluster, injection: &mut Injection<'_>) -> Result {
-    for &node in injection.nodes {
-        let pid = cluster.node_mut(node).pause().await?;
-        let name = cluster.nodes()[node].name();
-        injection.add_evidence(true, format!("process {pid} of {name} is suspended"));
-    }
-    Ok(())
-}
-
-/// Restarts nodes, all at once, and waits until each responds.
+/// Restarts nodes, and waits until each responds.
 pub(super) async fn restart(
     cluster: &mut Cluster,
     nodes: &[usize],
     monitor: &Monitor,
     evidence: &mut Vec<Evidence>,
 ) -> Result {
-    let down: Vec<usize> = nodes
-        .iter()
-        .copied()
-        .filter(|node| cluster.nodes()[*node].pid().is_none())
-        .collect();
-    let mut started = Ok(());
-    for &node in &down {
-        // One that does not start must not keep the others down.
-        started = started.and(cluster.node_mut(node).start().await);
-    }
-    started?;
-    for &node in &down {
-        cluster.node_mut(node).ready().await?;
-        monitor.set_down(node, false);
-        let process = &cluster.nodes()[node];
-        let what = format!(
-            "{} restarted as process {}",
-            process.name(),
-            process.pid().unwrap_or_default()
-        );
-        evidence.push(evidence_of(true, what));
-    }
-    Ok(())
-}
-
-pub(super) async fn resume(cluster: &mut Cluster, injection: &mut Injection<'_>) -> Result {
-    for &node in injection.nodes {
-        if cluster.nodes()[node].is_paused() {
-            let pid = cluster.node_mut(node).resume().await?;
-            let name = cluster.nodes()[node].name();
-            injection.add_evidence(true, format!("process {pid} of {name} resumed"));
-        }
-    }
-    Ok(())
+    let (observed, result) = start(cluster, nodes, monitor).await.await;
+    evidence.extend(observed);
+    result
 }

@@ -4,6 +4,7 @@
 //! connection through the link's proxy. It asks for a status, or for something that is refused, and changes nothing.
 //!
 //! A port whose protocol is unknown gets neither a request nor a connection. The counters of its proxies have to prove the fault.
+//! They also prove the steps of episodes, which cannot wait for a baseline, and may be shorter than a request.
 //!
 //! Other faults may be in force at the same time. A result that they may have influenced is neutral.
 
@@ -52,8 +53,8 @@ pub(super) struct Probe {
 /// What can be measured while a fault is in force.
 pub(super) struct Probes {
     probes: Vec<Probe>,
-    /// Whether any of its links leads to a port with a known protocol.
-    has_known_protocol: bool,
+    /// Whether requests are to prove the fault. Otherwise, only the counters can.
+    makes_requests: bool,
     /// The other links, if the fault refuses connections: then a probe does not reach the node.
     refusing: Vec<Refusing>,
 }
@@ -104,8 +105,34 @@ pub(super) struct Proof {
 #[derive(Default)]
 pub(super) struct ProofResult {
     pub(super) evidence: Vec<Evidence>,
-    /// The counters of the links after the traffic of the probes had ended.
-    pub(super) links: CounterSnapshot,
+    /// The counters of the links after the traffic of the probes had ended; `None` without such traffic.
+    pub(super) links: Option<CounterSnapshot>,
+}
+
+/// For a fault that only the traffic of the cluster is to prove, and a connection if it refuses them.
+pub(super) fn without_requests(cluster: &Cluster, symptom: Symptom, changes: &[Change]) -> Probes {
+    let is_changed = |link: &&Link| changes.iter().any(|change| change.link == link.name);
+    Probes {
+        probes: Vec::new(),
+        makes_requests: false,
+        refusing: refusing(
+            cluster,
+            symptom,
+            cluster.links().iter().filter(is_changed).collect(),
+        ),
+    }
+}
+
+/// Those of these links at which a new connection shows the symptom.
+fn refusing(cluster: &Cluster, symptom: Symptom, links: Vec<&Link>) -> Vec<Refusing> {
+    let links = links.into_iter();
+    let links = links.filter(|link| symptom == Symptom::Refused && !cluster.has_distant_proxy(link));
+    let refusing = |link: &Link| Refusing {
+        name: link.name.clone(),
+        address: link.address,
+        connections: 0,
+    };
+    links.map(refusing).collect()
 }
 
 /// Selects links that the fault will affect, and measures their response time. Links in `busy`, which other faults affect, come last.
@@ -119,15 +146,7 @@ pub(super) async fn prepare(
     let links = cluster.links().iter();
     let links = links.filter(|link| changed.contains(&*link.name));
     let (known, unknown): (Vec<&Link>, Vec<&Link>) = links.partition(|link| cluster.protocol(link).is_some());
-    let refusing = unknown
-        .into_iter()
-        .filter(|link| symptom == Symptom::Refused && !cluster.has_distant_proxy(link));
-    let refusing = refusing.map(|link| Refusing {
-        name: link.name.clone(),
-        address: link.address,
-        connections: 0,
-    });
-    let refusing = refusing.collect();
+    let refusing = refusing(cluster, symptom, unknown);
     // Without a running process at both ends, a link does not respond, whatever its proxy does.
     let mut links: Vec<ProbedLink> = known
         .iter()
@@ -148,7 +167,7 @@ pub(super) async fn prepare(
     }
     Probes {
         probes,
-        has_known_protocol: !known.is_empty(),
+        makes_requests: !known.is_empty(),
         refusing,
     }
 }
@@ -161,7 +180,7 @@ impl Proof {
         changes: Vec<Change>,
         Probes {
             probes,
-            has_known_protocol,
+            makes_requests,
             refusing,
         }: Probes,
         timeout: Duration,
@@ -173,13 +192,12 @@ impl Proof {
             for link in refusing {
                 evidence.push(link.check().await);
             }
-            if !has_known_protocol {
-                let links = CounterSnapshot::take(&proxy, &changes).await;
-                if links.is_empty() {
+            if !makes_requests {
+                if !proxy.has_counters() {
                     let what = "the protocol of its ports is unknown, and only the built-in proxies count traffic; run without --toxiproxy";
                     evidence.push(evidence_of(false, what.to_owned()));
                 }
-                return ProofResult { evidence, links };
+                return ProofResult { evidence, links: None };
             }
             if probes.is_empty() {
                 let what = "none of its links responded right before it, so there is no baseline";
@@ -196,7 +214,7 @@ impl Proof {
             }
             // What the probes send while they close their connections is not cluster traffic.
             sleep(CLOSE_DELAY + distance.unwrap_or_default()).await;
-            let links = CounterSnapshot::take(&proxy, &changes).await;
+            let links = Some(CounterSnapshot::take(&proxy, &changes).await);
             ProofResult { evidence, links }
         });
         proof

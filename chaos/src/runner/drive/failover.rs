@@ -1,0 +1,275 @@
+//! Measures `T`, the time that a store needs until it takes writes again after the loss of its leader.
+
+use std::pin::pin;
+use std::time::Duration;
+
+use loadgen::{Client, ClientOptions, Outcome};
+use rand_chacha::ChaCha8Rng;
+use rand_chacha::rand_core::SeedableRng;
+use record::Role;
+use tokio::task::JoinSet;
+use tokio::time::{Instant, sleep, timeout};
+
+use super::{Failure, Run, RunEvent, attempt_timeout, client_options, wait_until_ready};
+use crate::fault::Process;
+use crate::monitor::SAMPLE_INTERVAL;
+use crate::runner::store_scenario;
+use crate::scenario::{Reads, ScenarioSpec};
+use crate::store::Capability;
+use crate::syntax::Span;
+use crate::testbed::{Injection, Processes, Testbed};
+
+/// `T` is the median of so many failovers.
+const FAILOVERS: usize = 3;
+/// Shorter times say more about this machine than about the store.
+const FAILOVER_TIME_MIN: Duration = Duration::from_millis(100);
+/// The most that a failover may take, unless the store file allows more.
+const FAILOVER_TIMEOUT: Duration = Duration::from_secs(90);
+/// For how long the nodes are asked which of them leads.
+const LEADER_TIMEOUT: Duration = Duration::from_secs(3);
+/// Writes begin at least this far apart, and by a tenth of the time so far.
+const ATTEMPT_INTERVAL_MIN: Duration = Duration::from_millis(10);
+
+/// Whether the others go on if one node fails.
+fn fails_over(scenario: &ScenarioSpec) -> bool {
+    let file = scenario.cluster.target.file();
+    scenario.cluster.nodes.value > 2 && file.and_then(|file| file.failover).unwrap_or(true)
+}
+
+/// An error if the measurement would do more to an external cluster than its scenario.
+pub(in crate::runner) fn check_measurable(run: &Run<'_>) -> Result<(), Failure> {
+    let scenario = run.scenario;
+    let why = if !run.is_external() || !scenario.lacks_failover_time() {
+        return Ok(());
+    } else if !fails_over(scenario) {
+        "this external cluster would not serve without one of its members"
+    } else if !scenario.has_fault(|effects| effects.process != Process::Runs) {
+        "that suspends the leader, but the scenario leaves the processes of the external cluster alone"
+    } else {
+        return Ok(());
+    };
+    Err(Failure::FailoverTime(why.to_owned()))
+}
+
+/// Makes the leader fail a few times, and leaves a cluster that serves. `client` may write to `key`.
+pub(super) async fn measure(
+    run: &Run<'_>,
+    testbed: &mut Processes,
+    client: &Client,
+    key: &str,
+) -> Result<Duration, Failure> {
+    let (scenario, service) = (run.scenario, testbed.service());
+    let file = scenario.cluster.target.file();
+    let clients = service.nodes.iter().map(|node| {
+        let options = ClientOptions {
+            retries: Some(0),
+            follow_redirects: false,
+            names: vec![node.id.clone()],
+            dial_hints: false,
+            ..client_options(scenario, &service, Reads::Linearizable)
+        };
+        Client::of(service.target.clone(), &[&node.endpoint], options)
+    });
+    let in_file = file.and_then(|file| file.recovery_time());
+    let mut writer = Writer {
+        clients: clients.collect::<Result<_, _>>()?,
+        key: key.to_owned(),
+        attempt_timeout: attempt_timeout(scenario),
+        limit: in_file.unwrap_or_default().max(FAILOVER_TIMEOUT),
+        attempts: JoinSet::new(),
+    };
+    let tell = |what| (run.on_event)(RunEvent::Host { what });
+    tell(format!(
+        "measuring the failover time T: the leader fails {FAILOVERS} times"
+    ));
+    let has_roles = scenario.cluster.target.offers(Capability::Leader);
+    let (mut times, mut is_sure) = (Vec::new(), true);
+    for _ in 0..FAILOVERS {
+        let reported = if has_roles {
+            reported_leader(testbed).await
+        } else {
+            None
+        };
+        is_sure &= reported.is_some();
+        let leader = match reported {
+            Some(leader) => leader,
+            None => writer
+                .first_to_write(None)
+                .await
+                .ok_or(Failure::NotReady(writer.limit))?,
+        };
+        let took = fail(testbed, leader, &mut writer, fails_over(scenario)).await;
+        if let Err(error) = &took
+            && run.is_external()
+        {
+            testbed
+                .errors()
+                .abort_after("the failover time could not be measured", error);
+            return Err(Failure::Aborted);
+        }
+        let (name, limit) = (testbed.name(leader), writer.limit);
+        let silent = || {
+            Failure::FailoverTime(format!(
+                "no write succeeded within {} after {name} had failed",
+                Span(limit)
+            ))
+        };
+        times.push(took?.ok_or_else(silent)?);
+        let unsettled = |limit| {
+            Failure::FailoverTime(format!(
+                "the cluster was not whole again within {} after {name} had failed",
+                Span(limit)
+            ))
+        };
+        wait_until_ready(scenario, testbed, client, key, limit)
+            .await
+            .map_err(unsettled)?;
+        writer.finish().await;
+    }
+    let failover_time = typical(&times, is_sure);
+    let times: Vec<String> = times
+        .iter()
+        .map(|time| format!("{} ms", time.as_millis()))
+        .collect();
+    tell(format!(
+        "T is {}; writes succeeded again after {}",
+        Span(failover_time),
+        times.join(", ")
+    ));
+    Ok(failover_time)
+}
+
+/// The median, or the longest time unless all were surely those of a leader. In whole milliseconds, and not below the floor.
+fn typical(times: &[Duration], are_of_leaders: bool) -> Duration {
+    let mut times = times.to_vec();
+    times.sort_unstable();
+    let time = times[if are_of_leaders {
+        times.len() / 2
+    } else {
+        times.len() - 1
+    }];
+    Duration::from_millis(time.as_millis() as u64).max(FAILOVER_TIME_MIN)
+}
+
+/// The node that says that it leads, in the latest term.
+async fn reported_leader(testbed: &mut Processes) -> Option<usize> {
+    let (mut observers, limit) = (testbed.cluster().observers(), testbed.cluster().sample_timeout());
+    let deadline = Instant::now() + LEADER_TIMEOUT;
+    loop {
+        let mut leader = None;
+        for (node, observer) in observers.iter_mut().enumerate() {
+            if let Ok(Some(sample)) = timeout(limit, observer.sample()).await
+                && sample.role == Role::Leader
+            {
+                leader = leader.max(Some((sample.term, node)));
+            }
+        }
+        if leader.is_some() || Instant::now() > deadline {
+            return leader.map(|(_, node)| node);
+        }
+        sleep(SAMPLE_INTERVAL).await;
+    }
+}
+
+/// Lets a node fail and come back. Returns the time until the next write, if there was one.
+///
+/// It is suspended first, and killed after the failover, so that it falls silent like a machine that dies. The end of its connections
+/// would tell the others at once, whereas a partition or a pause has to outlast their timeouts.
+async fn fail(
+    testbed: &mut Processes,
+    node: usize,
+    writer: &mut Writer,
+    fails_over: bool,
+) -> crate::testbed::Result<Option<Duration>> {
+    let (nodes, mut rng) = ([node], ChaCha8Rng::seed_from_u64(0));
+    let injection = &mut Injection::new(0, &nodes, Duration::ZERO, &mut rng);
+    if !fails_over {
+        let began = Instant::now();
+        testbed.kill(injection).await?;
+        testbed.restart(injection).await?;
+        return Ok(writer.first_to_write(None).await.map(|_| began.elapsed()));
+    }
+    testbed.pause(injection).await?;
+    let began = Instant::now();
+    let took = writer.first_to_write(Some(node)).await.map(|_| began.elapsed());
+    if testbed.cluster().is_external() {
+        testbed.resume(injection).await?;
+        testbed.cluster().wait_until_joined(&nodes).await?;
+    } else {
+        testbed.kill(injection).await?;
+        testbed.restart(injection).await?;
+    }
+    Ok(took)
+}
+
+/// Writes to all nodes, without waiting for earlier writes: those may hang until their timeout.
+struct Writer {
+    /// One for each node.
+    clients: Vec<Client>,
+    key: String,
+    attempt_timeout: Duration,
+    limit: Duration,
+    /// Each ends with its node if it has succeeded.
+    attempts: JoinSet<Option<usize>>,
+}
+
+impl Writer {
+    /// The first node to acknowledge a new write; `None` after the limit.
+    async fn first_to_write(&mut self, except: Option<usize>) -> Option<usize> {
+        self.finish().await;
+        let began = Instant::now();
+        while began.elapsed() < self.limit {
+            for node in (0..self.clients.len()).filter(|node| Some(*node) != except) {
+                let (client, key) = (self.clients[node].clone(), self.key.clone());
+                let until = Instant::now() + self.attempt_timeout;
+                self.attempts.spawn(async move {
+                    let result = client.put(&key, "probe", until.into()).await;
+                    matches!(result.outcome, Outcome::Ok(_)).then_some(node)
+                });
+            }
+            let mut next = pin!(sleep((began.elapsed() / 10).max(ATTEMPT_INTERVAL_MIN)));
+            loop {
+                tokio::select! {
+                    () = &mut next => break,
+                    Some(ended) = self.attempts.join_next() => {
+                        if let Ok(Some(node)) = ended {
+                            return Some(node);
+                        }
+                    }
+                }
+            }
+        }
+        None
+    }
+
+    /// Waits for the writes that are still open.
+    async fn finish(&mut self) {
+        while self.attempts.join_next().await.is_some() {}
+    }
+}
+
+/// Gives the scenario of the run, and the one in its folder, the failover time that was measured.
+pub(super) fn adopt(run: &Run<'_>, failover_time: Duration) -> Result<(), Failure> {
+    let scenario = run
+        .timed
+        .get_or_init(|| run.scenario.with_failover_time(failover_time));
+    Ok(store_scenario(run.folder, (scenario, run.demands), run.options)?)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn one_slow_failover_does_not_count_and_none_is_below_the_floor() {
+        let of = |micros: [u64; 3]| typical(&micros.map(Duration::from_micros), true);
+        assert_eq!(of([9_000_000, 180_000, 240_700]), Duration::from_millis(240));
+        assert_eq!(of([3_000, 500_000, 2_000]), FAILOVER_TIME_MIN);
+        let times = [10, 900, 20].map(Duration::from_millis);
+        assert_eq!(
+            typical(&times, false),
+            times[1],
+            "only one of them has hit the leader"
+        );
+    }
+}

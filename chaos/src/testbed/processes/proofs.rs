@@ -1,0 +1,84 @@
+//! The parts of faults that take time, and run beside the schedule.
+
+use std::collections::BTreeMap;
+use std::panic::resume_unwind;
+
+use loadgen::RunClock;
+use reports::record::Evidence;
+use tokio::task::JoinSet;
+
+use crate::testbed::{Injection, Proof, Result};
+
+/// The evidence of an operation, and its first error.
+pub(super) type Observed = (Vec<Evidence>, Result);
+
+/// Adds the evidence to the injection, and returns the error.
+pub(super) fn record((evidence, result): Observed, injection: &mut Injection<'_>) -> Result {
+    injection.evidence.extend(evidence);
+    result
+}
+
+/// The proofs that are still to be taken. Dropping this stops them.
+#[derive(Default)]
+pub(super) struct Proofs {
+    /// Whether they run beside the schedule. Otherwise, operations wait for them.
+    pub(super) are_deferred: bool,
+    tasks: JoinSet<Proof>,
+    /// By the index of each fault in the plan: the nodes that it is stopping.
+    pending: BTreeMap<usize, Vec<usize>>,
+}
+
+impl Proofs {
+    /// Waits for the rest of an operation, or lets it run beside the schedule.
+    pub(super) async fn conclude(
+        &mut self,
+        clock: RunClock,
+        injection: &mut Injection<'_>,
+        rest: impl Future<Output = Observed> + Send + 'static,
+    ) -> Result {
+        if !self.are_deferred {
+            return record(rest.await, injection);
+        }
+        let number = injection.number;
+        self.pending.insert(number, Vec::new());
+        self.tasks.spawn(async move {
+            let (evidence, result) = rest.await;
+            let at = clock.now();
+            Proof {
+                number,
+                at,
+                evidence,
+                result,
+            }
+        });
+        // Its first step, such as a signal, comes before that of the next fault.
+        tokio::task::yield_now().await;
+        Ok(())
+    }
+
+    /// The targets count as stopping until the proof of this injection is taken, if it has one.
+    pub(super) fn note_stopping(&mut self, injection: &Injection<'_>) {
+        if let Some(nodes) = self.pending.get_mut(&injection.number) {
+            nodes.extend(injection.nodes);
+        }
+    }
+
+    pub(super) fn is_stopping(&self, node: usize) -> bool {
+        self.pending.values().any(|nodes| nodes.contains(&node))
+    }
+
+    pub(super) fn is_pending(&self, number: usize) -> bool {
+        self.pending.contains_key(&number)
+    }
+
+    /// Those that are complete.
+    pub(super) fn take(&mut self) -> Vec<Proof> {
+        let mut proofs = Vec::new();
+        while let Some(proof) = self.tasks.try_join_next() {
+            let proof = proof.unwrap_or_else(|panic| resume_unwind(panic.into_panic()));
+            self.pending.remove(&proof.number);
+            proofs.push(proof);
+        }
+        proofs
+    }
+}
