@@ -46,6 +46,7 @@ pub use coverage::Coverage;
 pub use faults::ClockSkew;
 pub use joining::MEMBERSHIP_TIMEOUT;
 pub use links::{Directions, LinkFault};
+pub use node::election_timeout_ms;
 pub use settings::{SIMULATED_SETTINGS, SettingError, Settings};
 pub use simulation::{Observed, Setup, Simulation, Summary};
 pub use stops::Stopping;

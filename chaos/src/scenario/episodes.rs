@@ -10,8 +10,6 @@ use crate::fault::episode::{EpisodePlan, Step};
 const NOMINAL_FAILOVER_TIME: Duration = Duration::from_secs(1);
 /// Far more than the last episode and the wait after it can take.
 const OVERTIME_MAX: Duration = Duration::from_secs(3600);
-/// How long an episode waits for the nodes if the scenario has no deadlines: this, or as many times `T`, whichever is longer.
-const DEADLINE_DEFAULT: (Duration, u32) = (Duration::from_secs(10), 20);
 
 impl ScenarioSpec {
     /// Its episodes for a run with this seed, if it has any. The failover time has to be known if they refer to it.
@@ -26,7 +24,7 @@ impl ScenarioSpec {
             background: self.background.clone(),
             episodes: self.episodes.clone(),
             failover_time,
-            deadline: deadline.unwrap_or(DEADLINE_DEFAULT.0.max(failover_time * DEADLINE_DEFAULT.1)),
+            deadline: deadline.unwrap_or_else(|| self.usual_deadline()),
             listed: self.faults.len(),
             seed,
         })

@@ -12,8 +12,6 @@ use crate::testbed::Engine;
 const DEADLINE_MIN: Duration = Duration::from_secs(5);
 /// The same for other built-in stores, which have timeouts of several seconds besides those of elections.
 const OTHER_STORE_DEADLINE_MIN: Duration = Duration::from_secs(20);
-/// The default of the reference store.
-const ELECTION_TIMEOUT: Duration = Duration::from_millis(150);
 
 impl ScenarioSpec {
     /// The scenario for a store with this failover time.
@@ -31,33 +29,35 @@ impl ScenarioSpec {
         if engine != Engine::Sim || !self.lacks_failover_time() {
             return self.with_deadlines();
         }
-        let settings = self.given_settings(&[]);
-        let timeout = settings
-            .get("election-timeout")
-            .and_then(|text| humantime::parse_duration(text).ok());
-        let millis = timeout.unwrap_or(ELECTION_TIMEOUT).as_millis() as u64;
+        // A run with settings that cannot be simulated is refused.
+        let settings = self.simulated_settings().ok().flatten();
+        let millis = simulator::election_timeout_ms(settings.as_ref());
         self.with_failover_time(Duration::from_millis(millis * 5 / 3))
     }
 
     /// Sets the deadlines that a scenario with episodes leaves to the run. Those of a store file also depend on its other times, and are
     /// set later.
     fn with_deadlines(mut self) -> ScenarioSpec {
-        let store: &Store = &self.cluster.target;
-        if self.episodes.is_empty() || self.lacks_failover_time() || store.file().is_some() {
+        if self.episodes.is_empty() || self.lacks_failover_time() || self.cluster.target.file().is_some() {
             return self;
         }
-        let least = if *store == Store::Raft {
-            DEADLINE_MIN
-        } else {
-            OTHER_STORE_DEADLINE_MIN
-        };
-        let deadline = (self.failover_time_or_nominal() * FAILOVERS_PER_DEADLINE).max(least);
+        let deadline = self.usual_deadline();
         for within in [&mut self.checks.recovers_within, &mut self.checks.converges] {
             if within.is_measured() {
                 *within = Within::By(Span(deadline));
             }
         }
         self
+    }
+
+    /// The time that its store gets to recover, if nothing else says so.
+    pub(super) fn usual_deadline(&self) -> Duration {
+        let least = if self.cluster.target.value == Store::Raft {
+            DEADLINE_MIN
+        } else {
+            OTHER_STORE_DEADLINE_MIN
+        };
+        (self.failover_time_or_nominal() * FAILOVERS_PER_DEADLINE).max(least)
     }
 }
 

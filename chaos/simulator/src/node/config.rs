@@ -17,6 +17,13 @@ const LEASE_MS: u64 = 121;
 /// More than any run writes, so that the log always keeps enough for slow followers.
 const SNAPSHOT_BYTES: u64 = 1 << 40;
 
+/// The shortest election timeout of nodes with these settings, or without any.
+pub fn election_timeout_ms(settings: Option<&Settings>) -> u64 {
+    settings.map_or(MIN_ELECTION_TIMEOUT_MS, |Settings(args)| {
+        min_election_timeout_ms(args)
+    })
+}
+
 /// Configuration of a node.
 #[derive(Debug, Clone)]
 pub(crate) struct NodeConfig {

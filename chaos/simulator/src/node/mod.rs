@@ -27,6 +27,7 @@ mod snapshots;
 
 pub(super) use actions::{Actions, Reply, SnapshotError, Ticket};
 pub(super) use config::NodeConfig;
+pub use config::election_timeout_ms;
 
 /// Size of a log segment: small, so that even short runs fill several.
 const SEGMENT_BYTES: u64 = 256 << 10;

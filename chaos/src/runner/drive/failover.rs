@@ -3,14 +3,15 @@
 use std::pin::pin;
 use std::time::Duration;
 
-use loadgen::{Client, ClientOptions, Outcome};
+use loadgen::{Client, Outcome};
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::SeedableRng;
 use record::Role;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, timeout};
 
-use super::{Failure, Run, RunEvent, attempt_timeout, client_options, wait_until_ready};
+use super::connections::node_client;
+use super::{Failure, Run, RunEvent, attempt_timeout, wait_until_ready};
 use crate::fault::Process;
 use crate::monitor::SAMPLE_INTERVAL;
 use crate::runner::store_scenario;
@@ -60,16 +61,11 @@ pub(super) async fn measure(
 ) -> Result<Duration, Failure> {
     let (scenario, service) = (run.scenario, testbed.service());
     let file = scenario.cluster.target.file();
-    let clients = service.nodes.iter().map(|node| {
-        let options = ClientOptions {
-            retries: Some(0),
-            follow_redirects: false,
-            names: vec![node.id.clone()],
-            dial_hints: false,
-            ..client_options(scenario, &service, Reads::Linearizable)
-        };
-        Client::of(service.target.clone(), &[&node.endpoint], options)
-    });
+    let protocol = || (service.target.clone(), Reads::Linearizable);
+    let clients = service
+        .nodes
+        .iter()
+        .map(|node| node_client(scenario, &service, node, protocol()));
     let in_file = file.and_then(|file| file.recovery_time());
     let mut writer = Writer {
         clients: clients.collect::<Result<_, _>>()?,

@@ -365,8 +365,12 @@ impl Driver<'_> {
         } else {
             FaultRunner::new(seed)
         };
-        let mut faults = faults.with_episodes(scenario.episode_plan(seed));
         let pacer = self.own.as_ref().map(|own| &own.pacer);
+        let mut episodes = scenario.episode_plan(seed);
+        if let (Some(episodes), Some(pacer)) = (&mut episodes, pacer) {
+            episodes.deadline = episodes.deadline.max(pacer.patience().recovery().limit);
+        }
+        let mut faults = faults.with_episodes(episodes);
         faults.pacer = pacer.cloned();
         let report = |told: FaultProgress| {
             on_event(RunEvent::Fault {
