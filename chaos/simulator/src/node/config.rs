@@ -20,7 +20,7 @@ const SNAPSHOT_BYTES: u64 = 1 << 40;
 /// The shortest election timeout of nodes with these settings, or without any.
 pub fn election_timeout_ms(settings: Option<&Settings>) -> u64 {
     settings.map_or(MIN_ELECTION_TIMEOUT_MS, |Settings(args)| {
-        min_election_timeout_ms(args)
+        args.election_timeout.as_millis() as u64
     })
 }
 
