@@ -294,6 +294,7 @@ impl TryFrom<FaultsSpec> for Faults {
             FaultsSpec::Listed(faults) => Ok(Faults::Listed(faults)),
             FaultsSpec::Random => Ok(Faults::Random),
             FaultsSpec::RandomOf(kinds) => Ok(Faults::RandomOf(kinds)),
+            FaultsSpec::Episodes(_) => Err(NeedsSpec("faults.episodes")),
         }
     }
 }

@@ -1,4 +1,4 @@
-//! The faults of a scenario: a list, or `random`, optionally with the kinds to draw from.
+//! The faults of a scenario: a list; `random`, optionally with the kinds to draw from; or the generator of episodes.
 
 use std::borrow::Cow;
 use std::fmt;
@@ -9,7 +9,7 @@ use serde::de::{self, MapAccess, SeqAccess, Unexpected, Visitor};
 use serde::ser::SerializeMap;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-use super::{Fault, RandomKind, Spanned};
+use super::{Fault, Generator, RandomKind, Spanned};
 
 /// The faults of a scenario. Derefs to the list, which is empty for random faults until they are drawn.
 #[derive(Debug, Clone, PartialEq)]
@@ -21,9 +21,12 @@ pub enum FaultsSpec {
     Random,
     /// Drawn from the seed, from these kinds only.
     RandomOf(Vec<Spanned<RandomKind>>),
+    /// Episodes that are drawn from the seed, with all else that the scenario leaves open.
+    Episodes(Generator),
 }
 
 const RANDOM: &str = "random";
+const EPISODES: &str = "episodes";
 
 impl Default for FaultsSpec {
     fn default() -> Self {
@@ -37,7 +40,7 @@ impl Deref for FaultsSpec {
     fn deref(&self) -> &[Spanned<Fault>] {
         match self {
             FaultsSpec::Listed(faults) => faults,
-            FaultsSpec::Random | FaultsSpec::RandomOf(_) => &[],
+            FaultsSpec::Random | FaultsSpec::RandomOf(_) | FaultsSpec::Episodes(_) => &[],
         }
     }
 }
@@ -52,6 +55,7 @@ impl Serialize for FaultsSpec {
                 map.serialize_entry(RANDOM, kinds)?;
                 map.end()
             }
+            FaultsSpec::Episodes(generator) => serializer.collect_map([(EPISODES, generator.version())]),
         }
     }
 }
@@ -64,7 +68,7 @@ impl<'de> Deserialize<'de> for FaultsSpec {
             type Value = FaultsSpec;
 
             fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-                f.write_str("a list of faults, `random`, or `random: [kill, …]`")
+                f.write_str("a list of faults, `random`, `random: [kill, …]`, or `episodes: 1`")
             }
 
             fn visit_str<E: de::Error>(self, text: &str) -> Result<FaultsSpec, E> {
@@ -83,15 +87,20 @@ impl<'de> Deserialize<'de> for FaultsSpec {
             }
 
             fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<FaultsSpec, A::Error> {
-                let mut kinds = None;
+                let (mut kinds, mut version) = (None, None);
                 while let Some(key) = map.next_key::<String>()? {
-                    if key != RANDOM {
-                        return Err(de::Error::unknown_field(&key, &[RANDOM]));
+                    match key.as_str() {
+                        RANDOM => kinds = Some(map.next_value::<Vec<Spanned<RandomKind>>>()?),
+                        EPISODES => version = Some(map.next_value()?),
+                        _ => return Err(de::Error::unknown_field(&key, &[RANDOM, EPISODES])),
                     }
-                    kinds = Some(map.next_value::<Vec<Spanned<RandomKind>>>()?);
                 }
-                match kinds {
-                    Some(kinds) if !kinds.is_empty() => Ok(FaultsSpec::RandomOf(kinds)),
+                match (kinds, version) {
+                    (Some(_), Some(_)) => {
+                        Err(de::Error::custom("`random` and `episodes` exclude each other"))
+                    }
+                    (None, Some(version)) => Ok(FaultsSpec::Episodes(Generator::new(version))),
+                    (Some(kinds), None) if !kinds.is_empty() => Ok(FaultsSpec::RandomOf(kinds)),
                     _ => Err(de::Error::custom("`random` needs at least one kind of fault")),
                 }
             }
@@ -108,7 +117,7 @@ impl JsonSchema for FaultsSpec {
 
     fn json_schema(generator: &mut SchemaGenerator) -> Schema {
         json_schema!({
-            "description": "A list of faults, or `random` to draw them from the seed of the run, optionally from the given kinds.",
+            "description": "A list of faults; `random` to draw them from the seed of the run, optionally from the given kinds; or `episodes: 1` to draw episodes.",
             "anyOf": [
                 { "const": RANDOM },
                 {
@@ -120,6 +129,17 @@ impl JsonSchema for FaultsSpec {
                         "description": "The kinds to draw from.",
                     } },
                     "required": [RANDOM],
+                    "additionalProperties": false,
+                },
+                {
+                    "type": "object",
+                    "properties": { EPISODES: {
+                        "type": "integer",
+                        "minimum": 1,
+                        "maximum": Generator::NEWEST,
+                        "description": "The version of the generator of episodes.",
+                    } },
+                    "required": [EPISODES],
                     "additionalProperties": false,
                 },
                 generator.subschema_for::<Vec<Spanned<Fault>>>(),

@@ -33,6 +33,7 @@ pub(crate) const INCLUDED: &[Included] = included! {
     "disk-errors",
     "disk-full",
     "disk-stall",
+    "episodes",
     "flapping-leader",
     "handover-and-crash",
     "handovers",

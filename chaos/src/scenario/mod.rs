@@ -62,6 +62,7 @@ mod episodes;
 mod failover_time;
 mod faults;
 mod fitting;
+mod generator;
 mod groups;
 mod included;
 mod lint;
@@ -84,6 +85,7 @@ pub(crate) use admit::{Refusal, RunOption, admit, admit_here, admit_machine, adm
 pub use demands::Demands;
 pub use faults::FaultsSpec;
 pub(crate) use groups::{At, Group};
+pub use generator::Generator;
 pub(crate) use included::{INCLUDED, Included};
 pub use loadgen::Reads;
 pub use model::{Checks, Cluster, LostWrites, Mix, Pace, ScenarioSpec, Setting, WorkloadSpec};

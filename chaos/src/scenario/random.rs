@@ -18,12 +18,13 @@ impl ScenarioSpec {
         !matches!(self.faults, FaultsSpec::Listed(_))
     }
 
-    /// The scenario with its random faults drawn from this seed. Only their targets are still chosen during the run.
+    /// The scenario with its random faults or episodes drawn from this seed. Only their targets are still chosen during the run.
     pub fn drawn(&self, seed: u64) -> ScenarioSpec {
         let mut scenario = self.clone();
         scenario.seed = Some(seed);
         let named: Option<Vec<RandomKind>> = match &self.faults {
             FaultsSpec::Listed(_) => return scenario,
+            FaultsSpec::Episodes(generator) => return generator.draw(scenario, seed).fitted(),
             FaultsSpec::Random => None,
             FaultsSpec::RandomOf(kinds) => Some(kinds.iter().map(|kind| kind.value).collect()),
         };

@@ -29,7 +29,7 @@ use crate::testbed::Engine;
 
 pub(crate) use network::admit_here;
 pub(crate) use refusal::Refusal;
-use site::Site;
+pub(super) use site::Site;
 
 /// Something that a scenario needs.
 #[derive(Debug, Clone, Copy, PartialEq)]
@@ -247,6 +247,16 @@ impl ScenarioSpec {
         needs
     }
 
+    /// What its episodes and its background need.
+    pub(super) fn needed_by_steps(&self) -> impl Iterator<Item = Capability> {
+        let needs = self.needs().into_iter().map(|need| need.capability);
+        let of_load = self
+            .workload
+            .auxiliary_clients()
+            .map(|(_, capability, _)| capability);
+        needs.filter(move |capability| *capability != Capability::Settings && !of_load.contains(capability))
+    }
+
     /// The flags of simulated nodes, if there are any under `with`.
     pub(crate) fn simulated_settings(&self) -> Result<Option<simulator::Settings>, simulator::SettingError> {
         let settings = self.cluster.settings();
@@ -267,15 +277,23 @@ impl ScenarioSpec {
     /// The scenario as it runs: a plain `random` is limited to what the place offers, and the rest to what the store does; the faults are
     /// drawn, and the demanded checks are on.
     pub(crate) fn for_run(&self, demands: &Demands, place: Option<&Inventory>, seed: u64) -> ScenarioSpec {
-        demands.applied_to(self.limited_to(Site::of(place)).fitted().drawn(seed))
+        let limited = self.limited_to(Site::of(place));
+        demands.applied_to(match limited.faults {
+            // The generator has to see which fields are open, and fits what it draws.
+            FaultsSpec::Episodes(_) => limited.drawn(seed),
+            _ => limited.fitted().drawn(seed),
+        })
     }
 
-    /// The scenario, in which a plain `random` draws only what a site offers. If that is all that it would draw, a seed keeps its faults.
+    /// The scenario, in which a plain `random` and the generator draw only what a site offers. If that is all that it would draw, a seed keeps its faults.
     fn limited_to(&self, site: Site) -> ScenarioSpec {
         let store: &Store = &self.cluster.target;
         let is_offered = |kind: &RandomKind| kind.needs().iter().all(|need| site.offers(*need, store));
         let kinds = RandomKind::default_kinds().iter().copied();
         let mut limited = self.clone();
+        if let FaultsSpec::Episodes(generator) = &mut limited.faults {
+            generator.limit_to(site);
+        }
         if self.faults == FaultsSpec::Random
             && kinds
                 .clone()

@@ -31,7 +31,7 @@ pub(crate) fn admit_here(
 }
 
 impl ScenarioSpec {
-    /// The scenario, in which a plain `random` draws no link faults if the nodes would connect directly.
+    /// The scenario, in which a plain `random` and the generator draw no link faults if the nodes would connect directly.
     pub(crate) fn within_network(mut self, place: Option<&Inventory>, executable: &Path) -> ScenarioSpec {
         let store = &self.cluster.target.value;
         if self.faults == FaultsSpec::Random
@@ -44,7 +44,8 @@ impl ScenarioSpec {
             let kinds = RandomKind::default_kinds().iter().copied().filter(is_possible);
             self.faults = FaultsSpec::RandomOf(kinds.map(Spanned::from).collect());
         }
-        self
+        let has_proxies = || self.connects_directly(place, executable).is_none();
+        self.clone().drawing_if(Capability::PeerLinks, has_proxies)
     }
 
     /// Set if the nodes would bypass the proxies, with the reason if the store would want namespaces.

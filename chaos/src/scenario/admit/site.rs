@@ -44,7 +44,7 @@ impl Site {
     }
 
     /// Whether scenarios for this store may need this here.
-    pub(super) fn offers(self, capability: Capability, store: &Store) -> bool {
+    pub(crate) fn offers(self, capability: Capability, store: &Store) -> bool {
         match self {
             Site::ThisMachine => true,
             Site::OtherHosts => match capability {

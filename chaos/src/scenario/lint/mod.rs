@@ -42,6 +42,22 @@ pub(super) fn problems(scenario: &ScenarioSpec) -> Vec<Problem> {
     problems
 }
 
+/// Whether a scenario has no error.
+pub(super) fn accepts(scenario: &ScenarioSpec) -> bool {
+    !has_errors(&problems(scenario))
+}
+
+/// Whether its episodes and its background have none.
+pub(super) fn accepts_episodes(scenario: &ScenarioSpec) -> bool {
+    let mut problems = Vec::new();
+    episodes::check_episodes(scenario, &mut problems);
+    if !has_errors(&problems) {
+        episodes::check_fit(scenario, &mut problems);
+        overlaps::check_damage(scenario, &[], &mut problems);
+    }
+    !has_errors(&problems)
+}
+
 fn has_errors(problems: &[Problem]) -> bool {
     problems.iter().any(|problem| problem.severity == Severity::Error)
 }
@@ -152,6 +168,7 @@ fn check_random(scenario: &ScenarioSpec, problems: &mut Vec<Problem>) {
     let (run, needed) = (&scenario.duration, Span(scenario.random_duration_min()));
     let kinds = match &scenario.faults {
         FaultsSpec::Listed(_) => return,
+        FaultsSpec::Episodes(generator) => return generator.check(scenario, problems),
         FaultsSpec::Random => &[][..],
         FaultsSpec::RandomOf(kinds) => kinds,
     };

@@ -1,6 +1,7 @@
 //! The fields of a store file. Their comments are the reference in the manual and the descriptions in the schema.
 
 mod client;
+mod episodes;
 mod guarantee;
 mod http;
 mod load;
@@ -16,6 +17,7 @@ use schemars::JsonSchema;
 use serde::Deserialize;
 
 pub use client::{BUILTIN_CLIENTS, Client, Operation};
+pub use episodes::Episodes;
 pub use guarantee::{Anomaly, Cause, Guarantee, Hit, Holds};
 pub use http::{Decoding, Exchange, Extraction, Http, Meaning, Purpose, Rule, Statuses};
 pub use load::Load;
@@ -85,6 +87,9 @@ pub struct Definition {
     pub recovers_within: Option<Spanned<String>>,
     /// `false` if the store does not go on by itself while a node is away. Writes then have to succeed only while no node is.
     pub failover: Option<bool>,
+    /// The sizes and settings that `faults: { episodes: 1 }` and `chaos hunt` draw from.
+    #[serde(default)]
+    pub episodes: Episodes,
     /// Whether each `fail`, `mismatch` and `absent` of the client is known to be right, and its `cas` to be atomic, so that a violation may
     /// rest on one.
     #[serde(default)]

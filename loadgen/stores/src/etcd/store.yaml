@@ -45,3 +45,14 @@ guarantees:
     of: majority
     says: '`unsafe-no-fsync` turns syncing off, and causes data loss'
     source: https://etcd.io/docs/v3.5/op-guide/configuration/
+
+episodes:
+  nodes: [1, 2, 3, 4, 5, 7]
+  settings:
+    timeouts:
+      - { heartbeat-interval: 30, election-timeout: 300 }
+      - { heartbeat-interval: 50, election-timeout: 500 }
+      - {}
+    snapshots: [{ snapshot-count: 50 }, { snapshot-count: 1000 }, {}]
+    batches: [{ backend-batch-limit: 1 }, { backend-batch-interval: 10ms }, {}, {}]
+    elections: [{ pre-vote: true }, { pre-vote: false }]

@@ -81,3 +81,8 @@ loadgen: { starts_within: 2m }
 client: { builtin: galera, with: { wsrep_sync_wait: '{with.wsrep_sync_wait}', cas: '{with.cas}' } }
 observer: galera
 guarantees_of: galera
+
+episodes:
+  nodes: [3]
+  # An operator has to say which node starts first.
+  survives_total_outages: false

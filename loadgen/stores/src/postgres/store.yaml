@@ -104,3 +104,8 @@ loadgen: { starts_within: 2m }
 client: { builtin: postgres }
 observer: postgres
 guarantees_of: postgres
+
+episodes:
+  nodes: [3]
+  settings:
+    checkpoints: [{ postgresql.checkpoint_timeout: 30s }, {}]

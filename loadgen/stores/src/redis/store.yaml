@@ -65,3 +65,9 @@ loadgen:
 client: { builtin: redis, with: { wait: '{with.wait}' } }
 observer: redis
 guarantees_of: redis
+
+episodes:
+  settings:
+    # A replica that lags gets the missing writes, or all data.
+    backlog: [{ repl-backlog-size: 16kb }, {}]
+    transfers: [{ repl-diskless-sync: 'no' }, {}]

@@ -60,3 +60,13 @@ loadgen:
 client: { builtin: zookeeper, with: { sync: '{with.sync}' } }
 observer: zookeeper
 guarantees_of: zookeeper
+
+episodes:
+  settings:
+    timeouts: [{ tickTime: 200, syncLimit: 5 }, { tickTime: 300, syncLimit: 5 }]
+    # A follower that lags gets the missing writes from the leader's memory, from its log, or in a snapshot.
+    snapshots:
+      - { preAllocSize: 1024, snapCount: 100, commitLogCount: 500 }
+      - { preAllocSize: 1024, snapCount: 2000 }
+      - { preAllocSize: 1024 }
+    batches: [{ maxBatchSize: 1 }, {}, {}]

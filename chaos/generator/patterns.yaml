@@ -1,0 +1,348 @@
+# The patterns of `faults: { episodes: 1 }`: episodes as a scenario has them, with choices. docs/episodes.md explains these.
+#
+# A pattern is a situation in which replicated stores have failed. It names roles and multiples of T, and nothing of one store. A run leaves
+# out the choices that its store, size or place does not offer.
+
+# A leader is deposed, and does not know it.
+
+- name: cut
+  weight: 2
+  roles: { old: leader }
+  steps:
+    - partition: { target: old, mode: drop|drop|jam|refuse, for: 1.4T..3.5T }
+
+- name: frozen
+  weight: 2
+  roles: { old: leader }
+  steps:
+    - partition: { id: cut, target: old, mode: drop|drop|jam, for: 3T..3.5T }
+    - pause: { target: old, with: cut, offset: -|0.01T..0.4T, for: 1.6T..2.5T }
+
+- name: paused
+  roles: { old: leader }
+  steps:
+    - pause: { target: old, on: -|acknowledgement, for: 1T..3T }
+
+# Answers from before a pause reach the old leader after it, ahead of all news of its successor.
+- name: late-answers
+  roles: { old: leader }
+  steps:
+    - partition: { id: unasked, shape: clients-only, mode: refuse, target: old, for: 2.6T }
+    - partition: { id: deaf, shape: deaf, mode: jam, target: old, with: unasked, offset: 0.08T, for: 3T }
+    - one-of:
+        - pause: { id: pause, target: old, with: deaf, offset: 0.3T, for: 2.55T }
+        - pause: { id: pause, target: old, with: deaf, offset: 0.45T, for: 2.4T }
+        - pause: { id: pause, target: old, with: deaf, offset: 0.55T, for: 2.3T }
+    - partition: { shape: one-way, mode: jam, target: old, with: pause, for: 3T }
+    - latency: { target: old, delay: 1.7T, with: deaf, offset: 2.4T, for: 1.8T }
+
+- name: half-open
+  roles: { old: leader, a: half }
+  steps:
+    - partition: { shape: deaf|deaf|one-way, mode: drop|jam, target: old|old|a, for: 3.5T..5T }
+
+- name: partial
+  roles: { old: leader, a: half, b: half }
+  steps:
+    - one-of:
+        - partition: { between: [old, a], mode: drop|refuse, for: 3T..5T }
+        - partition: { shape: bridge|chain|ring, mode: drop|refuse, for: 3T..5T }
+    - one-of: [~, kill|pause: { target: old|b, offset: 0.5T..2T, for: 1T..3T }]
+
+# Messages of an earlier term arrive late.
+- name: old-messages
+  roles: { old: leader, a: half }
+  steps:
+    - one-of:
+        - latency: { id: late, target: old, delay: 0.7T..2T, jitter: -|0.1T..0.5T, for: 2.5T..4T }
+        - partition: { id: late, shape: one-way, mode: jam, target: old, for: 1.5T..3T }
+    - one-of:
+        - reset: { target: old|a, during: late, for: 0.05T..0.3T }
+        - kill: { target: a|successor, during: late, on: election, for: 0.02T..0.5T }
+
+# A leader fails with writes in flight.
+
+- name: blink
+  weight: 2
+  roles: { old: leader }
+  steps:
+    - one-of:
+        - latency: { id: slow, target: old, delay: 0.04T..0.2T, jitter: 0.03T, for: 0.5T }
+        - disk: { id: slow, target: old, effect: slow, delay: 0.1T..0.4T, for: 0.5T }
+    - kill|power-loss: { target: old, with: slow, offset: 0.3T..0.49T, for: 0.02T..0.3T }
+
+- name: in-flight
+  weight: 2
+  roles: { old: leader }
+  steps:
+    - latency: { id: slow, target: all, delay: 0.04T..0.12T, jitter: 0.035T }
+    - kill|stop|stop: { target: old, with: slow, offset: 0.3T, on: acknowledgement, for: 1.5T..2.5T }
+
+# Clients do not learn the outcome, and send their writes again.
+- name: lost-answers
+  roles: { old: leader }
+  steps:
+    - one-of:
+        - latency: { id: lost, links: clients, target: old, delay: 0.2T..1T, for: 1.2T..2T }
+        - limit-data: { id: lost, links: clients, target: all, bytes: 100..2000, for: 1T..2T }
+    - kill|stop|power-loss: { target: old, during: lost, for: 0.1T..2T }
+
+# Leaders follow each other quickly.
+
+- name: successor-fails
+  weight: 2
+  roles: { old: leader }
+  steps:
+    - partition: { id: cut, target: old, mode: drop|drop|refuse, until: election, for: 4T }
+    - kill|power-loss|pause: { target: successor, after: cut, for: 1.5T..3T }
+
+- name: successor-fails-later
+  roles: { old: leader }
+  steps:
+    - partition: { id: cut, target: old, mode: drop|refuse, for: 1.3T..2.2T }
+    - kill|partition: { target: leader, after: cut, within: 1T, for: 1.5T..3T }
+
+# Each leader is gone before it has committed what it found in its log: figure 8 of the Raft paper.
+- name: leader-storm
+  weight: 2
+  steps:
+    - latency: { target: all, delay: 0.06T..0.14T, jitter: 0.04T }
+    - partition: { id: first, target: leader, mode: refuse|drop, offset: 0.2T, for: 1.2T..2T }
+    - partition: { id: second, target: leader, mode: refuse, after: first, within: 1T, for: 1.2T..2T }
+    - partition: { id: third, target: leader, mode: refuse, after: second, within: 1T, for: 1.2T..2T }
+    - partition: { target: leader, mode: refuse, after: third, within: 1T, for: 1.2T..2T }
+
+- name: short-terms
+  roles: { old: leader }
+  steps:
+    - latency: { target: all, delay: 0.04T..0.12T, jitter: 0.03T }
+    - partition|kill: { id: first, target: old, offset: 0.2T, until: election, for: 3T }
+    - partition|kill: { id: second, target: leader, after: first, within: 1T, until: election, for: 3T }
+    - partition|kill: { target: leader, after: second, within: 1T, for: 1T..2T }
+
+# Elections are disturbed.
+
+- name: split-vote
+  roles: { old: leader, a: half, b: half }
+  steps:
+    - partition: { id: apart, between: [a, b], mode: drop|jam|refuse, for: 1T..3T }
+    - kill|partition|pause: { target: old, with: apart, for: 0.5T..3T }
+
+- name: torn-election
+  roles: { old: leader, a: half, b: half }
+  steps:
+    - latency: { target: all, delay: 0.05T..0.25T, jitter: 0.04T }
+    - limit-data: { id: torn, target: all|a|b, bytes: 60..600, for: 3T..5T }
+    - kill: { target: old, with: torn, for: 0.02T..0.5T }
+
+# A voter crashes before its vote is on disk, and then meets a node that has missed the election.
+- name: forgotten-vote
+  weight: 2
+  roles: { old: leader, a: half, b: half }
+  steps:
+    - disk: { id: stall, target: a, effect: stall, for: 3.2T }
+    - partition: { id: cut, target: b, with: stall, for: 3T }
+    - kill: { target: old, with: stall, offset: 0.01T..0.2T, for: 0.02T..0.2T }
+    - power-loss|kill: { target: a, after: cut, for: 0.02T..0.2T }
+    - partition: { target: old, after: cut, for: 2T..3T }
+
+# The same with the candidate. No client writes before, so that the node that misses the election has the whole log.
+- name: forgotten-candidacy
+  roles: { old: leader, a: half, b: half }
+  steps:
+    - partition: { id: quiet, shape: clients-only, mode: refuse, target: all, for: 0.8T }
+    - partition: { id: cut, target: b, with: quiet, offset: 0.3T, for: 3T..3.5T }
+    - one-of:
+        - disk: { id: slow, target: a, effect: slow, delay: 0.8T..1.2T, with: quiet, offset: 0.5T, for: 2.2T }
+        - disk: { id: slow, target: a, effect: stall, with: quiet, offset: 0.5T, for: 2.2T }
+    - kill: { target: old, with: slow, for: 0.04T }
+    - power-loss|kill: { id: crash, target: a, with: slow, offset: 1.5T..2.1T, for: 0.04T }
+    - kill: { target: old, with: crash, for: 3T..4T }
+
+# What was acknowledged is not on enough disks.
+
+- name: blackout
+  weight: 2
+  steps:
+    - one-of: [disk: { target: all, effect: slow, delay: 0.05T..0.3T }, disk: { target: all, effect: slow, delay: 0.05T..0.3T }, ~]
+    - one-of:
+        - power-loss: { target: all, torn: true|false, offset: 0.3T..0.8T, on: acknowledgement, for: 0.05T..0.5T }
+        - power-loss: { target: all, offset: 0.3T..0.8T, for: 0.05T..0.5T }
+        - kill|stop: { target: all, offset: 0.3T..0.8T, for: 0.05T..0.5T }
+
+# One node lags, one crashes with a slow disk, and the only complete copy stays down.
+- name: slow-holder
+  weight: 2
+  roles: { old: leader, a: half, b: half }
+  steps:
+    - partition: { id: cut, target: b, for: 0.6T..2T }
+    - one-of:
+        - disk: { target: a, effect: slow, delay: 0.1T..0.4T, with: cut, for: 2T }
+        - disk: { target: a, effect: stall, with: cut, offset: 0.3T, for: 2T }
+    - power-loss|power-loss|kill: { target: a, after: cut, for: 0.05T..0.4T }
+    - kill: { target: old, after: cut, for: 2.5T..3.5T }
+
+- name: slow-leader
+  roles: { old: leader, a: half, b: half }
+  steps:
+    - partition: { id: cut, target: b, for: 0.6T..2T }
+    - disk: { target: old, effect: slow, delay: 0.1T..0.4T, with: cut, for: 2T }
+    - power-loss|power-loss|kill: { target: old, after: cut, for: 0.05T..0.4T }
+    - kill: { target: a, after: cut, for: 2.5T..3.5T }
+
+- name: damaged-holder
+  weight: 3
+  roles: { d: n1, a: half }
+  steps:
+    - partition: { id: cut, target: a, for: 1.5T..3T }
+    - one-of: [~, snapshot: { target: d, during: cut }]
+    - disk: { target: d, effect: bit-flip|misdirected-write, after: cut, for: 0.1T..0.4T }
+    - kill: { target: rest, after: cut, for: 2.5T..3.5T }
+
+- name: old-backup
+  roles: { d: n1, a: half }
+  steps:
+    - partition: { id: cut, target: a, for: 2T }
+    - backup-restore: { target: d, with: cut, for: 2T }
+    - kill: { target: rest, after: cut, for: 2.5T..3.5T }
+
+- name: failing-disk
+  roles: { old: leader, a: half }
+  steps:
+    - disk: { id: bad, target: old|old|a|all, effect: full|full|io-error|stall, for: 1T..4T }
+    - one-of: [~, snapshot: { target: old, during: bad }]
+    - one-of: [~, power-loss|kill: { target: old|a|all, after: bad, offset: -|0.02T..1T, for: 0.05T..1T }]
+
+# A node catches up.
+
+# The majority needs the node that has just returned.
+- name: needed
+  weight: 2
+  roles: { old: leader, a: half, b: half }
+  steps:
+    - partition|kill|pause: { id: away, target: a, for: 1T..3T }
+    - one-of: [~, snapshot: { target: old, with: away, offset: 0.9T }]
+    - kill|partition: { target: b|b|old, after: away, for: 3T..4T }
+
+# The same with a deposed leader, whose log has entries that nobody else has.
+- name: deposed-is-needed
+  weight: 3
+  roles: { old: leader }
+  steps:
+    - partition: { id: cut, target: old, for: 1.8T..2.6T }
+    - one-of: [~, snapshot: { target: successor, with: cut, offset: 1.7T }, snapshot: { target: successor, on: election, offset: 0.02T..0.3T }]
+    - kill|partition: { target: rest|rest|successor, after: cut, for: 3T..4T }
+
+- name: interrupted-catch-up
+  weight: 2
+  roles: { old: leader, a: half }
+  steps:
+    - partition|kill: { id: away, target: a, for: 1T..3T }
+    - one-of: [~, snapshot: { target: old, with: away, offset: 0.9T }]
+    - one-of:
+        - bandwidth: { target: a, rate: 30KB/s..500KB/s, after: away, for: 2T }
+        - latency: { target: a, delay: 0.05T..0.3T, after: away, for: 2T }
+        - disk: { target: a, effect: slow, delay: 0.05T..0.5T, after: away, offset: 0.05T, for: 2T }
+    - one-of:
+        - kill|power-loss|reset|partition: { target: a|a|old, after: away, offset: 0.05T..1.5T, for: 0.05T..1.5T }
+        - kill|power-loss|reset: { target: a|a|old, after: away, on: snapshot, within: 2T, for: 0.05T..1.5T }
+        - snapshot: { target: old, after: away, offset: 0.1T..1T }
+
+# A node that has caught up becomes the leader, so that clients see its state.
+- name: laggard-leads
+  roles: { old: leader, a: follower }
+  steps:
+    - partition|kill: { id: away, target: a, for: 1T..3T }
+    - one-of: [~, snapshot: { target: old, with: away, offset: 0.9T }]
+    - one-of: [~, kill|power-loss: { target: a, after: away, offset: 0.4T..0.7T, for: 0.05T }]
+    - transfer: { target: a, after: away, offset: 0.05T..1.5T }
+
+# Each new leader depends on a follower that has to catch up.
+- name: in-turn
+  weight: 2
+  roles: { old: leader, a: half, b: half }
+  steps:
+    - kill: { id: first, target: a, for: 1.5T..3T }
+    - kill: { id: second, target: old, with: first, offset: 1T..1.4T, until: acknowledgement, for: 5T }
+    - kill: { target: b, after: second, offset: -|0.02T..0.3T, for: 2T..4T }
+
+- name: majority-lost
+  roles: { old: leader, a: half, b: half }
+  steps:
+    - kill|power-loss|pause: { id: lost, target: [a, b], for: 0.5T..3T }
+    - one-of: [~, kill|partition: { target: old, after: lost, for: 1T..3T }]
+
+# A node ends at a bad moment.
+
+- name: crash-at-snapshot
+  roles: { old: leader, a: half }
+  steps:
+    - one-of: [~, disk: { target: all, effect: slow, delay: 0.02T..0.2T }]
+    - snapshot: { id: take, target: all, offset: 0.1T }
+    - power-loss|power-loss|kill: { target: all|old|a, with: take, offset: 0.002T..0.6T, for: 0.05T..1T }
+
+- name: crash-at-restart
+  roles: { old: leader, a: half }
+  steps:
+    - kill|power-loss|stop: { id: first, target: old|a|all, for: 0.05T..1.5T }
+    - kill|power-loss: { target: source|source|all, after: first, on: restart, offset: -|0.01T..1T, for: 0.05T..1T }
+
+- name: rolling
+  roles: { old: leader, a: half, b: half }
+  steps:
+    - stop|kill: { id: first, target: a, for: 0.05T..1T }
+    - stop|kill: { id: second, target: old, after: first, offset: -|0.05T..1T, for: 0.05T..1T }
+    - stop|kill: { target: b, after: second, offset: -|0.05T..1T, for: 0.05T..1T }
+
+# An operator acts at a bad moment.
+
+- name: failed-transfer
+  weight: 2
+  roles: { old: leader, a: follower }
+  steps:
+    - one-of:
+        - partition|pause|kill: { id: away, target: a, for: 1T..3T }
+        - partition: { id: away, shape: deaf|one-way, mode: jam|drop, target: a, for: 1T..3T }
+        - latency: { id: away, target: a, delay: 0.2T..1.5T, for: 2T..3T }
+    - transfer: { id: ask, target: a, with: away, offset: -|0.02T..0.8T }
+    - one-of: [~, ~, kill|partition: { target: old, with: ask, offset: 0.02T..1T, for: 0.5T..2T }]
+
+- name: transfer
+  weight: 2
+  roles: { old: leader, a: follower }
+  steps:
+    - latency: { target: all, delay: 0.03T..0.12T, jitter: 0.02T }
+    - transfer: { id: ask, target: a, offset: 0.3T }
+    - one-of:
+        - partition: { target: old, shape: isolate|deaf, with: ask, offset: 0.05T..0.4T, for: 1T..2T }
+        - kill|partition: { target: old|a, with: ask, on: election, within: 2T, for: 0.5T..2T }
+        - transfer: { target: old, with: ask, offset: 0.2T..1T }
+
+- name: missed-change
+  weight: 2
+  roles: { old: leader, a: follower }
+  steps:
+    - membership: { id: change, for: 1.5T..3T }
+    - partition|kill: { id: away, target: a, with: change, offset: 0.02T..1.4T, for: 3T..4T }
+    - one-of: [~, snapshot: { target: leader, after: change, offset: 0.5T..1T }]
+    - one-of: [~, transfer: { target: a, after: away, offset: 0.5T..1T }]
+    - kill|partition: { target: old, after: away, offset: -|1T..1.5T, for: 3T }
+
+- name: interrupted-change
+  weight: 2
+  roles: { old: leader, a: half }
+  steps:
+    - one-of: [~, latency: { target: all, delay: 0.03T..0.12T, jitter: 0.02T }]
+    - membership: { id: change, for: 1T..3T }
+    - one-of:
+        - kill|partition|power-loss: { target: old|old|a|all, with: change, offset: 0.02T..1T, for: 0.2T..3T }
+        - kill|partition|power-loss: { target: old|old|a|all, after: change, offset: -|0.02T..0.5T, for: 0.2T..3T }
+        - kill|partition: { target: old|old|a, with: change, on: membership, within: 3T, for: 0.2T..3T }
+
+- name: wrong-clock
+  roles: { old: leader, a: half }
+  steps:
+    - one-of:
+        - clock: { id: wrong, target: old|a, jump: 200ms..60000ms|-200ms..-60000ms, for: 2T..4T }
+        - clock: { id: wrong, target: old|a, drift: 20%..150%|-20%..-80%, for: 2T..4T }
+    - partition|pause|kill: { target: old, during: wrong, for: 1T..2.5T }

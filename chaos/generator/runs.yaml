@@ -1,0 +1,67 @@
+# What `faults: { episodes: 1 }` draws once for a run. docs/episodes.md explains the choices.
+
+sizes: [3, 3, 3, 3, 3, 3, 3, 3, 3, 3, 3, 3, 5, 5, 5, 1, 1, 2, 4, 7]
+
+# How many patterns a run has, and how many of the faults in steps.yaml.
+patterns: 10
+faults: 4
+
+# Every fifth episode is one of these. Each node in turn is needed, has to catch up and votes.
+every: 5
+regular:
+  - name: rotation
+    roles: { old: leader, a: half, b: half }
+    steps:
+      - partition|partition|kill: { id: first, target: a, for: 0.5T }
+      - partition: { id: second, target: b, mode: drop|refuse, after: first, for: 1.5T }
+      - partition: { id: third, target: old, mode: drop|refuse, after: second, for: 2T }
+
+# In per cent of the episodes: those that are free, patterns with a further free step, and those that do not wait for the cluster.
+free: 45
+extended: 25
+hurried: 15
+
+# Each load has readers at each node, and keys that are written once.
+loads:
+  # Few keys, so that every stale read meets a newer write.
+  - weight: 3
+    groups:
+      - &readers { mix: { get: 1 }, keys: fresh, clients: 12, rate: 25/s..50/s, timeout: 2T }
+      - &impatient { mix: { get: 1 }, keys: hot, clients: 4, rate: 10/s..25/s, timeout: 0.6T }
+      - { mix: { put: 2, cas: 1 }, keys: hot, clients: 8, rate: 30/s..80/s, timeout: 2T }
+      - &writers { at: leader, mix: { put: 3, cas: 1 }, keys: fresh, clients: 32, rate: 50/s..120/s, timeout: 2T..4T, retries: -|0 }
+    value_size: 16..200
+  # Many writers at each node, so that a deposed leader has a long log.
+  - weight: 2
+    groups:
+      - *readers
+      - { mix: { put: 4, cas: 1 }, keys: fresh, clients: 64, rate: 80/s..160/s, timeout: 1T..3T }
+      - { at: leader, mix: { put: 2, cas: 2, get: 1 }, keys: hot, clients: 4, rate: 20/s..50/s, timeout: 2T }
+    value_size: 16..200
+  # All operations on keys that come and go.
+  - weight: 2
+    groups:
+      - { mix: { get: 1 }, keys: fresh, clients: 8, rate: 15/s..30/s, timeout: 2T }
+      - { mix: { get: 1 }, keys: 40, clients: 4, rate: 15/s..30/s, timeout: 2T }
+      - { at: leader|any, mix: { put: 3, cas: 4, delete: 2, get: 1 }, keys: 40, clients: 16, rate: 50/s..120/s, timeout: 2T..4T }
+      - { mix: { put: 1 }, keys: fresh, clients: 16, rate: 30/s..60/s, timeout: 2T }
+    value_size: 16..1000
+  # Few operations, so that logs are often equal and a node is often idle; with large values.
+  - groups:
+      - { mix: { get: 1 }, keys: fresh, clients: 4, rate: 4/s..10/s, timeout: 2T }
+      - { mix: { put: 1 }, keys: fresh, clients: 8, rate: 4/s..10/s, timeout: 2T }
+      - { at: leader, mix: { put: 2, cas: 1, get: 2 }, keys: hot, clients: 4, rate: 3/s..10/s, timeout: 2T }
+    value_size: 100..8000
+
+# Clients beside the load, where the store has them.
+auxiliary: { watches: 0|1|1|2, scans: 0|1, sessions: 0|1|1|2 }
+
+# Their delays add up to less than T/4, so that the cluster still has to make progress.
+backgrounds:
+  - { weight: 2, steps: [] }
+  - weight: 2
+    steps:
+      - &links { latency: { target: all, delay: 0.02T..0.08T, jitter: 0.015T } }
+  - steps:
+      - &disks { disk: { target: all|all|random, effect: slow, delay: 0.01T..0.06T } }
+  - steps: [*links, *disks]

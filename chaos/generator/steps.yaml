@@ -1,0 +1,70 @@
+# What `faults: { episodes: 1 }` makes its free episodes of. docs/episodes.md explains the choices.
+
+# An episode keeps the roles that its steps name.
+roles:
+  one-of:
+    - { old: leader, a: half, b: half }
+    - { old: leader, a: follower, b: follower }
+
+length: 1|2|2|2|3|3|3|4|4|5
+
+# How a step begins, unless it is the first. `earlier` is one of the steps before it.
+starts:
+  - { weight: 3, with: earlier }
+  - { weight: 2, with: earlier, offset: 0.01T..1.5T }
+  - { weight: 3, during: earlier }
+  - { weight: 5, after: earlier }
+  - { weight: 2, after: earlier, offset: 0.01T..1T }
+  - { weight: 2, with: earlier, on: election, within: 3T, offset: -|-|0.01T..0.3T }
+  - { weight: 1, with: earlier|earlier, offset: 0.05T..1T, on: acknowledgement, within: 2T }
+  - { weight: 1, after: earlier, on: acknowledgement|restart, within: 2T }
+  - { weight: 1, with: earlier, on: snapshot|membership, within: 2T }
+
+# Every run has these.
+common:
+  - weight: 3
+    partition: { target: &one old|old|old|a|a|b|leader|successor, mode: drop|drop|jam|refuse, for: &long 0.5T..4T, until: -|-|-|-|election }
+  - weight: 2
+    kill: { target: &any old|old|old|a|a|b|b|leader|successor|source|majority|all, for: &short 0.03T..4T }
+
+# A run has some of these.
+faults:
+  - { weight: 3, power-loss: { target: *any, torn: true|false, for: *short } }
+  - { weight: 2, stop: { target: *any, for: *short } }
+  - { weight: 2, pause: { target: *one, for: 0.3T..4T } }
+  - { weight: 2, partition: { target: *one, shape: deaf|one-way, mode: drop|jam, for: *long } }
+  - weight: 2
+    partition:
+      between: { one-of: [[old, a], [a, old], [old, b], [a, b], [successor, old], [successor, rest]] }
+      shape: -|one-way
+      mode: drop|jam|refuse
+      for: *long
+  - one-of:
+      - partition: { shape: bridge|chain|ring, mode: drop|jam|refuse, for: *long }
+      - partition: { shape: split, target: minority, mode: drop|jam|refuse, for: *long }
+  - partition: { shape: clients-only, target: old|all, mode: drop|jam|refuse, for: 0.3T..2T }
+  - weight: 3
+    one-of:
+      - disk: { target: *any, effect: slow, delay: 0.03T..1T, for: *long }
+      - disk: { target: *any, effect: stall, for: *long }
+  - disk: { target: *any, effect: full|full|io-error, for: *long }
+  - weight: 2
+    one-of:
+      - disk: { target: d, effect: bit-flip|misdirected-write, for: 0.1T..1T }
+      - disk: { target: d, effect: bit-flip|misdirected-write, for: 0.1T..1T }
+      - backup-restore: { target: d, for: *long }
+  - { weight: 2, snapshot: { target: old|leader|leader|a|all } }
+  - { weight: 2, transfer: { target: old|a|a|b|most-behind } }
+  - { weight: 2, membership: { for: *long } }
+  - move: { target: *one, for: *short }
+  - one-of:
+      - clock: { target: *any, jump: 200ms..60000ms|-200ms..-60000ms, for: *long }
+      - clock: { target: *any, drift: 10%..150%|-10%..-80%, for: *long }
+  - { weight: 2, latency: { target: *any, links: peers|peers|peers|all, delay: 0.05T..1.5T, jitter: -|0.04T, for: 2T..4T } }
+  - weight: 2
+    one-of:
+      - reset: { target: *any, links: peers|peers|all, for: 0.05T..2T }
+      - limit-data: { target: *any, links: peers|peers|all, bytes: 60..20000, for: *long }
+      - bandwidth: { target: *one, rate: 10KB/s..500KB/s, for: *long }
+      - slow-close: { target: *one, delay: 0.2T..2T, for: 2T..4T }
+      - slice: { target: *one, size: 20..500, pause: 0.001T..0.01T, for: *long }

@@ -1,0 +1,82 @@
+//! What a run may do: what its store and its place offer, and what a correct store has to survive.
+
+use storefile::model::Episodes;
+
+use super::Generator;
+use crate::fault::episode::{Episode, Step, Who};
+use crate::fault::{Data, Process};
+use crate::scenario::{ScenarioSpec, Spanned, Target, lint};
+use crate::store::Capability;
+
+/// Decides which episodes a run may have.
+pub(super) struct Limits<'a> {
+    /// With its size and its settings, and without episodes.
+    pub(super) scenario: &'a ScenarioSpec,
+    pub(super) generator: &'a Generator,
+    pub(super) store: &'a Episodes,
+    /// A run either removes members or damages a node: together, they could leave no majority that has all data.
+    pub(super) removes: bool,
+}
+
+impl Limits<'_> {
+    /// Whether the run may have this episode, with this background.
+    pub(super) fn allow(&self, episode: &Episode, background: &[Spanned<Step>]) -> bool {
+        let mut scenario = self.scenario.clone();
+        (scenario.episodes, scenario.background) = (vec![episode.clone()], background.to_vec());
+        lint::accepts_episodes(&scenario)
+            && scenario.needed_by_steps().all(|need| self.offers(need))
+            && scenario.steps().all(|step| self.is_survivable(step))
+            && self.has_nodes_for(episode)
+            && (self.store.survives_total_outages || self.leaves_a_majority(episode))
+    }
+
+    fn nodes(&self) -> usize {
+        self.scenario.cluster.nodes.value as usize
+    }
+
+    fn offers(&self, capability: Capability) -> bool {
+        let cluster = &self.scenario.cluster;
+        let is_possible = match capability {
+            Capability::Clocks => !stores::raft::relies_on_clocks(&cluster.settings()),
+            Capability::Transfers => self.nodes() > 1,
+            Capability::Relocation => self.nodes() > 2 && !self.removes,
+            _ => true,
+        };
+        is_possible && self.generator.offers(capability, &cluster.target)
+    }
+
+    fn is_survivable(&self, step: &Step) -> bool {
+        match step.action.kind().node_effects().data {
+            Data::Kept => true,
+            Data::Damaged => !self.removes,
+            Data::Restored => !self.removes && self.store.survives_old_backups,
+        }
+    }
+
+    /// Whether each role gets nodes of its own, whichever node leads.
+    fn has_nodes_for(&self, episode: &Episode) -> bool {
+        let is_follower = |who: &&Who| matches!(who, Who::Target(Target::Follower | Target::Node(_)));
+        let followers = episode
+            .roles
+            .values()
+            .flat_map(|nodes| &nodes.0)
+            .filter(is_follower);
+        let mut named = episode
+            .steps
+            .iter()
+            .flat_map(|step| step.sides())
+            .flat_map(|nodes| &nodes.0);
+        // Two nodes elect no leader without each other.
+        let needs_third = named.any(|who| matches!(who, Who::Successor | Who::Rest));
+        followers.count() < self.nodes() && (!needs_third || self.nodes() > 2)
+    }
+
+    fn leaves_a_majority(&self, episode: &Episode) -> bool {
+        let ends = |step: &&Spanned<Step>| step.action.kind().node_effects().process == Process::Ends;
+        let targets = episode.steps.iter().filter(ends).flat_map(|step| step.sides());
+        let down: usize = targets
+            .map(|nodes| nodes.count_max(&episode.roles, self.nodes()))
+            .sum();
+        down <= Target::Minority.count(self.nodes())
+    }
+}

@@ -1,0 +1,152 @@
+#![allow(clippy::unwrap_used)]
+
+use std::collections::BTreeSet;
+
+use sha2::{Digest, Sha256};
+
+use super::*;
+use crate::fault::Data;
+use crate::scenario::admit::Site;
+
+fn parse(rest: &str) -> Result<ScenarioSpec, String> {
+    let text = format!("name: a\nduration: 4s\nfaults: {{ episodes: 1 }}\n{rest}\n");
+    ScenarioSpec::parse("a.yaml", &text).map_err(|error| error.to_string())
+}
+
+#[test]
+fn every_choice_in_the_library_is_valid_syntax() {
+    assert_eq!(Library::get().unwrap().check(), Ok(()));
+}
+
+#[test]
+fn a_drawn_scenario_is_valid_for_every_store_and_needs_no_generator() {
+    for store in Store::names() {
+        let scenario = parse(&format!("cluster: {{ target: {store} }}")).unwrap();
+        for seed in (0..3).map(|later| testkit::seed().wrapping_add(later)) {
+            let drawn = scenario.drawn(seed);
+            let text = drawn.to_yaml();
+            let again = ScenarioSpec::parse("drawn.yaml", &text).unwrap_or_else(|error| panic!("{error}"));
+            assert_eq!(again.to_yaml(), text, "{store}, seed {seed}");
+            assert!(!again.has_random_faults() && !again.episodes.is_empty(), "{text}");
+            assert!(!again.workload.groups.is_empty(), "{text}");
+        }
+    }
+}
+
+/// A recorded seed must keep drawing the same run. A change needs a new version, once this one is released.
+#[test]
+fn a_hundred_seeds_keep_drawing_the_same_runs() {
+    let scenario = ScenarioSpec::parse("a.yaml", "name: a\nduration: 2s\nfaults: { episodes: 1 }").unwrap();
+    let mut hash = Sha256::new();
+    let (mut sizes, mut names) = (BTreeSet::new(), BTreeSet::new());
+    for seed in 1..=100 {
+        let drawn = scenario.drawn(seed);
+        let parts = (
+            &drawn.cluster,
+            &drawn.workload.groups,
+            &drawn.background,
+            &drawn.episodes,
+        );
+        hash.update(serde_json::to_string(&parts).unwrap());
+        sizes.insert(drawn.cluster.nodes.value);
+        names.extend(drawn.episodes.into_iter().map(|episode| episode.name.value));
+    }
+    assert_eq!(Vec::from_iter(sizes), [1, 2, 3, 4, 5, 7]);
+    assert!(names.contains("free") && names.len() > 20, "{names:?}");
+    let hash: String = hash.finalize()[..8]
+        .iter()
+        .map(|byte| format!("{byte:02x}"))
+        .collect();
+    assert_eq!(hash, "0000000000000000");
+}
+
+#[test]
+fn every_pattern_is_possible_in_a_cluster_of_three() {
+    let (library, scenario) = (Library::get().unwrap(), parse("").unwrap());
+    let swarm = |removes| {
+        let limits = Limits {
+            scenario: &scenario,
+            generator: &Generator::new(1.into()),
+            store: &library.reference_store,
+            removes,
+        };
+        let swarm = Swarm::deal(library, limits, 1);
+        let rng = &mut Topic::Episode.rng(1, 0);
+        let all = library.patterns.iter().chain(&library.runs.regular);
+        let impossible = all.filter(|pattern| swarm.pattern(pattern, rng).is_none());
+        BTreeSet::from_iter(impossible.map(|pattern| pattern.fields["name"].as_str().unwrap()))
+    };
+    assert_eq!(&swarm(false) & &swarm(true), BTreeSet::new());
+}
+
+#[test]
+fn a_longer_run_begins_with_the_episodes_of_a_shorter_one() {
+    let short = parse("").unwrap();
+    let mut long = short.clone();
+    long.duration.value.0 *= 2;
+    let (short, long) = (short.drawn(7).episodes, long.drawn(7).episodes);
+    assert!(long.len() > short.len() && long.starts_with(&short));
+}
+
+#[test]
+fn what_the_user_has_written_is_kept() {
+    let given = "cluster: { nodes: 3, with: { snapshot-entries: 7 } }\nworkload: { keys: 16, value_size: 64, scans: 1 }";
+    let scenario = parse(given).unwrap();
+    for seed in 1..=6 {
+        let ScenarioSpec {
+            cluster, workload, ..
+        } = scenario.drawn(seed);
+        assert_eq!(cluster.nodes.value, 3);
+        assert_eq!(cluster.settings()["snapshot-entries"], "7");
+        assert!(!cluster.with.contains_key("snapshot-trailing"));
+        assert!(workload.groups.is_empty());
+        assert_eq!((workload.value_size.value, workload.scans.value), (64, 1));
+    }
+}
+
+#[test]
+fn nothing_is_drawn_that_the_place_lacks_or_that_a_correct_store_need_not_survive() {
+    let mut scenario = parse("cluster: { target: etcd }").unwrap();
+    if let FaultsSpec::Episodes(generator) = &mut scenario.faults {
+        generator.limit_to(Site::OtherHosts);
+    }
+    let scenario = scenario.drawing_if(Capability::PeerLinks, || false);
+    let with_leases = parse("cluster: { with: { lease-reads: true } }").unwrap();
+    for seed in 1..=8 {
+        let drawn = scenario.drawn(seed);
+        assert_eq!(drawn.cluster.nodes.value, 3);
+        assert!(!drawn.needed_by_steps().any(|need| need == Capability::PeerLinks));
+        assert!(!drawn.has_fault(|effects| effects.cuts_power || effects.data == Data::Restored));
+        assert!(!with_leases.drawn(seed).has_fault(|effects| effects.skews_clocks));
+    }
+}
+
+#[test]
+fn settings_that_weaken_a_guarantee_are_refused() {
+    let scenario = parse("cluster: { target: etcd }").unwrap();
+    let entry = [("unsafe-no-fsync".to_owned(), "true".to_owned())].into();
+    let store = Episodes {
+        settings: [("fast".to_owned(), vec![entry])].into(),
+        ..Episodes::default()
+    };
+    let mut problems = Vec::new();
+    scenario.check_drawn_settings(&store, &mut problems);
+    assert!(problems[0].message.contains("weaken"), "{problems:?}");
+    let mut drawn = scenario;
+    drawn.draw_settings(&store, 1);
+    assert!(drawn.cluster.with.is_empty());
+}
+
+#[test]
+fn mistakes_are_named() {
+    let own = "episodes: [{ name: a, steps: [kill: { target: leader, for: 1T }] }]";
+    assert!(parse(own).unwrap_err().contains("the scenario has its own"));
+    for (faults, expected) in [
+        ("{ episodes: 2 }", "there is no version 2"),
+        ("{ episodes: 1, random: [kill] }", "exclude each other"),
+    ] {
+        let error = ScenarioSpec::parse("a.yaml", &format!("name: a\nduration: 60s\nfaults: {faults}"));
+        let error = error.unwrap_err().to_string();
+        assert!(error.contains(expected), "{error}");
+    }
+}

@@ -1,0 +1,32 @@
+//! What the generator of episodes may draw for a store.
+
+use std::collections::BTreeMap;
+
+use schemars::JsonSchema;
+use serde::Deserialize;
+
+/// What `faults: { episodes: 1 }` and `chaos hunt` may draw for the store.
+#[derive(Debug, Clone, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields, default)]
+pub struct Episodes {
+    /// The sizes that a cluster may have. The default is 3 and 5.
+    pub nodes: Vec<u32>,
+    /// Named lists of values for `with`. A run takes one entry of each list, unless the user has given one of its settings. They should make
+    /// rare paths common, as short timeouts and frequent snapshots do, and must not weaken a guarantee.
+    pub settings: BTreeMap<String, Vec<BTreeMap<String, String>>>,
+    /// `false` if the cluster does not form again by itself after a majority of its processes has ended.
+    pub survives_total_outages: bool,
+    /// `true` if a node may be restarted on an old copy of its data.
+    pub survives_old_backups: bool,
+}
+
+impl Default for Episodes {
+    fn default() -> Episodes {
+        Episodes {
+            nodes: vec![3, 5],
+            settings: BTreeMap::new(),
+            survives_total_outages: true,
+            survives_old_backups: false,
+        }
+    }
+}
