@@ -2,6 +2,8 @@
 #
 # `server/src/mutants.rs` describes each bug, and `grep -rn 'mutant!(M07)' server/src` finds its code.
 # `scenario` is aimed at the bug, and there at least one of `checks` must notice it. `needs` says what has to happen first.
+# `held_out` marks a bug that was planted after the generator of episodes was frozen, and without a look at it: never tune for one.
+# `out_of_reach` says why no client is likely to see a bug, and `also_on_processes` selects those that are tried on real processes too.
 
 - id: M01
   class: safety
@@ -213,6 +215,7 @@
   scenario: bit-flip
   checks: [durable_promises, leader_completeness]
 - id: M37
+  also_on_processes: true
   class: reads
   source: etcd 0.4, in its Jepsen analysis
   needs: a leader that is cut off and still reached by clients
@@ -231,6 +234,7 @@
   scenario: leader-isolated
   checks: [fresh_reads]
 - id: M40
+  also_on_processes: true
   class: reads
   source: etcd issue 20418 and pull request 21399
   needs: a read at a leader that was cut off before, with none in between
@@ -261,6 +265,7 @@
   scenario: rolling-restart
   checks: [state_digests, exactly_once]
 - id: M45
+  also_on_processes: true
   class: durability
   source: asynchronous replication as in Redis Sentinel, in its Jepsen analysis
   needs: nothing

@@ -31,6 +31,8 @@ fn long_proof_planted_bugs_are_found_by_generic_and_aimed_scenarios() {
         &[
             "--only",
             "M14,M45,E1",
+            "--parts",
+            "episodes,scenarios",
             "--json",
             "--table",
             &table.display().to_string(),
@@ -53,6 +55,10 @@ fn long_proof_planted_bugs_are_found_by_generic_and_aimed_scenarios() {
         .flat_map(|trials| trials.checks.keys());
     assert!(checks.into_iter().any(|check| check == "committed_by_majority"));
     let table = std::fs::read_to_string(table).unwrap();
+    assert!(
+        table.contains("Found by episodes, evidence service: 2 of 2"),
+        "{table}"
+    );
     assert!(
         table.contains(
             "| M45 | A leader acknowledges writes before they are replicated | durability | 2 of 2"

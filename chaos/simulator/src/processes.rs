@@ -246,6 +246,7 @@ impl World {
     pub(super) fn report_violation(&mut self, (check, sentence): CheckFailure) {
         // A message storm always ends the run.
         if self.keep_going && check != CheckName::MessageStorm {
+            self.ignored.get_or_insert(check);
             return;
         }
         let at = self.load_time();

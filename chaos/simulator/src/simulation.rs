@@ -104,6 +104,8 @@ pub struct Summary {
     pub coverage: Coverage,
     /// Simulated time, including that before the load.
     pub length: Nanos,
+    /// The check that would have ended the run without [`Setup::keep_going`].
+    pub ignored: Option<record::CheckName>,
     trace: u64,
 }
 
@@ -268,6 +270,7 @@ impl Simulation {
             summary: Summary {
                 coverage: world.coverage,
                 length: world.now,
+                ignored: world.ignored,
                 trace: world.trace,
             },
         }

@@ -150,6 +150,8 @@ pub(super) struct World {
     pub(super) violation: Option<Violation>,
     /// Ignore violations that only the simulator can see, and judge the run as one of real processes.
     pub(super) keep_going: bool,
+    /// The first of those that was ignored.
+    pub(super) ignored: Option<CheckName>,
     pub(super) coverage: Coverage,
     /// How long a node batches its input; zero if it handles every input at once.
     pub(super) batch_delay: Nanos,
@@ -200,6 +202,7 @@ impl World {
             events_checked: 0,
             violation: None,
             keep_going: false,
+            ignored: None,
             coverage: Coverage::default(),
             batch_delay,
             sync_latency,

@@ -14,7 +14,7 @@ pub(super) struct EvidenceArgs {
     pub(super) level: Option<EvidenceLevel>,
 }
 
-fn parser() -> impl TypedValueParser<Value = EvidenceLevel> {
+pub(super) fn parser() -> impl TypedValueParser<Value = EvidenceLevel> {
     let names = PossibleValuesParser::new(EvidenceLevel::LEVELS.map(EvidenceLevel::as_str));
     names.map(|name| EvidenceLevel::parse(&name).expect("only the names of levels are possible"))
 }

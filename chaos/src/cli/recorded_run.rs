@@ -130,7 +130,8 @@ fn arguments(manifest: &Manifest, folder: &RunFolder, on: Option<&Path>) -> Opti
     })
 }
 
-fn parse(command: &[String]) -> Option<RunArgs> {
+/// The options of a command line of `chaos run`.
+pub(super) fn parse(command: &[String]) -> Option<RunArgs> {
     match Cli::try_parse_from(command).ok()?.command {
         Command::Run(arguments) => Some(arguments),
         _ => None,

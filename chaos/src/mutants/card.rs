@@ -1,6 +1,9 @@
 //! Descriptions of the planted bugs: the origin of each, and what must find it.
 
+use std::sync::LazyLock;
+
 use serde::Deserialize;
+use serde_yaml::Mapping;
 use server::mutants::Mutant;
 
 /// The effect of a bug on the users of a store.
@@ -97,8 +100,41 @@ impl Card {
 /// # Panics
 /// If the embedded `cards.yaml` is invalid, which a test rules out.
 pub fn cards() -> Vec<Card> {
-    let text = include_str!("../../mutants/cards.yaml");
-    serde_saphyr::from_str(text).expect("a test parses the same file")
+    entries().into_iter().map(|(card, _)| card).collect()
+}
+
+/// The further fields of a card, which the released [`Card`] cannot get.
+#[derive(Debug, Clone, Default, Deserialize)]
+#[serde(default)]
+pub(crate) struct Marks {
+    /// It was planted after the generator of episodes was frozen, and without a look at it. Its score is kept apart.
+    pub(crate) held_out: bool,
+    /// Why no client is likely ever to see it. It counts in the total all the same.
+    pub(crate) out_of_reach: Option<String>,
+    /// `chaos mutants` tries it on real processes too.
+    pub(crate) also_on_processes: bool,
+}
+
+impl Marks {
+    const FIELDS: [&str; 3] = ["held_out", "out_of_reach", "also_on_processes"];
+
+    /// Those of a card; none, if it is not from `cards.yaml`.
+    pub(crate) fn of(card: &Card) -> Marks {
+        static ALL: LazyLock<Vec<(Card, Marks)>> = LazyLock::new(entries);
+        let entry = ALL.iter().find(|(known, _)| known.id == card.id);
+        entry.map(|(_, marks)| marks.clone()).unwrap_or_default()
+    }
+}
+
+fn entries() -> Vec<(Card, Marks)> {
+    let read = |mut fields: Mapping| {
+        let marks = serde_yaml::from_value(fields.clone().into())?;
+        fields.retain(|name, _| !Marks::FIELDS.iter().any(|mark| name == mark));
+        Ok((serde_yaml::from_value(fields.into())?, marks))
+    };
+    let all = serde_yaml::from_str::<Vec<Mapping>>(include_str!("../../mutants/cards.yaml"));
+    all.and_then(|all| all.into_iter().map(read).collect())
+        .expect("a test parses the same file")
 }
 
 #[cfg(test)]
@@ -143,7 +179,9 @@ mod tests {
     #[test]
     fn every_bug_that_checks_can_find_has_a_scenario() {
         let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("scenarios");
-        for card in cards().iter().filter(|card| card.left_out.is_none()) {
+        // A scenario for a held-out bug would be a look at it.
+        let is_known = |card: &&Card| card.left_out.is_none() && !Marks::of(card).held_out;
+        for card in cards().iter().filter(is_known) {
             let needs_scenario =
                 !matches!(card.class, Class::Performance | Class::Equivalent) && card.test.is_none();
             assert_eq!(card.scenario.is_some(), needs_scenario, "{}", card.id);

@@ -4,26 +4,42 @@ use std::fmt::Write as _;
 use std::time::Duration;
 
 use record::statistics::{share_interval, told_share};
-use record::{Aim, MutantRuns, MutantScore, MutantTrials};
+use record::{Aim, EvidenceLevel, MutantRuns, MutantScore, MutantTrials};
 use server::mutants::Mutant;
 
-use super::card::{Card, Class};
+use super::card::{Card, Class, Marks};
+use super::levels::{LevelScore, Set};
+use super::results::Results;
 
 const HEAD: &str = "# What the suite finds
 
-Bugs from real systems are planted in the store, one at a time. The suite has to find each of them twice: with the random mix, which is not
-designed for any bug, and with a scenario designed for this one. A run ends at the first failed check, mostly within a fraction of a second,
-because the simulator checks the internal state of all nodes after every step. This is impossible with real nodes, so the random mix also
-runs as a black box, with the external checks only. Each detection rate has its 95 % confidence interval (Wilson). A bug that the first runs
-missed gets more while the budget lasts, and its rate is then only an order of magnitude.
+Bugs from real systems are planted in the store, one at a time, and the suite has to find them.
 
-To repeat a run, use its seed: `WHITEWATER_MUTANT=M01 cargo run --release -p chaos --features mutants -- run --engine sim
-chaos/scenarios/random-mix.yaml --seed 1`. After `chaos mutants`, the page that `reports index` writes shows which scenarios and which checks
-found each bug. [Simulator](docs/simulator.md#planted-bugs) has the options of `chaos mutants`, and the rates of the rarest bugs.
+* **Episodes** are drawn from the seed, and scored at each [level of evidence](docs/checks.md#levels-of-evidence). The headline is the
+  level *service*, which every store gives. The patterns were written with most of these bugs in view. The *held-out* ones were planted
+  afterwards and without a look at the generator, so their score is the fair one for unknown bugs.
+* **The random mix** and **a scenario designed for the bug** run with all checks, among them those of the internal state of simulated
+  nodes. The random mix also runs as a black box, without these, but with indexes and samples. A bug that the first runs missed gets more
+  while the budget lasts, and its rate is then only an order of magnitude.
+
+Each share has its 95 % confidence interval (Wilson). Runs have consecutive seeds, by default from 1. To repeat one: `WHITEWATER_MUTANT=M01
+cargo run --release -p chaos --features mutants -- run --engine sim episodes --evidence service --seed 1`.
+[Simulator](docs/simulator.md#planted-bugs) has the options of `chaos mutants`.
 ";
 
 /// The complete page for a score and the cards of its bugs.
 pub fn table(score: &MutantScore, cards: &[Card]) -> String {
+    let results = Results {
+        scenarios: score.clone(),
+        episodes: None,
+        processes: Vec::new(),
+    };
+    page(&results, cards)
+}
+
+/// Like [`table`], with all parts of the score.
+pub(crate) fn page(results: &Results, cards: &[Card]) -> String {
+    let score = &results.scenarios;
     let command = score.command.iter().skip(1).map(String::as_str);
     let command: Vec<&str> = ["cargo run --release -p chaos --features mutants --"]
         .into_iter()
@@ -34,8 +50,42 @@ pub fn table(score: &MutantScore, cards: &[Card]) -> String {
         score.started_at,
         score.commit.as_deref().unwrap_or("unknown"),
         command.join(" "),
-        summary(score).replace('\n', "  \n")
+        results.summary().replace('\n', "  \n")
     );
+    text.extend(results.episodes.as_ref().map(by_level));
+    if !score.mutants.is_empty() {
+        text += &by_scenario(score, cards);
+    }
+    text + &unmeasured(cards)
+}
+
+/// For each bug and level, the first run of episodes that found it.
+fn by_level(score: &LevelScore) -> String {
+    let levels: Vec<&str> = score.limits.levels().map(EvidenceLevel::as_str).collect();
+    let mut text = format!(
+        "\n| bug | description | {} |\n|---|---|{}\n",
+        levels.join(" | "),
+        "---|".repeat(levels.len())
+    );
+    for bug in &score.bugs {
+        let note = match bug.set {
+            Set::Known => "",
+            Set::HeldOut => " (held out)",
+            Set::Rare => " (not in the total)",
+        };
+        let _ = writeln!(
+            text,
+            "| {}{note} | {} | {} |",
+            bug.id,
+            bug.bug,
+            score.row(bug).join(" | ")
+        );
+    }
+    text
+}
+
+fn by_scenario(score: &MutantScore, cards: &[Card]) -> String {
+    let mut text = String::new();
     text += "\n| bug | description | class | random mix | random mix, black box | designed scenario | operations until found |\n|---|---|---|---|---|---|---|\n";
     for runs in &score.mutants {
         let card = cards.iter().find(|card| card.id == runs.id);
@@ -55,7 +105,7 @@ pub fn table(score: &MutantScore, cards: &[Card]) -> String {
             operations.map_or_else(|| "–".to_owned(), record::format::grouped),
         );
     }
-    text + &unmeasured(cards)
+    text
 }
 
 /// The sections after the score, which depend only on the cards.
@@ -73,6 +123,9 @@ fn unmeasured(cards: &[Card]) -> String {
         }
         if let Some(why) = &card.left_out {
             let _ = write!(text, " *Left out*: {why}.");
+        }
+        if let Some(why) = Marks::of(card).out_of_reach {
+            let _ = write!(text, " *Out of reach of clients*: {why}.");
         }
         text.push('\n');
     }
@@ -152,7 +205,7 @@ fn performance(cards: &[Card]) -> String {
 }
 
 /// The score in a few lines.
-pub(crate) fn summary(score: &MutantScore) -> String {
+pub(super) fn summary(score: &MutantScore) -> String {
     let part = |aim| {
         let (caught, all) = score.caught(aim);
         told_share(caught, all)
@@ -204,7 +257,7 @@ mod tests {
         let end = page.find("\n## ").expect("sections after the score");
         let score = &page[start..end];
         for line in score.lines().filter(|line| !line.is_empty()) {
-            let starts = ["Recorded ", "Found by ", "False alarms: ", "|"];
+            let starts = ["Recorded ", "Found by ", "Fewer runs", "False alarms: ", "|"];
             assert!(starts.iter().any(|start| line.starts_with(start)), "{line}");
         }
         let expected = format!("{HEAD}{score}{}", unmeasured(&super::super::card::cards()));

@@ -84,8 +84,8 @@ pub use crate::syntax::{
 pub(crate) use admit::{Refusal, RunOption, admit, admit_here, admit_machine, admit_options};
 pub use demands::Demands;
 pub use faults::FaultsSpec;
-pub(crate) use groups::{At, Group};
 pub use generator::Generator;
+pub(crate) use groups::{At, Group};
 pub(crate) use included::{INCLUDED, Included};
 pub use loadgen::Reads;
 pub use model::{Checks, Cluster, LostWrites, Mix, Pace, ScenarioSpec, Setting, WorkloadSpec};

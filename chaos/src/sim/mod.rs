@@ -28,7 +28,7 @@ mod tests;
 use std::time::Duration;
 
 use engine::auxiliary::AuxiliaryConfig;
-use record::{EvidenceLevel, Nanos, NodeInfo, Outcome, RecordError, RunFolder, Verdict};
+use record::{Check, CheckStatus, EvidenceLevel, Nanos, NodeInfo, Outcome, RecordError, RunFolder, Verdict};
 pub use simulator::Coverage;
 use simulator::{Setup, Simulation, Summary};
 use tokio::sync::watch;
@@ -37,6 +37,7 @@ use self::testbed::SimulatedCluster;
 use crate::fault::{FaultRunner, PlannedFault};
 use crate::monitor::Monitor;
 use crate::scenario::{Demands, Reads, Refusal, Scenario, ScenarioSpec, admit};
+use crate::symptom::Symptom;
 use crate::testbed::{Engine, run_now};
 use crate::verdict::{LoadPeriod, Measured, RunRecord, measure, verdict};
 
@@ -110,10 +111,7 @@ pub fn simulate_demanding(
             acknowledged: 0,
         };
     }
-    let scenario = &scenario
-        .for_run(demands, None, seed)
-        .with_clients_of(Engine::Sim)
-        .timed_for(Engine::Sim);
+    let scenario = &as_simulated(scenario, demands, seed);
     let names = names(scenario);
     let (mut record, summary) = Run::new(scenario, (seed, Stops::of(demands, keep_going)), None).finish();
     let measured: Measured = measure(scenario, &names, &mut record);
@@ -125,6 +123,38 @@ pub fn simulate_demanding(
         length: summary.length,
         acknowledged: record.load.load.counts.ok,
     }
+}
+
+/// The scenario as the simulator runs it with this seed.
+pub(crate) fn as_simulated(scenario: &ScenarioSpec, demands: &Demands, seed: u64) -> ScenarioSpec {
+    scenario
+        .for_run(demands, None, seed)
+        .with_clients_of(Engine::Sim)
+        .timed_for(Engine::Sim)
+}
+
+/// What runs with `--evidence service` and with `--evidence all` find, from a single run of a scenario [`as_simulated`]. Up to its first
+/// violation, the second is the same run as the first.
+pub(crate) fn symptoms_by_evidence(scenario: &ScenarioSpec, seed: u64) -> (Symptom, Symptom) {
+    let (all, names) = (Demands::default(), names(scenario));
+    let service = all.clone().with_evidence(EvidenceLevel::Service);
+    let (mut record, summary) = Run::new(scenario, (seed, Stops::of(&service, false)), None).finish();
+    let measured = measure(scenario, &names, &mut record);
+    let found = |demands| {
+        let verdict = verdict((scenario, demands), &names, &record, &measured).verdict;
+        let has_failed =
+            |check: &&Check| matches!(check.status, CheckStatus::Violation | CheckStatus::Liveness);
+        let failed = verdict.checks.iter().filter(has_failed);
+        Symptom {
+            outcome: verdict.outcome,
+            checks: failed.map(|check| check.name.clone()).collect(),
+        }
+    };
+    let inside = summary.ignored.map(|check| Symptom {
+        outcome: Outcome::Violation,
+        checks: vec![check.to_string()],
+    });
+    (found(&service), inside.unwrap_or_else(|| found(&all)))
 }
 
 /// Simulates a scenario whose random choices are already drawn. Writes the history, the last messages and the disks of all nodes to

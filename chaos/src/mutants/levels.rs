@@ -1,0 +1,334 @@
+//! The score of the scenario `episodes` at each level of evidence: in which run each bug is found first.
+
+use std::collections::BTreeMap;
+use std::sync::{Mutex, MutexGuard, OnceLock};
+
+use record::{EvidenceLevel, Outcome};
+use serde::Serialize;
+use server::mutants::{Mutant, plant_here};
+
+use super::card::{Card, Class, Marks};
+use crate::scenario::{Demands, ScenarioSpec};
+use crate::sim::{as_simulated, symptoms_by_evidence};
+
+/// Which runs there are.
+#[derive(Debug, Clone, Copy, Serialize)]
+pub(crate) struct Limits {
+    pub(crate) first_seed: u64,
+    /// The runs of the first score, and those of each harmless change.
+    pub(crate) first_runs: u64,
+    /// The most runs of a bug.
+    pub(crate) runs: u64,
+    /// The runs of the correct store.
+    #[serde(skip)]
+    pub(crate) controls: u64,
+    /// The lowest level that is scored. The runs of a bug end when that has found it.
+    #[serde(serialize_with = "by_name")]
+    pub(crate) evidence: EvidenceLevel,
+    /// Whether they go on all the same.
+    pub(crate) keeps_going: bool,
+}
+
+fn by_name<S: serde::Serializer>(level: &EvidenceLevel, serializer: S) -> Result<S::Ok, S::Error> {
+    serializer.collect_str(level)
+}
+
+/// Bugs whose scores are added up.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) enum Set {
+    /// The patterns were written with these in view.
+    Known,
+    /// See [`Marks::held_out`].
+    HeldOut,
+    /// The random mix does not try them, so they are not in its total either.
+    Rare,
+}
+
+/// The result of all runs.
+#[derive(Debug, Serialize)]
+pub(crate) struct LevelScore {
+    pub(crate) scenario: String,
+    #[serde(flatten)]
+    pub(crate) limits: Limits,
+    pub(crate) bugs: Vec<BugRuns>,
+    /// The runs without a bug.
+    pub(crate) controls: u64,
+    /// Those of them that failed at any level, one line each.
+    pub(crate) alarms: Vec<String>,
+    /// The seeds of those that were inconclusive at the level `service`.
+    pub(crate) inconclusive: Vec<u64>,
+}
+
+/// The runs of one bug.
+#[derive(Debug, Serialize)]
+pub(crate) struct BugRuns {
+    pub(crate) id: String,
+    pub(crate) bug: String,
+    pub(crate) set: Set,
+    pub(crate) runs: u64,
+    /// By the name of the level.
+    pub(crate) found: BTreeMap<&'static str, Found>,
+}
+
+/// How a level has found a bug.
+#[derive(Debug, Serialize)]
+pub(crate) struct Found {
+    /// The first run that did, from 1.
+    pub(crate) run: u64,
+    pub(crate) seed: u64,
+    /// The checks that failed in it.
+    pub(crate) checks: Vec<String>,
+    /// The number of runs that did.
+    pub(crate) times: u64,
+}
+
+/// What one run has shown.
+struct Shown {
+    is_inconclusive: bool,
+    /// The failed checks of each of [`EvidenceLevel::LEVELS`].
+    failed: [Vec<String>; 3],
+}
+
+/// A store under test.
+struct Subject {
+    mutant: Option<Mutant>,
+    /// Absent for a store without a bug.
+    set: Option<Set>,
+    runs_max: u64,
+    /// By the number of the run, from 0.
+    shown: Mutex<BTreeMap<u64, Shown>>,
+}
+
+/// Runs one scenario on all stores. Any number of threads may share it: the score does not depend on their order.
+pub(crate) struct LevelBench {
+    scenario: ScenarioSpec,
+    limits: Limits,
+    subjects: Vec<Subject>,
+    /// Indexes of subjects, each with the number of a run. The early runs of all come first, in case the time runs out.
+    tasks: Vec<(usize, u64)>,
+    /// What the first seeds have drawn, which is the same for all subjects.
+    drawn: Vec<OnceLock<ScenarioSpec>>,
+}
+
+impl LevelBench {
+    pub(crate) fn new(scenario: ScenarioSpec, cards: &[Card], limits: Limits) -> LevelBench {
+        let subject = |mutant, set, runs_max| Subject {
+            mutant,
+            set,
+            runs_max,
+            shown: Mutex::default(),
+        };
+        let mut subjects = vec![subject(None, None, limits.controls)];
+        subjects.extend(cards.iter().filter(|card| card.mutant().is_some()).map(|card| {
+            let set = match card.class {
+                Class::Equivalent => {
+                    return subject(card.mutant(), None, limits.first_runs.min(limits.controls));
+                }
+                _ if Marks::of(card).held_out => Set::HeldOut,
+                _ if card.rare => Set::Rare,
+                _ => Set::Known,
+            };
+            subject(card.mutant(), Some(set), limits.runs)
+        }));
+        let runs_of =
+            |(index, subject): (usize, &Subject)| (0..subject.runs_max).map(move |run| (index, run));
+        let mut tasks: Vec<(usize, u64)> = subjects.iter().enumerate().flat_map(runs_of).collect();
+        tasks.sort_by_key(|(_, run)| *run);
+        LevelBench {
+            scenario,
+            limits,
+            subjects,
+            tasks,
+            drawn: (0..limits.runs.min(DRAWN_MAX)).map(|_| OnceLock::new()).collect(),
+        }
+    }
+
+    /// The most runs that there can be.
+    pub(crate) fn tasks(&self) -> u64 {
+        self.tasks.len() as u64
+    }
+
+    /// Executes the run of this number on this thread, unless an earlier one has found its bug.
+    pub(crate) fn run(&self, task: u64) {
+        let (subject, run) = self.tasks[task as usize];
+        let subject = &self.subjects[subject];
+        if subject.last_needed(self.limits).is_some_and(|last| last < run) {
+            return;
+        }
+        let seed = self.limits.first_seed.wrapping_add(run);
+        let draw = || as_simulated(&self.scenario, &Demands::default(), seed);
+        let scenario = self
+            .drawn
+            .get(run as usize)
+            .map_or_else(draw, |drawn| drawn.get_or_init(draw).clone());
+        plant_here(subject.mutant.as_slice());
+        let (service, all) = symptoms_by_evidence(&scenario, seed);
+        plant_here(&[]);
+        let is_inconclusive = service.outcome != Outcome::Pass && !service.is_violation();
+        let [service, all] = [service, all].map(|found| {
+            if found.is_violation() {
+                found.checks
+            } else {
+                Vec::new()
+            }
+        });
+        let mut history = service.clone();
+        history.retain(|check| EvidenceLevel::of_check(check) == EvidenceLevel::History);
+        let shown = Shown {
+            is_inconclusive,
+            failed: [history, service, all],
+        };
+        subject.shown().insert(run, shown);
+    }
+
+    pub(crate) fn score(self) -> LevelScore {
+        let limits = self.limits;
+        let mut score = LevelScore {
+            scenario: self.scenario.name.value,
+            limits,
+            bugs: Vec::new(),
+            controls: 0,
+            alarms: Vec::new(),
+            inconclusive: Vec::new(),
+        };
+        for subject in &self.subjects {
+            match subject.set {
+                Some(set) => score.bugs.push(subject.runs(set, limits)),
+                None => subject.add_controls(&mut score),
+            }
+        }
+        score
+    }
+}
+
+/// So many drawn scenarios are kept. Later runs are those of a few bugs.
+const DRAWN_MAX: u64 = 200;
+
+impl Subject {
+    fn shown(&self) -> MutexGuard<'_, BTreeMap<u64, Shown>> {
+        self.shown.lock().expect("nothing panics with the lock")
+    }
+
+    /// The run after which no further one is needed, if there is one yet.
+    fn last_needed(&self, limits: Limits) -> Option<u64> {
+        if self.set.is_none() || limits.keeps_going {
+            return None;
+        }
+        let shown = self.shown();
+        let mut finds = shown
+            .iter()
+            .filter(|(_, shown)| !shown.failed[limits.evidence as usize].is_empty());
+        finds.next().map(|(run, _)| *run)
+    }
+
+    fn runs(&self, set: Set, limits: Limits) -> BugRuns {
+        let last = self.last_needed(limits).unwrap_or(u64::MAX);
+        let shown = self.shown();
+        let found = |level: EvidenceLevel| {
+            let failed = shown
+                .range(..=last)
+                .map(|(run, shown)| (*run, &shown.failed[level as usize]));
+            let mut finds = failed.filter(|(_, checks)| !checks.is_empty());
+            let (run, checks) = finds.next()?;
+            let found = Found {
+                run: run + 1,
+                seed: limits.first_seed.wrapping_add(run),
+                checks: checks.clone(),
+                times: 1 + finds.count() as u64,
+            };
+            Some((level.as_str(), found))
+        };
+        BugRuns {
+            id: self.mutant.map(Mutant::id).unwrap_or_default(),
+            bug: self.mutant.map(Mutant::bug).unwrap_or_default(),
+            set,
+            runs: shown.range(..=last).count() as u64,
+            found: limits.levels().filter_map(found).collect(),
+        }
+    }
+
+    fn add_controls(&self, score: &mut LevelScore) {
+        let store = self
+            .mutant
+            .map_or_else(|| "the correct store".to_owned(), Mutant::id);
+        for (run, shown) in self.shown().iter() {
+            let seed = score.limits.first_seed.wrapping_add(*run);
+            score.controls += 1;
+            score.inconclusive.extend(shown.is_inconclusive.then_some(seed));
+            if let Some(checks) = shown.failed[1..].iter().find(|checks| !checks.is_empty()) {
+                let alarm = format!(
+                    "{} on {store}, seed {seed}: {}",
+                    score.scenario,
+                    checks.join(", ")
+                );
+                score.alarms.push(alarm);
+            }
+        }
+    }
+}
+
+impl Limits {
+    /// The levels that are scored, with the headline first.
+    pub(crate) fn levels(self) -> impl Iterator<Item = EvidenceLevel> {
+        let levels = [EvidenceLevel::Service, EvidenceLevel::History, EvidenceLevel::All];
+        levels.into_iter().filter(move |level| *level >= self.evidence)
+    }
+}
+
+impl LevelScore {
+    /// The bugs that had fewer runs than this, because the time ran out.
+    pub(crate) fn cut_short_of(&self, runs: u64) -> impl Iterator<Item = &BugRuns> {
+        let lowest = self.limits.evidence.as_str();
+        let bugs = self.bugs.iter();
+        bugs.filter(move |bug| bug.runs < runs && !bug.found.contains_key(lowest))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used)]
+
+    use super::*;
+    use crate::mutants::cards;
+    use crate::sim::simulate_demanding;
+
+    #[test]
+    fn one_run_tells_what_the_runs_of_all_levels_find() {
+        let text = "name: a\nduration: 3s\nworkload: { rate: 100/s }\nchecks: { recovers_within: false }\n\
+                    faults: [partition: { shape: isolate, target: leader, at: 1s, for: 1s }]";
+        let scenario = ScenarioSpec::parse("a.yaml", text).unwrap();
+        // Clients see the first, and only the simulator sees the second here. The third keeps a cluster from starting.
+        let mut cards = cards();
+        cards.retain(|card| ["M45", "M32", "M43"].contains(&card.id.as_str()));
+        let limits = Limits {
+            first_seed: 1,
+            first_runs: 1,
+            runs: 2,
+            controls: 1,
+            evidence: EvidenceLevel::History,
+            keeps_going: true,
+        };
+        let bench = LevelBench::new(scenario.clone(), &cards, limits);
+        (0..bench.tasks()).rev().for_each(|task| bench.run(task));
+        let score = bench.score();
+        assert_eq!((score.controls, score.alarms.len()), (1, 0));
+        for (card, runs) in cards.iter().zip(&score.bugs) {
+            plant_here(&[card.mutant().unwrap()]);
+            for level in EvidenceLevel::LEVELS {
+                let demands = Demands::default().with_evidence(level);
+                let fails = |seed: &u64| {
+                    let outcome = simulate_demanding((&scenario, &demands), *seed, false)
+                        .verdict
+                        .outcome;
+                    matches!(outcome, Outcome::Violation | Outcome::Liveness)
+                };
+                let first = runs.found.get(level.as_str()).map(|found| found.seed);
+                assert_eq!(first, (1..=2).find(fails), "{} at {level}", card.id);
+            }
+            plant_here(&[]);
+        }
+        let levels: Vec<usize> = score.bugs.iter().map(|bug| bug.found.len()).collect();
+        assert_eq!(levels, [1, 2, 3]);
+    }
+}
