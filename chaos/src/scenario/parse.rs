@@ -105,7 +105,7 @@ impl ScenarioSpec {
         }
         if scenario.cluster.target.file().is_some() {
             scenario.checks.leave_to_the_run(text);
-        } else if !scenario.episodes.is_empty() {
+        } else if !scenario.episodes.is_empty() || matches!(scenario.faults, super::FaultsSpec::Episodes(_)) {
             scenario.checks.leave_to_the_failover_time(text);
         }
         if scenario.workload.rate.is_none() && !scenario.workload.closed.value {

@@ -47,13 +47,20 @@ pub(super) fn check_fit(scenario: &ScenarioSpec, problems: &mut Vec<Problem>) {
     if scenario.lacks_failover_time() {
         return;
     }
+    let longest = |episode: &Episode| episode.longest(scenario.failover_time_or_nominal());
+    let fits = |episode: &Episode| longest(episode) < scenario.duration.0;
+    // The generator draws episodes before a run has measured `T`.
+    let report = if scenario.episodes.iter().any(fits) {
+        Problem::warning
+    } else {
+        Problem::error
+    };
     for episode in &scenario.episodes {
-        let longest = episode.longest(scenario.failover_time_or_nominal());
-        if longest >= scenario.duration.0 {
-            let (longest, run) = (Span(longest), scenario.duration.value);
+        if !fits(episode) {
+            let (longest, run) = (Span(longest(episode)), scenario.duration.value);
             let message = format!("the episode may take {longest}, but the run lasts {run}");
             let note = "raise `duration`: the load ends earlier anyway when the episodes are over";
-            problems.push(Problem::error(episode.name.location(), message).note(note));
+            problems.push(report(episode.name.location(), message).note(note));
         }
     }
 }
