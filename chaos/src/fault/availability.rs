@@ -42,6 +42,15 @@ pub(crate) enum Needs<'a> {
     AllNodes,
 }
 
+/// A fault, and what it has hit.
+#[derive(Clone, Copy)]
+pub(crate) struct Hit<'a> {
+    pub(crate) window: &'a FaultWindow,
+    pub(crate) fault: &'a Fault,
+    /// If it has hit only the links between two sides: how many of its targets are on the first.
+    pub(crate) first_side: Option<usize>,
+}
+
 /// The effect of a fault on the quorum, and its period.
 struct ActiveFault<'a> {
     begins: Nanos,
@@ -78,29 +87,34 @@ impl Availability {
     /// The ordered `samples` tell who led during a fault, and `first_ack` when the cluster served after a given time.
     pub(crate) fn new(
         (nodes, tolerance): (&[String], Tolerance),
-        faults: &[(&FaultWindow, &Fault)],
+        faults: &[Hit<'_>],
         samples: &[NodeSample],
         first_ack: &dyn Fn(Nanos) -> Option<Nanos>,
     ) -> Availability {
-        let joining = faults.iter().flat_map(|(window, fault)| joins(window, fault));
+        let joining = faults.iter().flat_map(|hit| joins(hit.window, hit.fault));
         let all_nodes: Vec<String> = nodes.iter().chain(joining).cloned().collect();
         let timed = faults
             .iter()
-            .filter_map(|(window, fault)| Some((begins(window, fault)?, *window, *fault)));
+            .filter_map(|hit| Some((begins(hit.window, hit.fault)?, *hit)));
         let mut timed: Vec<_> = timed.collect();
         timed.sort_by_key(|(begins, ..)| *begins);
         let (mut active, mut delays) = (Vec::new(), Vec::new());
-        for (begins, window, fault) in timed {
+        for (begins, hit) in timed {
+            let Hit { window, fault, .. } = hit;
             let healed = window.healed.unwrap_or(Nanos::MAX);
             delays.retain(|(_, until)| *until > begins);
             let impact = tolerance.impact(fault, delays.iter().map(|(delay, _)| *delay).sum());
             if impact == Impact::None {
                 delays.extend(fault.delay().map(|delay| (delay, healed)));
             }
-            let impaired = impaired((nodes, &all_nodes), window, impact, samples);
-            let disturbed = match impact {
-                Impact::Leader => window.targets.iter().map(String::as_str).collect(),
-                _ => impaired.clone().unwrap_or_default(),
+            let side = hit.smaller_side();
+            let impaired = side
+                .clone()
+                .or_else(|| impaired((nodes, &all_nodes), window, impact, samples));
+            let disturbed = if side.is_some() || impact == Impact::Leader {
+                window.targets.iter().map(String::as_str).collect()
+            } else {
+                impaired.clone().unwrap_or_default()
             };
             active.push(ActiveFault {
                 begins,
@@ -165,6 +179,16 @@ impl Availability {
         let run = Period { from: 0, until: end };
         let without = self.spans.iter().filter(|span| span.majority_since.is_none());
         without.map(|span| span.period.within(run).length()).sum()
+    }
+}
+
+impl<'a> Hit<'a> {
+    /// Of a cut between two sides. The other nodes are connected without it.
+    fn smaller_side(self) -> Option<BTreeSet<&'a str>> {
+        let first = self.first_side.filter(|_| takes_away(self.fault))?;
+        let (one, other) = self.window.targets.split_at_checked(first)?;
+        let side = if one.len() <= other.len() { one } else { other };
+        Some(side.iter().map(String::as_str).collect())
     }
 }
 

@@ -9,7 +9,7 @@ use std::time::Duration;
 use reports::record::{Evidence, FaultWindow, Nanos, Recovery};
 
 use super::target::{TargetPicker, needs_leader};
-use super::{Fault, Impact, PlannedFault};
+use super::{Fault, Hit, Impact, PlannedFault};
 use crate::cluster::ClusterError;
 use crate::monitor::Monitor;
 use crate::syntax::Condition;
@@ -333,6 +333,26 @@ impl Injector {
             }
         }
         Some(impaired)
+    }
+
+    /// All faults so far, each with its index in `plan`. Only those in force have their sides.
+    pub(super) fn hits<'a>(&'a self, plan: &'a [PlannedFault]) -> impl Iterator<Item = (usize, Hit<'a>)> {
+        self.windows.iter().map(move |(plan_index, window)| {
+            let active = self.active.iter().find(|active| active.plan_index == *plan_index);
+            let first_side = match active.and_then(|active| active.links).map(|links| links.route) {
+                Some(Route::Between { first, .. }) => Some(first),
+                _ => None,
+            };
+            let fault = &plan[*plan_index].action;
+            (
+                *plan_index,
+                Hit {
+                    window,
+                    fault,
+                    first_side,
+                },
+            )
+        })
     }
 
     /// When a fault that is in force was confirmed.

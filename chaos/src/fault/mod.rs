@@ -32,6 +32,7 @@ pub mod example;
 mod fields;
 pub(crate) mod injector;
 mod limits;
+mod obligations;
 mod pacer;
 mod patience;
 mod planned;
@@ -50,8 +51,9 @@ use serde::{Deserialize, Serialize};
 use crate::store::{Capability, Feature};
 use crate::syntax::{Location, Problem, Spanned, Target};
 use crate::testbed::{Injection, LinkFault, Result, Route, Testbed};
-pub(crate) use availability::{Availability, Needs, Tolerance};
+pub(crate) use availability::{Availability, Hit, Needs, Tolerance};
 use fields::Fields;
+pub(crate) use obligations::Obligations;
 pub(crate) use pacer::Pacer;
 pub(crate) use patience::{Deadline, FAILOVERS_PER_DEADLINE, Patience};
 

@@ -1,6 +1,7 @@
 //! Runs the faults of a plan on schedule, and the steps of episodes as they become due.
 
 use std::collections::BTreeSet;
+use std::ops::Range;
 use std::time::Duration;
 
 use reports::record::Nanos;
@@ -10,7 +11,7 @@ use super::injector::{Injector, condition_never_held};
 use super::pacer::Step;
 use super::schedule::{FaultAction, Next, Schedule};
 use super::target::needs_leader;
-use super::{Pacer, PlannedFault};
+use super::{Fault, Obligations, Pacer, PlannedFault};
 use crate::testbed::{Result, Testbed};
 
 pub(crate) struct FaultRunner {
@@ -20,6 +21,10 @@ pub(crate) struct FaultRunner {
     /// Set if the run waits for its store.
     pub(crate) pacer: Option<Pacer>,
     pub(crate) episodes: Option<Series>,
+    /// Without them, nothing waits for the store, and there are no episodes.
+    obligations: Option<Obligations>,
+    /// The transfers with lower numbers have succeeded, or were repeated.
+    transfers_settled: usize,
     /// The faults by their numbers: those of the plan, and then the steps that became due.
     pub(crate) faults: Vec<PlannedFault>,
     /// The numbers of those that an error has left in force.
@@ -69,9 +74,16 @@ impl FaultRunner {
             aborts: false,
             pacer: None,
             episodes: None,
+            obligations: None,
+            transfers_settled: 0,
             faults: Vec::new(),
             unhealed: BTreeSet::new(),
         }
+    }
+
+    /// Waits for the store on these terms.
+    pub(crate) fn with_obligations(self, obligations: Option<Obligations>) -> FaultRunner {
+        FaultRunner { obligations, ..self }
     }
 
     /// Also runs these episodes. All faults then act at once, and the load has to go on until [`FaultRunner::run`] returns.
@@ -109,6 +121,7 @@ impl FaultRunner {
             match schedule.next(now, |condition| monitor.holds(condition)) {
                 next @ (Next::Over | Next::Wait(_)) => {
                     let (mut wakeup, end) = (Wakeup::NEVER, begin() + length.as_nanos() as Nanos);
+                    self.repeat_transfer_after_episode(testbed).await;
                     if let Some(order) = self.next_step(testbed, end, &mut wakeup) {
                         self.obey(testbed, order, &report).await;
                         continue;
@@ -158,6 +171,9 @@ impl FaultRunner {
                         schedule.retry_heal(number, elapsed(testbed, begin()));
                     }
                     self.report(testbed, action, number, result, &report);
+                    if action == FaultAction::Inject {
+                        self.repeat_listed_transfer(testbed, number).await;
+                    }
                 }
             }
         }
@@ -173,15 +189,86 @@ impl FaultRunner {
 
     /// The step of an episode that is due, if any. Episodes have to fit in before `end`.
     fn next_step(&mut self, testbed: &impl Testbed, end: Nanos, wakeup: &mut Wakeup) -> Option<Order> {
-        let episodes = self.episodes.as_mut()?;
+        let (episodes, obligations) = (self.episodes.as_mut()?, self.obligations.as_mut()?);
         if let Some(pacer) = &self.pacer {
-            episodes.plan.deadline = episodes.plan.deadline.max(pacer.patience().recovery().limit);
+            obligations.deadline = obligations.deadline.max(pacer.patience().recovery().limit);
         }
+        let obligations = &*obligations;
+        let hits = || {
+            self.injector
+                .hits(&self.faults)
+                .map(|(_, hit)| hit)
+                .collect::<Vec<_>>()
+        };
         let faults = Faults {
             next_number: self.faults.len(),
+            obligations,
+            is_service_pending: &|| obligations.is_pending(testbed, &hits()),
             is_healing: &|number| self.injector.is_in_force(number) && !self.unhealed.contains(&number),
         };
         episodes.next(testbed, &faults, end, wakeup)
+    }
+
+    /// Once the cluster serves after an episode, repeats the last transfer that has failed.
+    async fn repeat_transfer_after_episode(&mut self, testbed: &mut impl Testbed) {
+        let since = self.episodes.as_ref().and_then(Series::waits_since);
+        if self.transfers_settled == self.faults.len() || !since.is_some_and(|since| testbed.all_serve(since))
+        {
+            return;
+        }
+        let first = std::mem::replace(&mut self.transfers_settled, self.faults.len());
+        if self.repeat_transfer(testbed, first..self.faults.len()).await
+            && let Some(episodes) = &mut self.episodes
+        {
+            episodes.wait_again(testbed.now());
+        }
+    }
+
+    /// Repeats a transfer of the plan if it has failed without a reason. That delays the rest of the plan.
+    async fn repeat_listed_transfer(&self, testbed: &mut impl Testbed, number: usize) {
+        if matches!(self.faults[number].action, Fault::Transfer(_)) && self.is_calm(testbed.now()) {
+            self.repeat_transfer(testbed, number..number + 1).await;
+        }
+    }
+
+    fn is_calm(&self, now: Nanos) -> bool {
+        let hits = self.injector.hits(&self.faults).map(|(_, hit)| hit);
+        self.obligations
+            .as_ref()
+            .is_some_and(|obligations| obligations.is_calm(hits, now))
+    }
+
+    /// Repeats the last transfer that has failed among the faults with these numbers. Returns whether there was one.
+    async fn repeat_transfer(&self, testbed: &mut impl Testbed, numbers: Range<usize>) -> bool {
+        let (Some((number, node)), Some(obligations)) =
+            (self.failed_transfer(testbed, numbers), &self.obligations)
+        else {
+            return false;
+        };
+        if let Err(error) = obligations.repeat_transfer(testbed, number, node).await {
+            testbed
+                .errors()
+                .add_tool_error(&error, "a transfer could not be repeated");
+        }
+        true
+    }
+
+    /// Its number and its target.
+    fn failed_transfer(&self, testbed: &impl Testbed, numbers: Range<usize>) -> Option<(usize, usize)> {
+        let failed = self.injector.hits(&self.faults).filter_map(|(number, hit)| {
+            let has_failed = hit
+                .window
+                .evidence
+                .iter()
+                .any(|evidence| !evidence.effective && !evidence.neutral);
+            if !(has_failed && numbers.contains(&number) && matches!(hit.fault, Fault::Transfer(_))) {
+                return None;
+            }
+            let node =
+                (0..testbed.running().len()).find(|node| hit.window.targets.contains(&testbed.name(*node)));
+            Some((number, node?))
+        });
+        failed.last()
     }
 
     async fn obey(&mut self, testbed: &mut impl Testbed, order: Order, report: &impl Fn(FaultProgress)) {

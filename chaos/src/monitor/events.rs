@@ -6,6 +6,7 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use record::{Event, EventKind, Function, Nanos, NodeSample, Role};
 use tokio::sync::Notify;
 
+use super::answers::Answers;
 use super::leadership::Leadership;
 use crate::syntax::Occurrence;
 
@@ -40,6 +41,7 @@ struct State {
     names: Vec<String>,
     nodes: Vec<NodeState>,
     leadership: Leadership,
+    answers: Answers,
     /// The events of each kind and node, in order of time.
     times: BTreeMap<(Occurrence, usize), Vec<Period>>,
     /// The start of the open operation of each client.
@@ -93,6 +95,7 @@ impl ClusterEvents {
     pub(crate) fn new(names: Vec<String>, writes_anywhere: bool) -> ClusterEvents {
         let state = State {
             nodes: vec![NodeState::default(); names.len()],
+            answers: Answers::new(names.len()),
             leadership: Leadership::new(names.len(), writes_anywhere),
             names,
             times: BTreeMap::new(),
@@ -133,6 +136,7 @@ impl ClusterEvents {
         {
             node.served = node.served.max(Some(began));
         }
+        state.answers.answered(known, event.f != Function::Read, began);
         if event.f == Function::Read {
             return;
         }
@@ -151,6 +155,7 @@ impl ClusterEvents {
         state.now = state.now.max(at);
         let node = state.names.iter().position(|name| *name == sample.node);
         let Some(node) = node else { return };
+        state.answers.sampled(node, sample);
         if state.shows_installed_snapshot(node, sample) {
             self.add(state, Occurrence::Snapshot, node, (at, at));
         }
@@ -254,6 +259,11 @@ impl ClusterEvents {
     /// Whether a write that began since then was acknowledged.
     pub(crate) fn has_written(&self, since: Nanos) -> bool {
         self.lock().newest_write >= Some(since)
+    }
+
+    /// Looks at the services that the nodes have given.
+    pub(crate) fn answers<T>(&self, look: impl FnOnce(&mut Answers) -> T) -> T {
+        look(&mut self.lock().answers)
     }
 
     fn add(&self, state: &mut State, kind: Occurrence, node: usize, (began, at): Period) {

@@ -4,6 +4,7 @@
 //! two polls. A poll costs a node one response from memory. From time to time it costs a second one for the state digest at a common
 //! index, so that states can be compared while they change.
 
+mod answers;
 mod events;
 mod leadership;
 

@@ -3,8 +3,9 @@
 use std::time::Duration;
 
 use super::{Fault, ScenarioSpec, Spanned};
-use crate::fault::NodeEffects;
 use crate::fault::episode::{EpisodePlan, Step};
+use crate::fault::{NodeEffects, Obligations, Tolerance};
+use crate::store::Store;
 
 /// Stands in for `T` in the defaults of a scenario that has none, and needs none.
 const NOMINAL_FAILOVER_TIME: Duration = Duration::from_secs(1);
@@ -15,19 +16,37 @@ impl ScenarioSpec {
     /// Its episodes for a run with this seed, if it has any. The failover time has to be known if they refer to it.
     pub(crate) fn episode_plan(&self, seed: u64) -> Option<EpisodePlan> {
         let failover_time = self.failover_time_or_nominal();
-        let deadline = self
-            .checks
-            .recovers_within
-            .deadline()
-            .max(self.checks.converges.deadline());
         (!self.episodes.is_empty()).then(|| EpisodePlan {
             background: self.background.clone(),
             episodes: self.episodes.clone(),
             failover_time,
-            deadline: deadline.unwrap_or_else(|| self.usual_deadline()),
             listed: self.faults.len(),
             seed,
         })
+    }
+
+    /// Which faults its store has to withstand.
+    pub(crate) fn tolerance(&self) -> Tolerance {
+        let store = &self.cluster.target.value;
+        Tolerance {
+            fails_over: store.file().and_then(|file| file.failover).unwrap_or(true),
+            is_reference: *store == Store::Raft,
+            failover_time: self.failover_time.map(|time| time.0),
+        }
+    }
+
+    /// The terms on which its run waits for the store; `None` if it has neither episodes nor a deadline for recoveries.
+    pub(crate) fn obligations(&self) -> Option<Obligations> {
+        let (recovers, converges) = (
+            self.checks.recovers_within.deadline(),
+            self.checks.converges.deadline(),
+        );
+        let deadline = recovers.max(converges).unwrap_or_else(|| self.usual_deadline());
+        // Not all nodes of a store with a fixed number of replicas hold data.
+        let has_replicas = self.guarantees(&self.given_settings(&[])).replicas.is_some();
+        let compares_indexes = converges.is_some() && self.cluster.target.file().is_none() && !has_replicas;
+        let waits = recovers.is_some() || !self.episodes.is_empty();
+        waits.then(|| Obligations::new(deadline, self.tolerance(), compares_indexes))
     }
 
     /// The longest that the load may last. With episodes, it is ended when they are over, which may be after `duration`.

@@ -254,7 +254,9 @@ impl Run {
         });
         let mut run = Run {
             testbed: SimulatedCluster::new(simulation, monitor),
-            faults: FaultRunner::new(seed).with_episodes(scenario.episode_plan(seed)),
+            faults: FaultRunner::new(seed)
+                .with_obligations(scenario.obligations())
+                .with_episodes(scenario.episode_plan(seed)),
             plan,
             interrupted: false,
         };

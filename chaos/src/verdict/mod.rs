@@ -32,9 +32,9 @@ pub(crate) use self::own_store::{Agreement, ClientBreak, OwnStore};
 pub(crate) use self::reason::Judgement;
 use crate::checker::history::History;
 use crate::checker::{self, Invariants, Options};
-use crate::fault::{Availability, Data, PlannedFault, Process, Tolerance};
+use crate::fault::{Availability, Data, Hit, PlannedFault, Process};
 use crate::scenario::{Demands, LostWrites, ScenarioSpec, Target};
-use crate::store::{Guarantees, Settings, Store};
+use crate::store::{Guarantees, Settings};
 use crate::testbed::{RunErrors, Stall, evidence_of, neutral_evidence, stalled};
 
 /// With fewer answered scans, the check is inconclusive.
@@ -159,15 +159,25 @@ pub(crate) fn replicas(nodes: &[String], guarantees: &Guarantees, samples: &[Nod
 pub(crate) fn measure(scenario: &ScenarioSpec, nodes: &[String], record: &mut RunRecord) -> Measured {
     let writes = Writes::from_events(&record.events);
     let end = record.load.ended;
-    let tolerance = Tolerance {
-        fails_over: record.own_store.as_ref().is_none_or(|store| store.fails_over),
-        is_reference: scenario.cluster.target.value == Store::Raft,
-        failover_time: scenario.failover_time.map(|time| time.0),
-    };
     let faults = record.windows.iter().zip(&record.plan);
-    let faults: Vec<_> = faults.map(|(window, fault)| (window, &fault.action)).collect();
+    let faults = faults.map(|(window, planned)| Hit {
+        window,
+        fault: &planned.action,
+        first_side: None,
+    });
+    let mut faults: Vec<Hit<'_>> = faults.collect();
+    for step in record.episodes.steps() {
+        if let Some(hit) = faults.get_mut(step.fault) {
+            hit.first_side = step.between.first().map(Vec::len);
+        }
+    }
     let first_ack = |from| writes.first_ack_from(from);
-    let availability = Availability::new((nodes, tolerance), &faults, &record.samples, &first_ack);
+    let availability = Availability::new(
+        (nodes, scenario.tolerance()),
+        &faults,
+        &record.samples,
+        &first_ack,
+    );
     recovery::measure(
         &mut record.windows,
         &|window| availability.requires_progress(window),

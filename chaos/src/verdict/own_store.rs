@@ -30,8 +30,6 @@ const OF_CLIENTS: [CheckName; 6] = [
 pub(crate) struct OwnStore {
     /// The deadline for recoveries.
     pub(crate) recovery: Deadline,
-    /// Whether the store has to serve while a minority is away.
-    pub(crate) fails_over: bool,
     /// By how much the load was prolonged.
     pub(crate) waited: Nanos,
     /// Absent if the run has ended before.

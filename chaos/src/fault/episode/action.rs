@@ -62,15 +62,19 @@ macro_rules! actions {
                 /// Ends the fault early.
                 #[serde(default, skip_serializing_if = "Option::is_none")]
                 until: Option<Spanned<Trigger>>,
+                /// Afterwards, the fault stays until the cluster serves in spite of it, or has missed its deadline. It does not if no
+                /// majority is available.
+                #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+                hold: bool,
             },)*
         }
 
         impl From<Written> for Step {
             fn from(written: Written) -> Step {
                 match written {
-                    $(Written::$kind { id, target, between, with, during, after, on, within, offset, length, until, $($field,)* } => {
+                    $(Written::$kind { id, target, between, with, during, after, on, within, offset, length, until, hold, $($field,)* } => {
                         let action = Action::$kind { $($field,)* };
-                        Step { action, id, target, between, with, during, after, on, within, offset, length, until }
+                        Step { action, id, target, between, with, during, after, on, within, offset, length, until, hold }
                     })*
                 }
             }
@@ -78,10 +82,10 @@ macro_rules! actions {
 
         impl From<Step> for Written {
             fn from(step: Step) -> Written {
-                let Step { action, id, target, between, with, during, after, on, within, offset, length, until } = step;
+                let Step { action, id, target, between, with, during, after, on, within, offset, length, until, hold } = step;
                 match action {
                     $(Action::$kind { $($field,)* } => {
-                        Written::$kind { id, target, between, with, during, after, on, within, offset, length, until, $($field,)* }
+                        Written::$kind { id, target, between, with, during, after, on, within, offset, length, until, hold, $($field,)* }
                     })*
                 }
             }

@@ -64,6 +64,7 @@ pub(crate) struct Step {
     /// `for`.
     pub(crate) length: Option<Spanned<Time>>,
     pub(crate) until: Option<Spanned<Trigger>>,
+    pub(crate) hold: bool,
     pub(crate) with: Option<Spanned<String>>,
     pub(crate) during: Option<Spanned<String>>,
     pub(crate) after: Option<Spanned<String>>,
@@ -119,6 +120,7 @@ impl From<Action> for Step {
             between: None,
             length: None,
             until: None,
+            hold: false,
             with: None,
             during: None,
             after: None,

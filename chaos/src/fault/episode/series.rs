@@ -11,13 +11,12 @@ use record::{EpisodeRun, Episodes, Nanos, ServiceWait};
 
 use super::steps::{Faults, Order, POLL_INTERVAL, Steps, Wakeup, nanos};
 use super::{Episode, Step};
+use crate::fault::Obligations;
 use crate::syntax::{Occurrence, Spanned};
 use crate::testbed::{Awaited, Testbed};
 
 /// Twice what the check `traffic` needs before and after the faults.
 const QUIET_WRITES: usize = 20;
-/// A deadline is waited out by this much, so that the history shows that it was missed.
-const MARGIN: Duration = Duration::from_secs(2);
 
 /// The episodes of a run.
 #[derive(Debug, Clone)]
@@ -25,8 +24,6 @@ pub(crate) struct EpisodePlan {
     pub(crate) background: Vec<Spanned<Step>>,
     pub(crate) episodes: Vec<Episode>,
     pub(crate) failover_time: Duration,
-    /// How long the nodes may take until all serve.
-    pub(crate) deadline: Duration,
     /// The number of entries in the scenario's list of faults.
     pub(crate) listed: usize,
     pub(crate) seed: u64,
@@ -79,6 +76,21 @@ impl Series {
         matches!(self.stage, Stage::Over)
     }
 
+    /// Since when it has been waiting for the nodes, if it is.
+    pub(crate) fn waits_since(&self) -> Option<Nanos> {
+        match self.stage {
+            Stage::Wait(since, _) => Some(since),
+            _ => None,
+        }
+    }
+
+    /// Begins that wait anew.
+    pub(crate) fn wait_again(&mut self, now: Nanos) {
+        if let Stage::Wait(since, _) = &mut self.stage {
+            *since = now;
+        }
+    }
+
     /// What has happened so far. Each step has the number of its fault.
     pub(crate) fn into_record(self) -> Episodes {
         self.record
@@ -103,8 +115,12 @@ impl Series {
             }
             self.stage = match &mut self.stage {
                 Stage::New => Stage::Wait(now, Then::Background),
-                &mut Stage::Wait(since, then) => self.wait((since, then), testbed, wakeup)?,
-                &mut Stage::Quiet(since, then) => self.be_quiet((since, then), testbed, wakeup)?,
+                &mut Stage::Wait(since, then) => {
+                    self.wait((since, then), (testbed, faults.obligations), wakeup)?
+                }
+                &mut Stage::Quiet(since, then) => {
+                    self.be_quiet((since, then), (testbed, faults.obligations), wakeup)?
+                }
                 &mut Stage::Choose(ended) => self.choose(ended, end, testbed),
                 Stage::Episode(index, steps) => {
                     let order = steps.next(testbed, faults, wakeup);
@@ -132,15 +148,22 @@ impl Series {
     fn wait(
         &mut self,
         (since, then): (Nanos, Then),
-        testbed: &impl Testbed,
+        (testbed, obligations): (&impl Testbed, &Obligations),
         wakeup: &mut Wakeup,
     ) -> Option<Stage> {
-        let (now, has_ended) = (testbed.now(), testbed.all_serve(since));
-        if !has_ended && now < since + nanos(self.plan.deadline + MARGIN) {
+        let (now, unready) = (testbed.now(), || obligations.unready_nodes(testbed, since));
+        let owes_reads = || {
+            testbed
+                .monitor()
+                .events()
+                .answers(|answers| answers.owes_reads(since))
+        };
+        let has_ended = testbed.all_serve(since) && !owes_reads() && unready().is_empty();
+        if !has_ended && now < obligations.patience_ends(since) {
             wakeup.by(now + POLL_INTERVAL);
             return None;
         }
-        let not_serving = testbed.not_serving(since).into_iter().filter(|_| !has_ended);
+        let not_serving = unready().into_iter().filter(|_| !has_ended);
         self.record.waits.push(ServiceWait {
             from: since,
             until: now,
@@ -157,7 +180,7 @@ impl Series {
     fn be_quiet(
         &mut self,
         (since, then): (Nanos, Then),
-        testbed: &impl Testbed,
+        (testbed, obligations): (&impl Testbed, &Obligations),
         wakeup: &mut Wakeup,
     ) -> Option<Stage> {
         let next_write = |since: Nanos| {
@@ -172,7 +195,7 @@ impl Series {
         let length = if has_writes {
             self.plan.failover_time
         } else {
-            self.plan.deadline
+            obligations.deadline
         };
         if testbed.now() < since + nanos(length) {
             wakeup.by(testbed.now() + POLL_INTERVAL);
@@ -181,6 +204,7 @@ impl Series {
         if matches!(then, Then::End) {
             return Some(Stage::Over);
         }
+        testbed.monitor().events().answers(|answers| answers.learn());
         let background = Episode {
             name: "background".to_owned().into(),
             roles: BTreeMap::new(),

@@ -10,7 +10,7 @@ use super::roles::{Choice, Missing, Roles, named};
 use super::{Episode, Nodes, Relation, Step, Trigger, Who};
 use crate::fault::injector::{Aim, HEAL_TIMEOUT};
 use crate::fault::target::TargetPicker;
-use crate::fault::{Fault, PlannedFault};
+use crate::fault::{Fault, Obligations, PlannedFault};
 use crate::syntax::{Occurrence, Shape, Spanned, Target};
 use crate::testbed::{Awaited, ClusterEvent, Route, Testbed, neutral_evidence};
 
@@ -42,6 +42,9 @@ pub(crate) struct Faults<'a> {
     pub(crate) next_number: usize,
     /// Whether the fault with this number is in force, and another attempt may heal it.
     pub(crate) is_healing: &'a dyn Fn(usize) -> bool,
+    pub(crate) obligations: &'a Obligations,
+    /// Whether the cluster has yet to serve with the present faults.
+    pub(crate) is_service_pending: &'a dyn Fn() -> bool,
 }
 
 /// One run of an episode, or the background.
@@ -251,6 +254,10 @@ impl Steps {
                         .is_some_and(|until| self.comes(until, (began, index), testbed, wakeup).is_some());
                     if !has_come && now < end {
                         wakeup.by(end);
+                        return None;
+                    }
+                    if step.hold && (faults.is_service_pending)() {
+                        wakeup.by(now + POLL_INTERVAL);
                         return None;
                     }
                     if !is_outage {

@@ -366,11 +366,13 @@ impl Driver<'_> {
             FaultRunner::new(seed)
         };
         let pacer = self.own.as_ref().map(|own| &own.pacer);
-        let mut episodes = scenario.episode_plan(seed);
-        if let (Some(episodes), Some(pacer)) = (&mut episodes, pacer) {
-            episodes.deadline = episodes.deadline.max(pacer.patience().recovery().limit);
+        let mut obligations = scenario.obligations();
+        if let (Some(obligations), Some(pacer)) = (&mut obligations, pacer) {
+            obligations.deadline = obligations.deadline.max(pacer.patience().recovery().limit);
         }
-        let mut faults = faults.with_episodes(episodes);
+        let mut faults = faults
+            .with_obligations(obligations)
+            .with_episodes(scenario.episode_plan(seed));
         faults.pacer = pacer.cloned();
         let report = |told: FaultProgress| {
             on_event(RunEvent::Fault {

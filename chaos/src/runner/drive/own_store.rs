@@ -25,7 +25,6 @@ const RECOVERY_TIME_MIN: Duration = Duration::from_millis(500);
 /// The parts of a run that only a store file needs.
 pub(super) struct OwnRun {
     pub(super) pacer: Pacer,
-    fails_over: bool,
     readers: Readers,
 }
 
@@ -42,9 +41,8 @@ impl OwnRun {
         let in_file = in_file.map(|(limit, field)| Deadline::written(limit, &file.cite(field.location())));
         let patience = Patience::new(written(within).or(in_file), start);
         let pacer = Pacer::new(patience.with_failover_time(scenario.failover_time.map(|time| time.0)));
-        let fails_over = file.failover.unwrap_or(true);
         if within == Within::ADAPTIVE {
-            pacer.adapt(fails_over);
+            pacer.adapt(scenario.tolerance().fails_over);
         }
         let clients = service.nodes.iter().map(|node| {
             let client = node_client(
@@ -57,11 +55,7 @@ impl OwnRun {
         });
         let clients = clients.collect::<Result<_, Failure>>()?;
         let readers = Readers::new(clients, probe).await;
-        Ok(OwnRun {
-            pacer,
-            fails_over,
-            readers,
-        })
+        Ok(OwnRun { pacer, readers })
     }
 }
 
@@ -175,7 +169,6 @@ impl Driver<'_> {
         let own = self.own.as_ref()?;
         Some(OwnStore {
             recovery: own.pacer.patience().recovery(),
-            fails_over: own.fails_over,
             waited: length.saturating_sub(self.run.scenario.duration.0.as_nanos() as Nanos),
             agreement: None,
             breaks: Vec::new(),

@@ -303,7 +303,7 @@ impl Scope<'_> {
         fixed(one).iter().any(|who| fixed(other).contains(who))
     }
 
-    fn check_end(&mut self, step: &Step) {
+    fn check_end(&mut self, step: &Spanned<Step>) {
         for trigger in step.triggers() {
             if let Trigger::Event(_, Some(who)) = &trigger.value {
                 self.check_names(std::slice::from_ref(who), trigger.location(), false);
@@ -329,6 +329,14 @@ impl Scope<'_> {
                     place,
                     "`until` may never come",
                     "add `for`, the longest that the fault may last",
+                );
+            }
+            (None, None) if step.hold => {
+                let note = "add `for` to a fault that lasts, or leave out `hold`";
+                self.error(
+                    step.location(),
+                    "`hold` prolongs a `for`, and there is none",
+                    note,
                 );
             }
             _ => {}

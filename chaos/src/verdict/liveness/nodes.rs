@@ -2,7 +2,7 @@
 
 use analysis::lag::Applied;
 use analysis::recovery::Leaders;
-use analysis::seconds;
+use analysis::{Period, seconds};
 use record::format::count;
 use record::{Check, CheckName, Nanos};
 
@@ -23,7 +23,7 @@ pub(super) fn catches_up(facts: &Facts<'_>) -> Option<Check> {
         .map(|node| Applied::of(node, &facts.record.samples, facts.during_load(Needs::Node(node))));
     let nodes: Vec<Applied<'_>> = nodes.collect();
     if facts.record.own_store.is_some() || nodes.len() < 2 || !nodes.iter().all(Applied::has_index) {
-        return None;
+        return endless_wait(facts);
     }
     let limit = facts.copy_limit;
     let lags = nodes.iter().filter_map(|node| node.first_lag(&nodes, limit));
@@ -39,7 +39,33 @@ pub(super) fn catches_up(facts: &Facts<'_>) -> Option<Check> {
         facts.missed(name, (lag.period, limit), &what)
     });
     let passed = format!("no node stayed behind for {} without a fault", seconds(limit));
-    Some(conclude(name, missed, passed))
+    Some(conclude(name, missed.chain(endless_wait(facts)), passed))
+}
+
+/// The result for a wait after an episode that the nodes did not end. The wait before the first shows that they can.
+fn endless_wait(facts: &Facts<'_>) -> Option<Check> {
+    let wait = facts
+        .record
+        .episodes
+        .waits
+        .iter()
+        .skip(1)
+        .find(|wait| !wait.has_ended)?;
+    let (from, until, limit) = (wait.from, wait.until, facts.copy_limit);
+    let nodes = wait.not_serving.iter().filter(|node| facts.nodes.contains(node));
+    let nodes = nodes.map(|node| (Needs::Node(node), format!("{node} was not of use again")));
+    let cluster = wait.not_serving.is_empty();
+    let cluster = cluster.then(|| (Needs::Majority, "the cluster was not of use again".to_owned()));
+    nodes.chain(cluster).find_map(|(needs, what)| {
+        let stretches = facts.availability.stretches(needs).into_iter();
+        let mut due = stretches.map(|stretch| stretch.within(Period { from, until }));
+        let due = due.find(|due| due.length() > limit)?;
+        Some(facts.missed(
+            CheckName::CatchesUp,
+            (due, limit),
+            &facts.although(&what, due, needs),
+        ))
+    })
 }
 
 /// While no fault begins or ends, one leader after another is not replaced for a whole deadline. Absent without terms.

@@ -7,7 +7,6 @@ use record::{Check, CheckName, CheckStatus};
 
 use super::{Facts, conclude};
 use crate::fault::Needs;
-use crate::store::Store;
 
 /// No request is repeated in vain for a whole deadline while its needs are met. Absent if there was none.
 pub(super) fn check(facts: &Facts<'_>) -> Option<Check> {
@@ -27,7 +26,7 @@ pub(super) fn check(facts: &Facts<'_>) -> Option<Check> {
 /// The result for a request that has missed its deadline.
 fn overdue(facts: &Facts<'_>, request: &Request) -> Option<Check> {
     let node = request.node.as_str();
-    let is_reference = facts.scenario.cluster.target.value == Store::Raft;
+    let is_reference = facts.scenario.tolerance().is_reference;
     let (needs, limit) = match request.act {
         Act::Transfer => (Needs::Node(node), facts.copy_limit),
         // etcd, for one, refuses to change its members until all of them have been connected for a while.

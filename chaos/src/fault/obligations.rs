@@ -1,0 +1,164 @@
+//! What a store owes right now. A run waits for it until the deadline, so that its record shows whether that was missed.
+
+use std::sync::{Mutex, PoisonError};
+use std::time::Duration;
+
+use rand_chacha::ChaCha8Rng;
+use rand_chacha::rand_core::SeedableRng;
+use record::Nanos;
+use record::requests::Act;
+
+use super::availability::{Availability, Hit, Needs, Tolerance};
+use super::{Data, Fault};
+use crate::testbed::{Injection, Result, Testbed};
+
+/// A deadline is waited out by this much, so that the history shows that it was missed.
+const MARGIN: Duration = Duration::from_secs(2);
+/// A transfer is requested so many times within the deadline.
+const ATTEMPTS_PER_DEADLINE: u32 = 20;
+
+/// The terms on which a run waits for its store.
+#[derive(Debug)]
+pub(crate) struct Obligations {
+    pub(crate) deadline: Duration,
+    tolerance: Tolerance,
+    /// Whether the indexes of the nodes tell which of them is behind.
+    compares_indexes: bool,
+    /// The last result of [`Obligations::due_nodes`], which is too slow for every poll.
+    due: Mutex<Option<Due>>,
+}
+
+/// When the faults last changed, and the nodes that have had to serve since; `None` without a majority.
+type Due = (Nanos, Option<Vec<usize>>);
+
+impl Obligations {
+    pub(crate) fn new(deadline: Duration, tolerance: Tolerance, compares_indexes: bool) -> Obligations {
+        Obligations {
+            deadline,
+            tolerance,
+            compares_indexes,
+            due: Mutex::default(),
+        }
+    }
+
+    /// When the run stops waiting for something that has been due since then.
+    pub(super) fn patience_ends(&self, since: Nanos) -> Nanos {
+        since + (self.deadline + MARGIN).as_nanos() as Nanos
+    }
+
+    /// With all faults healed: the nodes that have not been fully of use since then.
+    pub(super) fn unready_nodes(&self, testbed: &impl Testbed, since: Nanos) -> Vec<usize> {
+        let (silent, events) = (testbed.not_serving(since), testbed.monitor().events());
+        let is_unready = |node: &usize| {
+            silent.contains(node)
+                || events.answers(|answers| {
+                    answers.node_owes(*node, since)
+                        || (self.compares_indexes && answers.is_behind(*node, since))
+                })
+        };
+        (0..testbed.running().len()).filter(is_unready).collect()
+    }
+
+    /// Whether a service is due with the faults so far, has not been given since they last changed, and still has time.
+    pub(super) fn is_pending(&self, testbed: &impl Testbed, faults: &[Hit<'_>]) -> bool {
+        let edges = faults.iter().map(|hit| hit.window);
+        let edges = edges.flat_map(|window| [Some(window.injecting), window.healing, window.healed]);
+        let since = edges.flatten().max().unwrap_or(0);
+        if testbed.now() >= self.patience_ends(since) {
+            return false;
+        }
+        let mut due = self.due.lock().unwrap_or_else(PoisonError::into_inner);
+        due.take_if(|(changed, _)| *changed != since);
+        let (_, Some(nodes)) = due.get_or_insert_with(|| (since, self.due_nodes(testbed, faults))) else {
+            return false;
+        };
+        let events = testbed.monitor().events();
+        !events.has_written(since)
+            || events.answers(|answers| {
+                answers.owes_reads(since) || nodes.iter().any(|node| answers.node_owes(*node, since))
+            })
+    }
+
+    /// The nodes that have to serve once the faults that are being healed are over; `None` if no majority is available.
+    fn due_nodes(&self, testbed: &impl Testbed, faults: &[Hit<'_>]) -> Option<Vec<usize>> {
+        let damages = |hit: &Hit<'_>| hit.fault.node_effects().data != Data::Kept;
+        let relevant = faults
+            .iter()
+            .filter(|hit| hit.window.healing.is_none() || damages(hit));
+        let relevant: Vec<Hit<'_>> = relevant.copied().collect();
+        let names: Vec<String> = (0..testbed.running().len())
+            .map(|node| testbed.name(node))
+            .collect();
+        let log = testbed.monitor().log();
+        let samples = if relevant.iter().any(damages) {
+            log.samples()
+        } else {
+            let mut last: Vec<_> = (0..names.len())
+                .filter_map(|node| log.last_sample(node))
+                .collect();
+            last.sort_by_key(|sample| sample.time);
+            last
+        };
+        let availability = Availability::new((&names, self.tolerance), &relevant, &samples, &Some);
+        let is_due = |needs| {
+            let stretches = availability.stretches(needs);
+            stretches.last().is_some_and(|last| last.until == Nanos::MAX)
+        };
+        let nodes = (0..names.len()).filter(|node| is_due(Needs::Node(&names[*node])));
+        is_due(Needs::Majority).then(|| nodes.collect())
+    }
+
+    /// Whether nothing but requests of an operator has happened to the cluster for a whole deadline.
+    pub(super) fn is_calm<'a>(&self, mut faults: impl Iterator<Item = Hit<'a>>, now: Nanos) -> bool {
+        let deadline = self.deadline.as_nanos() as Nanos;
+        faults.all(|hit| {
+            matches!(hit.fault, Fault::Transfer(_) | Fault::Snapshot(_))
+                || hit.window.healed.is_some_and(|healed| healed + deadline <= now)
+        })
+    }
+
+    /// Repeats the transfer of leadership to `node` that the fault with this number has requested in vain. A single one may fail in any
+    /// store, for example if the node is behind.
+    pub(super) async fn repeat_transfer(
+        &self,
+        testbed: &mut impl Testbed,
+        number: usize,
+        node: usize,
+    ) -> Result {
+        if testbed.monitor().leader() == Some(node) || !testbed.running()[node] {
+            return Ok(());
+        }
+        let (requests, name) = (testbed.monitor().log().requests().clone(), testbed.name(node));
+        requests.begin(Act::Transfer, &name, testbed.now());
+        let done = self.transfer_until_done(testbed, number, node).await;
+        requests.end(&name, testbed.now(), matches!(done, Ok(true)));
+        done.map(drop)
+    }
+
+    async fn transfer_until_done(
+        &self,
+        testbed: &mut impl Testbed,
+        number: usize,
+        node: usize,
+    ) -> Result<bool> {
+        let (end, nodes) = (self.patience_ends(testbed.now()), [node]);
+        let pause = (self.deadline / ATTEMPTS_PER_DEADLINE).as_nanos() as Nanos;
+        // A transfer makes no random choice.
+        let mut rng = ChaCha8Rng::seed_from_u64(0);
+        testbed.act_at_once(false);
+        while testbed.now() < end {
+            let mut injection = Injection::new(number, &nodes, Duration::ZERO, &mut rng);
+            testbed.transfer_leadership(&mut injection).await?;
+            if injection.evidence.iter().any(|evidence| evidence.effective) {
+                return Ok(true);
+            }
+            if !testbed.wait_until(testbed.now() + pause).await {
+                break;
+            }
+            if testbed.monitor().leader() == Some(node) {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+}
