@@ -6,6 +6,7 @@ mod doctor;
 mod evidence;
 mod gallery;
 mod heal;
+mod hunt;
 mod list;
 mod manifests;
 mod mutants;
@@ -44,6 +45,7 @@ use crate::scenario::ScenarioSpec;
 const EXAMPLES: &str = "\
 Examples:
   chaos run leader-kill      kill the leaders of a store under load, and check that it loses nothing
+  chaos hunt --target etcd   search the installed etcd for bugs for ten minutes, without a scenario
   chaos list                 all built-in scenarios
   chaos new my-first         write a scenario of your own; `chaos run my-first.yaml` runs it
   chaos new --store my-db    describe a store of your own; `chaos doctor my-db.yaml` tries it
@@ -51,7 +53,7 @@ Examples:
 
 /// Load a replicated store, inject faults, and check its guarantees.
 ///
-/// Exit codes of run, replay and check: 0 pass, 1 safety violation, 2 usage or scenario error, 3 liveness violation,
+/// Exit codes of run, hunt, replay and check: 0 pass, 1 safety violation, 2 usage or scenario error, 3 liveness violation,
 /// 4 inconclusive, 5 the tool, its environment or the start of the store failed, 130 interrupted (healed, partial report
 /// written).
 #[derive(Debug, Parser)]
@@ -65,6 +67,8 @@ struct Cli {
 enum Command {
     /// Run scenarios on real processes or in the simulator.
     Run(run::RunArgs),
+    /// Search a store for bugs for a given time, without a scenario, and shrink what is found.
+    Hunt(hunt::HuntArgs),
     /// Check scenarios and the file for --on, and say what a run would do to which host, without touching any. Exit code 2
     /// if a run would be refused for them.
     Validate(validate::ValidateArgs),
@@ -178,6 +182,7 @@ pub fn main() -> ExitCode {
         },
         Command::KillNodes { folder } => crate::agent::kill_nodes(&folder),
         Command::Run(arguments) => run::main(arguments),
+        Command::Hunt(arguments) => hunt::main(&arguments),
         Command::Validate(arguments) => validate::main(&arguments),
         Command::Replay(arguments) => replay::main(arguments),
         Command::Shrink(arguments) => shrink::main(arguments),
@@ -246,6 +251,12 @@ fn print_stderr(line: &str) {
 fn progress_bar(length: u64) -> ProgressBar {
     let style = ProgressStyle::with_template("{bar:30} {msg}").expect("the template is a constant");
     ProgressBar::new(length).with_style(style)
+}
+
+/// Prints a line above a progress bar, after the time that has passed.
+fn print_timed(bar: &ProgressBar, elapsed: Duration, line: &str) {
+    let seconds = elapsed.as_secs();
+    bar.suspend(|| print_stderr(&format!("{:3}:{:02}  {line}", seconds / 60, seconds % 60)));
 }
 
 fn start_logging() {

@@ -113,7 +113,7 @@ impl RecordedRun {
 /// The options of the run, with the file that says where to repeat it.
 fn arguments(manifest: &Manifest, folder: &RunFolder, on: Option<&Path>) -> Option<RunArgs> {
     let arguments = parse(&manifest.command)?;
-    let plain = parse(&["chaos", "run", SCENARIO_FILE].map(str::to_owned))?;
+    let plain = plain_arguments();
     let on = place_file(on, folder, &arguments);
     Some(RunArgs {
         // Other hosts do not reach it.
@@ -128,6 +128,12 @@ fn arguments(manifest: &Manifest, folder: &RunFolder, on: Option<&Path>) -> Opti
         gallery: plain.gallery,
         ..arguments
     })
+}
+
+/// The options of a run that was given none.
+pub(super) fn plain_arguments() -> RunArgs {
+    parse(&["chaos", "run", SCENARIO_FILE].map(str::to_owned))
+        .expect("a scenario is all that `chaos run` needs")
 }
 
 /// The options of a command line of `chaos run`.

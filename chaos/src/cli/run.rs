@@ -163,14 +163,7 @@ pub(super) fn main(arguments: RunArgs) -> ExitCode {
         (Ok(place), Ok(store)) => (place, store),
         (Err(error), _) | (_, Err(error)) => return usage_error(error),
     };
-    let conditions = Conditions {
-        store: store.as_ref(),
-        settings: &arguments.store.with,
-        engine: arguments.engine,
-        place: place.as_ref(),
-        is_strict: arguments.strict,
-        evidence: arguments.evidence.level.unwrap_or_default(),
-    };
+    let conditions = Conditions::of(&arguments, store.as_ref(), place.as_ref());
     let (selected, mut errors) = select_scenarios(&arguments.scenarios, &conditions);
     errors.extend(arguments.out.as_deref().and_then(non_empty_folder_error));
     if errors.is_empty() {

@@ -13,6 +13,7 @@ use record::EvidenceLevel;
 use serde::de::IgnoredAny;
 
 use super::print_stderr;
+use super::run::RunArgs;
 use crate::cluster::disks::check_rights;
 use crate::gallery;
 use crate::runner::Engine;
@@ -69,13 +70,7 @@ pub(super) fn select_scenarios(
             match conditions.load(&source, in_folder) {
                 Ok(scenario) => {
                     let label = label(&scenario.name, &selected);
-                    let demands = source.demands().or_strict(conditions.is_strict);
-                    selected.push(SelectedScenario {
-                        label,
-                        demands: demands.with_evidence(conditions.evidence),
-                        source,
-                        scenario,
-                    });
+                    selected.push(conditions.select(label, source, scenario));
                 }
                 Err(Obstacle::Skip(why)) => {
                     print_stderr(&format!("skipped: {source}: {why}"));
@@ -98,7 +93,43 @@ enum Obstacle {
     Error(String),
 }
 
-impl Conditions<'_> {
+impl<'a> Conditions<'a> {
+    /// Those that the options of a run ask for, with the store and the place that they name.
+    pub(super) fn of(
+        arguments: &'a RunArgs,
+        store: Option<&'a Store>,
+        place: Option<&'a Inventory>,
+    ) -> Conditions<'a> {
+        Conditions {
+            store,
+            settings: &arguments.store.with,
+            engine: arguments.engine,
+            place,
+            is_strict: arguments.strict,
+            evidence: arguments.evidence.level.unwrap_or_default(),
+        }
+    }
+
+    /// A built-in scenario, whatever files there are. Returns an error message if it cannot run.
+    pub(super) fn select_built_in(&self, name: &str) -> Result<SelectedScenario, String> {
+        let included = built_in().find(|included| included.name == name);
+        let source = ScenarioSource::BuiltIn(included.ok_or_else(|| unknown_scenario(Path::new(name)))?);
+        match self.load(&source, false) {
+            Ok(scenario) => Ok(self.select(name.to_owned(), source, scenario)),
+            Err(Obstacle::Skip(error) | Obstacle::Error(error)) => Err(error),
+        }
+    }
+
+    fn select(&self, label: String, source: ScenarioSource, scenario: ScenarioSpec) -> SelectedScenario {
+        let demands = source.demands().or_strict(self.is_strict);
+        SelectedScenario {
+            label,
+            demands: demands.with_evidence(self.evidence),
+            source,
+            scenario,
+        }
+    }
+
     fn load(&self, source: &ScenarioSource, in_folder: bool) -> Result<ScenarioSpec, Obstacle> {
         let overrides = Overrides {
             store: self.store,

@@ -39,6 +39,7 @@ mod planned;
 mod random;
 mod runner;
 mod schedule;
+mod situations;
 mod target;
 #[cfg(test)]
 pub(crate) mod tests;
@@ -67,6 +68,7 @@ pub use planned::PlannedFault;
 pub(crate) use random::{ExclusionGroup, FaultProfile, RandomParams, WARM_UP};
 pub use runner::FaultStep;
 pub(crate) use runner::{FaultProgress, FaultRunner};
+pub(crate) use situations::capability_for;
 pub(crate) use target::needs_leader;
 
 /// A kind of fault. The rest of the suite uses faults only through this trait.

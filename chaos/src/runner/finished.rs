@@ -9,7 +9,7 @@ use reports::{JudgedRun, with_causes};
 use super::failure::Failure;
 use super::{Run, RunEvent};
 use crate::fault::PlannedFault;
-use crate::verdict::{self, Judgement, RunRecord};
+use crate::verdict::{self, Exploration, Judgement, RunRecord};
 
 /// A run that has its verdict.
 pub(crate) struct Finished {
@@ -19,6 +19,7 @@ pub(crate) struct Finished {
     anomalies: Vec<Anomaly>,
     /// Those that ran. Their steps refer to the faults of the timeline.
     pub(crate) episodes: record::Episodes,
+    pub(crate) exploration: Exploration,
     /// All faults that it was to inject; its seed may have drawn them.
     pub(crate) plan: Vec<PlannedFault>,
     /// Its page, unless that could not be written.
@@ -62,6 +63,8 @@ impl Finished {
         };
         folder.write_manifest(&manifest)?;
         folder.write_verdict_with(&verdict, &anomalies)?;
+        let explore = |record| Exploration::of(run.scenario, &manifest.nodes, record, &verdict);
+        let exploration = record.as_ref().map(explore).unwrap_or_default();
         (results.manifest, results.verdict) = (Some(manifest), Some(verdict));
         let episodes = record
             .as_ref()
@@ -73,6 +76,7 @@ impl Finished {
             run: results,
             anomalies,
             episodes,
+            exploration,
             plan: run.scenario.expand(),
             report: None,
         };

@@ -255,6 +255,19 @@ fn refusal(place: Option<&Inventory>, scenario: &ScenarioSpec, options: &RunOpti
         .next()
 }
 
+/// The scenario with all random choices of a seed, among what is possible in this place. `executable` starts the nodes.
+pub(crate) fn as_drawn(
+    place: Option<&Inventory>,
+    (scenario, demands): (&ScenarioSpec, &Demands),
+    executable: &std::path::Path,
+    seed: u64,
+) -> ScenarioSpec {
+    scenario
+        .clone()
+        .within_network(place, executable)
+        .for_run(demands, place, seed)
+}
+
 /// Like [`run_spec`], with all results.
 pub(crate) async fn execute(
     place: Option<&Inventory>,
@@ -266,9 +279,7 @@ pub(crate) async fn execute(
     let options = &effective_options(place, options);
     let refusal = refusal(place, scenario, options);
     // The record contains all random choices, so that the run can be repeated as it is.
-    let scenario = scenario.clone().within_network(place, options.executable());
-    let scenario = &scenario
-        .for_run(demands, place, options.seed)
+    let scenario = &as_drawn(place, (scenario, demands), options.executable(), options.seed)
         .with_clients_of(options.engine)
         .timed_for(options.engine);
     let (folder, mut manifest) = match begin_record(place, (scenario, demands), options) {

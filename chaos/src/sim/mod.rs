@@ -39,7 +39,7 @@ use crate::monitor::Monitor;
 use crate::scenario::{Demands, Reads, Refusal, Scenario, ScenarioSpec, admit};
 use crate::symptom::Symptom;
 use crate::testbed::{Engine, run_now};
-use crate::verdict::{LoadPeriod, Measured, RunRecord, measure, verdict};
+use crate::verdict::{Exploration, LoadPeriod, Measured, RunRecord, measure, verdict};
 
 /// The result of a simulated run.
 #[derive(Debug)]
@@ -111,12 +111,9 @@ pub fn simulate_demanding(
             acknowledged: 0,
         };
     }
-    let scenario = &as_simulated(scenario, demands, seed);
-    let names = names(scenario);
-    let (mut record, summary) = Run::new(scenario, (seed, Stops::of(demands, keep_going)), None).finish();
-    let measured: Measured = measure(scenario, &names, &mut record);
+    let (_, record, summary, verdict) = judged((scenario, demands), seed, keep_going);
     Simulated {
-        verdict: verdict((scenario, demands), &names, &record, &measured).verdict,
+        verdict,
         inside: record.halt.and_then(|halt| halt.invariant),
         coverage: summary.coverage,
         trace: summary.trace(record.events),
@@ -155,6 +152,38 @@ pub(crate) fn symptoms_by_evidence(scenario: &ScenarioSpec, seed: u64) -> (Sympt
         checks: vec![check.to_string()],
     });
     (found(&service), inside.unwrap_or_else(|| found(&all)))
+}
+
+/// Simulates a scenario that was admitted, without a record. It does so on a thread of its own, because the simulation never yields.
+pub(crate) async fn explore(
+    scenario: &ScenarioSpec,
+    demands: &Demands,
+    (seed, keep_going): (u64, bool),
+) -> (Verdict, Exploration) {
+    let (scenario, demands) = (scenario.clone(), demands.clone());
+    let explored = tokio::task::spawn_blocking(move || {
+        let (scenario, record, _, verdict) = judged((&scenario, &demands), seed, keep_going);
+        let exploration = Exploration::of(&scenario, &nodes(&scenario), &record, &verdict);
+        (verdict, exploration)
+    });
+    explored
+        .await
+        .unwrap_or_else(|panic| std::panic::resume_unwind(panic.into_panic()))
+}
+
+/// Simulates and judges a scenario, and also returns it as it ran.
+fn judged(
+    (scenario, demands): (&ScenarioSpec, &Demands),
+    seed: u64,
+    keep_going: bool,
+) -> (ScenarioSpec, RunRecord, Summary, Verdict) {
+    let ran = as_simulated(scenario, demands, seed);
+    let scenario = &ran;
+    let names = names(scenario);
+    let (mut record, summary) = Run::new(scenario, (seed, Stops::of(demands, keep_going)), None).finish();
+    let measured: Measured = measure(scenario, &names, &mut record);
+    let verdict = verdict((scenario, demands), &names, &record, &measured).verdict;
+    (ran, record, summary, verdict)
 }
 
 /// Simulates a scenario whose random choices are already drawn. Writes the history, the last messages and the disks of all nodes to

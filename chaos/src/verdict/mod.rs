@@ -1,6 +1,7 @@
 //! Turns the record of a run into its verdict.
 
 mod evidence;
+mod exploration;
 mod liveness;
 mod own_store;
 mod reason;
@@ -28,6 +29,7 @@ use record::{
 use stores::declared::Adapter;
 
 pub(crate) use self::evidence::{limit_checks, limit_history};
+pub(crate) use self::exploration::{Exploration, suspect};
 pub(crate) use self::own_store::{Agreement, ClientBreak, OwnStore};
 pub(crate) use self::reason::Judgement;
 use crate::checker::history::History;

@@ -1,32 +1,27 @@
 //! `chaos shrink`.
 
+mod search;
 mod trials;
 
 use std::error::Error;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
-use std::time::Duration;
 
 use clap::Args;
 use record::EvidenceLevel;
-use reports::record::{DEFAULT_RUNS_ROOT, Outcome, RunFolder, default_run_path, unix_time_ms};
-use serde_json::json;
-use tokio::time::Instant;
+use reports::record::{DEFAULT_RUNS_ROOT, Outcome, default_run_path, unix_time_ms};
 
-use self::trials::{TrialRunner, halted_at};
+pub(super) use self::search::{Effort, Shrinking, shrink_run};
+use self::search::{Smallest, describe};
+pub(super) use self::trials::remove;
 use super::evidence::EvidenceArgs;
 use super::recorded_run::RecordedRun;
-use super::run::{non_empty_folder_error, options};
+use super::run::non_empty_folder_error;
 use super::trust::TrustArgs;
-use super::{print_stdout, usage_error};
-use crate::scenario::{ScenarioSpec, Span};
-use crate::shrink::{Answer, Plan, Rule, Schedule, smallest};
-use crate::symptom::{Rate, Symptom};
-
-/// Extra runs of the smallest scenario, which measure how often it reproduces the failure.
-const FINAL_RUNS: u32 = 10;
-/// A quarter of the budget is reserved for them.
-const FINAL_BUDGET_DIVISOR: u32 = 4;
+use super::{print_stderr, print_stdout, usage_error};
+use crate::scenario::Span;
+use crate::shrink::episodes;
+use crate::symptom::Symptom;
 
 #[derive(Debug, Args)]
 pub(super) struct ShrinkArgs {
@@ -103,21 +98,6 @@ fn require_violation(recorded: RecordedRun) -> Result<(RecordedRun, Symptom), St
     }
 }
 
-/// A scenario that reproduced the failure, and the directory of a run that did.
-struct Candidate {
-    scenario: ScenarioSpec,
-    example: Option<PathBuf>,
-}
-
-/// The result of the search.
-struct ShrinkResult {
-    smallest: Candidate,
-    /// Reproduction rates of the recorded scenario and of the smallest one.
-    rates: (Rate, Rate),
-    /// Why the search stopped early, if it did.
-    stopped_because: Option<&'static str>,
-}
-
 async fn shrink(
     arguments: &ShrinkArgs,
     recorded: RecordedRun,
@@ -129,209 +109,38 @@ async fn shrink(
         Some(out) => out.clone(),
         None => default_run_path(Path::new(DEFAULT_RUNS_ROOT), &name, unix_time_ms())?,
     };
-    let folder = RunFolder::create(folder)?;
-    let mut trials = TrialRunner::new(
-        (recorded.arguments, recorded.scenario.demands.clone()),
-        recorded.place,
-        recorded.seed,
-        symptom.clone(),
-        folder.path().to_owned(),
-        interrupt,
-        arguments.budget.0,
-    );
-    trials.violation_at = halted_at(recorded.folder.path());
-    let original = &recorded.scenario.scenario;
-    let about = format!(
-        "The smallest scenario found that reproduces the failure of {}: {}.",
-        recorded.folder.path().display(),
-        symptom
-    );
-    let result = search(arguments, original, &about, &mut trials).await?;
-    let Some(result) = result else {
-        let outcome = not_reproduced(&trials, &symptom, arguments);
-        drop(trials);
-        // The directory is empty.
-        let _ = std::fs::remove_dir(folder.path());
-        return Ok(outcome);
+    let effort = Effort {
+        tries: arguments.tries,
+        budget: arguments.budget.0,
+        is_part_of_hunt: false,
     };
-    let scenario = &result.smallest.scenario;
-    let path = scenario.write_to(&folder, &trials.demands)?;
-    let file = path.display();
-    let command = options(trials.arguments(), file, folder.path().to_owned(), recorded.seed)?.command;
-    let document = json!({
-        "schema": 1,
-        "kind": "shrink",
-        // Lossy, because JSON strings are Unicode, but file names may not be.
-        "of": recorded.folder.path().to_string_lossy(),
-        "found": symptom,
-        "recorded": summary(original, result.rates.0),
-        "smallest": summary(scenario, result.rates.1),
-        "unfinished": result.stopped_because,
-        "runs": trials.runs,
-        "command": command,
-    });
-    folder.write_file("shrink.json", format!("{document:#}\n").as_bytes())?;
-    let interrupted = trials.is_interrupted();
-    let example = trials.finish(result.smallest.example.as_deref())?;
-    print_stdout(&if arguments.json {
-        format!("{document}\n")
-    } else {
-        format_result(original, &result, &symptom, &command, example.as_deref())
-    })?;
-    Ok(if interrupted {
-        Outcome::Interrupted
-    } else {
-        Outcome::Pass
+    let original = describe(&recorded.scenario.scenario);
+    let shrunk = shrink_run((recorded, &symptom), &folder, effort, interrupt.clone()).await?;
+    match &shrunk {
+        Shrinking::Found(smallest) => print_stdout(&if arguments.json {
+            format!("{}\n", smallest.document)
+        } else {
+            format_result(&original, smallest, &symptom)
+        })?,
+        Shrinking::NotReproduced { .. } if *interrupt.borrow() => {}
+        Shrinking::NotReproduced { .. } => print_stderr(&format!(
+            "the recorded scenario did not reproduce the failure ({symptom}); increase --tries above {}, or --budget",
+            arguments.tries
+        )),
+    }
+    Ok(match shrunk {
+        _ if *interrupt.borrow() => Outcome::Interrupted,
+        Shrinking::Found(_) => Outcome::Pass,
+        Shrinking::NotReproduced { .. } => Outcome::Inconclusive,
     })
 }
 
-/// Repeats the recorded scenario to get its reproduction rate, searches for smaller ones, and measures the result.
-/// Returns nothing if the failure does not occur again.
-async fn search(
-    arguments: &ShrinkArgs,
-    original: &ScenarioSpec,
-    about: &str,
-    trials: &mut TrialRunner,
-) -> Result<Option<ShrinkResult>, Box<dyn Error>> {
-    let started = Instant::now();
-    let (end, search_end) = (
-        started + arguments.budget.0,
-        started + arguments.budget.0 / FINAL_BUDGET_DIVISOR * (FINAL_BUDGET_DIVISOR - 1),
-    );
-    trials.print_line(&format!("{}, as recorded", describe(original)));
-    let (recorded, example) = trials
-        .measure(original, arguments.tries, None, search_end)
-        .await?;
-    let Some(rule) = Rule::from(recorded) else {
-        return Ok(None);
-    };
-    trials.print_line(&format!("  reproduced in {recorded}"));
-    let mut accepted = vec![Candidate {
-        scenario: original.clone(),
-        example,
-    }];
-    let (schedule, plan) = Schedule::of_spec(original);
-    let mut failure = None;
-    let violation_at = trials.violation_at;
-    smallest(plan, violation_at, async |plan: &Plan| {
-        let Some(scenario) = schedule.spec(plan, about) else {
-            return Answer::No;
-        };
-        match try_scenario(trials, scenario, recorded.runs, rule, search_end, &mut accepted).await {
-            Ok(answer) => answer,
-            Err(error) => {
-                failure = Some(error);
-                Answer::Stop
-            }
-        }
-    })
-    .await;
-    if let Some(failure) = failure {
-        return Err(failure);
+fn format_result(original: &str, result: &Smallest, symptom: &Symptom) -> String {
+    let scenario = &result.scenario;
+    let mut text = format!("{}, from {original}\n", describe(scenario));
+    for line in episodes::outline(scenario) {
+        text += &format!("  {line}\n");
     }
-    let stopped_because = match trials.is_out_of_time(search_end) {
-        true if trials.is_interrupted() => Some("it was interrupted"),
-        true => Some("time ran out"),
-        false => None,
-    };
-    let (smallest, rate) = confirm(trials, accepted, recorded.runs, rule, end).await?;
-    Ok(Some(ShrinkResult {
-        smallest,
-        rates: (recorded, rate),
-        stopped_because,
-    }))
-}
-
-/// Measures how often the smallest scenario reproduces the failure. Few runs accepted it, which may have been luck: if it
-/// does not reproduce the failure again, the one accepted before takes its place.
-async fn confirm(
-    trials: &mut TrialRunner,
-    mut accepted: Vec<Candidate>,
-    tries: u32,
-    rule: Rule,
-    until: Instant,
-) -> Result<(Candidate, Rate), Box<dyn Error>> {
-    loop {
-        let mut candidate = accepted.pop().expect("the recorded scenario is never rejected");
-        trials.print_line(&format!(
-            "{}: measuring how often it reproduces the failure",
-            describe(&candidate.scenario)
-        ));
-        let (mut rate, example) = trials
-            .measure(&candidate.scenario, tries, Some(rule), until)
-            .await?;
-        let rejected = rule.decide(rate) == Some(false) || (rate.runs > 0 && rate.shown == 0);
-        if rejected && !accepted.is_empty() {
-            trials.print_line(&format!("  not reproduced again, in {rate}"));
-            continue;
-        }
-        let left = FINAL_RUNS.saturating_sub(rate.runs);
-        let (rest, newer) = trials.measure(&candidate.scenario, left, None, until).await?;
-        candidate.example = newer.or(example).or(candidate.example);
-        rate += rest;
-        return Ok((candidate, rate));
-    }
-}
-
-/// Runs a smaller scenario until the rule can decide, and adds it to the accepted ones if it reproduces the failure.
-async fn try_scenario(
-    trials: &mut TrialRunner,
-    scenario: ScenarioSpec,
-    tries: u32,
-    rule: Rule,
-    until: Instant,
-    accepted: &mut Vec<Candidate>,
-) -> Result<Answer, Box<dyn Error>> {
-    let (rate, example) = trials.measure(&scenario, tries, Some(rule), until).await?;
-    let (answer, word) = match rule.decide(rate) {
-        Some(true) => (Answer::Yes, "reproduced"),
-        Some(false) => (Answer::No, "not reproduced"),
-        None if trials.is_out_of_time(until) => return Ok(Answer::Stop),
-        // Runs that fail with an error decide nothing.
-        None => (Answer::No, "no valid run"),
-    };
-    trials.print_line(&format!("{}: {word}, in {rate}", describe(&scenario)));
-    if answer == Answer::Yes {
-        accepted.push(Candidate { scenario, example });
-    }
-    Ok(answer)
-}
-
-/// Reports that the recorded scenario did not reproduce its failure, which leaves no basis for a search.
-fn not_reproduced(trials: &TrialRunner, symptom: &Symptom, arguments: &ShrinkArgs) -> Outcome {
-    if trials.is_interrupted() {
-        return Outcome::Interrupted;
-    }
-    trials.print_line(&format!(
-        "the recorded scenario did not reproduce the failure ({symptom}); increase --tries above {}, or --budget",
-        arguments.tries
-    ));
-    Outcome::Inconclusive
-}
-
-/// `2 faults in 12s`.
-fn describe(scenario: &ScenarioSpec) -> String {
-    let duration = scenario.duration.value;
-    match scenario.expand().len() {
-        0 => format!("no fault in {duration}"),
-        faults => format!("{} in {duration}", reports::count(faults, "fault")),
-    }
-}
-
-fn summary(scenario: &ScenarioSpec, rate: Rate) -> serde_json::Value {
-    let duration: Duration = scenario.duration.0;
-    json!({ "faults": scenario.expand().len(), "duration": duration.as_nanos() as u64, "shows": rate })
-}
-
-fn format_result(
-    original: &ScenarioSpec,
-    result: &ShrinkResult,
-    symptom: &Symptom,
-    command: &[String],
-    example: Option<&Path>,
-) -> String {
-    let scenario = &result.smallest.scenario;
-    let mut text = format!("{}, from {}\n", describe(scenario), describe(original));
     for fault in scenario.expand() {
         text += &format!("  {fault}\n");
     }
@@ -343,11 +152,11 @@ fn format_result(
         0 => format!("reproduces {symptom}; time ran out before the rate was measured\n"),
         _ => format!("reproduces {symptom} in {smallest}; the recorded scenario did in {recorded}\n"),
     };
-    if let Some(example) = example {
+    if let Some(example) = &result.example {
         text += &format!(
             "example run, with its report and the data of all nodes: {}\n",
             example.display()
         );
     }
-    text + &format!("run it with: {}\n", reports::shell_command(command))
+    text + &format!("run it with: {}\n", reports::shell_command(&result.command))
 }

@@ -10,60 +10,94 @@ use std::time::Duration;
 
 use hosts::place::Inventory;
 use indicatif::ProgressBar;
-use reports::record::{Outcome, RunFolder};
+use reports::record::{Outcome, RunFolder, Timeline};
 use tokio::sync::watch;
 use tokio::time::Instant;
 
+use super::super::recorded_run::RecordedRun;
 use super::super::run::{RunArgs, options};
-use super::super::{print_stderr, progress_bar};
-use crate::cluster;
-use crate::runner::{Finished, RunEvent, SCENARIO_FILE, execute};
+use super::super::{print_stderr, print_timed, progress_bar};
+use super::search::Effort;
+use crate::runner::{Engine, Finished, RunEvent, SCENARIO_FILE, execute};
 use crate::scenario::{Demands, ScenarioSpec, Span};
 use crate::shrink::Rule;
 use crate::symptom::{Rate, Symptom};
+use crate::verdict::suspect;
+use crate::{cluster, sim};
 
 /// Subdirectory of the run that is kept in the end.
 const EXAMPLE_FOLDER: &str = "example";
 /// Subdirectory of all other runs.
 const TRIALS_FOLDER: &str = "tries";
+/// From that of the recorded run; beyond all that a search tries.
+const FIRST_FRESH_SEED: u32 = 1_000;
+/// The time for simulating the example once more, with its record.
+const RECORDING_TIME_MAX: Duration = Duration::from_secs(600);
+
+/// A run that reproduced the failure.
+pub(super) struct Example {
+    pub(super) seed: u64,
+    /// Absent if it was only simulated in memory.
+    folder: Option<PathBuf>,
+}
 
 pub(super) struct TrialRunner {
     arguments: RunArgs,
     pub(super) demands: Demands,
     place: Option<Inventory>,
-    seed: u64,
+    /// That of the recorded run.
+    pub(super) seed: u64,
     symptom: Symptom,
     folder: PathBuf,
     interrupt: watch::Receiver<bool>,
     started: Instant,
-    bar: ProgressBar,
+    /// Absent if nothing is to be shown.
+    bar: Option<ProgressBar>,
+    /// Simulated episodes are tried with several seeds, and without a record. With one seed, every change would decide anew whether the
+    /// timing happens to fit.
+    varies_seeds: bool,
+    /// Whether those seeds are ones that no scenario was chosen for.
+    pub(super) takes_fresh_seeds: bool,
     pub(super) runs: u32,
+    /// Those of them with a verdict about the store.
+    pub(super) decided_runs: u32,
+    /// How often the recorded scenario has reproduced the failure.
+    pub(super) recorded_rate: Rate,
     /// Latest time of a safety violation that stopped a run early.
     pub(super) violation_at: Option<Duration>,
+    /// The episode during which the last run that reproduced the failure did so.
+    pub(super) suspect: Option<usize>,
 }
 
 impl TrialRunner {
     pub(super) fn new(
-        (arguments, demands): (RunArgs, Demands),
-        place: Option<Inventory>,
-        seed: u64,
-        symptom: Symptom,
+        (recorded, symptom): (RecordedRun, Symptom),
         folder: PathBuf,
         interrupt: watch::Receiver<bool>,
-        budget: Duration,
+        effort: Effort,
     ) -> TrialRunner {
+        let has_episodes = !recorded.scenario.scenario.episodes.is_empty();
+        let timeline = recorded.folder.read_timeline().ok().flatten();
+        let halt = timeline.as_ref().and_then(|timeline| timeline.halt.as_ref());
         TrialRunner {
-            arguments,
-            demands,
-            place,
-            seed,
+            varies_seeds: has_episodes && recorded.arguments.engine == Engine::Sim,
+            violation_at: halt.map(|halt| Duration::from_nanos(halt.seen)),
+            suspect: timeline
+                .as_ref()
+                .and_then(|timeline| recorded_suspect(&recorded.folder, timeline)),
+            arguments: recorded.arguments,
+            demands: recorded.scenario.demands,
+            place: recorded.place,
+            seed: recorded.seed,
             symptom,
             folder,
             interrupt,
             started: Instant::now(),
-            bar: progress_bar(budget.as_secs()),
+            bar: (!effort.is_part_of_hunt).then(|| progress_bar(effort.budget.as_secs())),
+            takes_fresh_seeds: false,
             runs: 0,
-            violation_at: None,
+            decided_runs: 0,
+            recorded_rate: Rate::default(),
         }
     }
 
@@ -75,43 +109,82 @@ impl TrialRunner {
         runs: u32,
         rule: Option<Rule>,
         until: Instant,
-    ) -> Result<(Rate, Option<PathBuf>), Box<dyn Error>> {
+    ) -> Result<(Rate, Option<Example>), Box<dyn Error>> {
         let mut rate = Rate::default();
         let mut example = None;
         // Runs that fail with an error do not count, but limit the number of attempts.
-        for _ in 0..2 * runs {
+        for attempt in 0..2 * runs {
             let decided = rule.and_then(|rule| rule.decide(rate));
             if rate.runs == runs || decided.is_some() || self.is_out_of_time(until) {
                 break;
             }
-            let folder = self.folder.join(TRIALS_FOLDER).join((self.runs + 1).to_string());
-            let finished = self.run_one(scenario, &folder, until).await?;
-            let verdict = finished.verdict();
+            self.runs += 1;
+            let (run, verdict, suspect, halted_at) = if self.varies_seeds {
+                let skipped = if self.takes_fresh_seeds {
+                    FIRST_FRESH_SEED + self.runs
+                } else {
+                    attempt
+                };
+                let seed = self.seed.wrapping_add(skipped.into());
+                self.show_progress(&format!("seed {seed}"));
+                let (verdict, explored) =
+                    sim::explore(scenario, &self.demands, (seed, self.arguments.keep_going)).await;
+                (Example { seed, folder: None }, verdict, explored.suspect, None)
+            } else {
+                let folder = self.folder.join(TRIALS_FOLDER).join(self.runs.to_string());
+                let finished = self.run_one(scenario, (&folder, self.seed), until).await?;
+                let halted_at = finished.halt().map(|halt| Duration::from_nanos(halt.seen));
+                let (seed, folder) = (self.seed, Some(folder));
+                (
+                    Example { seed, folder },
+                    finished.verdict().clone(),
+                    finished.exploration.suspect,
+                    halted_at,
+                )
+            };
             if verdict.outcome == Outcome::Error {
                 self.print_line(&format!("  run failed with an error: {}", verdict.reason));
             }
-            let obsolete = if rate.add(&self.symptom, verdict) {
-                let halted_at = finished.halt().map(|halt| Duration::from_nanos(halt.seen));
+            discard(if rate.add(&self.symptom, &verdict) {
                 self.violation_at = self.violation_at.max(halted_at);
-                example.replace(folder)
+                self.suspect = suspect;
+                example.replace(run)
             } else {
-                Some(folder)
-            };
-            obsolete.as_deref().map_or(Ok(()), remove)?;
+                Some(run)
+            })?;
         }
         if rule.is_some_and(|rule| rule.decide(rate) != Some(true)) {
-            example.take().as_deref().map_or(Ok(()), remove)?;
+            discard(example.take())?;
         }
+        self.decided_runs += rate.runs;
         Ok((rate, example))
     }
 
-    /// Keeps only this run, and returns its new directory.
-    pub(super) fn finish(self, example: Option<&Path>) -> Result<Option<PathBuf>, Box<dyn Error>> {
+    /// Keeps only this run of this scenario, and returns its new directory.
+    pub(super) async fn finish(
+        self,
+        scenario: &ScenarioSpec,
+        example: Option<Example>,
+    ) -> Result<Option<PathBuf>, Box<dyn Error>> {
         let kept = self.folder.join(EXAMPLE_FOLDER);
-        if let Some(run) = example {
-            fs::rename(run, &kept).map_err(|error| format!("cannot move {}: {error}", run.display()))?;
+        match example {
+            Some(Example {
+                folder: Some(run), ..
+            }) => {
+                fs::rename(&run, &kept).map_err(|error| format!("cannot move {}: {error}", run.display()))?;
+            }
+            // An interrupted run would show nothing.
+            Some(Example { seed, folder: None }) if !self.is_interrupted() => {
+                self.run_one(scenario, (&kept, seed), Instant::now() + RECORDING_TIME_MAX)
+                    .await?;
+            }
+            _ => return Ok(None),
         }
-        Ok(example.map(|_| kept))
+        Ok(Some(kept))
+    }
+
+    pub(super) fn is_simulated(&self) -> bool {
+        self.arguments.engine == Engine::Sim
     }
 
     /// The options of all runs.
@@ -130,15 +203,14 @@ impl TrialRunner {
 
     /// Runs a scenario once, and stops early when time runs out.
     async fn run_one(
-        &mut self,
+        &self,
         scenario: &ScenarioSpec,
-        folder: &Path,
+        (folder, seed): (&Path, u64),
         until: Instant,
     ) -> Result<Finished, Box<dyn Error>> {
-        self.runs += 1;
         // The path that the scenario has if this run is kept.
         let path = self.folder.join(EXAMPLE_FOLDER).join(SCENARIO_FILE);
-        let options = options(&self.arguments, path.display(), folder.to_owned(), self.seed)?;
+        let options = options(&self.arguments, path.display(), folder.to_owned(), seed)?;
         let (stop, stopped) = watch::channel(false);
         let mut interrupt = self.interrupt.clone();
         let stopping = async {
@@ -152,7 +224,8 @@ impl TrialRunner {
         };
         let on_event = |event| {
             if let RunEvent::Progress { elapsed, total, .. } = event {
-                self.show_progress(elapsed, total);
+                let elapsed = Duration::from_secs(elapsed.as_secs());
+                self.show_progress(&format!("{} of {}", Span(elapsed), Span(total)));
             }
         };
         let executed = tokio::select! {
@@ -166,40 +239,45 @@ impl TrialRunner {
         }
     }
 
-    fn show_progress(&self, elapsed: Duration, total: Duration) {
-        self.bar.set_position(self.started.elapsed().as_secs());
-        let whole = |time: Duration| Span(Duration::from_secs(time.as_secs()));
-        self.bar.set_message(format!(
-            "run {}: {} of {}",
-            self.runs,
-            whole(elapsed),
-            Span(total)
-        ));
+    fn show_progress(&self, of_run: &str) {
+        if let Some(bar) = &self.bar {
+            bar.set_position(self.started.elapsed().as_secs());
+            bar.set_message(format!("run {}: {of_run}", self.runs));
+        }
     }
 
     /// Prints a line with the elapsed time.
     pub(super) fn print_line(&self, line: &str) {
-        let seconds = self.started.elapsed().as_secs();
-        self.bar
-            .suspend(|| print_stderr(&format!("{:3}:{:02}  {line}", seconds / 60, seconds % 60)));
+        if let Some(bar) = &self.bar {
+            print_timed(bar, self.started.elapsed(), line);
+        }
     }
 }
 
 impl Drop for TrialRunner {
     fn drop(&mut self) {
-        self.bar.finish_and_clear();
+        self.bar.iter().for_each(ProgressBar::finish_and_clear);
         if let Err(error) = remove(&self.folder.join(TRIALS_FOLDER)) {
             print_stderr(&error);
         }
     }
 }
 
-/// When a safety violation stopped a recorded run, if one did.
-pub(super) fn halted_at(folder: &Path) -> Option<Duration> {
-    let timeline = RunFolder::open(folder).ok()?.read_timeline().ok()??;
-    Some(Duration::from_nanos(timeline.halt?.seen))
+/// The episode during which a recorded run failed, if its record tells.
+fn recorded_suspect(folder: &RunFolder, timeline: &Timeline) -> Option<usize> {
+    let (verdict, episodes) = (folder.read_verdict().ok()??, folder.read_episodes().ok()?);
+    suspect(
+        &verdict,
+        &episodes.runs,
+        timeline.halt.as_ref(),
+        timeline.final_reads_from,
+    )
 }
 
-fn remove(folder: &Path) -> Result<(), String> {
+fn discard(run: Option<Example>) -> Result<(), String> {
+    run.and_then(|run| run.folder).as_deref().map_or(Ok(()), remove)
+}
+
+pub(in crate::cli) fn remove(folder: &Path) -> Result<(), String> {
     cluster::remove(folder).map_err(|error| format!("cannot remove {}: {error}", folder.display()))
 }

@@ -1,6 +1,5 @@
 //! The search for the smallest plan.
 
-use std::collections::HashSet;
 use std::time::Duration;
 
 use super::Plan;
@@ -26,18 +25,13 @@ pub async fn smallest(
     broken_at: Option<Duration>,
     reproduces: impl AsyncFnMut(&Plan) -> Answer,
 ) -> Plan {
-    let mut search = Search {
-        best: plan,
-        rejected: HashSet::new(),
-        reproduces,
-        stopped: false,
-    };
+    let mut search = Search::new(plan, reproduces);
     if let Some(moment) = broken_at {
         search.try_plan(search.best.until(moment)).await;
     }
     loop {
         let before = search.best.clone();
-        search.remove_faults().await;
+        search.remove_items(|plan| plan.faults.clone(), Plan::with).await;
         search.shorten_times().await;
         // Shorter times may make a fault unnecessary, and fewer faults may allow shorter times.
         if search.best == before {
@@ -46,25 +40,35 @@ pub async fn smallest(
     }
 }
 
-struct Search<F> {
+/// A search among plans of the type `P`.
+pub(super) struct Search<P, F> {
     /// The smallest plan so far that reproduces the failure.
-    best: Plan,
+    pub(super) best: P,
     /// Plans that did not, so that none is tried twice.
-    rejected: HashSet<Plan>,
+    rejected: Vec<P>,
     reproduces: F,
     stopped: bool,
 }
 
-impl<F: AsyncFnMut(&Plan) -> Answer> Search<F> {
+impl<P: PartialEq, F: AsyncFnMut(&P) -> Answer> Search<P, F> {
+    pub(super) fn new(plan: P, reproduces: F) -> Search<P, F> {
+        Search {
+            best: plan,
+            rejected: Vec::new(),
+            reproduces,
+            stopped: false,
+        }
+    }
+
     /// Tries a plan, and makes it the best one if it reproduces the failure.
-    async fn try_plan(&mut self, plan: Plan) -> bool {
+    pub(super) async fn try_plan(&mut self, plan: P) -> bool {
         if self.stopped || plan == self.best || self.rejected.contains(&plan) {
             return false;
         }
         match (self.reproduces)(&plan).await {
             Answer::Yes => self.best = plan,
             Answer::No => {
-                self.rejected.insert(plan);
+                self.rejected.push(plan);
                 return false;
             }
             Answer::Stop => self.stopped = true,
@@ -72,50 +76,54 @@ impl<F: AsyncFnMut(&Plan) -> Answer> Search<F> {
         !self.stopped
     }
 
-    /// Delta debugging: splits the faults into ever more parts, and tries each part alone and each complement.
-    async fn remove_faults(&mut self) {
+    /// Delta debugging: splits a list of the plan into ever more parts, and tries each part alone and each complement. `items` returns that
+    /// list, and `with` the plan with another one.
+    pub(super) async fn remove_items<T: Clone>(
+        &mut self,
+        items: impl Fn(&P) -> Vec<T>,
+        with: impl Fn(&P, Vec<T>) -> P,
+    ) {
         let mut parts = 2;
-        while self.best.faults.len() > 1 && !self.stopped {
-            let count = self.best.faults.len();
-            if self.keep_one_part(parts).await {
+        loop {
+            let all = items(&self.best);
+            if all.len() <= 1 || self.stopped {
+                break;
+            }
+            let size = all.len().div_ceil(parts);
+            let alone = all.chunks(size).map(<[T]>::to_vec);
+            let complements = (0..all.len())
+                .step_by(size)
+                .map(|begin| [&all[..begin], &all[(begin + size).min(all.len())..]].concat());
+            if self.try_lists(alone, &with).await {
                 parts = 2;
-            } else if self.remove_one_part(parts).await {
+            } else if self.try_lists(complements, &with).await {
                 parts = (parts - 1).max(2);
-            } else if parts < count {
-                parts = (2 * parts).min(count);
+            } else if parts < all.len() {
+                parts = (2 * parts).min(all.len());
             } else {
                 break;
             }
         }
-        // The failure may need no fault at all.
-        self.try_plan(self.best.with(Vec::new())).await;
+        // The failure may need none of them.
+        self.try_plan(with(&self.best, Vec::new())).await;
     }
 
-    async fn keep_one_part(&mut self, parts: usize) -> bool {
-        let faults = self.best.faults.clone();
-        for part in faults.chunks(faults.len().div_ceil(parts)) {
-            if self.try_plan(self.best.with(part.to_vec())).await {
+    /// Whether one of these lists reproduces the failure. The first one that does is kept.
+    async fn try_lists<T>(
+        &mut self,
+        lists: impl Iterator<Item = Vec<T>>,
+        with: &impl Fn(&P, Vec<T>) -> P,
+    ) -> bool {
+        for list in lists {
+            if self.try_plan(with(&self.best, list)).await {
                 return true;
             }
         }
         false
     }
+}
 
-    async fn remove_one_part(&mut self, parts: usize) -> bool {
-        let faults = self.best.faults.clone();
-        let size = faults.len().div_ceil(parts);
-        for begin in (0..faults.len()).step_by(size) {
-            let end = (begin + size).min(faults.len());
-            if self
-                .try_plan(self.best.with([&faults[..begin], &faults[end..]].concat()))
-                .await
-            {
-                return true;
-            }
-        }
-        false
-    }
-
+impl<F: AsyncFnMut(&Plan) -> Answer> Search<Plan, F> {
     /// Halves all times together as long as possible, then each one separately.
     async fn shorten_times(&mut self) {
         while self.try_plan(self.best.halved(None)).await {}

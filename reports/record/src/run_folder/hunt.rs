@@ -177,6 +177,34 @@ pub struct HuntRun {
     pub folder: Option<String>,
 }
 
+impl Default for Hunt {
+    /// One that has not begun.
+    fn default() -> Hunt {
+        Hunt {
+            schema: super::SCHEMA_VERSION,
+            started_at: String::new(),
+            command: Vec::new(),
+            store: String::new(),
+            engine: String::new(),
+            evidence: String::new(),
+            generator: 0,
+            seed: 0,
+            planned: 0,
+            duration: 0,
+            end: HuntEnd::Unfinished,
+            outcome: Outcome::Interrupted,
+            reason: String::new(),
+            outcomes: BTreeMap::new(),
+            episodes: 0,
+            acknowledged: 0,
+            failover_times: None,
+            finds: Vec::new(),
+            situations: Vec::new(),
+            runs: Vec::new(),
+        }
+    }
+}
+
 impl Hunt {
     /// Writes `hunt.json` into a directory.
     pub fn write(&self, folder: &Path) -> Result<(), RecordError> {
