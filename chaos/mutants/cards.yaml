@@ -335,7 +335,9 @@
 - id: M56
   class: reads
   source: YugabyteDB issue 915; TiKV issue 964
-  needs: reads by lease, and a leader that is paused right after it has checked its lease
+  needs: >-
+    reads by lease, a leader that is paused in the middle of a turn, and a read that joins this turn after the pause. The program `server`
+    receives requests in the thread of its turns, so that takes the simulator, or a node on a runtime with several threads
   scenario: leader-pauses
   checks: [fresh_reads]
 - id: M57

@@ -43,6 +43,8 @@ pub struct Setup {
     pub load: LoadConfig,
     /// The groups of clients, if any.
     pub groups: Vec<Group>,
+    /// After the load of groups, every key is read at each node too.
+    pub reads_at_every_node: bool,
     /// The watches, scans and sessions beside the load.
     pub auxiliary: AuxiliaryConfig,
     /// Clients read the local state of any node.
@@ -68,6 +70,7 @@ pub struct Simulation {
     pub(super) world: World,
     pub(super) faults: ActiveFaults,
     interrupt: Option<Box<dyn Fn() -> bool>>,
+    reads_at_every_node: bool,
     ended: Nanos,
     final_reads_from: Option<Nanos>,
     final_write_acknowledged: Option<bool>,
@@ -142,6 +145,7 @@ impl Simulation {
             world,
             faults: ActiveFaults::default(),
             interrupt: setup.interrupt,
+            reads_at_every_node: setup.reads_at_every_node,
             ended: 0,
             final_reads_from: None,
             final_write_acknowledged: None,
@@ -217,7 +221,7 @@ impl Simulation {
             world.wait_for_watches(world.clients.probe_index, FINAL_CHECK_TIMEOUT);
         }
         world.wait_for_convergence(FINAL_CHECK_TIMEOUT);
-        if is_acknowledged && world.clients.has_groups() {
+        if is_acknowledged && self.reads_at_every_node && world.clients.has_groups() {
             world.read_at_every_node(FINAL_CHECK_TIMEOUT);
         }
     }

@@ -34,6 +34,8 @@ use super::watch::Watch;
 const EVENTS_PER_SECOND_MAX: u32 = 300_000;
 /// So many events do not count for each request of a client, which may cause them.
 const EVENTS_PER_REQUEST: u32 = 50;
+/// Groups of clients learn whom the monitor takes for the leader as seldom as in real runs.
+const SAMPLES_PER_LEADER_UPDATE: u64 = 2;
 /// Sessions opened in runs that write in sessions.
 const SESSIONS: usize = 8;
 /// Size of a message without its entries.
@@ -437,6 +439,9 @@ impl World {
             if let Some(Err(failure)) = checked {
                 self.report_violation(failure);
             }
+        }
+        if (self.now / SAMPLE_INTERVAL.as_nanos() as Nanos).is_multiple_of(SAMPLES_PER_LEADER_UPDATE) {
+            self.clients.follow_leader(self.samples.leader());
         }
         self.watch.check_stop();
     }

@@ -38,6 +38,7 @@ use crate::fault::{FaultRunner, PlannedFault};
 use crate::monitor::Monitor;
 use crate::scenario::{Demands, Reads, Refusal, Scenario, ScenarioSpec, admit};
 use crate::symptom::Symptom;
+use crate::syntax::Within;
 use crate::testbed::{Engine, run_now};
 use crate::verdict::{Exploration, LoadPeriod, Measured, RunRecord, measure, verdict};
 
@@ -264,6 +265,7 @@ impl Run {
             settings: scenario.simulated_settings().expect("the scenario was admitted"),
             load: scenario.load_config(seed),
             groups: scenario.client_groups(),
+            reads_at_every_node: scenario.checks.converges != Within::Off,
             auxiliary: AuxiliaryConfig {
                 watches: scenario.workload.watches.value,
                 scans: scenario.workload.scans.value,

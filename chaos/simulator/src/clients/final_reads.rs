@@ -15,25 +15,39 @@ pub(super) struct FinalReads {
     unread: Range<u64>,
     /// Keys whose read has failed.
     again: Vec<u64>,
+    /// The node that has answered for each key, at first.
+    answered_by: Vec<Option<usize>>,
     /// It ends after so long without an answer.
     silence: Nanos,
     last_answer: Nanos,
 }
 
 impl FinalReads {
-    /// The read of a key has ended.
-    pub(super) fn ended(&mut self, key: u64, is_answered: bool, now: Nanos) {
-        if is_answered {
+    /// The read of a key has ended, with an answer of this node or without one.
+    pub(super) fn ended(&mut self, key: u64, node: Option<usize>, now: Nanos) {
+        if let Some(node) = node {
+            self.answered_by[key as usize].get_or_insert(node);
             self.last_answer = now;
         } else {
             self.again.push(key);
         }
     }
+
+    /// No node is asked again for a key that it has returned.
+    fn next_key(&mut self) -> Option<u64> {
+        let is_new = |key: &u64| !matches!(self.route, Route::Node(node) if self.answered_by[*key as usize] == Some(node));
+        self.again.pop().or_else(|| self.unread.find(is_new))
+    }
 }
 
 impl Clients {
     pub(crate) fn begin_final_reads(&mut self, route: Route, silence: Nanos, now: Nanos) {
+        let answered_by = match self.final_reads.take() {
+            Some(earlier) => earlier.answered_by,
+            None => vec![None; self.key_count() as usize],
+        };
         self.final_reads = Some(FinalReads {
+            answered_by,
             route,
             unread: 0..self.key_count(),
             again: Vec::new(),
@@ -46,7 +60,7 @@ impl Clients {
         while self.in_flight.len() < CONCURRENT_MAX
             && let Some(reads) = &mut self.final_reads
             && now < reads.last_answer + reads.silence
-            && let Some(key) = reads.again.pop().or_else(|| reads.unread.next())
+            && let Some(key) = reads.next_key()
         {
             let route = reads.route;
             actions.push(self.read_key(key, route, now));

@@ -23,6 +23,15 @@ impl Clients {
         self.groups.as_ref().filter(|_| !self.has_ended)?.next_due()
     }
 
+    /// The monitor has seen this leader. Only a change moves the groups at the leader: they may have left one that they cannot reach.
+    pub(crate) fn follow_leader(&mut self, leader: Option<usize>) {
+        if let Some((groups, leader)) = self.groups.as_mut().zip(leader)
+            && self.last_leader.replace(leader) != Some(leader)
+        {
+            groups.follow_leader(leader);
+        }
+    }
+
     /// Starts the operations that are due.
     pub(super) fn start_in_groups(&mut self, now: Nanos, actions: &mut Vec<ClientAction>) {
         while !self.has_ended
@@ -45,7 +54,15 @@ impl Clients {
         let Route::Group(started) = &mut op.route else {
             return None;
         };
-        let next = self.groups.as_mut()?.failed(started, error, leader, now);
+        let groups = self.groups.as_mut()?;
+        // Clients use a node that has joined from when they are sent there until it is gone.
+        if let Some(joined) = leader.filter(|leader| *leader >= self.nodes) {
+            groups.add_node(joined, now);
+        }
+        if error == Disposition::NotSent && started.node >= self.nodes {
+            groups.remove_node(started.node);
+        }
+        let next = groups.failed(started, error, leader, now);
         if let Next::Retry(pause) = next {
             // Whatever else comes from the failed attempt is too late.
             let ticket = self.renew_ticket(ticket)?;

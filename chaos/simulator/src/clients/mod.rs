@@ -57,6 +57,8 @@ pub(super) struct Clients {
     schedule: Option<Schedule>,
     /// They replace the schedule and the closed loop.
     groups: Option<Groups>,
+    /// The leader that the monitor has seen last.
+    last_leader: Option<usize>,
     /// Whether the load is over.
     has_ended: bool,
     final_reads: Option<FinalReads>,
@@ -101,6 +103,7 @@ impl Clients {
             schedule: config.arrivals.schedule(config.duration, config.seed),
             groups: (!groups.is_empty())
                 .then(|| Groups::new(groups, &workload, node_names.len(), config.seed, 0)),
+            last_leader: None,
             has_ended: false,
             final_reads: None,
             timeout: config.timeout.as_nanos() as Nanos,
@@ -397,7 +400,11 @@ impl Clients {
             .as_mut()
             .filter(|_| !matches!(op.route, Route::Group(_)))
         {
-            reads.ended(recorded.key, matches!(outcome, Outcome::Ok(_)), now);
+            reads.ended(
+                recorded.key,
+                matches!(outcome, Outcome::Ok(_)).then_some(op.node),
+                now,
+            );
         }
         let count = match outcome {
             Outcome::Ok(answer) => {
