@@ -17,6 +17,7 @@ use super::joining::{self, JoiningNode};
 use super::links::{Directions, LinkFault};
 use super::machine::Machine;
 use super::node::Node;
+use super::removal::Removal;
 use super::simulation::{SECOND, Simulation};
 use super::watch::Sight;
 use super::world::World;
@@ -42,6 +43,7 @@ pub(super) struct ActiveFaults {
     disks: BTreeMap<usize, Vec<MachineFault<DiskFaults>>>,
     clocks: BTreeMap<usize, Vec<MachineFault<ClockSkew>>>,
     pub(super) joining_nodes: BTreeMap<usize, JoiningNode>,
+    pub(super) removals: BTreeMap<usize, Removal>,
     /// Whether processes start in no time.
     starts_at_once: bool,
 }

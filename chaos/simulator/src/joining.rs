@@ -174,7 +174,7 @@ impl JoiningNode {
 }
 
 /// Sends a change to every node that believes it is the leader, as a script would that tries all addresses.
-fn request_change(world: &mut World, change: &Change) {
+pub(super) fn request_change(world: &mut World, change: &Change) {
     for (_, number) in leaders(world) {
         request_change_at(world, number, change.clone());
         request_change_too_early(world, number);
@@ -207,7 +207,8 @@ fn may_change(world: &World, number: usize) -> bool {
     })
 }
 
-fn request_change_at(world: &mut World, leader: usize, change: Change) {
+/// Requests a change from one node. Returns whether it has begun it.
+pub(super) fn request_change_at(world: &mut World, leader: usize, change: Change) -> bool {
     let may_change = may_change(world, leader);
     let begun = world.with(leader, |node, actions| node.change(change, actions));
     if begun == Some(true) && !may_change {
@@ -215,6 +216,7 @@ fn request_change_at(world: &mut World, leader: usize, change: Change) {
         let sentence = format!("{name} begins a membership change before the previous one is safe");
         world.report_violation((CheckName::Membership, sentence));
     }
+    begun == Some(true)
 }
 
 /// The leader of the latest term, and whether its newest configuration is committed.

@@ -31,6 +31,7 @@ mod node_selector;
 mod oracle;
 mod peer_messages;
 mod processes;
+mod removal;
 mod requests;
 mod response_checker;
 mod sessions;

@@ -18,6 +18,8 @@ use super::world::{ProcessEvent, SimEvent};
 pub(super) struct Machine {
     pub(super) name: String,
     pub(super) id: NodeId,
+    /// The removed members whose place it has taken, each with what it had synced.
+    pub(super) former: Vec<(NodeId, DurableState)>,
     pub(super) disk: SimDisk,
     pub(super) node: Option<Node>,
     pub(super) incarnation: u32,

@@ -156,6 +156,11 @@ impl Oracle {
         ends.max().unwrap_or(0)
     }
 
+    /// A new member has taken the place of the one on this machine.
+    pub(super) fn forget_votes(&mut self, number: usize) {
+        self.votes.retain(|(voter, _), _| *voter != number);
+    }
+
     /// Checks a vote that a machine has granted.
     pub(super) fn check_vote(
         &mut self,

@@ -229,6 +229,8 @@ impl World {
         let commit = Position { term, index };
         let holds = |id| {
             let held = self.machine_of(id).map(|other| &self.machines[other].durable);
+            let mut former = self.machines.iter().flat_map(|machine| &machine.former);
+            let held = held.or_else(|| Some(&former.find(|(former, _)| *former == id)?.1));
             held.is_some_and(|durable| durable.holds(commit))
         };
         let all = self.machines.iter().map(|machine| machine.id);

@@ -291,7 +291,7 @@ impl Simulation {
                 return;
             }
             let joining_nodes = &mut self.faults.joining_nodes;
-            let step = if joining_nodes.is_empty() {
+            let step = if joining_nodes.is_empty() && self.faults.removals.is_empty() {
                 SECOND
             } else {
                 MEMBERSHIP_INTERVAL
@@ -299,6 +299,9 @@ impl Simulation {
             self.world.run_until((self.world.now + step).min(until));
             for joining_node in joining_nodes.values_mut() {
                 joining_node.step(&mut self.world);
+            }
+            for removal in self.faults.removals.values_mut() {
+                removal.step(&mut self.world);
             }
         }
     }

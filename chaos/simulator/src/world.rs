@@ -233,6 +233,7 @@ impl World {
         self.machines.push(Machine {
             name: name.to_owned(),
             id: NodeId::of(name),
+            former: Vec::new(),
             disk: SimDisk::default(),
             node: None,
             incarnation: 0,
@@ -449,15 +450,17 @@ impl World {
     pub(super) fn sample(&self, number: usize, time: Nanos, compared: u64) -> NodeSample {
         let machine = &self.machines[number];
         let name_of = |id: NodeId| {
-            let name = self.machine_of(id).map(|other| self.machines[other].name.clone());
-            name.unwrap_or_else(|| id.to_string())
+            let was_there =
+                |other: &&Machine| other.id == id || other.former.iter().any(|(former, _)| *former == id);
+            let place = self.machines.iter().find(was_there);
+            place.map_or_else(|| id.to_string(), |other| other.name.clone())
         };
         match &machine.node {
             Some(node) if !machine.paused => NodeSample {
                 compared: node
                     .digest_at(compared)
                     .map(|digest| (compared, format!("{digest:016x}"))),
-                ..node.sample(time, name_of, machine.incarnation)
+                ..node.sample((&machine.name, time), name_of, machine.incarnation)
             },
             _ => NodeSample::bare(&machine.name, time, Role::Unreachable),
         }

@@ -33,6 +33,9 @@ impl Cluster {
                     .await?
             }
         };
+        for (node, seat) in plan.seats.iter_mut().enumerate() {
+            seat.name = self.own_name(node);
+        }
         plan.seats
             .push(NodeSpec::new(&plan.folder, self.next_newcomer(), &port));
         let node = plan.seats.len() - 1;

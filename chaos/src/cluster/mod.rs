@@ -28,6 +28,7 @@ mod node_names;
 mod peer_router;
 mod process;
 mod relocation;
+mod replacement;
 mod shutdown;
 mod starting;
 
@@ -103,6 +104,8 @@ pub struct ClusterSpec {
 /// A running cluster.
 pub struct Cluster {
     kind: Arc<dyn StoreKind>,
+    /// The program that starts others (`node-exec`).
+    executable: PathBuf,
     /// The client for the load.
     target: Arc<dyn Target>,
     /// For each of a node's last ports, to which other nodes connect through proxies, a suffix for the names of its links.
@@ -184,6 +187,7 @@ impl Cluster {
         Ok(Cluster {
             target: kind.target(),
             kind,
+            executable: spec.executable().to_owned(),
             peer_ports: spec.store.info().peer_ports,
             shared_plan: plan.clone(),
             nodes: Vec::new(),
@@ -280,9 +284,10 @@ impl Cluster {
                 if let Some(namespace) = self.namespace(number) {
                     child.enclose(namespace);
                 }
-                let pid = child.shared_pid();
-                NodeProcess::new(Box::new(child), plan.seats[node].clone(), None, pid)
-                    .once_ready(self.port_opener(number))
+                let (pid, excuse) = (child.shared_pid(), child.expose(self.executable.clone()));
+                let mut process = NodeProcess::new(Box::new(child), plan.seats[node].clone(), None, pid);
+                process.excuse = excuse;
+                process.once_ready(self.port_opener(number))
             }
             Some(deployment) => deployment.prepare(plan, (number, node)).await?,
         };
@@ -364,6 +369,11 @@ impl Cluster {
     /// Writes what the nodes have written so far to their disks, as the system does after a while.
     pub(crate) async fn sync_disks(&self) -> Result<(), ClusterError> {
         Ok(disks::sync(self.disks.clone()).await?)
+    }
+
+    /// How the nodes are started and observed.
+    pub(crate) fn kind(&self) -> &Arc<dyn StoreKind> {
+        &self.kind
     }
 
     /// The directory that holds the directories of all nodes.

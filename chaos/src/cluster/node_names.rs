@@ -1,11 +1,13 @@
 //! The names of external nodes: the run calls them `n1`, `n2` and so on, in the order of their hosts, but they have
 //! names of their own.
 
+use record::place_of_member;
 use reports::record::{Event, NodeSample, Observation};
 
 use crate::store::Introduction;
 
-/// What the nodes of a cluster call themselves. Those that a run has started have the names of the run.
+/// What the nodes of a cluster call themselves. Those that a run has started have the names of the run, unless they have
+/// taken the place of a removed member.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct NodeNames {
     /// Each with the name in the run. Empty if there is no difference.
@@ -66,12 +68,15 @@ impl NodeNames {
 
     /// Leaves out a node that does not take part in the run: its name may be that of another one there.
     fn translate(&self, name: &mut Option<String>) {
-        if !self.own.is_empty() {
+        if !self.own.is_empty() || name.as_deref().and_then(place_of_member).is_some() {
             *name = name.take().and_then(|own| self.in_run(&own).map(str::to_owned));
         }
     }
 
-    fn in_run(&self, own: &str) -> Option<&str> {
+    fn in_run<'a>(&'a self, own: &'a str) -> Option<&'a str> {
+        if self.own.is_empty() {
+            return place_of_member(own);
+        }
         let node = self.own.iter().find(|(name, _)| name == own);
         node.map(|(_, in_run)| in_run.as_str())
     }
@@ -149,6 +154,9 @@ mod tests {
         let mut reported = sample("n4", "n4");
         names.translate_sample(&mut reported);
         assert_eq!(reported, sample("n4", "n4"));
+        let mut reported = sample("n2-2", "n3-4");
+        names.translate_sample(&mut reported);
+        assert_eq!(reported, sample("n2", "n3"));
     }
 
     /// As for etcd, whose observers know the names of the run.

@@ -6,7 +6,7 @@ use loadgen::target::{NodeSpec, Plan};
 use server::faults::{self, Answer, Loss};
 
 use super::{ClusterError, DataCopy, Exit};
-use crate::node::{Node, RawExit, SharedNode, SharedPid};
+use crate::node::{Excuse, Node, RawExit, SharedNode, SharedPid};
 
 /// A node with its command line, and with its process while there is one.
 pub struct NodeProcess {
@@ -17,6 +17,10 @@ pub struct NodeProcess {
     host: Option<String>,
     pid: SharedPid,
     starts: u32,
+    /// How often a member with a new name has taken its place.
+    pub(super) renamings: usize,
+    /// Only on this machine.
+    pub(crate) excuse: Excuse,
     /// Called whenever it has become ready.
     once_ready: Option<Arc<dyn Fn() + Send + Sync>>,
 }
@@ -40,6 +44,8 @@ impl NodeProcess {
             host,
             pid,
             starts: 0,
+            renamings: 0,
+            excuse: Excuse::default(),
             once_ready: None,
         }
     }
@@ -149,6 +155,12 @@ impl NodeProcess {
     /// Kills the process (SIGKILL) and waits until it is gone. Returns its process id.
     pub async fn kill(&mut self) -> Result<i32, ClusterError> {
         Ok(self.node.kill().await?)
+    }
+
+    /// Kills the process, if there is one.
+    pub(crate) async fn kill_if_running(&mut self) -> Result<(), ClusterError> {
+        self.ended_by_itself().transpose()?;
+        Ok(self.node.discard().await?)
     }
 
     /// Sends a command for its disk or clock; [`NodeProcess::answer`] waits for the reply. The node must have

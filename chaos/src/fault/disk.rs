@@ -92,11 +92,14 @@ impl Disk {
 
 impl FaultKind for Disk {
     const NAME: &'static str = "disk";
-    const NEEDS: &'static [Capability] = &[Capability::Disks, Capability::Corruption];
+    const NEEDS: &'static [Capability] = &[Capability::Disks, Capability::Corruption, Capability::SlowSyncs];
 
     fn needs(&self) -> Vec<Capability> {
         match self.effect.corruption() {
             Some(_) => vec![Capability::Corruption],
+            None if self.rate.is_none() && matches!(self.effect.value, Effect::Stall | Effect::Slow) => {
+                vec![Capability::SlowSyncs]
+            }
             None => vec![Capability::Disks],
         }
     }

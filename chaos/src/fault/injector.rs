@@ -9,7 +9,7 @@ use std::time::Duration;
 use reports::record::{Evidence, FaultWindow, Nanos, Recovery};
 
 use super::target::{TargetPicker, needs_leader};
-use super::{Fault, Hit, Impact, PlannedFault};
+use super::{Data, Fault, Hit, Impact, PlannedFault};
 use crate::cluster::ClusterError;
 use crate::monitor::Monitor;
 use crate::syntax::Condition;
@@ -41,6 +41,17 @@ struct Active {
     nodes: Vec<usize>,
     /// Set if it hits other links than those of its kind.
     links: Option<LinkFault>,
+    removal: Option<Removal>,
+}
+
+/// The name of a [`Removal`].
+pub(crate) const REMOVE: &str = "remove";
+
+/// The removal of an original member, for which [`Fault`] has no variant. It is injected instead of the planned fault.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Removal {
+    /// The node that gets the one request.
+    pub(crate) via: Option<usize>,
 }
 
 /// What a fault hits.
@@ -52,6 +63,7 @@ pub(crate) struct Aim {
     pub(crate) route: Option<Route>,
     /// Replaces the usual label.
     pub(crate) label: Option<String>,
+    pub(crate) removal: Option<Removal>,
 }
 
 enum Step {
@@ -111,6 +123,7 @@ impl Injector {
             mut nodes,
             route,
             label,
+            removal,
         }: Aim,
     ) -> Result<String> {
         self.collect_proofs(testbed);
@@ -131,15 +144,20 @@ impl Injector {
             return Ok(self.give_up(testbed.now(), plan_index, (fault, label), why));
         }
         let window = self.open(plan_index, (fault, label), names, injecting);
-        if fault.action.needs_running_node() {
-            for node in nodes.extract_if(.., |node| !running[*node]) {
-                let (name, window) = (testbed.name(node), &mut self.windows[window].1);
-                let what = format!("{name} was not running; nothing was done to it");
-                window.evidence.push(evidence_of(false, what));
-                // The fault that has ended it excuses it, and only until it is healed.
-                window.targets.retain(|target| *target != name);
-            }
+        if removal.is_some() {
+            self.rename_last(REMOVE);
         }
+        nodes.retain(|&node| {
+            let Some(obstacle) = self.obstacle((&fault.action, removal), node, running[node]) else {
+                return true;
+            };
+            let (name, window) = (testbed.name(node), &mut self.windows[window].1);
+            let what = format!("{name} {obstacle}; nothing was done to it");
+            window.evidence.push(evidence_of(false, what));
+            // The other fault excuses it, and only until it is healed.
+            window.targets.retain(|target| *target != name);
+            false
+        });
         let active = Active {
             plan_index,
             window,
@@ -149,6 +167,7 @@ impl Injector {
             links: route
                 .zip(fault.action.on_links())
                 .map(|(route, links)| LinkFault { route, ..links }),
+            removal,
         };
         let result = self.step(testbed, &active, Step::Inject).await;
         self.windows[window].1.injected =
@@ -157,6 +176,34 @@ impl Injector {
         self.active.push(active);
         result?;
         Ok(self.windows[window].1.label.clone())
+    }
+
+    /// Sets the kind of the fault that was recorded last, since a planned fault may only stand in for a step.
+    pub(super) fn rename_last(&mut self, kind: &str) {
+        if let Some((_, window)) = self.windows.last_mut() {
+            kind.clone_into(&mut window.kind);
+        }
+    }
+
+    /// Why a fault cannot hit a node now. A member can be removed while it is down, but not while its data or its address is at stake.
+    fn obstacle(
+        &self,
+        (fault, removal): (&Fault, Option<Removal>),
+        node: usize,
+        runs: bool,
+    ) -> Option<&'static str> {
+        let changes_place =
+            |fault: &Fault| fault.node_effects().data != Data::Kept || matches!(fault, Fault::Move(_));
+        let mut others = self.active.iter().filter(|other| other.nodes.contains(&node));
+        if (removal.is_some() || changes_place(fault)) && others.clone().any(|other| other.removal.is_some())
+        {
+            Some("was being removed")
+        } else if removal.is_some() {
+            let is_taken = others.any(|other| changes_place(&other.fault));
+            is_taken.then_some("was being damaged, restored or moved")
+        } else {
+            (!runs && fault.needs_running_node()).then_some("was not running")
+        }
     }
 
     /// Records a fault that could not be injected, and why. Returns its label, which is the usual one unless another is given.
@@ -201,6 +248,11 @@ impl Injector {
         let rng = self.target_picker.rng();
         let mut injection = Injection::new(active.plan_index, &active.nodes, active.length, rng);
         let result = match (step, &active.links) {
+            (Step::Inject, None) if active.removal.is_some() => {
+                let via = active.removal.and_then(|removal| removal.via);
+                testbed.remove_original(via, &mut injection).await.map(|()| true)
+            }
+            (Step::Heal, None) if active.removal.is_some() => testbed.replace_removed(&mut injection).await,
             (Step::Inject, None) => active.fault.inject(testbed, &mut injection).await.map(|()| true),
             (Step::Inject, Some(links)) => testbed
                 .inject_link_fault(links, &mut injection)

@@ -283,8 +283,9 @@ impl FaultRunner {
                     .await;
                 (FaultAction::Inject, next, result.map(Some))
             }
-            Order::Skip(fault, label, why) => {
+            Order::Skip(fault, (kind, label), why) => {
                 let label = self.injector.give_up(from, next, (&fault, Some(label)), why);
+                self.injector.rename_last(kind);
                 self.faults.push(fault);
                 (FaultAction::GiveUp, next, Ok(Some(label)))
             }

@@ -36,7 +36,7 @@ pub(crate) fn capability_for(effect: Contribution) -> Capability {
         Contribution::Stop => Capability::Stop,
         Contribution::Pause => Capability::Pause,
         Contribution::Cut => Capability::PeerLinks,
-        Contribution::SlowDisk => Capability::Disks,
-        Contribution::Removal => Capability::Membership,
+        Contribution::SlowDisk => Capability::SlowSyncs,
+        Contribution::Removal => Capability::Removal,
     }
 }

@@ -107,6 +107,12 @@ declare_node! {
         /// Replaces its data with a copy. The node must not be running.
         fn restore_copy(number: u32) -> ();
 
+        /// Deletes its data, and makes it a new member from its next start on. It must not be running.
+        fn replace(replacement: Replacement) -> ();
+
+        /// Delays each sync of its process from now on; `None` ends the delay.
+        fn delay_syncs(delay: Option<Duration>) -> ();
+
         /// Reads a byte of one of its files, given by the path that the node has reported.
         fn read_byte(file: PathBuf, offset: u64) -> u8;
 
@@ -148,6 +154,15 @@ impl NodeRequest {
                 | NodeRequest::allowed_exit { .. }
         )
     }
+}
+
+/// The cluster that a node joins in the place of a removed member.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub(crate) struct Replacement {
+    /// What each node calls itself, this one included.
+    pub(crate) names: Vec<String>,
+    /// The nodes that are no members.
+    pub(crate) absent: Vec<usize>,
 }
 
 /// An [`Exit`] that can be serialized.

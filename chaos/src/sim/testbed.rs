@@ -243,6 +243,19 @@ impl Testbed for SimulatedCluster {
         Ok(())
     }
 
+    async fn remove_original(&mut self, via: Option<usize>, injection: &mut Injection<'_>) -> Result {
+        if let Some(&node) = injection.nodes.first() {
+            self.simulation.remove_original(injection.number, node, via);
+        }
+        Ok(())
+    }
+
+    async fn replace_removed(&mut self, injection: &mut Injection<'_>) -> Result<bool> {
+        Ok(self
+            .simulation
+            .replace_removed(injection.number, &mut injection.evidence))
+    }
+
     async fn add_member(&mut self, injection: &mut Injection<'_>) -> Result {
         self.simulation.add_member(injection.number);
         Ok(())

@@ -194,3 +194,35 @@ fn another_store_is_not_simulated_in_silence() {
         "{verdict:?}"
     );
 }
+
+/// A run of one episode with these steps.
+fn episode(steps: &str, seed: u64) -> Simulated {
+    let text = format!(
+        "name: short\nfailover_time: 250ms\nduration: 20s\nworkload: {{ rate: 150/s }}\nepisodes:\n\
+         - {{ name: removal, times: 2, roles: {{ old: leader, a: follower }}, steps: [{steps}] }}\n"
+    );
+    let scenario = ScenarioSpec::parse("short.yaml", &text).unwrap_or_else(|problems| panic!("{problems}"));
+    simulate_demanding((&scenario, &Demands::default()), seed, false)
+}
+
+#[test]
+fn removed_members_are_replaced_unless_the_request_is_rolled_back() {
+    for (steps, changes) in [
+        (
+            "remove: { target: old, for: 2T }, remove: { target: a, for: 1T }",
+            8,
+        ),
+        (
+            "kill: { target: a, for: 3T }, remove: { target: a, offset: 1T, for: 1T }",
+            4,
+        ),
+        (
+            "partition: { id: cut, target: old, for: 4T }, remove: { target: a, via: old, with: cut, for: 1T }",
+            0,
+        ),
+    ] {
+        let run = episode(steps, testkit::seed_or(1));
+        assert_eq!(run.verdict.outcome, Outcome::Pass, "{steps}: {:#?}", run.verdict);
+        assert_eq!(run.coverage.members_changed, changes, "{steps}");
+    }
+}

@@ -16,8 +16,9 @@ use stores::target::Installed;
 pub(crate) use companions::companions;
 pub(crate) use network::LocalNetwork;
 pub(crate) use stores::store::{
-    Capability, Guarantees, Introduction, NodeOptions, Observer, ProbeConnection, Protocol, QuotaGauge,
-    QuotaUsage, SAMPLE_TIMEOUT, Settings, Setup, ShownCertificate, StoreError, StoreKind, channel, settings,
+    Capability, Guarantees, Introduction, NodeOptions, Observer, Operators, Order, ProbeConnection, Protocol,
+    QuotaGauge, QuotaUsage, SAMPLE_TIMEOUT, Settings, Setup, ShownCertificate, StoreError, StoreKind,
+    channel, settings,
 };
 pub use stores::store::{Feature, Placeholder};
 
@@ -124,11 +125,15 @@ impl Store {
             | Capability::PeerLinks
             | Capability::Settings => true,
             // Their data directory has to be known.
-            Capability::PowerLoss | Capability::Copies => match (self.file(), self.own_command()) {
-                (Some(file), _) => file.uses(|name| name == "data"),
-                (_, Some(arguments)) => arguments.iter().any(|argument| Placeholder::Data.is_in(argument)),
-                _ => true,
-            },
+            Capability::PowerLoss | Capability::Copies | Capability::Corruption | Capability::SlowSyncs => {
+                match (self.file(), self.own_command()) {
+                    (Some(file), _) => file.uses(|name| name == "data"),
+                    (_, Some(arguments)) => {
+                        arguments.iter().any(|argument| Placeholder::Data.is_in(argument))
+                    }
+                    _ => true,
+                }
+            }
             Capability::Leader => info.has_leader,
             _ => info.capabilities.contains(&capability),
         }

@@ -142,8 +142,6 @@ impl Testbed for Fake {
         restart_elsewhere(): Relocation,
         corrupt_logs(DamageKind): Corruption,
         restart_damaged(): Corruption,
-        inject_disk_fault(DiskFaults): Disks,
-        heal_disk_fault(): Disks,
         skew_clocks(Jump, Drift): Clocks,
         correct_clocks(): Clocks,
         copy_data(): Copies,
@@ -151,6 +149,7 @@ impl Testbed for Fake {
         transfer_leadership(): Transfers,
         take_snapshots(): Snapshots,
         add_member(): Membership,
+        remove_original(Option<usize>): Removal,
         stop(): Stop,
     }
 
@@ -169,6 +168,20 @@ impl Testbed for Fake {
         self.attempt("cut_power", &[Capability::PowerLoss])
     }
 
+    async fn inject_disk_fault(&mut self, trouble: DiskFaults, _: &mut Injection<'_>) -> Result {
+        let only_delays = !trouble.io_errors && !trouble.full && trouble.bytes_per_second.is_none();
+        let needed = if only_delays {
+            Capability::SlowSyncs
+        } else {
+            Capability::Disks
+        };
+        self.attempt("inject_disk_fault", &[needed])
+    }
+
+    async fn heal_disk_fault(&mut self, _: &mut Injection<'_>) -> Result {
+        self.attempt("heal_disk_fault", &[])
+    }
+
     fn discard_copies(&mut self, _: &mut Injection<'_>) {}
 
     async fn inject_link_fault(&mut self, fault: &LinkFault, _: &mut Injection<'_>) -> Result {
@@ -177,6 +190,11 @@ impl Testbed for Fake {
 
     async fn heal_link_fault(&mut self, fault: &LinkFault, _: &mut Injection<'_>) -> Result {
         self.attempt("heal_link_fault", &fault.route.needs())
+    }
+
+    async fn replace_removed(&mut self, _: &mut Injection<'_>) -> Result<bool> {
+        self.attempt("replace_removed", &[Capability::Removal])
+            .map(|()| true)
     }
 
     async fn remove_member(&mut self, _: &mut Injection<'_>) -> Result<bool> {

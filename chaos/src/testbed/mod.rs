@@ -220,6 +220,13 @@ pub(crate) trait Testbed {
     /// Requests snapshots.
     async fn take_snapshots(&mut self, injection: &mut Injection<'_>) -> Result;
 
+    /// Requests the removal of the target, an original member: once from the node `via`, or else from the leader until it is done. Does
+    /// not wait for the result. The process keeps running.
+    async fn remove_original(&mut self, via: Option<usize>, injection: &mut Injection<'_>) -> Result;
+
+    /// If it was removed, lets a node with empty data take its place as a voter. Returns false while that is still in progress.
+    async fn replace_removed(&mut self, injection: &mut Injection<'_>) -> Result<bool>;
+
     /// Starts a new node, which then joins the cluster as a voter.
     async fn add_member(&mut self, injection: &mut Injection<'_>) -> Result;
 

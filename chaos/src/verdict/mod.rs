@@ -36,7 +36,7 @@ use crate::checker::history::History;
 use crate::checker::{self, Invariants, Options};
 use crate::fault::{Availability, Data, Hit, PlannedFault, Process};
 use crate::scenario::{Demands, LostWrites, ScenarioSpec, Target};
-use crate::store::{Guarantees, Settings};
+use crate::store::{Capability, Guarantees, Settings};
 use crate::testbed::{RunErrors, Stall, evidence_of, neutral_evidence, stalled};
 
 /// With fewer answered scans, the check is inconclusive.
@@ -465,7 +465,8 @@ fn node_checks(
         ));
     }
     checks.push(crash_check(&record.errors, &record.stalls));
-    checks.extend(damage_noticed(record));
+    // Only the reference store says so in a known way.
+    checks.extend(damage_noticed(record).filter(|_| scenario.cluster.target.offers(Capability::Disks)));
     checks
 }
 

@@ -22,6 +22,10 @@ pub struct Placeholders {
     pub token: String,
     /// The nodes. Without any, only `{here}`, `{with.NAME}` and `{token}` have a value.
     pub nodes: Vec<NodeValues>,
+    /// Those that lists leave out, because they are no members.
+    pub absent: Vec<usize>,
+    /// The node that an operator's request is about, and `{target.member}`.
+    pub target: Option<(usize, String)>,
 }
 
 /// What differs between nodes.
@@ -47,6 +51,8 @@ impl Placeholders {
             settings: settings.clone(),
             token: String::new(),
             nodes: Vec::new(),
+            absent: Vec::new(),
+            target: None,
         }
     }
 
@@ -60,6 +66,11 @@ impl Placeholders {
     }
 
     fn plain_value(&self, node: usize, name: &str) -> Option<String> {
+        match (&self.target, name.strip_prefix("target.")) {
+            (Some((_, member)), Some("member")) => return Some(member.clone()),
+            (Some((target, _)), Some(name)) => return self.plain_value(*target, name),
+            _ => {}
+        }
         if let Some(variable) = name
             .strip_prefix("env.")
             .filter(|variable| !variable.contains('.'))
@@ -126,6 +137,14 @@ impl Placeholders {
         template::fill(text, &|name| self.value(node, name))
     }
 
+    /// `{target.member}`, if the `output` of `operators.members` at `node` shows the target.
+    pub fn member_in(&self, node: usize, output: &str) -> Option<String> {
+        let literal = |name: &str| Some(regex_lite::escape(&self.value(node, name)?));
+        let pattern = template::fill(self.file.operators.member_template(), &literal);
+        let found = regex_lite::Regex::new(&pattern).ok()?.captures(output)?;
+        Some(found.get(1).or(found.get(0))?.as_str().to_owned())
+    }
+
     /// A command with its placeholders replaced. Each text stays one argument, unless it is a placeholder for arguments.
     pub fn words(&self, node: usize, command: &[Text]) -> Vec<String> {
         self.words_with(node, command, &[])
@@ -177,7 +196,8 @@ impl Placeholders {
     }
 
     fn members(&self, node: usize, list: &List) -> impl Iterator<Item = usize> {
-        (0..self.nodes.len()).filter(move |member| match list.of {
+        let present = (0..self.nodes.len()).filter(|member| !self.absent.contains(member));
+        present.filter(move |member| match list.of {
             Members::All => true,
             Members::Others => *member != node,
             Members::Earlier => *member < node,

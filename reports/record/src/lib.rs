@@ -21,6 +21,7 @@ pub mod format;
 mod history;
 #[cfg(feature = "runs")]
 pub mod hlog;
+mod member_names;
 mod observation;
 mod output_file;
 #[cfg(feature = "runs")]
@@ -40,6 +41,7 @@ pub use check_name::CheckName;
 pub use episodes::{EpisodeRun, Episodes, ServiceWait, StepRun};
 pub use evidence_level::EvidenceLevel;
 pub use history::{Event, EventKind, Function, MISMATCH, Value};
+pub use member_names::{member_name, place_of_member};
 pub use observation::{Change, Observation, ScanAnswer, StampReply, StampedAnswer, WatchMessage};
 pub use output_file::OutputFile;
 #[cfg(feature = "runs")]

@@ -393,7 +393,7 @@ impl Node {
 
     pub(super) fn sample(
         &self,
-        time: Nanos,
+        (place, time): (&str, Nanos),
         name_of: impl Fn(NodeId) -> String,
         incarnation: u32,
     ) -> NodeSample {
@@ -401,7 +401,7 @@ impl Node {
         let runs = core.term_runs();
         NodeSample {
             time,
-            node: self.config.name.to_string(),
+            node: place.to_owned(),
             role: role(core.role()),
             term: core.term(),
             leader: core.leader().map(&name_of),

@@ -8,6 +8,7 @@
 //! this process, so whoever starts a cluster with disks has to call [`remove_all`].
 
 mod contents;
+pub(crate) mod damage;
 
 use std::fs::{self, File, OpenOptions};
 use std::io;

@@ -10,8 +10,10 @@ use schemars::{JsonSchema, Schema, SchemaGenerator};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use super::{Nodes, Step, Trigger};
+use crate::fault::injector::REMOVE;
 use crate::fault::limits::DELAY_MIN;
 use crate::fault::{self, Effect, Fault, slice, slow_close};
+use crate::store::Capability;
 use crate::syntax::{ByteRate, Drift, Jump, Links, Mode, Shape, Span, Spanned, Target, Time};
 
 /// Defines [`Action`], and the written form of a step: the fields of its action and those of all steps in one map.
@@ -132,6 +134,12 @@ actions! {
     Snapshot {}
     /// Adds a new node as a voter, and removes it afterwards. It has no target.
     Membership {}
+    /// Removes an original member. Afterwards, a node with empty data takes its place.
+    Remove {
+        /// The node that gets the one request, whether it leads or not. Without it, the leader is asked until the member is gone.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        via: Option<Spanned<Nodes>>,
+    }
     /// Cuts links between nodes, or between nodes and clients.
     Partition {
         /// Which links are cut; the default is `isolate`. With `between`, `one-way` cuts only what the first side sends to the second.
@@ -199,6 +207,36 @@ actions! {
 }
 
 impl Action {
+    /// Its name in scenarios and records.
+    pub(crate) fn name(&self) -> &'static str {
+        if self.is_removal() {
+            REMOVE
+        } else {
+            self.kind().name()
+        }
+    }
+
+    /// What it needs to be injected and healed, whatever its target.
+    pub(crate) fn capabilities(&self) -> Vec<Capability> {
+        if self.is_removal() {
+            vec![Capability::Removal]
+        } else {
+            self.kind().capabilities()
+        }
+    }
+
+    pub(crate) fn is_removal(&self) -> bool {
+        matches!(self, Action::Remove { .. })
+    }
+
+    /// The node that is asked for a removal, if the step names one.
+    pub(crate) fn via(&self) -> Option<&Spanned<Nodes>> {
+        match self {
+            Action::Remove { via } => via.as_ref(),
+            _ => None,
+        }
+    }
+
     /// Its own times.
     pub(crate) fn delays(&self) -> [Option<Spanned<Time>>; 2] {
         match *self {
@@ -238,7 +276,8 @@ impl Action {
         };
         match *self {
             Action::Kill {} => lasting!(Kill { target }),
-            Action::Stop {} => lasting!(Stop { target }),
+            // To the verdict, a removed member is down until another one has taken its place.
+            Action::Stop {} | Action::Remove { .. } => lasting!(Stop { target }),
             Action::Pause {} => lasting!(Pause { target }),
             Action::PowerLoss { torn } => lasting!(PowerLoss { target, torn }),
             Action::Disk { effect, delay, rate } => {

@@ -8,7 +8,7 @@ use record::{EpisodeRun, Evidence, Nanos, StepRun};
 
 use super::roles::{Choice, Missing, Roles, named};
 use super::{Episode, Nodes, Relation, Step, Trigger, Who};
-use crate::fault::injector::{Aim, HEAL_TIMEOUT};
+use crate::fault::injector::{Aim, HEAL_TIMEOUT, Removal};
 use crate::fault::target::TargetPicker;
 use crate::fault::{Fault, Obligations, PlannedFault};
 use crate::syntax::{Occurrence, Shape, Spanned, Target};
@@ -22,8 +22,8 @@ pub(super) const POLL_INTERVAL: Nanos = 10_000_000;
 pub(crate) enum Order {
     /// Inject this as the next fault of the run, with this seed for its random choices.
     Inject(PlannedFault, Aim, u64),
-    /// Record it as the next fault, with its label and why nothing was done.
-    Skip(PlannedFault, String, String),
+    /// Record it as the next fault, with its name and label, and why nothing was done.
+    Skip(PlannedFault, (&'static str, String), String),
     /// Heal the fault with this number, and add what has ended it to its evidence.
     Heal(usize, Option<Evidence>),
 }
@@ -401,7 +401,8 @@ impl Steps {
             source: self.progress[index].source.map(|event| event.node),
         };
         let (kind, mut sides) = (step.action.kind(), Sides::new());
-        for names in step.sides() {
+        let via = step.action.via().map(|via| (&via.value, true));
+        for (names, is_via) in step.sides().map(|names| (names, false)).chain(via) {
             let effective = names.0.iter().map(|who| match who {
                 Who::Target(target) => Who::Target(kind.effective_target(*target)),
                 other => other.clone(),
@@ -412,7 +413,7 @@ impl Steps {
             {
                 Ok(mut nodes) => {
                     // Two roles may have turned out to be the same node.
-                    nodes.retain(|node| sides.iter().all(|side| !side.contains(node)));
+                    nodes.retain(|node| is_via || sides.iter().all(|side| !side.contains(node)));
                     if nodes.is_empty() {
                         return Err("both sides are the same node".to_owned());
                     }
@@ -437,8 +438,9 @@ impl Steps {
         self.episode.steps[index].id.as_ref().map_or("", |id| id.as_str())
     }
 
-    fn inject(&mut self, index: usize, sides: Sides, testbed: &impl Testbed, number: usize) -> Order {
+    fn inject(&mut self, index: usize, mut sides: Sides, testbed: &impl Testbed, number: usize) -> Order {
         let (step, size) = (&self.episode.steps[index], testbed.running().len());
+        let via = step.action.via().and_then(|_| sides.pop()?.pop());
         let names = |nodes: &Vec<usize>| nodes.iter().map(|node| testbed.name(*node)).collect::<Vec<_>>();
         let names: Vec<Vec<String>> = sides.iter().map(names).collect();
         let mut nodes = sides.concat();
@@ -461,6 +463,7 @@ impl Steps {
                 first: sides[0].len(),
                 is_one_way: route == Some(Route::Cut(Shape::OneWay)),
             }),
+            removal: step.action.is_removal().then_some(Removal { via }),
             nodes,
         };
         let between = if step.between.is_some() { names } else { Vec::new() };
@@ -486,7 +489,7 @@ impl Steps {
         let label = self.label(&self.episode.steps[index], &[]);
         Order::Skip(
             self.planned(index, Target::Random, testbed.now()),
-            label,
+            (self.episode.steps[index].action.name(), label),
             format!("skipped: {why}"),
         )
     }

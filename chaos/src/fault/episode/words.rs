@@ -22,6 +22,15 @@ impl Step {
             ([one, other], Action::Partition { mode, .. }) => {
                 format!("cut between {one} and {other} ({})", mode.value)
             }
+            (_, Action::Remove { via }) => {
+                let via = via.as_ref().map(|via| format!(" via {}", via.value));
+                format!(
+                    "{} {}{}",
+                    self.action.name(),
+                    sides.concat(),
+                    via.unwrap_or_default()
+                )
+            }
             ([one, other], _) => fault.describe(&format!("between {one} and {other}")),
             ([target], _) => fault.describe(target),
             _ => fault.describe(&Target::All.to_string()),
@@ -65,6 +74,7 @@ impl fmt::Display for Step {
             part.map_or(Ok(()), |part| write!(f, " {word} {part}"))?;
         }
         match self.action.kind().node_effects().process {
+            _ if self.action.is_removal() => f.write_str(", and replace"),
             Process::Ends => f.write_str(", and restart"),
             Process::Paused | Process::Runs => Ok(()),
         }

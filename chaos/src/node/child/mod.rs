@@ -3,6 +3,7 @@
 //! It never outlives this process, nor the thread that started it (see [`Installed`](loadgen::target::Installed)). So start
 //! nodes on a thread that lives long enough, such as the one that drives the runtime.
 
+mod command;
 mod control;
 mod ready;
 
@@ -15,7 +16,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use hosts::netns::Namespace;
-use hosts::process::{Child, ChildError, NODES_VARIABLE, ProcessGroups};
+use hosts::process::{Child, ChildError, ProcessGroups};
 use loadgen::target::{Exit, NodeSpec, Plan};
 use nix::sys::signal::Signal;
 use nix::unistd::Pid;
@@ -24,9 +25,11 @@ use server::faults::{self, Answer, Loss};
 use tokio::process::Command;
 use tokio::time::timeout;
 
-use super::files::{free_bytes, read_byte};
-use super::{FolderCopy, KeptCopy, Node, NodeError, RawExit, SharedPid, TimedAnswer};
+use super::files::{free_bytes, oom_kills, read_byte};
+use super::tracer::Tracer;
+use super::{Excuse, FolderCopy, KeptCopy, Node, NodeError, RawExit, Replacement, SharedPid, TimedAnswer};
 use crate::store::StoreKind;
+use command::command;
 use control::Control;
 
 /// For a node of the reference store to stop, and for any node to exit after SIGKILL.
@@ -50,9 +53,13 @@ pub(crate) struct ChildNode {
     number: usize,
     /// Until then, a store file may start it with another command.
     has_been_ready: bool,
+    /// Set if it has taken the place of a removed member.
+    replacement: Option<Replacement>,
     /// The length of its log before the last start.
     log_from: u64,
     command: Command,
+    excuse: Excuse,
+    tracer: Tracer,
     namespace: Option<Namespace>,
     child: Option<Child>,
     /// The pipes of the current or last process; `None` for stores other than the reference store.
@@ -90,7 +97,7 @@ impl ChildNode {
             Some(startup) => startup.write_files(plan, node)?,
             None => plan.prepare(node, kind.files(plan, node))?,
         }
-        let command = command(kind, plan, node, true)?;
+        let command = command(kind, (plan, node), true, None)?;
         Ok(ChildNode {
             kind: Arc::clone(kind),
             peer_ports,
@@ -98,8 +105,11 @@ impl ChildNode {
             plan: plan.clone(),
             number: node,
             has_been_ready: false,
+            replacement: None,
             log_from: 0,
             command,
+            excuse: Excuse::default(),
+            tracer: Tracer::default(),
             namespace: None,
             child: None,
             control: None,
@@ -126,12 +136,10 @@ impl ChildNode {
         self.namespace = Some(namespace.clone());
     }
 
-    /// Replaces the command for its next start.
-    fn set_command(&mut self, command: Command) {
-        self.command = match &self.namespace {
-            Some(namespace) => namespace.enclose(command.as_std()).into(),
-            None => command,
-        };
+    /// Lets faults of this machine delay its syncs, and returns what excuses its failures. `executable` has the command `node-exec`.
+    pub(crate) fn expose(&mut self, executable: PathBuf) -> Excuse {
+        self.tracer.executable = Some(executable);
+        self.excuse.clone()
     }
 
     /// Always the id of the current process.
@@ -171,7 +179,8 @@ impl ChildNode {
             return Err(self.killed());
         }
         if exit.code().is_none() || exit.code() != self.allowed_exit_code {
-            return Err(self.crashed(format!("exited unexpectedly with {exit}"), Some(exit)));
+            let crash = self.crashed(format!("exited unexpectedly with {exit}"), Some(exit));
+            return self.excuse.judge(crash).map(|()| exit);
         }
         self.expected_exit = Some(exit);
         Ok(exit)
@@ -273,10 +282,21 @@ impl Node for ChildNode {
     }
 
     fn apply_plan(&mut self, plan: &Plan, node: usize) -> Result<(), NodeError> {
-        self.set_command(command(&self.kind, plan, node, !self.has_been_ready)?);
         (self.plan, self.number) = (plan.clone(), node);
         self.node_spec = plan.seats[node].clone();
-        Ok(())
+        self.renew_command()
+    }
+
+    async fn replace(&mut self, replacement: Replacement) -> Result<(), NodeError> {
+        self.become_replacement(replacement)
+    }
+
+    async fn delay_syncs(&mut self, delay: Option<Duration>) -> Result<(), NodeError> {
+        let set = self
+            .tracer
+            .set(delay, &self.pid.processes(), &self.node_spec)
+            .await;
+        set.map_err(|what| self.process_error(format!("its syncs cannot be delayed: {what}")))
     }
 
     async fn add_argument(&mut self, argument: String) -> Result<(), NodeError> {
@@ -313,6 +333,8 @@ impl Node for ChildNode {
             self.name()
         );
         self.check_not_held()?;
+        self.excuse.take_failure();
+        self.tracer.end().await;
         let log = self.open_log()?;
         let copy = log.try_clone().map_err(|source| self.log_error(source))?;
         self.log_from = log.metadata().map_or(0, |about| about.len());
@@ -343,19 +365,25 @@ impl Node for ChildNode {
     }
 
     async fn ready(&mut self) -> Result<(), NodeError> {
-        self.wait_until_ready().await
+        let ready = self.wait_until_ready().await;
+        ready.or_else(|error| self.excuse.judge(error))
     }
 
     async fn kill(&mut self) -> Result<i32, NodeError> {
-        let child = self.child_for(Signal::SIGKILL)?;
-        let (pid, killed) = (child.pid().as_raw(), child.kill().await);
+        let pid = self.child_for(Signal::SIGKILL)?.pid().as_raw();
+        let child = self.child.as_mut().expect("it has just been found");
+        // In this order: a thread whose sync is held cannot exit before its tracer has, and must not run again.
+        let (killed, ()) = tokio::join!(biased; child.kill(), self.tracer.end());
         let exit = self.reaped(killed)?;
         match exit.signal() {
             Some(signal) if signal == Signal::SIGKILL as i32 => Ok(pid),
-            _ => Err(self.crashed(
-                format!("exited with {exit} before it could be killed"),
-                Some(exit),
-            )),
+            _ => {
+                let crash = self.crashed(
+                    format!("exited with {exit} before it could be killed"),
+                    Some(exit),
+                );
+                self.excuse.judge(crash).map(|()| pid)
+            }
         }
     }
 
@@ -374,7 +402,8 @@ impl Node for ChildNode {
         if is_expected || (is_other_store && exit.is_due_to(Signal::SIGTERM)) {
             Ok(pid)
         } else {
-            Err(self.crashed(format!("ended with {exit} after SIGTERM"), Some(exit)))
+            let crash = self.crashed(format!("ended with {exit} after SIGTERM"), Some(exit));
+            self.excuse.judge(crash).map(|()| pid)
         }
     }
 
@@ -525,30 +554,4 @@ impl Node for ChildNode {
     fn remove_copy(&mut self, number: u32) {
         self.copies.remove(&number);
     }
-}
-
-/// The command that starts node number `node` of `plan`, for the very first time or again.
-fn command(
-    kind: &Arc<dyn StoreKind>,
-    plan: &Plan,
-    node: usize,
-    is_first: bool,
-) -> Result<Command, NodeError> {
-    let nodes = fs::canonicalize(&plan.folder).map_err(|source| NodeError::Folder {
-        path: plan.folder.clone(),
-        source,
-    })?;
-    let mut command = Command::from(match kind.startup() {
-        Some(startup) => startup.process(plan, node, is_first)?,
-        None => kind.command(plan, node)?,
-    });
-    command.env(NODES_VARIABLE, nodes);
-    Ok(command)
-}
-
-/// The number of out-of-memory kills since the system was booted.
-fn oom_kills() -> u64 {
-    let counters = fs::read_to_string("/proc/vmstat").unwrap_or_default();
-    let count = counters.lines().find_map(|line| line.strip_prefix("oom_kill "));
-    count.and_then(|count| count.trim().parse().ok()).unwrap_or(0)
 }

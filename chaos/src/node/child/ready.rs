@@ -53,10 +53,9 @@ impl ChildNode {
 
     /// From now on, a store file restarts it with its usual command.
     fn become_ready(&mut self) -> Result<(), NodeError> {
-        if !self.has_been_ready && self.kind.startup().is_some() {
-            self.set_command(super::command(&self.kind, &self.plan, self.number, false)?);
+        if !std::mem::replace(&mut self.has_been_ready, true) && self.kind.startup().is_some() {
+            self.renew_command()?;
         }
-        self.has_been_ready = true;
         Ok(())
     }
 

@@ -28,6 +28,7 @@ fn rows() -> Vec<(String, BTreeSet<Vec<Capability>>)> {
             .insert(fault.capabilities());
     }
     let others = [
+        ("`remove`", Capability::Removal),
         ("`target: leader`, `follower` …", Capability::Leader),
         ("`watches`", Capability::Watches),
         ("`scans`", Capability::Scans),
@@ -56,6 +57,7 @@ fn table(columns: &[Column<'_>]) -> String {
                 0 => "–".to_owned(),
                 count if count == variants.len() => "yes".to_owned(),
                 _ if name == "`power-loss`" && !offers(Capability::TornWrites) => "not torn".to_owned(),
+                _ if name == "`disk`" && !offers(Capability::Disks) => "no errors".to_owned(),
                 _ => panic!("the legend has no word for a part of {name}"),
             }
         };
@@ -70,7 +72,10 @@ fn tables() -> String {
     let mut stores: Vec<(&str, Store)> = names.map(|name| (name, name.parse().unwrap())).collect();
     let command = serde_json::json!({ "command": ["my-store", "{data}"] });
     stores.push(("command", serde_json::from_value(command).unwrap()));
-    let text = include_str!("../../../tests/cluster/own_store/tiny.yaml");
+    let text = concat!(
+        include_str!("../../../tests/cluster/own_store/tiny.yaml"),
+        include_str!("../../../tests/cluster/own_store/operators.yaml")
+    );
     let file = StoreFile::parse(Path::new("/tiny.yaml"), text).unwrap();
     stores.push(("store file", Store::from_file(file)));
     let by_store = stores

@@ -234,8 +234,12 @@ impl ScenarioSpec {
         }
         // Where a store reports no roles, the seed chooses the nodes of a step.
         for step in self.steps() {
-            let fault = step.action.kind();
-            add(&fault.capabilities(), fault.name(), None, step.location());
+            add(
+                &step.action.capabilities(),
+                step.action.name(),
+                None,
+                step.location(),
+            );
             for (field, trigger) in [("on", &step.on), ("until", &step.until)] {
                 if let Some(trigger) = trigger
                     && matches!(trigger.value, Trigger::Holds(Condition::Leader { .. }))

@@ -1,4 +1,4 @@
-//! The part of admission that depends on the network that this machine gives to the nodes.
+//! The part of admission that depends on this machine: on the network that it gives to the nodes, and on whether it can trace them.
 
 use std::path::Path;
 
@@ -6,6 +6,7 @@ use hosts::netns::Unavailable;
 use hosts::place::Inventory;
 
 use super::{FaultsSpec, RandomKind, Refusal, ScenarioSpec, Spanned, admit, first_missing};
+use crate::node::tracer;
 use crate::store::{Capability, LocalNetwork};
 use crate::testbed::Engine;
 
@@ -26,6 +27,16 @@ pub(crate) fn admit_here(
     {
         let store = &scenario.cluster.target.value;
         refusals.push(Refusal::NoProxies(store.clone(), missing[0], unavailable));
+    }
+    let traced = first_missing(&scenario.needs(), &|capability| {
+        capability != Capability::SlowSyncs
+    });
+    if refusals.is_empty()
+        && !scenario.cluster.target.offers(Capability::Disks)
+        && let Some(need) = traced.first()
+        && let Err(cause) = tracer::check()
+    {
+        refusals.push(Refusal::NoTracer(*need, cause));
     }
     refusals
 }

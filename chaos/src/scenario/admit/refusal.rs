@@ -8,6 +8,7 @@ use simulator::{SIMULATED_SETTINGS, SettingError};
 
 use super::site::{Control, Site};
 use super::{Need, RunOption};
+use crate::node::tracer::Untraceable;
 use crate::store::{Capability, Store};
 use crate::syntax::{Problem, Target};
 use crate::testbed::Engine;
@@ -50,6 +51,8 @@ pub(crate) enum Refusal {
     NoProxies(Store, Need, Option<Unavailable>),
     /// This machine cannot create the disks that the nodes need.
     NoDisks,
+    /// This machine cannot delay the syncs of other stores than the reference store.
+    NoTracer(Need, Untraceable),
 }
 
 impl Refusal {
@@ -174,6 +177,7 @@ impl Refusal {
                 formatted = advice;
                 (not_here(&need.subject, &why), &formatted)
             }
+            Refusal::NoTracer(need, cause) => (not_here(&need.subject, &cause.to_string()), cause.remedy()),
             Refusal::NoDisks => (
                 "power losses of this store need root and loop devices".to_owned(),
                 "run it as root",
@@ -188,9 +192,23 @@ const RUN_HERE: &str = "run it without --on";
 const LEAVE_OUT: &str = "leave it out";
 const NAME_THE_STORE: &str = "name the store that runs there with --target";
 
+/// Whether every store offers it whose data directory is known.
+fn needs_data(capability: Capability) -> bool {
+    use Capability::{Copies, Corruption, PowerLoss, SlowSyncs};
+    matches!(capability, PowerLoss | Copies | Corruption | SlowSyncs)
+}
+
 fn store_lacks(store: &Store, need: &Need) -> (String, &'static str) {
     match (need.capability, need.capability.feature()) {
-        (capability, Some(feature)) => (
+        (Capability::Transfers | Capability::Snapshots | Capability::Removal, _) => (
+            format!("{store} has no request for `{}`", need.subject),
+            "leave the fault out, or declare the request under `operators` in a store file",
+        ),
+        (Capability::Disks, _) => (
+            format!("disks that fail, fill up or have a `rate` are for `target: raft` only, not for {store}"),
+            "other stores have the effects `stall`, `slow` with `delay`, `bit-flip` and `misdirected-write`, in a list or an episode",
+        ),
+        (capability, Some(feature)) if !needs_data(capability) => (
             format!("{feature} are for `target: raft` only, not for {store}"),
             if capability == Capability::TornWrites {
                 "leave out `torn`"
@@ -205,7 +223,7 @@ fn store_lacks(store: &Store, need: &Need) -> (String, &'static str) {
             ),
             "add `status` or `leader` to its store file, or leave the condition out",
         ),
-        (Capability::PowerLoss | Capability::Copies, _) if store.file().is_some() => (
+        (capability, _) if needs_data(capability) && store.file().is_some() => (
             format!(
                 "`{}` needs the data directory of {store}, and its store file does not use `{{data}}`",
                 need.subject
@@ -219,11 +237,11 @@ fn store_lacks(store: &Store, need: &Need) -> (String, &'static str) {
             ),
             "aim at `random`, or at a node by name",
         ),
-        (Capability::PowerLoss | Capability::Copies, _) => (
+        (capability, _) if needs_data(capability) => (
             "the data directory of this command is unknown".to_owned(),
             "give it `{data}` in one of the arguments, or leave the fault out",
         ),
-        (capability, None) => (format!("with {store}, a run cannot {capability}"), LEAVE_OUT),
+        (capability, _) => (format!("with {store}, a run cannot {capability}"), LEAVE_OUT),
     }
 }
 

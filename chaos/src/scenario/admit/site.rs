@@ -48,7 +48,12 @@ impl Site {
         match self {
             Site::ThisMachine => true,
             Site::OtherHosts => match capability {
-                Capability::Relocation => false,
+                Capability::Relocation | Capability::Removal => false,
+                // For other stores, these act on files and processes of this machine.
+                Capability::Corruption
+                | Capability::SlowSyncs
+                | Capability::Transfers
+                | Capability::Snapshots => *store == Store::Raft,
                 // Disks whose power can be cut exist only on this machine.
                 Capability::PowerLoss => store.offers(Capability::TornWrites),
                 _ => true,

@@ -274,6 +274,7 @@ impl Scope<'_> {
                 let (fault, other) = (step.action.kind(), anchor.action.kind());
                 if other.node_effects().is_outage()
                     && fault.needs_running_node()
+                    && !(step.action.is_removal() || anchor.action.is_removal())
                     && self.always_meet(step, anchor)
                 {
                     let message = format!("this step needs a process that `{id}` has taken away");
@@ -355,8 +356,12 @@ impl Scope<'_> {
                 self.check_names(&side.0, sides.location(), has_event);
             }
         }
+        if let Some(via) = step.action.via() {
+            self.check_names(&via.0, via.location(), has_event);
+        }
         if self.problems.len() == before {
             self.check_aim(step);
+            self.check_removal(step);
         }
         // A target that its kind accepts: a step may aim any shape at any group.
         let target = match step.action {
@@ -396,7 +401,7 @@ impl Scope<'_> {
     /// Checks that a step has the nodes that its kind needs.
     fn check_aim(&mut self, step: &Spanned<Step>) {
         let fault = step.action.kind();
-        let (name, route) = (fault.name(), fault.on_links().map(|links| links.route));
+        let (name, route) = (step.action.name(), fault.on_links().map(|links| links.route));
         if route == Some(Route::All(Links::Peers)) && self.nodes() < 2 {
             let message = "this fault acts on links between nodes, and the cluster has only one node";
             return self.error(step.location(), message, "add nodes, or `links: clients`");
@@ -434,6 +439,33 @@ impl Scope<'_> {
                 let note =
                     "add `target`: a role of the episode, a target such as `leader`, or a list of these";
                 self.error(step.location(), format!("`{name}` needs a target"), note);
+            }
+        }
+    }
+
+    fn check_removal(&mut self, step: &Spanned<Step>) {
+        if !step.action.is_removal() {
+            return;
+        }
+        if self.nodes() < 2 {
+            self.error(
+                step.location(),
+                "the only member of a cluster cannot be removed",
+                "add nodes, or leave the step out",
+            );
+        }
+        for nodes in step.target.iter().chain(step.action.via()) {
+            let most = nodes.count_max(self.roles, self.nodes());
+            if most > 1 {
+                let message = format!(
+                    "a removal is about one node and goes to one, but `{}` may be {most}",
+                    nodes.value
+                );
+                self.error(
+                    nodes.location(),
+                    message,
+                    "write a step for each node; they may overlap",
+                );
             }
         }
     }

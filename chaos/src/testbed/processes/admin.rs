@@ -27,7 +27,7 @@ pub(super) async fn transfer(cluster: &Cluster, successor: usize, monitor: &Moni
         return evidence_of(false, format!("{successor_name} led already; nothing was done"));
     }
     let request = with_timeout(TransferLeadershipRequest {
-        node_id: successor_name.to_owned(),
+        node_id: cluster.own_name(successor),
     });
     let mut leading = client(&cluster.nodes()[leader].address());
     let answer = leading.transfer_leadership(request).await;
@@ -41,7 +41,7 @@ pub(super) async fn transfer(cluster: &Cluster, successor: usize, monitor: &Moni
                 name(leader),
                 answer.leader_id
             );
-            evidence_of(answer.leader_id == successor_name, what)
+            evidence_of(answer.leader_id == cluster.own_name(successor), what)
         }
         Err(status) => {
             let what = format!(

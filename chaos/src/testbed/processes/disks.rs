@@ -132,8 +132,8 @@ async fn end_on_node(
         return Ok(true);
     }
     if process.pid() != before.pid {
-        let what = format!("{name} ended for another reason; the effect on its disk is unknown");
-        evidence.push(evidence_of(false, what));
+        let what = format!("{name} had confirmed the fault of its disk, and was ended while it was in force");
+        evidence.push(evidence_of(true, what));
         return Ok(false);
     }
     process.allow_exit(remaining.io_errors.then_some(EXIT_DISK_ERROR));

@@ -160,6 +160,8 @@ impl Processes {
         // Nobody asks the nodes any more.
         (self._guard, self.host_monitor, self.burst_watch) = (None, None, None);
         self.joining_nodes.clear();
+        self.removals.clear();
+        self.damaged.clear();
         self.links.clear();
         self.check_for_crashes();
         if self.is_held {

@@ -44,7 +44,7 @@ struct MembershipResult {
 }
 
 /// A membership change to request from the leader.
-enum Change {
+pub(super) enum Change {
     /// Adds the node at this address.
     Add(String),
     Promote,
@@ -210,7 +210,7 @@ async fn applied_index(leader: &str, name: &str, change: &Change) -> Option<u64>
     (is_done && membership.committed && !membership.joint).then_some(membership.index)
 }
 
-async fn request_change(
+pub(super) async fn request_change(
     leader: &str,
     name: &str,
     change: &Change,

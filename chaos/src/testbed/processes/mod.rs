@@ -5,6 +5,7 @@ mod backup;
 mod bursts;
 mod clocks;
 mod commands;
+mod damage;
 mod disks;
 mod host_monitor;
 mod lifecycle;
@@ -12,12 +13,15 @@ mod link_faults;
 mod links;
 mod members;
 mod membership;
+mod operators;
 mod outage;
 mod power;
 mod probe;
 mod process;
 mod proofs;
 mod relocation;
+mod removal;
+mod syncs;
 
 use std::collections::BTreeMap;
 use std::ops::DerefMut;
@@ -36,11 +40,15 @@ use crate::monitor::{Monitor, MonitorGuard};
 use crate::syntax::{Drift, Jump};
 use backup::Backup;
 use clocks::ClockFault;
+use damage::DamagedNode;
 use disks::DiskFault;
 use host_monitor::HostMonitor;
 use link_faults::ActiveLinkFault;
 use membership::JoiningNode;
+use operators::Operator;
 use proofs::{Proofs, record};
+use removal::Removal;
+use syncs::SyncDelay;
 
 const CRASH_CHECK_INTERVAL: Duration = Duration::from_millis(100);
 
@@ -65,11 +73,15 @@ pub(crate) struct Processes<C = Box<Cluster>> {
     proofs: Proofs,
     /// Looks for snapshots on the links, since a fault has first waited for one.
     burst_watch: Option<JoinSet<()>>,
+    /// By node, until nothing is left to repair.
+    damaged: BTreeMap<usize, DamagedNode>,
+    sync_delays: Vec<SyncDelay>,
     // What has to be undone, keyed by the fault's index in the plan.
     disks: BTreeMap<usize, DiskFault>,
     clocks: BTreeMap<usize, Vec<ClockFault>>,
     copies: BTreeMap<usize, Vec<Backup>>,
     joining_nodes: BTreeMap<usize, JoiningNode>,
+    removals: BTreeMap<usize, Removal>,
     links: BTreeMap<usize, ActiveLinkFault>,
 }
 
@@ -109,6 +121,9 @@ impl Processes<()> {
             clocks: BTreeMap::new(),
             copies: BTreeMap::new(),
             joining_nodes: BTreeMap::new(),
+            removals: BTreeMap::new(),
+            damaged: BTreeMap::new(),
+            sync_delays: Vec::new(),
             links: BTreeMap::new(),
         }
     }
@@ -134,6 +149,9 @@ impl<C> Processes<C> {
             clocks: self.clocks,
             copies: self.copies,
             joining_nodes: self.joining_nodes,
+            removals: self.removals,
+            damaged: self.damaged,
+            sync_delays: self.sync_delays,
             links: self.links,
         }
     }
@@ -166,6 +184,16 @@ impl<C: DerefMut<Target = Cluster>> Processes<C> {
             if let Err(crash) = exit {
                 self.errors.add(&crash, "");
             }
+        }
+    }
+
+    /// After a node has got other ports.
+    fn update_addresses(&mut self) {
+        for other in self.links.values_mut() {
+            links::update_addresses(&mut other.changes, &self.cluster);
+        }
+        for joining_node in self.joining_nodes.values() {
+            joining_node.update_addresses(&self.cluster);
         }
     }
 }
@@ -206,6 +234,8 @@ impl<C: DerefMut<Target = Cluster>> Testbed for Processes<C> {
             }
             if self.notices_crashes {
                 self.check_for_crashes();
+                self.tend_removals();
+                self.tend_damaged_nodes().await;
             }
             if self.cluster.is_external() && self.errors.first_outage().is_some() {
                 return false;
@@ -282,12 +312,7 @@ impl<C: DerefMut<Target = Cluster>> Testbed for Processes<C> {
 
     async fn restart_elsewhere(&mut self, injection: &mut Injection<'_>) -> Result {
         relocation::restart_elsewhere(&mut self.cluster, &self.monitor, injection).await?;
-        for other in self.links.values_mut() {
-            links::update_addresses(&mut other.changes, &self.cluster);
-        }
-        for joining_node in self.joining_nodes.values() {
-            joining_node.update_addresses(&self.cluster);
-        }
+        self.update_addresses();
         Ok(())
     }
 
@@ -300,14 +325,23 @@ impl<C: DerefMut<Target = Cluster>> Testbed for Processes<C> {
     }
 
     async fn corrupt_logs(&mut self, kind: DamageKind, injection: &mut Injection<'_>) -> Result {
+        if !self.cluster.kind().is_reference_store() {
+            return self.damage_files(kind, injection).await;
+        }
         power::damage(&mut self.cluster, &self.monitor, kind, injection).await
     }
 
     async fn restart_damaged(&mut self, injection: &mut Injection<'_>) -> Result {
+        if !self.cluster.kind().is_reference_store() {
+            return self.restart_on_damaged_files(injection).await;
+        }
         power::restart_damaged(&mut self.cluster, &self.monitor, injection).await
     }
 
     async fn inject_disk_fault(&mut self, trouble: DiskFaults, injection: &mut Injection<'_>) -> Result {
+        if !self.cluster.kind().is_reference_store() {
+            return self.delay_syncs(trouble, injection).await;
+        }
         let fault = DiskFault::prepare(&mut self.cluster, injection.nodes, trouble).await?;
         let others: Vec<&DiskFault> = self.disks.values().collect();
         let begun = fault
@@ -320,7 +354,7 @@ impl<C: DerefMut<Target = Cluster>> Testbed for Processes<C> {
 
     async fn heal_disk_fault(&mut self, injection: &mut Injection<'_>) -> Result {
         let Some(fault) = self.disks.remove(&injection.number) else {
-            return Ok(());
+            return self.release_syncs(injection).await;
         };
         let others: Vec<&DiskFault> = self.disks.values().collect();
         let ended = fault
@@ -390,6 +424,10 @@ impl<C: DerefMut<Target = Cluster>> Testbed for Processes<C> {
     }
 
     async fn transfer_leadership(&mut self, injection: &mut Injection<'_>) -> Result {
+        if let Some(operator) = Operator::of(&self.cluster, &self.monitor) {
+            let proven = operator.transfers(injection.nodes.to_vec());
+            return self.proofs.conclude(self.clock, injection, proven).await;
+        }
         for &node in injection.nodes {
             let asked = admin::transfer(&self.cluster, node, &self.monitor).await;
             injection.evidence.push(asked);
@@ -398,11 +436,24 @@ impl<C: DerefMut<Target = Cluster>> Testbed for Processes<C> {
     }
 
     async fn take_snapshots(&mut self, injection: &mut Injection<'_>) -> Result {
+        if let Some(operator) = Operator::of(&self.cluster, &self.monitor) {
+            let proven = operator.snapshots(injection.nodes.to_vec());
+            return self.proofs.conclude(self.clock, injection, proven).await;
+        }
         for &node in injection.nodes {
             let asked = admin::snapshot(&self.cluster, node).await;
             injection.evidence.push(asked);
         }
         Ok(())
+    }
+
+    async fn remove_original(&mut self, via: Option<usize>, injection: &mut Injection<'_>) -> Result {
+        self.begin_removal(via, injection);
+        Ok(())
+    }
+
+    async fn replace_removed(&mut self, injection: &mut Injection<'_>) -> Result<bool> {
+        self.end_removal(injection).await
     }
 
     async fn add_member(&mut self, injection: &mut Injection<'_>) -> Result {

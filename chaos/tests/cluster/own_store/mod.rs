@@ -3,6 +3,7 @@
 mod commands;
 mod doctor;
 mod etcd_http;
+mod faults;
 mod launch;
 mod programs;
 mod variant;

@@ -9,6 +9,13 @@ Clients speak HTTP:
     GET /status                 {"role": "leader", "term": 3, "index": 17, "digest": "…"}
     GET /leader                 the name of the leader, or 404
 
+Operators too:
+
+    POST /transfer/NAME         the leader tells that node to campaign
+    POST /snapshot              writes the values to a file, from which the next start continues
+    GET /members                the committed members, separated by blanks
+    POST /remove/NAME, POST /add/NAME
+
 503 means that a request was not applied, and 504 that its outcome is unknown. The header X-Index has the index of an operation.
 Nodes send each other JSON lines on a second port.
 """
@@ -62,6 +69,19 @@ NOT_APPLIED = Response(503, "error: not applied")
 UNKNOWN = Response(504, "error: outcome unknown")
 
 
+def seal(record: Any) -> bytes:
+    """A line with its checksum."""
+    text = json.dumps(record).encode()
+    return b"%08x %s\n" % (zlib.crc32(text), text)
+
+
+def unseal(line: bytes) -> Any:
+    text = line[9:-1]
+    if line != b"%08x %s\n" % (zlib.crc32(text), text):
+        raise SystemExit("a record has a wrong checksum")
+    return json.loads(text)
+
+
 class Peer:
     """The connection to another node. Messages that cannot be sent are dropped."""
 
@@ -92,7 +112,11 @@ class Node:
     """Raft. Nothing leaves a node before all that it rests on is synced: see `flush`."""
 
     def __init__(self, name: str, peers: dict[str, Peer], data: Path, bugs: set[str], election: float) -> None:
-        self.name, self.peers, self.bugs, self.election = name, peers, bugs, election
+        self.name, self.others, self.bugs, self.election = name, peers, bugs, election
+        # The members from each index on. A change takes effect as soon as it is in the log.
+        self.changes = [(0, sorted([name, *peers]))]
+        self.successor: str | None = None
+        self.snapshot = data / "snapshot"
         self.term, self.role, self.commit, self.round, self.puts = 0, "follower", 0, 0, 0
         self.vote: str | None = None
         self.leader: str | None = None
@@ -119,18 +143,36 @@ class Node:
         for line in self.journal:
             if not line.endswith(b"\n") or b"\0" in line:
                 break
-            kind, number, rest = json.loads(line)
+            kind, number, rest = unseal(line)
             if kind == "vote":
                 self.term, self.vote = number, rest
             else:
-                self.log[number:] = [rest]
+                self.place_entry(number, rest)
             whole += len(line)
         self.journal.seek(whole)
         self.journal.truncate()
         os.fsync(self.journal.fileno())
+        if self.snapshot.exists():
+            self.commit, self.values = unseal(self.snapshot.read_bytes())
+
+    def take_snapshot(self) -> None:
+        self.flush()
+        with self.snapshot.with_suffix(".new").open("wb") as new:
+            new.write(seal([self.commit, self.values]))
+            new.flush()
+            os.fsync(new.fileno())
+        os.rename(new.name, self.snapshot)
+
+    @property
+    def members(self) -> list[str]:
+        return self.changes[-1][1]
+
+    @property
+    def peers(self) -> dict[str, Peer]:
+        return {name: peer for name, peer in self.others.items() if name in self.members}
 
     def has_majority(self, others: int) -> bool:
-        return 2 * (others + 1) > len(self.peers) + 1
+        return 2 * (others + (self.name in self.members)) > len(self.members)
 
     def wait_for_leader(self) -> None:
         self.deadline = time.monotonic() + self.election * random.uniform(1, 2)
@@ -139,8 +181,15 @@ class Node:
         self.term, self.vote = term, vote
         self.unsynced.append(["vote", term, vote])
 
-    def put_entry(self, index: int, entry: list[Any]) -> None:
+    def place_entry(self, index: int, entry: list[Any]) -> None:
         self.log[index:] = [entry]
+        while self.changes[-1][0] >= index:
+            self.changes.pop()
+        if entry[1] and entry[1][0] == "members":
+            self.changes.append((index, entry[1][2]))
+
+    def put_entry(self, index: int, entry: list[Any]) -> None:
+        self.place_entry(index, entry)
         self.unsynced.append(["entry", index, entry])
 
     def send(self, to: str, kind: str, **fields: Any) -> None:
@@ -154,7 +203,7 @@ class Node:
     def flush(self) -> None:
         self.is_flush_due = False
         if self.unsynced:
-            self.journal.write("".join(json.dumps(record) + "\n" for record in self.unsynced).encode())
+            self.journal.write(b"".join(map(seal, self.unsynced)))
             self.journal.flush()
             os.fdatasync(self.journal.fileno())
             self.unsynced.clear()
@@ -166,16 +215,20 @@ class Node:
                 self.send(name, "append", after=after, entries=entries, commit=self.commit, round=self.round)
                 peer.next += len(entries)
             self.advance()
+            if self.successor:
+                self.send(self.successor, "campaign")
+        self.successor = None
         for name, message in self.outbox:
-            self.peers[name].send(message)
+            self.others[name].send(message)
         self.outbox.clear()
 
     def tick(self) -> None:
         now = time.monotonic()
         if self.role == "leader":
-            if not self.has_majority(sum(now - peer.heard < 2 * self.election for peer in self.peers.values())):
+            is_removed = self.name not in self.members and self.changes[-1][0] <= self.commit
+            if is_removed or not self.has_majority(sum(now - peer.heard < 2 * self.election for peer in self.peers.values())):
                 self.step_down()
-        elif now > self.deadline:
+        elif now > self.deadline and self.name in self.members:
             self.set_vote(self.term + 1, self.name)
             self.role, self.leader, self.votes = "candidate", None, set()
             self.wait_for_leader()
@@ -205,6 +258,9 @@ class Node:
 
     def receive(self, message: Message) -> None:
         sender, kind = message["from"], message["kind"]
+        # A removed node may not know it, and campaign for ever.
+        if sender not in self.members and kind != "append":
+            return
         if message["term"] > self.term:
             self.set_vote(message["term"], None)
             self.step_down()
@@ -221,6 +277,9 @@ class Node:
             self.count_votes()
         elif kind == "append":
             self.append(sender, message)
+        elif kind == "campaign":
+            self.deadline = 0.0
+            self.tick()
         elif kind == "appended" and self.role == "leader":
             peer = self.peers[sender]
             peer.heard, peer.round = time.monotonic(), max(peer.round, message["round"])
@@ -285,6 +344,27 @@ class Node:
             return Response(404, "", self.commit)
         return Response(200, self.values[key] + "\n" * ("newline" in self.bugs), self.commit)
 
+    async def operate(self, act: str, name: str) -> Response:
+        if act == "snapshot":
+            self.take_snapshot()
+            return Response(200)
+        if self.role != "leader" or name not in [self.name, *self.others]:
+            return NOT_APPLIED
+        self.flush_soon()
+        if act == "transfer":
+            self.successor = name if name in self.peers else None
+            return Response(200)
+        # One change at a time, and only after an entry of this term is committed.
+        if self.changes[-1][0] > self.commit or self.log[self.commit][0] != self.term or self.members == [name]:
+            return NOT_APPLIED
+        if act == "add" and name not in self.members:
+            peer = self.others[name]
+            peer.next, peer.matched, peer.round, peer.heard = 1, 0, 0, time.monotonic()
+        members = sorted({*self.members, name} if act == "add" else {*self.members} - {name})
+        done = self.writes[len(self.log)] = asyncio.get_running_loop().create_future()
+        self.put_entry(len(self.log), [self.term, ["members", "", members, None]])
+        return await done
+
     async def respond(self, method: str, path: str, body: str) -> Response:
         place, _, key = unquote(path).removeprefix("/").partition("/")
         if place == "status":
@@ -293,6 +373,10 @@ class Node:
             return Response(200, json.dumps({"role": role, "term": self.term, "index": self.commit, "digest": digest}))
         if place == "leader":
             return Response(200, self.leader) if self.leader else Response(404)
+        if place == "members":
+            return Response(200, " ".join([members for index, members in self.changes if index <= self.commit][-1]))
+        if method == "POST" and place in ("transfer", "snapshot", "remove", "add"):
+            return await self.operate(place, key)
         if (method, place) not in [("GET", "kv"), ("PUT", "kv"), ("DELETE", "kv"), ("POST", "cas")] or not key:
             return Response(400, "error: no such request")
         if method == "GET" and "local-reads" in self.bugs:

@@ -39,6 +39,11 @@ impl Variant {
         Variant(format!("{}{lines}\n", self.0))
     }
 
+    /// Adds all that an operator can ask of the store.
+    pub(crate) fn with_operators(self) -> Variant {
+        self.and(include_str!("operators.yaml"))
+    }
+
     /// Lets a shell start each node, and stay its parent.
     pub(crate) fn behind_wrapper(self) -> Variant {
         let wrapper = r#"  command: [sh, -c, '"$@"; exit $?', sh, python3,"#;

@@ -162,19 +162,19 @@ impl Child {
         self.wait(limit).await
     }
 
-    /// Sends SIGSTOP, and waits until the kernel reports all its processes as stopped.
+    /// Sends SIGSTOP, and waits until the kernel reports all its processes as stopped. One that is traced is in the state `t`.
     pub async fn pause(&self) -> Result<(), ChildError> {
-        self.change_state(Signal::SIGSTOP, &['T']).await
+        self.change_state(Signal::SIGSTOP, &['T', 't']).await
     }
 
     /// Like [`Child::pause`], but accepts that a process may be exiting.
     pub async fn pause_unless_exiting(&self) -> Result<(), ChildError> {
-        self.change_state(Signal::SIGSTOP, &['T', 'Z', 'X']).await
+        self.change_state(Signal::SIGSTOP, &['T', 't', 'Z', 'X']).await
     }
 
     /// Sends SIGCONT, and waits until none of its processes is stopped. Accepts that one has exited.
     pub async fn resume(&self) -> Result<(), ChildError> {
-        self.change_state(Signal::SIGCONT, &['R', 'S', 'D', 'I', 'Z', 'X'])
+        self.change_state(Signal::SIGCONT, &['R', 'S', 'D', 'I', 't', 'Z', 'X'])
             .await
     }
 

@@ -3,6 +3,7 @@
 mod http;
 mod names;
 mod node;
+mod operators;
 mod placeholders;
 mod plausibility;
 mod source;
@@ -29,6 +30,7 @@ pub(crate) fn problems(file: &Definition, text: &str) -> Vec<Problem> {
     check.definitions();
     check.node();
     check.client();
+    check.operators();
     check.guarantees();
     check.duration(file.recovers_within.as_ref());
     for command in file.version.iter().chain(&file.client.command) {
@@ -43,6 +45,8 @@ pub(crate) fn problems(file: &Definition, text: &str) -> Vec<Problem> {
 struct Check<'a> {
     file: &'a Definition,
     source: Source<'a>,
+    /// While `operators` are checked: the placeholders of the node that a request is about.
+    of_target: Vec<String>,
     problems: Vec<Problem>,
 }
 
@@ -51,6 +55,7 @@ impl<'a> Check<'a> {
         Check {
             file,
             source: Source(text),
+            of_target: Vec::new(),
             problems: Vec::new(),
         }
     }

@@ -163,6 +163,7 @@ impl<'a> Check<'a> {
         (scope, further): (Scope, &[String]),
         is_whole: bool,
     ) {
+        let further = &[further, &self.of_target].concat();
         if text.contains('\0') {
             self.refuse(start, "a text cannot have a NUL character", "remove it");
         }
@@ -209,6 +210,9 @@ impl<'a> Check<'a> {
         };
         problem.note(match name.split_once('.') {
             Some(("with", _)) => "declare it with its default under `settings`".to_owned(),
+            Some(("target", "member")) => {
+                "it is the first group of `operators.member`, in `transfer` and `remove`".to_owned()
+            }
             Some(("kept", _)) => "each rule that leads to this request has to `keep` it".to_owned(),
             _ => format!("for the text itself, write \\{{{name}}}"),
         })

@@ -193,3 +193,51 @@ fn a_file_on_disk_has_to_be_plausible() {
         ["this operation does not use `{value}`"]
     );
 }
+
+#[test]
+fn operators_need_what_proves_them_and_know_their_target() {
+    let with = |operators: &str| {
+        error(
+            "guarantees:",
+            &format!("operators: {{ {operators} }}\nguarantees:"),
+        )
+    };
+    let changes = "members: { command: [ctl] }, add: { command: [ctl, '{target.peer.advertised}'] }";
+    let remove = "remove: { http: { request: 'DELETE /{target.member}' } }";
+    assert_eq!(
+        with(&format!(r"{changes}, {remove}, member: '(\d+)={{target.id}}'")),
+        "(accepted)"
+    );
+    for (operators, expected) in [
+        (
+            format!("{changes}, {remove}"),
+            "the first group of `operators.member`",
+        ),
+        (
+            format!("{changes}, {remove}, member: '(a)'"),
+            "the same for every node",
+        ),
+        (
+            format!("{changes}, {remove}, member: '({{target.id}}'"),
+            "invalid regular expression",
+        ),
+        (changes.to_owned(), "`add` needs `remove`"),
+        (remove.to_owned(), "`remove` needs `add`, `members`"),
+        (
+            "transfer: { command: [ctl] }".to_owned(),
+            "needs to know who leads",
+        ),
+        ("snapshot: { command: [ctl] }".to_owned(), "needs `snapshot_file`"),
+        (
+            "snapshot: {}, snapshot_file: a".to_owned(),
+            "either `command` or `http`",
+        ),
+        (
+            "members: { command: [ctl, '{target.id}'] }".to_owned(),
+            "is not a placeholder",
+        ),
+    ] {
+        let error = with(&operators);
+        assert!(error.contains(expected), "{operators}: {error}");
+    }
+}

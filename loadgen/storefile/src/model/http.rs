@@ -54,7 +54,7 @@ impl Http {
 pub enum Purpose {
     /// For an operation of the client.
     Operation(Operation),
-    /// For `ready` or `setup`.
+    /// For `ready`, `setup` or `operators`.
     Start,
 }
 

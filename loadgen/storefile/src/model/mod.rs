@@ -6,6 +6,7 @@ mod guarantee;
 mod http;
 mod load;
 mod node;
+mod operators;
 mod options;
 mod pattern;
 mod setup;
@@ -22,6 +23,7 @@ pub use guarantee::{Anomaly, Cause, Guarantee, Hit, Holds};
 pub use http::{Decoding, Exchange, Extraction, Http, Meaning, Purpose, Rule, Statuses};
 pub use load::Load;
 pub use node::{List, Members, Network, Node, Ready};
+pub use operators::{Operators, Request};
 pub use options::{Choice, Options};
 pub use pattern::Pattern;
 pub use setup::{Setup, SetupNodes, SetupSteps};
@@ -74,6 +76,9 @@ pub struct Definition {
     pub client: Spanned<Client>,
     /// A command that prints the name or an address of the leader, for a client without `status`.
     pub leader: Option<Command>,
+    /// What an operator can ask of the store: transfers of leadership, snapshots and changes of members.
+    #[serde(default)]
+    pub operators: Operators,
     /// The built-in store whose observer samples the nodes, instead of `status` and `leader`.
     pub observer: Option<Spanned<String>>,
     /// The built-in store whose guarantees this one has, with the same names of settings. `guarantees` add to them.

@@ -9,10 +9,10 @@ use storefile::model::Network;
 use storefile::{Placeholders, StoreFile};
 
 use super::observe::{Observation, observed_port};
-use super::{Launcher, parts, programs};
+use super::{Launcher, operators, parts, programs};
 use crate::store::{
-    Answer, Attempt, Inspector, Introduction, NodeOptions, Observer, Protocol, QuotaGauge, Settings,
-    StoreError, StoreInfo, StoreKind,
+    Answer, Attempt, Inspector, Introduction, NodeOptions, Observer, Operators, Protocol, QuotaGauge,
+    Settings, StoreError, StoreInfo, StoreKind,
 };
 use crate::target::{Installed, LocalError, Plan, Startup, Target};
 
@@ -39,6 +39,7 @@ fn describe(file: &'static StoreFile) -> StoreInfo {
             .version
             .as_ref()
             .and_then(|command| Some((command.first()?.as_str(), programs::package(file)))),
+        capabilities: operators::capabilities(file).leak(),
         peer_ports: std::iter::once("").chain(suffixes).collect::<Vec<_>>().leak(),
         wants_namespaces: file.node.network == Network::Namespace,
         advertises: file.advertises(),
@@ -134,6 +135,10 @@ impl StoreKind for DeclaredStore {
     }
 
     fn startup(&self) -> Option<&dyn Startup> {
+        Some(&self.launcher)
+    }
+
+    fn operators(&self) -> Option<&dyn Operators> {
         Some(&self.launcher)
     }
 

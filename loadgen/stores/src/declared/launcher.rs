@@ -47,10 +47,9 @@ pub fn placeholders(file: &'static StoreFile, settings: &Settings, plan: &Plan) 
             .collect(),
     };
     Placeholders {
-        file,
-        settings: settings.clone(),
         token: plan.token.clone(),
         nodes: plan.seats.iter().map(values).collect(),
+        ..Placeholders::without_nodes(file, settings)
     }
 }
 
@@ -94,7 +93,14 @@ impl Launcher {
 
     /// The commands of a node with their placeholders replaced, at its very first start or at a later one.
     pub fn commands(&self, plan: &Plan, node: usize, is_first: bool) -> Vec<Vec<String>> {
-        let (values, texts) = (self.values(plan), start_commands(self.file, node, is_first));
+        self.filled(
+            &self.values(plan),
+            node,
+            &start_commands(self.file, node, is_first),
+        )
+    }
+
+    fn filled(&self, values: &Placeholders, node: usize, texts: &[&model::Command]) -> Vec<Vec<String>> {
         let commands = texts
             .iter()
             .map(|command| values.words_with(node, command, &self.arguments));
@@ -107,22 +113,54 @@ impl Launcher {
 
     /// A command that runs to its end, with the placeholders, the environment and the directory of a node.
     pub fn step(&self, plan: &Plan, node: usize, command: &[Text]) -> Step {
-        self.step_as(None, plan, node, command)
+        self.step_with(None, (plan, &self.values(plan)), node, command)
     }
 
-    fn step_as(&self, user: Option<&str>, plan: &Plan, node: usize, command: &[Text]) -> Step {
-        let values = self.values(plan);
+    pub(super) fn step_with(
+        &self,
+        user: Option<&str>,
+        (plan, values): (&Plan, &Placeholders),
+        node: usize,
+        command: &[Text],
+    ) -> Step {
         let words = values.words_with(node, command, &self.arguments);
-        let located = self.located(&values, node, words.clone());
+        let located = self.located(values, node, words.clone());
         let mut process = self
             .installed
             .run_task(&as_user(user, &values.nodes[node], located));
-        self.surround(&mut process, plan, &values, node);
+        self.surround(&mut process, plan, values, node);
         Step {
             words,
             place: self.file.cite(command.first().and_then(Text::location)),
             command: process,
         }
+    }
+
+    /// The process of a node that runs these commands.
+    pub(super) fn process_of(
+        &self,
+        (plan, values): (&Plan, &Placeholders),
+        node: usize,
+        texts: &[&model::Command],
+    ) -> Command {
+        let commands = self.filled(values, node, texts).into_iter();
+        let mut commands: Vec<Vec<String>> =
+            commands.map(|words| self.located(values, node, words)).collect();
+        commands[0] = as_user(
+            self.file.node.user.as_deref(),
+            &values.nodes[node],
+            commands[0].clone(),
+        );
+        let mut process = match commands[0].split_first() {
+            Some((program, arguments)) if self.file.node.single_process => {
+                let mut process = self.installed.run(Path::new(program));
+                process.args(arguments);
+                process
+            }
+            _ => self.installed.run_group(&commands),
+        };
+        self.surround(&mut process, plan, values, node);
+        process
     }
 
     /// The same words with the path of their program. One that is missing fails when it is started, and says so in its output.
@@ -197,7 +235,12 @@ impl Startup for Launcher {
                 return Ok(());
             };
             let ran = self
-                .step_as(self.file.node.user.as_deref(), plan, node, command)
+                .step_with(
+                    self.file.node.user.as_deref(),
+                    (plan, &self.values(plan)),
+                    node,
+                    command,
+                )
                 .succeed(self.file.starts_within())
                 .await;
             ran.map(drop)
@@ -206,25 +249,8 @@ impl Startup for Launcher {
     }
 
     fn process(&self, plan: &Plan, node: usize, is_first: bool) -> Result<Command, LocalError> {
-        let values = self.values(plan);
-        let commands = self.commands(plan, node, is_first).into_iter();
-        let mut commands: Vec<Vec<String>> =
-            commands.map(|words| self.located(&values, node, words)).collect();
-        commands[0] = as_user(
-            self.file.node.user.as_deref(),
-            &values.nodes[node],
-            commands[0].clone(),
-        );
-        let mut process = match commands[0].split_first() {
-            Some((program, arguments)) if self.file.node.single_process => {
-                let mut process = self.installed.run(Path::new(program));
-                process.args(arguments);
-                process
-            }
-            _ => self.installed.run_group(&commands),
-        };
-        self.surround(&mut process, plan, &values, node);
-        Ok(process)
+        let texts = start_commands(self.file, node, is_first);
+        Ok(self.process_of((plan, &self.values(plan)), node, &texts))
     }
 
     fn check_ready<'a>(

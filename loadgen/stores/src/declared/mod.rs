@@ -9,6 +9,7 @@ mod kind;
 mod launcher;
 mod load;
 mod observe;
+mod operators;
 mod parts;
 mod program;
 mod programs;

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use hosts::sockets::{Listener, listeners};
 use hosts::yaml::Spanned;
+use storefile::Placeholders;
 use storefile::model::{Exchange, Pattern};
 use tokio::time::timeout;
 
@@ -114,18 +115,33 @@ impl Launcher {
         exchange: &'static Spanned<Exchange>,
         limit: Duration,
     ) -> Result<(), String> {
-        let (file, values) = (self.file, self.values(plan));
+        let values = self.values(plan);
+        self.request_with(&values, node, exchange, limit).await.map(drop)
+    }
+
+    /// The same with these placeholders. Returns the body of the last response.
+    pub(super) async fn request_with(
+        &self,
+        values: &Placeholders,
+        node: usize,
+        exchange: &'static Spanned<Exchange>,
+        limit: Duration,
+    ) -> Result<String, String> {
+        let file = self.file;
         let port = exchange.port.as_ref().and_then(|name| file.port_number(name));
-        let address = format!("127.0.0.1:{}", plan.seats[node].ports[port.unwrap_or_default()]);
+        let address = format!("127.0.0.1:{}", values.nodes[node].ports[port.unwrap_or_default()]);
         let value = |name: &str| values.value(node, name);
         let sent = http::send(file, exchange, Purpose::Start, &address, &value, limit).await;
-        sent.succeeded().map_err(|what| {
-            let (request, place) = (
-                values.fill(node, &exchange.request),
-                file.cite(exchange.location()),
-            );
-            format!("`{request}` at {address} ({place}): {what}")
-        })
+        let body = sent.steps.last().map(|step| step.body.clone());
+        sent.succeeded()
+            .map(|()| body.unwrap_or_default())
+            .map_err(|what| {
+                let (request, place) = (
+                    values.fill(node, &exchange.request),
+                    file.cite(exchange.location()),
+                );
+                format!("`{request}` at {address} ({place}): {what}")
+            })
     }
 }
 

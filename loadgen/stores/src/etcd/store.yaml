@@ -35,6 +35,19 @@ loadgen:
 client: { builtin: etcd }
 observer: etcd
 
+# Through the gateway for HTTP. No request makes etcd take a snapshot of its log: `snapshot-count` decides that.
+operators:
+  members: { http: { request: POST /v3/cluster/member/list, body: '{}' } }
+  member: '"ID":\s*"(\d+)"[^}]*"http://{target.peer.advertised}"'
+  transfer: { http: { request: POST /v3/maintenance/transfer-leadership, json: { targetID: '{target.member}' } } }
+  remove: { http: { request: POST /v3/cluster/member/remove, json: { ID: '{target.member}' } } }
+  add: { http: { request: POST /v3/cluster/member/add, json: { peerURLs: ['http://{target.peer.advertised}'] } } }
+  rejoin: [etcd, --name, '{id}', --data-dir, '{data}',
+    --listen-client-urls, 'http://{client}', --advertise-client-urls, 'http://{client}',
+    --listen-peer-urls, 'http://{peer}', --initial-advertise-peer-urls, 'http://{peer.advertised}',
+    --initial-cluster, '{members}', --initial-cluster-state, existing,
+    --logger, zap, --log-outputs, stderr, --log-level, warn, '{flags}']
+
 holds:
   says: operations are strictly serializable, and durable once they have completed
   source: https://etcd.io/docs/v3.5/learning/api_guarantees/

@@ -109,3 +109,6 @@ episodes:
   nodes: [3]
   settings:
     checkpoints: [{ postgresql.checkpoint_timeout: 30s }, {}]
+
+operators:
+  transfer: { http: { request: POST /switchover, port: patroni, json: { leader: '{id}', candidate: '{target.id}' } } }

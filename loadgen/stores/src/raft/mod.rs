@@ -30,6 +30,7 @@ pub const INFO: StoreInfo = StoreInfo {
         Capability::Sessions,
         // Needs the requests in `proto/admin.proto`.
         Capability::Membership,
+        Capability::Removal,
         Capability::Transfers,
         Capability::Snapshots,
         // Needs faults inside the node (`server::faults`).

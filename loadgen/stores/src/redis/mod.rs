@@ -29,6 +29,7 @@ pub(crate) static FILE: LazyLock<&StoreFile> =
 /// That of Valkey, which only differs in its names.
 pub(crate) static VALKEY_FILE: LazyLock<&StoreFile> = LazyLock::new(|| {
     let text = FILE.text.replace("redis-server", "valkey-server");
+    let text = text.replace("redis-cli", "valkey-cli");
     StoreFile::built_in("valkey", &text.replace(": redis", ": valkey"))
 });
 

@@ -71,3 +71,7 @@ episodes:
     # A replica that lags gets the missing writes, or all data.
     backlog: [{ repl-backlog-size: 16kb }, {}]
     transfers: [{ repl-diskless-sync: 'no' }, {}]
+
+operators:
+  snapshot: { command: [redis-cli, -h, '{host}', -p, '{server.port}', bgsave] }
+  snapshot_file: '^dump\.rdb$'

@@ -24,8 +24,10 @@ pub enum Capability {
     TornWrites,
     /// Damage to the logs of nodes.
     Corruption,
-    /// Disks that fail, fill up, stall or slow down.
+    /// Disks that fail, fill up, or have a limited throughput.
     Disks,
+    /// Syncs that stall or take longer.
+    SlowSyncs,
     /// Clocks that jump or drift.
     Clocks,
     /// Copies of the data of nodes.
@@ -40,6 +42,8 @@ pub enum Capability {
     Snapshots,
     /// Nodes that join and leave.
     Membership,
+    /// The removal of an original member, and a new node in its place.
+    Removal,
     /// Targets that depend on who leads.
     Leader,
     /// Clients that watch all keys.
@@ -62,7 +66,9 @@ impl Capability {
             Capability::Membership => Feature::Membership,
             Capability::Transfers => Feature::Transfers,
             Capability::Snapshots => Feature::Snapshots,
-            Capability::Corruption | Capability::Disks | Capability::Clocks => Feature::Machines,
+            Capability::Corruption | Capability::Disks | Capability::SlowSyncs | Capability::Clocks => {
+                Feature::Machines
+            }
             Capability::TornWrites => Feature::PowerLoss,
             Capability::Relocation => Feature::Relocation,
             _ => return None,
@@ -83,6 +89,7 @@ impl fmt::Display for Capability {
             Capability::TornWrites => "tear unsynced writes",
             Capability::Corruption => "damage logs",
             Capability::Disks => "make disks fail",
+            Capability::SlowSyncs => "delay syncs",
             Capability::Clocks => "skew clocks",
             Capability::Copies => "restore data from a copy",
             Capability::ClientLinks => "disturb links to clients",
@@ -90,6 +97,7 @@ impl fmt::Display for Capability {
             Capability::Transfers => "transfer leadership",
             Capability::Snapshots => "request snapshots",
             Capability::Membership => "add nodes",
+            Capability::Removal => "remove and replace members",
             Capability::Leader => "aim at a leader or a follower",
             Capability::Watches => "run clients that watch",
             Capability::Scans => "run clients that scan",

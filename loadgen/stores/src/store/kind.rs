@@ -12,7 +12,7 @@ use record::NodeSample;
 use storefile::StoreFile;
 
 use super::settings::yaml_switch;
-use super::{Capability, Guarantees, Protocol, QuotaGauge, Settings, Setup, StoreError};
+use super::{Capability, Guarantees, Operators, Protocol, QuotaGauge, Settings, Setup, StoreError};
 use crate::target::{BoxFuture, Installed, Launch, LocalError, Package, Plan, Startup, Target};
 
 /// What is known of a store before anything is started.
@@ -116,6 +116,11 @@ pub trait StoreKind: fmt::Debug + Send + Sync {
 
     /// For a store file: what starts its nodes, instead of `files`, `command` and the probes of `protocol`.
     fn startup(&self) -> Option<&dyn Startup> {
+        None
+    }
+
+    /// For a store file: what an operator can ask of its nodes.
+    fn operators(&self) -> Option<&dyn Operators> {
         None
     }
 

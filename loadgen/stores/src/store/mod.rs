@@ -7,6 +7,7 @@ pub(crate) mod guarantees;
 pub(crate) mod http;
 mod inspector;
 mod kind;
+mod operators;
 mod placeholder;
 pub(crate) mod probe;
 mod quota;
@@ -27,6 +28,7 @@ pub(crate) use kind::observe_each;
 pub use kind::{
     Answer, Attempt, Configure, Introduction, NodeOptions, Observer, StoreInfo, StoreKind, setting_flag,
 };
+pub use operators::{Operators, Order};
 pub use placeholder::Placeholder;
 pub use probe::{Ping, ProbeConnection, Protocol, channel};
 pub use quota::{QuotaGauge, QuotaUsage};

@@ -36,6 +36,8 @@ pub struct Step {
     pub request: String,
     /// As much of the response as has arrived.
     pub response: String,
+    /// The body of a complete response, without its transfer encoding.
+    pub body: String,
 }
 
 /// Why there is no response.
@@ -101,10 +103,12 @@ pub async fn send(
             steps.push(Step {
                 request: String::from_utf8_lossy(&request).into_owned(),
                 response: String::new(),
+                body: String::new(),
             });
             let mut stream = TcpStream::connect(address).await.map_err(SendError::Connect)?;
             stream.write_all(&request).await.map_err(SendError::Lost)?;
             let response = receive(stream, reader, &mut steps[last].response).await?;
+            steps[last].body = String::from_utf8_lossy(&response.body).into_owned();
             if let Some(judged) = conversation.judge(&response, values) {
                 return Ok(judged);
             }

@@ -1,0 +1,201 @@
+//! Damaged files of nodes that cannot damage their logs by themselves.
+//!
+//! A store may refuse to start on damaged data, or exit when it reads it: that is no crash. The node then gets the original bytes back,
+//! and keeps all that it has written since. If it has overwritten them, it gets a copy from before the damage, but only until it has
+//! applied a later write, which it would forget. A node that has gone on with damaged data may have spread it, and stays
+//! excused.
+
+use std::io;
+use std::ops::DerefMut;
+use std::path::Path;
+
+use rand::SeedableRng;
+use rand_chacha::ChaCha8Rng;
+use record::Nanos;
+use server::faults::DamageKind;
+
+use super::{Processes, process};
+use crate::cluster::disks::damage::Damage;
+use crate::cluster::{Cluster, ClusterError, DataCopy};
+use crate::testbed::{Injection, Result};
+
+/// A node that reports no index has taken part in the cluster after so long.
+const COPY_LIFETIME: Nanos = 3_000_000_000;
+
+/// The damage of one node, and the means to repair it.
+pub(super) struct DamagedNode {
+    /// `None` once it was reverted.
+    damage: Option<Damage>,
+    copy: Option<DataCopy>,
+    /// Its first start on the damaged data, and the highest commit index of the cluster then.
+    started: Option<(Nanos, u64)>,
+}
+
+impl<C: DerefMut<Target = Cluster>> Processes<C> {
+    /// Kills the targets, and damages a file of each.
+    pub(super) async fn damage_files(&mut self, kind: DamageKind, injection: &mut Injection<'_>) -> Result {
+        self.tend_damaged_nodes().await;
+        // Damage that nodes have not read so far must not add up to a majority.
+        for earlier in self.damaged.values_mut() {
+            if earlier.started.is_some()
+                && let Some(damage) = earlier.damage.take()
+            {
+                damage
+                    .revert()
+                    .map_err(|source| file_error(&damage.file, source))?;
+            }
+        }
+        let seed = injection.seed();
+        for &node in injection.nodes {
+            self.cluster.node_mut(node).kill_if_running().await?;
+            self.monitor.set_down(node, true);
+            let process = self.cluster.node_mut(node);
+            let (name, data) = (process.name().to_owned(), process.node_spec().data.clone());
+            let copy = if data.exists() {
+                Some(process.copy_data().await?)
+            } else {
+                None
+            };
+            let (path, mut rng) = (
+                data.clone(),
+                ChaCha8Rng::seed_from_u64(seed.wrapping_add(node as u64)),
+            );
+            let inflicted = tokio::task::spawn_blocking(move || Damage::inflict(&path, kind, &mut rng)).await;
+            let inflicted = inflicted.unwrap_or_else(|panic| Err(io::Error::other(panic)));
+            let Some(damage) = inflicted.map_err(|source| file_error(&data, source))? else {
+                injection.add_evidence(
+                    false,
+                    format!("{name} was killed, but has no file with data to damage"),
+                );
+                continue;
+            };
+            let (changed, file) = (damage.changed(), damage.file.display());
+            let what = match changed.first() {
+                Some(first) => format!(
+                    "{} of {file} changed, from byte {first} on",
+                    reports::count(changed.len(), "byte")
+                ),
+                None => format!("a sector of {file} was overwritten with an equal one"),
+            };
+            injection.add_evidence(
+                !changed.is_empty() && damage.is_there(),
+                format!("{name} was killed; {what}"),
+            );
+            process.excuse.set(true);
+            let damage = Some(damage);
+            self.damaged.insert(
+                node,
+                DamagedNode {
+                    damage,
+                    copy,
+                    started: None,
+                },
+            );
+        }
+        Ok(())
+    }
+
+    /// Starts the targets on their damaged files, and repairs those that refuse.
+    pub(super) async fn restart_on_damaged_files(&mut self, injection: &mut Injection<'_>) -> Result {
+        let started = Some((self.clock.now(), self.monitor.log().commit()));
+        process::restart(
+            &mut self.cluster,
+            injection.nodes,
+            &self.monitor,
+            &mut injection.evidence,
+        )
+        .await?;
+        for &node in injection.nodes {
+            let Some(damaged) = self.damaged.get_mut(&node) else {
+                continue;
+            };
+            damaged.started = started;
+            let mut repairs = self.repair(node).await?;
+            if repairs.is_empty() {
+                repairs.push(format!(
+                    "{} started on the damaged data",
+                    self.cluster.nodes()[node].name()
+                ));
+            }
+            repairs.into_iter().for_each(|what| injection.notes(what));
+        }
+        Ok(())
+    }
+
+    /// Repairs the nodes that have exited since, and drops the copies that would make a node forget.
+    pub(super) async fn tend_damaged_nodes(&mut self) {
+        for node in Vec::from_iter(self.damaged.keys().copied()) {
+            match self.repair(node).await {
+                Ok(repairs) => self.errors.notes.extend(repairs),
+                Err(error) => self.errors.add(&error, "a damaged node could not be repaired"),
+            }
+            let Some(damaged) = self.damaged.get_mut(&node) else {
+                continue;
+            };
+            let Some((time, commit)) = damaged.started else {
+                continue;
+            };
+            let has_gone_on = if commit == 0 {
+                self.clock.now() > time + COPY_LIFETIME
+            } else {
+                let sample = self.monitor.log().last_sample(node);
+                sample.is_some_and(|sample| sample.time > time && sample.applied > commit)
+            };
+            if has_gone_on && damaged.copy.take().is_some() && damaged.damage.is_none() {
+                self.forget_damage(node);
+            }
+        }
+    }
+
+    /// If a damaged node has failed, repairs and restarts it until it runs. Returns what has happened, one sentence each.
+    async fn repair(&mut self, node: usize) -> Result<Vec<String>> {
+        let (mut repairs, mut has_restarted) = (Vec::new(), false);
+        while let Some(damaged) = self
+            .damaged
+            .get_mut(&node)
+            .filter(|damaged| damaged.started.is_some())
+            && let Some(failure) = self.cluster.node_mut(node).excuse.take_failure()
+        {
+            self.cluster.node_mut(node).kill_if_running().await?;
+            self.monitor.set_down(node, true);
+            let is_reverted = match damaged.damage.take() {
+                Some(damage) => damage
+                    .revert()
+                    .map_err(|source| file_error(&damage.file, source))?,
+                None => false,
+            };
+            let remedy = if is_reverted {
+                "the damage was undone"
+            } else if let Some(copy) = damaged.copy.take() {
+                copy.put_back().await?;
+                self.forget_damage(node);
+                "it got back its data from before the damage"
+            } else if std::mem::replace(&mut has_restarted, true) {
+                return Err(ClusterError::Process {
+                    node: self.cluster.nodes()[node].name().to_owned(),
+                    what: format!("has built on damaged data, and does not start any more: {failure}"),
+                });
+            } else {
+                "it was restarted"
+            };
+            repairs.push(format!(
+                "after the damage, which allows this, {failure}; {remedy}"
+            ));
+            process::restart(&mut self.cluster, &[node], &self.monitor, &mut Vec::new()).await?;
+        }
+        Ok(repairs)
+    }
+
+    /// Nothing is left of the damage, so that the next failure of the node is a crash.
+    fn forget_damage(&mut self, node: usize) {
+        self.damaged.remove(&node);
+        self.cluster.node_mut(node).excuse.set(false);
+    }
+}
+
+fn file_error(path: &Path, source: io::Error) -> ClusterError {
+    ClusterError::Folder {
+        path: path.to_owned(),
+        source,
+    }
+}

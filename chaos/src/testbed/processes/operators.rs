@@ -1,0 +1,136 @@
+//! Transfers and snapshots by the `operators` of a store file. What the store answers proves nothing: the samples show a transfer, and a
+//! file shows a snapshot.
+
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::{Duration, SystemTime};
+
+use futures_util::future::join_all;
+use loadgen::target::Plan;
+use reports::record::Evidence;
+use tokio::time::{Instant, sleep};
+
+use super::proofs::Observed;
+use crate::cluster::Cluster;
+use crate::cluster::disks::damage::files_in;
+use crate::monitor::{Monitor, SAMPLE_INTERVAL};
+use crate::store::{Operators, Order, StoreKind};
+use crate::testbed::{Occurrence, evidence_of};
+
+/// For the effect of a request that the store has accepted.
+const EFFECT_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// All that a request needs, so that it can run beside the schedule.
+pub(super) struct Operator {
+    kind: Arc<dyn StoreKind>,
+    pub(super) plan: Plan,
+    monitor: Monitor,
+}
+
+impl Operator {
+    /// `None` for a store without a file.
+    pub(super) fn of(cluster: &Cluster, monitor: &Monitor) -> Option<Operator> {
+        cluster.kind().operators()?;
+        Some(Operator {
+            kind: Arc::clone(cluster.kind()),
+            plan: cluster.shared_plan().clone(),
+            monitor: monitor.clone(),
+        })
+    }
+
+    pub(super) fn requests(&self) -> &dyn Operators {
+        self.kind
+            .operators()
+            .expect("it was made for a store that has them")
+    }
+
+    /// Asks the leader to transfer leadership to each of these nodes in turn.
+    pub(super) async fn transfers(self, nodes: Vec<usize>) -> Observed {
+        let mut evidence = Vec::new();
+        for node in nodes {
+            evidence.push(self.transfer(node).await);
+        }
+        (evidence, Ok(()))
+    }
+
+    /// Asks these nodes to take a snapshot, all at once.
+    pub(super) async fn snapshots(self, nodes: Vec<usize>) -> Observed {
+        let snapshots = Vec::from_iter(nodes.into_iter().map(|node| self.snapshot(node)));
+        (join_all(snapshots).await, Ok(()))
+    }
+
+    async fn transfer(&self, successor: usize) -> Evidence {
+        let name = &self.plan.seats[successor].name;
+        let leader = match self.monitor.leader() {
+            None => return evidence_of(false, "there was no leader to transfer from".to_owned()),
+            Some(leader) if leader == successor => {
+                return evidence_of(false, format!("{name} led already; nothing was done"));
+            }
+            Some(leader) => leader,
+        };
+        let asked = self
+            .requests()
+            .ask(&self.plan, Order::Transfer, leader, successor)
+            .await;
+        let leads = || (self.monitor.leader() == Some(successor)).then_some(());
+        let leader = &self.plan.seats[leader].name;
+        match observed(asked, leads).await {
+            Ok(()) => evidence_of(true, format!("{leader} transferred leadership; {name} leads")),
+            Err(why) => evidence_of(
+                false,
+                format!("{leader} did not transfer leadership to {name}: {why}"),
+            ),
+        }
+    }
+
+    async fn snapshot(&self, node: usize) -> Evidence {
+        let (name, before) = (&self.plan.seats[node].name, self.snapshot_files(node));
+        let asked = self.requests().ask(&self.plan, Order::Snapshot, node, node).await;
+        let new = || {
+            self.snapshot_files(node)
+                .into_iter()
+                .find(|file| !before.contains(file))
+        };
+        match observed(asked, new).await {
+            Ok((path, _)) => {
+                self.monitor.note_now(Occurrence::Snapshot, node);
+                evidence_of(true, format!("{name} wrote the snapshot {}", path.display()))
+            }
+            Err(why) => evidence_of(
+                false,
+                format!("{name} wrote no file that matches `snapshot_file`: {why}"),
+            ),
+        }
+    }
+
+    fn snapshot_files(&self, node: usize) -> Vec<(PathBuf, SystemTime)> {
+        let data = &self.plan.seats[node].data;
+        let mut files = files_in(data);
+        files.retain(|(path, _)| {
+            path.strip_prefix(data)
+                .is_ok_and(|path| self.requests().is_snapshot(path))
+        });
+        files
+    }
+}
+
+/// Waits for the effect of a request. One that has failed may have had it all the same, so that is looked for briefly.
+async fn observed<T>(asked: Result<(), String>, effect: impl Fn() -> Option<T>) -> Result<T, String> {
+    let limit = if asked.is_ok() {
+        EFFECT_TIMEOUT
+    } else {
+        2 * SAMPLE_INTERVAL
+    };
+    let deadline = Instant::now() + limit;
+    loop {
+        match effect() {
+            Some(found) => return Ok(found),
+            None if Instant::now() < deadline => sleep(SAMPLE_INTERVAL / 2).await,
+            None => {
+                return asked.and(Err(format!(
+                    "it accepted the request, but had not done so after {limit:?}"
+                )));
+            }
+        }
+    }
+}

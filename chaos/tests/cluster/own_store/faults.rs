@@ -1,0 +1,58 @@
+//! The acts of operators and the faults of disks, on a store that knows nothing of this suite.
+
+use reports::record::FaultWindow;
+
+use super::{Variant, passed_unless_thin};
+use crate::runs::{Scratch, faults};
+
+/// Runs these steps as one episode, which has to pass. Returns the evidence of each fault.
+fn evidence(steps: &[&str]) -> Vec<String> {
+    let scratch = Scratch::new();
+    let scenario = scratch.write(&format!(
+        "name: own\nfailover_time: 500ms\nduration: 60s\nworkload: {{ rate: 200/s, keys: 2 }}\n\
+         checks: {{ recovers_within: 20s, min_acknowledged: 10 }}\n\
+         episodes:\n- name: own\n  roles: {{ old: leader, a: follower }}\n  steps: [{}]\n",
+        steps.join(", ")
+    ));
+    let file = Variant::tiny().with_operators().write(scratch.folder.path());
+    passed_unless_thin(&scratch, &scratch.run(&scenario, &["--target", &file]));
+    let sentences = |fault: &FaultWindow| {
+        assert!(fault.doubt().is_none() && fault.healed.is_some(), "{fault:?}");
+        let sentences: Vec<&str> = fault.evidence.iter().map(|one| one.what.as_str()).collect();
+        sentences.join("; ")
+    };
+    faults(&scratch).iter().map(sentences).collect()
+}
+
+#[test]
+fn a_leader_is_removed_and_replaced_and_a_damaged_node_is_repaired() {
+    let evidence = evidence(&[
+        "snapshot: { id: saved, target: a }",
+        "disk: { id: damage, effect: misdirected-write, target: a, after: saved, offset: 1T, for: 100ms }",
+        "remove: { target: old, after: damage, for: 1T }",
+    ]);
+    let expected = [
+        "wrote the snapshot",
+        "changed, from byte",
+        "a node with empty data has taken the place",
+    ];
+    for (evidence, expected) in evidence.iter().zip(expected) {
+        assert!(evidence.contains(expected), "{evidence}");
+    }
+}
+
+#[test]
+#[ignore = "needs strace"]
+fn a_node_whose_syncs_are_held_can_be_killed() {
+    let evidence = evidence(&[
+        "disk: { id: slow, effect: slow, delay: 20ms, target: old, for: 2T }",
+        "disk: { id: stall, effect: stall, target: a, after: slow, for: 4T }",
+        "kill: { target: a, during: stall, offset: 2T, for: 1T }",
+    ]);
+    for (evidence, expected) in evidence
+        .iter()
+        .zip(["delayed by 20ms each", "1 sync held", "was killed"])
+    {
+        assert!(evidence.contains(expected), "{evidence}");
+    }
+}

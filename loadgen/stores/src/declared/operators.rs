@@ -1,0 +1,127 @@
+//! The requests under `operators` in a store file.
+
+use std::path::Path;
+use std::process::Command;
+use std::time::Duration;
+
+use hosts::yaml::Spanned;
+use storefile::model::Request;
+use storefile::{Placeholders, StoreFile};
+
+use super::{Launcher, parts, start_commands};
+use crate::store::{Attempt, Capability, Operators, Order};
+use crate::target::Plan;
+
+/// The time for one request or command.
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// What the operators of a file make possible.
+pub(super) fn capabilities(file: &StoreFile) -> Vec<Capability> {
+    let operators = &file.operators;
+    let offers = [
+        (&operators.transfer, Capability::Transfers),
+        (&operators.snapshot, Capability::Snapshots),
+        (&operators.remove, Capability::Removal),
+    ];
+    let offered = offers.into_iter().filter(|(request, _)| request.is_some());
+    offered.map(|(_, capability)| capability).collect()
+}
+
+impl Launcher {
+    /// Sends a request to a node. Returns its output, or the body of the response.
+    async fn operate(
+        &self,
+        (plan, values): (&Plan, &Placeholders),
+        node: usize,
+        request: Option<&'static Spanned<Request>>,
+    ) -> Result<String, String> {
+        match request.map(|request| (&request.value.command, &request.value.http)) {
+            Some((Some(command), _)) => {
+                let step = self.step_with(None, (plan, values), node, command);
+                Ok(step.succeed(REQUEST_TIMEOUT).await?.output)
+            }
+            Some((_, Some(exchange))) => self.request_with(values, node, exchange, REQUEST_TIMEOUT).await,
+            _ => Err("the store file has no such request under `operators`".to_owned()),
+        }
+    }
+
+    /// `{target.member}` of each node that `via` shows as a member.
+    async fn members(&self, plan: &Plan, via: usize) -> Result<Vec<Option<String>>, String> {
+        let (file, mut values) = (self.file, self.values(plan));
+        let output = self
+            .operate((plan, &values), via, file.operators.members.as_ref())
+            .await?;
+        let member = |node| {
+            values.target = Some((node, String::new()));
+            values.member_in(via, &output)
+        };
+        let members: Vec<Option<String>> = (0..plan.seats.len()).map(member).collect();
+        // Otherwise a wrong pattern would show every node as removed.
+        if members[via].is_none() {
+            return Err(format!(
+                "`operators.member` does not find {} in its own list of members: {:.300}",
+                plan.seats[via].name,
+                output.trim()
+            ));
+        }
+        Ok(members)
+    }
+}
+
+impl Operators for Launcher {
+    fn ask<'a>(&'a self, plan: &'a Plan, order: Order, via: usize, target: usize) -> Attempt<'a, ()> {
+        Box::pin(async move {
+            let file = self.file;
+            let operators = &file.operators;
+            let request = match order {
+                Order::Transfer => &operators.transfer,
+                Order::Snapshot => &operators.snapshot,
+                Order::Remove => &operators.remove,
+                Order::Add => &operators.add,
+            };
+            let member = if operators.member.is_some() && matches!(order, Order::Transfer | Order::Remove) {
+                let member = self.members(plan, via).await?.swap_remove(target);
+                member.ok_or_else(|| format!("{} is not among the members", plan.seats[target].name))?
+            } else {
+                String::new()
+            };
+            let values = Placeholders {
+                target: Some((target, member)),
+                ..self.values(plan)
+            };
+            self.operate((plan, &values), via, request.as_ref())
+                .await
+                .map(drop)
+        })
+    }
+
+    fn absent<'a>(&'a self, plan: &'a Plan, via: usize) -> Attempt<'a, Vec<usize>> {
+        Box::pin(async move {
+            let members = self.members(plan, via).await?;
+            Ok((0..members.len())
+                .filter(|node| members[*node].is_none())
+                .collect())
+        })
+    }
+
+    fn rejoin(&self, plan: &Plan, node: usize, absent: &[usize]) -> Command {
+        let values = Placeholders {
+            absent: absent.to_vec(),
+            ..self.values(plan)
+        };
+        let texts = match &self.file.operators.rejoin {
+            Some(command) => vec![command],
+            None => start_commands(self.file, node, false),
+        };
+        self.process_of((plan, &values), node, &texts)
+    }
+
+    fn is_snapshot(&self, path: &Path) -> bool {
+        let pattern = self.file.operators.snapshot_file.as_ref();
+        pattern.is_some_and(|pattern| pattern.regex().is_match(&path.to_string_lossy()))
+    }
+
+    fn shows_leader(&self) -> bool {
+        self.file.shows_leader() || parts::inspector(self.file).is_some()
+    }
+}
