@@ -9,7 +9,7 @@
   weight: 2
   roles: { old: leader }
   steps:
-    - partition: { target: old, mode: drop|drop|jam|refuse, for: 1.4T..3.5T }
+    - partition: { target: old, mode: drop|drop|jam|refuse, for: 1.4T..2.5T, hold: true }
 
 - name: frozen
   weight: 2
@@ -21,7 +21,7 @@
 - name: paused
   roles: { old: leader }
   steps:
-    - pause: { target: old, on: -|acknowledgement, for: 1T..3T }
+    - pause: { target: old, on: -|acknowledgement, for: 1T..2.5T, hold: -|true }
 
 # Answers from before a pause reach the old leader after it, ahead of all news of its successor.
 - name: late-answers
@@ -39,14 +39,14 @@
 - name: half-open
   roles: { old: leader, a: half }
   steps:
-    - partition: { shape: deaf|deaf|one-way, mode: drop|jam, target: old|old|a, for: 3.5T..5T }
+    - partition: { shape: deaf|deaf|one-way, mode: drop|jam, target: old|old|a, for: 2T..3T, hold: true }
 
 - name: partial
   roles: { old: leader, a: half, b: half }
   steps:
     - one-of:
-        - partition: { between: [old, a], mode: drop|refuse, for: 3T..5T }
-        - partition: { shape: bridge|chain|ring, mode: drop|refuse, for: 3T..5T }
+        - partition: { between: [old, a], mode: drop|refuse, for: 2T..4T, hold: true }
+        - partition: { shape: bridge|chain|ring, mode: drop|refuse, for: 2T..4T, hold: true }
     - one-of: [~, kill|pause: { target: old|b, offset: 0.5T..2T, for: 1T..3T }]
 
 # Messages of an earlier term arrive late.
@@ -76,7 +76,7 @@
   roles: { old: leader }
   steps:
     - latency: { id: slow, target: all, delay: 0.04T..0.12T, jitter: 0.035T }
-    - kill|stop|stop: { target: old, with: slow, offset: 0.3T, on: acknowledgement, for: 1.5T..2.5T }
+    - kill|stop|stop: { target: old, with: slow, offset: 0.3T, on: acknowledgement, for: 1T..2T, hold: true }
 
 # Clients do not learn the outcome, and send their writes again.
 - name: lost-answers
@@ -94,13 +94,13 @@
   roles: { old: leader }
   steps:
     - partition: { id: cut, target: old, mode: drop|drop|refuse, until: election, for: 4T }
-    - kill|power-loss|pause: { target: successor, after: cut, for: 1.5T..3T }
+    - kill|power-loss|pause: { target: successor, after: cut, for: 1.5T, hold: true }
 
 - name: successor-fails-later
   roles: { old: leader }
   steps:
     - partition: { id: cut, target: old, mode: drop|refuse, for: 1.3T..2.2T }
-    - kill|partition: { target: leader, after: cut, within: 1T, for: 1.5T..3T }
+    - kill|partition: { target: leader, after: cut, within: 1T, for: 1.5T, hold: true }
 
 # Each leader is gone before it has committed what it found in its log: figure 8 of the Raft paper.
 - name: leader-storm
@@ -144,7 +144,7 @@
     - partition: { id: cut, target: b, with: stall, for: 3T }
     - kill: { target: old, with: stall, offset: 0.01T..0.2T, for: 0.02T..0.2T }
     - power-loss|kill: { target: a, after: cut, for: 0.02T..0.2T }
-    - partition: { target: old, after: cut, for: 2T..3T }
+    - partition: { target: old, after: cut, for: 1.5T, hold: true }
 
 # The same with the candidate. No client writes before, so that the node that misses the election has the whole log.
 - name: forgotten-candidacy
@@ -157,7 +157,7 @@
         - disk: { id: slow, target: a, effect: stall, with: quiet, offset: 0.5T, for: 2.2T }
     - kill: { target: old, with: slow, for: 0.04T }
     - power-loss|kill: { id: crash, target: a, with: slow, offset: 1.5T..2.1T, for: 0.04T }
-    - kill: { target: old, with: crash, for: 3T..4T }
+    - kill: { target: old, with: crash, for: 2T, hold: true }
 
 # What was acknowledged is not on enough disks.
 
@@ -180,7 +180,7 @@
         - disk: { target: a, effect: slow, delay: 0.1T..0.4T, with: cut, for: 2T }
         - disk: { target: a, effect: stall, with: cut, offset: 0.3T, for: 2T }
     - power-loss|power-loss|kill: { target: a, after: cut, for: 0.05T..0.4T }
-    - kill: { target: old, after: cut, for: 2.5T..3.5T }
+    - kill: { target: old, after: cut, for: 1T, hold: true }
 
 - name: slow-leader
   roles: { old: leader, a: half, b: half }
@@ -188,7 +188,7 @@
     - partition: { id: cut, target: b, for: 0.6T..2T }
     - disk: { target: old, effect: slow, delay: 0.1T..0.4T, with: cut, for: 2T }
     - power-loss|power-loss|kill: { target: old, after: cut, for: 0.05T..0.4T }
-    - kill: { target: a, after: cut, for: 2.5T..3.5T }
+    - kill: { target: a, after: cut, for: 1T, hold: true }
 
 - name: damaged-holder
   weight: 3
@@ -209,7 +209,7 @@
 - name: failing-disk
   roles: { old: leader, a: half }
   steps:
-    - disk: { id: bad, target: old|old|a|all, effect: full|full|io-error|stall, for: 1T..4T }
+    - disk: { id: bad, target: old|old|a|all, effect: full|full|io-error|stall, for: 1T..3T, hold: -|true }
     - one-of: [~, snapshot: { target: old, during: bad }]
     - one-of: [~, power-loss|kill: { target: old|a|all, after: bad, offset: -|0.02T..1T, for: 0.05T..1T }]
 
@@ -222,7 +222,7 @@
   steps:
     - partition|kill|pause: { id: away, target: a, for: 1T..3T }
     - one-of: [~, snapshot: { target: old, with: away, offset: 0.9T }]
-    - kill|partition: { target: b|b|old, after: away, for: 3T..4T }
+    - kill|partition: { target: b|b|old, after: away, for: 0.5T, hold: true }
 
 # The same with a deposed leader, whose log has entries that nobody else has.
 - name: deposed-is-needed
@@ -231,7 +231,7 @@
   steps:
     - partition: { id: cut, target: old, for: 1.8T..2.6T }
     - one-of: [~, snapshot: { target: successor, with: cut, offset: 1.7T }, snapshot: { target: successor, on: election, offset: 0.02T..0.3T }]
-    - kill|partition: { target: rest|rest|successor, after: cut, for: 3T..4T }
+    - kill|partition: { target: rest|rest|successor, after: cut, for: 0.5T, hold: true }
 
 - name: interrupted-catch-up
   weight: 2
@@ -264,13 +264,13 @@
   steps:
     - kill: { id: first, target: a, for: 1.5T..3T }
     - kill: { id: second, target: old, with: first, offset: 1T..1.4T, until: acknowledgement, for: 5T }
-    - kill: { target: b, after: second, offset: -|0.02T..0.3T, for: 2T..4T }
+    - kill: { target: b, after: second, offset: -|0.02T..0.3T, for: 1T..2T, hold: true }
 
 - name: majority-lost
   roles: { old: leader, a: half, b: half }
   steps:
     - kill|power-loss|pause: { id: lost, target: [a, b], for: 0.5T..3T }
-    - one-of: [~, kill|partition: { target: old, after: lost, for: 1T..3T }]
+    - one-of: [~, kill|partition: { target: old, after: lost, for: 1T, hold: true }]
 
 # A node ends at a bad moment.
 
@@ -301,8 +301,8 @@
   roles: { old: leader, a: follower }
   steps:
     - one-of:
-        - partition|pause|kill: { id: away, target: a, for: 1T..3T }
-        - partition: { id: away, shape: deaf|one-way, mode: jam|drop, target: a, for: 1T..3T }
+        - partition|pause|kill: { id: away, target: a, for: 1T..3T, hold: true }
+        - partition: { id: away, shape: deaf|one-way, mode: jam|drop, target: a, for: 1T..3T, hold: true }
         - latency: { id: away, target: a, delay: 0.2T..1.5T, for: 2T..3T }
     - transfer: { id: ask, target: a, with: away, offset: -|0.02T..0.8T }
     - one-of: [~, ~, kill|partition: { target: old, with: ask, offset: 0.02T..1T, for: 0.5T..2T }]
@@ -326,7 +326,7 @@
     - partition|kill: { id: away, target: a, with: change, offset: 0.02T..1.4T, for: 3T..4T }
     - one-of: [~, snapshot: { target: leader, after: change, offset: 0.5T..1T }]
     - one-of: [~, transfer: { target: a, after: away, offset: 0.5T..1T }]
-    - kill|partition: { target: old, after: away, offset: -|1T..1.5T, for: 3T }
+    - kill|partition: { target: old, after: away, offset: -|1T..1.5T, for: 1T, hold: true }
 
 - name: interrupted-change
   weight: 2
@@ -338,6 +338,38 @@
         - kill|partition|power-loss: { target: old|old|a|all, with: change, offset: 0.02T..1T, for: 0.2T..3T }
         - kill|partition|power-loss: { target: old|old|a|all, after: change, offset: -|0.02T..0.5T, for: 0.2T..3T }
         - kill|partition: { target: old|old|a, with: change, on: membership, within: 3T, for: 0.2T..3T }
+
+# A member is replaced, and then needed or deposed.
+- name: replacement
+  weight: 3
+  roles: { old: leader, a: follower, b: follower }
+  steps:
+    - remove: { id: out, target: old|a|a, for: 0.3T..2T }
+    - one-of:
+        - kill|partition: { target: b|leader, after: out, for: 1T, hold: true }
+        - kill|partition|power-loss: { target: old|b|all, with: out, offset: 0.005T..0.5T, for: 0.1T..2T }
+        - kill|partition: { target: old|b, with: out, on: membership, within: 3T, for: 0.1T..2T }
+        - transfer: { target: a|b, with: out, offset: 0.005T..0.5T }
+
+# A leader that is cut off is asked to remove the nodes that it does not reach.
+- name: removal-in-a-minority
+  weight: 3
+  roles: { old: leader, a: follower, b: follower }
+  steps:
+    - partition: { id: cut, target: old, mode: drop|refuse, for: 2T..3T, hold: true }
+    - remove: { target: a, via: old, with: cut, offset: 0.01T..0.1T, for: 3.5T }
+    - one-of: [~, remove: { target: b, via: old, with: cut, offset: 0.12T..0.3T, for: 3.5T }]
+    - one-of: [~, kill|partition: { target: a|b|successor, after: cut, offset: 0.1T..0.5T, for: 0.3T, hold: true }]
+
+# A node misses a removal, and learns of it from a snapshot.
+- name: missed-removal
+  weight: 2
+  roles: { old: leader, a: follower, b: follower }
+  steps:
+    - remove: { id: out, target: a, for: 0.3T..1T }
+    - partition|kill: { id: away, target: b, with: out, offset: 0.02T..1.5T, for: 1.5T..3T }
+    - snapshot: { target: old, with: away, offset: 1.4T }
+    - kill|partition: { target: old, after: away, offset: 0.3T..1T, for: 1T, hold: true }
 
 - name: wrong-clock
   roles: { old: leader, a: half }

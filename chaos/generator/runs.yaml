@@ -6,15 +6,16 @@ sizes: [3, 3, 3, 3, 3, 3, 3, 3, 3, 3, 3, 3, 5, 5, 5, 1, 1, 2, 4, 7]
 patterns: 10
 faults: 4
 
-# Every fifth episode is one of these. Each node in turn is needed, has to catch up and votes.
-every: 5
+# Every sixth episode is one of these. Each node in turn is needed, has to catch up and votes.
+every: 6
 regular:
   - name: rotation
     roles: { old: leader, a: half, b: half }
     steps:
-      - partition|partition|kill: { id: first, target: a, for: 0.5T }
-      - partition: { id: second, target: b, mode: drop|refuse, after: first, for: 1.5T }
-      - partition: { id: third, target: old, mode: drop|refuse, after: second, for: 2T }
+      - partition|partition|kill: { id: first, target: a, for: 0.3T, hold: true }
+      - partition: { id: second, target: b, mode: drop|refuse, after: first, for: 0.3T, hold: true }
+      - partition: { id: third, target: old, mode: drop|refuse, after: second, for: 0.3T, hold: true }
+      - partition|partition|kill: { target: a|b|leader, after: third, for: 0.3T, hold: true }
 
 # In per cent of the episodes: those that are free, patterns with a further free step, and those that do not wait for the cluster.
 free: 45

@@ -23,31 +23,32 @@ starts:
 # Every run has these.
 common:
   - weight: 3
-    partition: { target: &one old|old|old|a|a|b|leader|successor, mode: drop|drop|jam|refuse, for: &long 0.5T..4T, until: -|-|-|-|election }
+    partition: { target: &one old|old|old|a|a|b|leader|successor, mode: drop|drop|jam|refuse, for: &long 0.4T..3T, until: -|-|-|-|election, hold: -|true }
   - weight: 2
-    kill: { target: &any old|old|old|a|a|b|b|leader|successor|source|majority|all, for: &short 0.03T..4T }
+    kill: { target: &any old|old|old|a|a|b|b|leader|successor|source|majority|all, for: &short 0.03T..3T, hold: -|-|true }
 
 # A run has some of these.
 faults:
   - { weight: 3, power-loss: { target: *any, torn: true|false, for: *short } }
   - { weight: 2, stop: { target: *any, for: *short } }
-  - { weight: 2, pause: { target: *one, for: 0.3T..4T } }
-  - { weight: 2, partition: { target: *one, shape: deaf|one-way, mode: drop|jam, for: *long } }
+  - { weight: 2, pause: { target: *one, for: 0.3T..3T, hold: -|true } }
+  - { weight: 2, partition: { target: *one, shape: deaf|one-way, mode: drop|jam, for: *long, hold: -|true|true } }
   - weight: 2
     partition:
       between: { one-of: [[old, a], [a, old], [old, b], [a, b], [successor, old], [successor, rest]] }
       shape: -|one-way
       mode: drop|jam|refuse
       for: *long
+      hold: -|true
   - one-of:
-      - partition: { shape: bridge|chain|ring, mode: drop|jam|refuse, for: *long }
-      - partition: { shape: split, target: minority, mode: drop|jam|refuse, for: *long }
+      - partition: { shape: bridge|chain|ring, mode: drop|jam|refuse, for: *long, hold: -|true }
+      - partition: { shape: split, target: minority, mode: drop|jam|refuse, for: *long, hold: -|true }
   - partition: { shape: clients-only, target: old|all, mode: drop|jam|refuse, for: 0.3T..2T }
   - weight: 3
     one-of:
       - disk: { target: *any, effect: slow, delay: 0.03T..1T, for: *long }
-      - disk: { target: *any, effect: stall, for: *long }
-  - disk: { target: *any, effect: full|full|io-error, for: *long }
+      - disk: { target: *any, effect: stall, for: *long, hold: -|true }
+  - disk: { target: *any, effect: full|full|io-error, for: *long, hold: -|true }
   - weight: 2
     one-of:
       - disk: { target: d, effect: bit-flip|misdirected-write, for: 0.1T..1T }
@@ -56,6 +57,7 @@ faults:
   - { weight: 2, snapshot: { target: old|leader|leader|a|all } }
   - { weight: 2, transfer: { target: old|a|a|b|most-behind } }
   - { weight: 2, membership: { for: *long } }
+  - { weight: 4, remove: { target: old|a|a|b, via: -|-|old, for: *long } }
   - move: { target: *one, for: *short }
   - one-of:
       - clock: { target: *any, jump: 200ms..60000ms|-200ms..-60000ms, for: *long }

@@ -6,6 +6,7 @@ use hosts::netns::Unavailable;
 use hosts::place::Inventory;
 
 use super::{FaultsSpec, RandomKind, Refusal, ScenarioSpec, Spanned, admit, first_missing};
+use crate::cluster::disks::check_rights;
 use crate::node::tracer;
 use crate::store::{Capability, LocalNetwork};
 use crate::testbed::Engine;
@@ -42,7 +43,8 @@ pub(crate) fn admit_here(
 }
 
 impl ScenarioSpec {
-    /// The scenario, in which a plain `random` and the generator draw no link faults if the nodes would connect directly.
+    /// The scenario, in which a plain `random` and the generator draw no link faults if the nodes would connect directly. Nor does the
+    /// generator draw faults of disks for which this user lacks the rights.
     pub(crate) fn within_network(mut self, place: Option<&Inventory>, executable: &Path) -> ScenarioSpec {
         let store = &self.cluster.target.value;
         if self.faults == FaultsSpec::Random
@@ -56,7 +58,12 @@ impl ScenarioSpec {
             self.faults = FaultsSpec::RandomOf(kinds.map(Spanned::from).collect());
         }
         let has_proxies = || self.connects_directly(place, executable).is_none();
-        self.clone().drawing_if(Capability::PeerLinks, has_proxies)
+        // The reference store disturbs its own disk.
+        let has_own_disks = self.cluster.target.offers(Capability::Disks);
+        self.clone()
+            .drawing_if(Capability::PeerLinks, has_proxies)
+            .drawing_if(Capability::SlowSyncs, || has_own_disks || tracer::check().is_ok())
+            .drawing_if(Capability::PowerLoss, || has_own_disks || check_rights().is_ok())
     }
 
     /// Set if the nodes would bypass the proxies, with the reason if the store would want namespaces.

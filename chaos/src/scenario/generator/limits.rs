@@ -40,6 +40,7 @@ impl Limits<'_> {
             Capability::Clocks => !stores::raft::relies_on_clocks(&cluster.settings()),
             Capability::Transfers => self.nodes() > 1,
             Capability::Relocation => self.nodes() > 2 && !self.removes,
+            Capability::Removal => self.nodes() > 2 && self.removes,
             _ => true,
         };
         is_possible && self.generator.offers(capability, &cluster.target)

@@ -43,8 +43,8 @@ const EPISODE_LENGTH: u32 = 4;
 const EPISODES_MAX: u32 = 5_000;
 /// So many draws of a pattern or a step that are all refused mean that the run cannot have it.
 const ATTEMPTS: usize = 12;
-/// Of so many runs, one removes members, if the store can.
-const RUNS_PER_REMOVAL: [bool; 5] = [true, true, false, false, false];
+/// Two of five runs remove members, if the store can.
+const REMOVALS: [bool; 5] = [true, true, false, false, false];
 
 /// The generator of episodes, in one of its versions.
 #[derive(Debug, Clone, PartialEq)]
@@ -124,7 +124,8 @@ impl Generator {
             scenario: &scenario,
             generator: self,
             store,
-            removes: Topic::Removal.deal(&RUNS_PER_REMOVAL, 1, (seed, 0))[0] && false,
+            removes: Topic::Removal.deal(&REMOVALS, 1, (seed, 0))[0]
+                && self.offers(Capability::Removal, &scenario.cluster.target),
         };
         let swarm = Swarm::deal(library, limits, seed);
         let episodes = swarm.episodes();
