@@ -12,7 +12,7 @@ Every field of a [scenario](scenarios.md). [Faults](faults.md) explains targets 
 ";
 
 /// The definitions that are parts of a scenario, in the order of the page.
-const PARTS: [&str; 4] = ["Cluster", "Workload", "Mix", "Checks"];
+const PARTS: [&str; 6] = ["Cluster", "Workload", "Group", "Mix", "Checks", "Episode"];
 
 /// The fields that faults share. They are described once.
 const TIMING: [&str; 6] = ["at", "for", "every", "times", "when", "until"];
@@ -180,6 +180,29 @@ impl<'a> Page<'a> {
         described
     }
 
+    /// The fields that all steps have, and then those of each kind.
+    fn steps(&mut self) {
+        let choices = elements(&self.defined("Step")["oneOf"]);
+        let kind = |choice: &'a Value| {
+            let name = choice["required"][0].as_str().unwrap();
+            (name, &choice["properties"][name])
+        };
+        let (_, plain) = kind(&choices[0]);
+        let shared = field_names(plain);
+        self.paragraph("## Step");
+        self.paragraph(&description(self.defined("Step")));
+        self.paragraph("That is `KIND: { … }`, with these fields and those of its kind. [Episodes](episodes.md#steps) explains them.");
+        self.fields(plain, &shared);
+        for choice in choices {
+            let (name, step) = kind(choice);
+            self.paragraph(&format!("### Step `{name}`"));
+            self.paragraph(&description(choice));
+            let mut own = field_names(step);
+            own.retain(|field| !shared.contains(field));
+            self.fields(step, &own);
+        }
+    }
+
     fn value_type(&mut self, name: &str, schema: &Value) {
         assert!(schema["properties"].is_null(), "add {name} to `PARTS`");
         self.paragraph(&format!("### {}", heading(name)));
@@ -216,7 +239,9 @@ fn reference(schema: &Value) -> String {
     for part in PARTS {
         page.object(part, page.defined(part));
     }
-    let faults = page.faults();
+    page.steps();
+    let mut faults = page.faults();
+    faults.push("Step");
     page.paragraph("## Types");
     let definitions = schema["definitions"].as_object().unwrap().iter();
     let mut types: Vec<_> = definitions

@@ -23,6 +23,8 @@ mod testbed;
 #[cfg(test)]
 mod client_tests;
 #[cfg(test)]
+mod episode_tests;
+#[cfg(test)]
 mod tests;
 
 use std::time::Duration;

@@ -10,6 +10,7 @@ mod runs;
 
 mod compat;
 mod end_to_end;
+mod episodes;
 mod etcd;
 mod foreign;
 mod groups;

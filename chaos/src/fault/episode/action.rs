@@ -344,6 +344,15 @@ impl Action {
         self.kind().timing().length.is_some()
     }
 
+    /// Whether its target cannot serve, however patient a client is.
+    pub(crate) fn keeps_from_serving(&self) -> bool {
+        match self {
+            Action::Partition { .. } | Action::Reset { .. } => true,
+            Action::Disk { effect, .. } => effect.value != Effect::Slow,
+            other => other.kind().node_effects().is_outage(),
+        }
+    }
+
     /// A fault of its kind, for all that depends on neither its nodes nor its times.
     pub(crate) fn kind(&self) -> Fault {
         self.fault(Target::Random, (Duration::ZERO, Duration::ZERO), Duration::ZERO)

@@ -8,6 +8,8 @@ mod nodes;
 mod roles;
 mod series;
 mod steps;
+#[cfg(test)]
+mod tests;
 mod trigger;
 mod words;
 

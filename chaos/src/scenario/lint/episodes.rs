@@ -100,7 +100,7 @@ impl Scope<'_> {
             } else if !step.action.is_lasting() {
                 let message = format!("`{}` has no duration, so it cannot stay in force", fault.name());
                 self.error(place, message, "move it into an episode");
-            } else if keeps_from_serving(&step.action) && episodes.iter().any(|episode| episode.wait) {
+            } else if step.action.keeps_from_serving() && episodes.iter().any(|episode| episode.wait) {
                 let message =
                     "this fault keeps a node from serving, and the episodes would wait for that in vain";
                 self.error(
@@ -422,7 +422,7 @@ impl Scope<'_> {
             }
             (Some(target), None) => {
                 let most = target.count_max(self.roles, self.nodes());
-                if matches!(fault, Fault::Transfer(_)) && most > 1 {
+                if step.action == (Action::Transfer {}) && most > 1 {
                     let message = format!(
                         "leadership cannot be transferred to `{}`, which may be {most} nodes",
                         target.value
@@ -507,14 +507,5 @@ impl Scope<'_> {
                 );
             }
         }
-    }
-}
-
-/// Whether its target cannot serve, however patient a client is.
-fn keeps_from_serving(action: &Action) -> bool {
-    match action {
-        Action::Partition { .. } | Action::Reset { .. } => true,
-        Action::Disk { effect, .. } => effect.value != crate::fault::Effect::Slow,
-        other => other.kind().node_effects().is_outage(),
     }
 }

@@ -3,6 +3,8 @@
 //! An error is something that is impossible or surely a mistake. A warning is something that is possible, but may test
 //! less than intended.
 
+#[cfg(test)]
+mod episode_tests;
 mod episodes;
 mod faults;
 mod groups;

@@ -1,0 +1,47 @@
+//! Episodes in the simulator.
+
+#![allow(clippy::unwrap_used)]
+
+use server::mutants::{Mutant, plant_here};
+
+use super::*;
+
+fn scenario(episodes: &str) -> ScenarioSpec {
+    let groups = "[{ at: each-node, mix: { get: 1 }, timeout: 4T }, { at: each-node, mix: { put: 1 }, rate: 50/s, timeout: 1T }]";
+    let text = format!(
+        "name: a\nduration: 60s\nfailover_time: 300ms\nworkload: {{ groups: {groups} }}\nepisodes:\n{episodes}"
+    );
+    ScenarioSpec::parse("a.yaml", &text).unwrap_or_else(|error| panic!("{error}"))
+}
+
+fn simulated(scenario: &ScenarioSpec, seed: u64) -> Simulated {
+    simulate_demanding((scenario, &Demands::default()), seed, true)
+}
+
+#[test]
+fn the_correct_store_passes_and_the_load_ends_with_the_episodes() {
+    let scenario = scenario(
+        "- name: successor\n  roles: { old: leader }\n  steps:\n\
+         \x20 - partition: { id: cut, target: old, for: 10T, until: election }\n\
+         \x20 - kill: { target: successor, after: cut, for: 1T }\n\
+         - name: slow-disk\n  roles: { a: follower, b: follower }\n  steps:\n\
+         \x20 - disk: { id: slow, target: a, effect: slow, delay: 0.1T, for: 2T }\n\
+         \x20 - partition: { between: [leader, b], with: slow, for: 1T }\n\
+         \x20 - kill: { target: a, during: slow, offset: 1T, for: 0.2T }\n",
+    );
+    let seed = testkit::seed_or(1);
+    let run = simulated(&scenario, seed);
+    assert_eq!(run.verdict.outcome, Outcome::Pass, "{:#?}", run.verdict);
+    assert!(run.length < 20_000_000_000, "{}", run.length);
+    assert_eq!(run.trace, simulated(&scenario, seed).trace);
+}
+
+#[test]
+fn a_leader_that_reads_without_a_majority_is_found_from_outside() {
+    plant_here(&[Mutant::M37]);
+    let scenario = scenario("- { name: cut, times: 8, steps: [partition: { target: leader, for: 3T }] }\n");
+    let mut runs = (testkit::seed_or(1)..)
+        .take(5)
+        .map(|seed| simulated(&scenario, seed));
+    assert!(runs.any(|run| run.verdict.outcome == Outcome::Violation));
+}

@@ -1,0 +1,43 @@
+//! Episodes on real processes.
+
+use std::fs;
+
+use reports::record::RunFolder;
+
+use crate::runs::{Scratch, faults, printed, without_deadlines};
+
+const SCENARIO: &str = "
+name: episodes
+duration: 120s
+failover_time: 300ms
+workload: { rate: 200/s, clients: 64 }
+episodes:
+  - name: successor
+    roles: { old: leader }
+    steps:
+      - partition: { id: cut, target: old, for: 100T, until: election }
+      - kill: { target: successor, after: cut, for: 0.5T }
+  - name: pair
+    roles: { old: leader, a: follower }
+    steps:
+      - partition: { between: [old, a], mode: refuse, for: 2T }
+";
+
+#[test]
+fn episodes_follow_the_cluster_and_record_their_roles() {
+    let scratch = Scratch::new();
+    printed(&scratch.run(&scratch.write(&without_deadlines(SCENARIO)), &[]), 0);
+    scratch.wait_until_gone();
+    let episodes = RunFolder::open(scratch.out()).unwrap().read_episodes().unwrap();
+    let (faults, [first, second]) = (faults(&scratch), &episodes.runs[..]) else {
+        panic!("{episodes:#?}");
+    };
+    assert_ne!(first.roles["old"], first.roles["successor"]);
+    assert_eq!(faults[first.steps[1].fault].targets, first.roles["successor"]);
+    assert_eq!(
+        second.steps[0].between,
+        [second.roles["old"].clone(), second.roles["a"].clone()]
+    );
+    let page = fs::read_to_string(scratch.out().join("report.html")).unwrap();
+    assert!(page.contains(&format!("successor: {}", first.roles["successor"][0])));
+}
