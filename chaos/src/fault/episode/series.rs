@@ -239,6 +239,9 @@ impl Series {
             if let Some(ended) = ended.filter(|_| episode.wait) {
                 return Stage::Wait(ended, Then::Episode);
             }
+            if ended.is_none() && self.background.as_mut().is_some_and(|steps| steps.renew(testbed)) {
+                return Stage::Choose(None);
+            }
             self.upcoming.1 += 1;
             let before: usize = plan.episodes[..index]
                 .iter()

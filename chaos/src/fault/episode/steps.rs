@@ -76,6 +76,10 @@ struct Progress {
     began: Option<Nanos>,
     /// From when on later steps begin `after` it.
     ended: Option<Nanos>,
+    /// The nodes that it has hit.
+    nodes: Vec<usize>,
+    /// Whether it begins again as soon as it is healed.
+    is_renewed: bool,
 }
 
 #[derive(Default, Clone, Copy, PartialEq, Eq)]
@@ -171,6 +175,25 @@ impl Steps {
         self.progress
             .iter()
             .all(|step| matches!(step.state, State::Over | State::Skipped))
+    }
+
+    /// A fault of a disk or a clock ends with its process. Begins those anew that have lost one, and returns whether there are any.
+    pub(super) fn renew(&mut self, testbed: &impl Testbed) -> bool {
+        for (step, progress) in self.episode.steps.iter().zip(&mut self.progress) {
+            let restart = Awaited {
+                kind: Occurrence::Restart,
+                since: progress.began.map_or(0, |began| began + 1),
+                nodes: progress.nodes.clone(),
+            };
+            let is_in_process = step.action.kind().node_effects().needs_fault_injection;
+            if is_in_process && progress.state == State::InForce(None) && testbed.happened(&restart).is_some()
+            {
+                (progress.state, progress.is_renewed) = (State::Ending(false), true);
+            }
+        }
+        self.progress
+            .iter()
+            .any(|step| step.state == State::Ending(false))
     }
 
     /// What has happened so far. `index` is that of the episode in its scenario.
@@ -274,7 +297,11 @@ impl Steps {
                     }
                     self.is_stuck |= is_healing;
                     self.progress[index].ended.get_or_insert(last);
-                    State::Over
+                    if std::mem::take(&mut self.progress[index].is_renewed) {
+                        State::Due(now)
+                    } else {
+                        State::Over
+                    }
                 }
                 State::Over | State::Skipped => return None,
             };
@@ -475,6 +502,7 @@ impl Steps {
         });
         let progress = &mut self.progress[index];
         (progress.state, progress.number, progress.began) = (State::Injecting, number, Some(testbed.now()));
+        progress.nodes.clone_from(&aim.nodes);
         Order::Inject(fault, aim, progress.seed)
     }
 

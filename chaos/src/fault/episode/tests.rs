@@ -46,7 +46,9 @@ fn run_on(mut testbed: Fake, rest: &str, seed: u64) -> Ran {
         ScenarioSpec::parse("a.yaml", &scenario.to_yaml()).unwrap(),
         scenario
     );
-    let mut runner = FaultRunner::new(seed).with_episodes(scenario.episode_plan(seed));
+    let mut runner = FaultRunner::new(seed)
+        .with_obligations(scenario.obligations())
+        .with_episodes(scenario.episode_plan(seed));
     run_now(runner.run(&mut testbed, &scenario.expand(), (0, scenario.duration.0), |_| {}));
     let windows = runner.injector.into_windows().into_iter();
     Ran {
@@ -217,4 +219,21 @@ fn nothing_follows_a_wait_that_did_not_end() {
         (200, 3200, false)
     );
     assert_eq!(wait.not_serving, ["n1"]);
+}
+
+#[test]
+fn a_disk_fault_of_the_background_comes_back_after_a_restart() {
+    let rest = "background: [disk: { target: n1, effect: slow, delay: 1ms }]\n\
+                episodes: [{ name: a, times: 3, steps: [kill: { target: n1, for: 1T }] }]";
+    let expected = [
+        "disk n1 (slow, 1ms) 100..200",
+        "kill n1 100..200",
+        "disk n1 (slow, 1ms) 200..400",
+        "kill n1 200..300",
+        "kill n1 300..400",
+    ];
+    assert_eq!(
+        run_on(cluster(&[(Restart, 0, 200)]), rest, 1).timeline(),
+        expected
+    );
 }

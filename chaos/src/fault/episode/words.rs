@@ -45,13 +45,9 @@ impl fmt::Display for Step {
         let delays = || self.action.delays().into_iter().flatten();
         if delays().any(|delay| delay.is_relative()) {
             let delays: Vec<String> = delays().map(|delay| delay.to_string()).collect();
-            write!(
-                f,
-                "{} {} {}",
-                self.action.kind().name(),
-                sides.join(" and "),
-                delays.join(" ± ")
-            )?;
+            let between = if self.between.is_some() { "between " } else { "" };
+            let (name, sides) = (self.action.kind().name(), sides.join(" and "));
+            write!(f, "{name} {between}{sides} (delay {})", delays.join(" ± "))?;
         } else {
             f.write_str(&self.describe(&sides, Duration::ZERO))?;
         }

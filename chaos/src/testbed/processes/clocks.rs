@@ -115,7 +115,8 @@ async fn correct_one(
     let name = cluster.nodes()[node].name().to_owned();
     if cluster.nodes()[node].pid() != clock.since.pid {
         let what = format!("{name} ended meanwhile; the effect on its clock is unknown");
-        evidence.push(evidence_of(false, what));
+        // A jump was proven when it was made.
+        evidence.push(neutral_evidence(what));
         return Ok(());
     }
     let now = send_commands(cluster, vec![(node, Command::Look)])
