@@ -159,6 +159,17 @@
     - power-loss|kill: { id: crash, target: a, with: slow, offset: 1.5T..2.1T, for: 0.04T }
     - kill: { target: old, with: crash, for: 2T, hold: true }
 
+# The winner is cut off before anybody has its entries, and its voter meets a node that has missed the election.
+- name: missed-election
+  weight: 2
+  roles: { old: leader, b: half }
+  steps:
+    - partition: { id: quiet, shape: clients-only, mode: refuse, target: all, for: 0.8T }
+    - partition: { id: cut, target: b, mode: refuse, with: quiet, offset: 0.4T, until: election, for: 5T }
+    - latency: { target: all, delay: 0.12T..0.25T, with: cut, until: election, for: 5T }
+    - kill: { target: old, with: cut, offset: 0.1T, for: 0.04T }
+    - partition: { target: source, mode: refuse, with: cut, on: election, for: 2T, hold: true }
+
 # What was acknowledged is not on enough disks.
 
 - name: blackout
@@ -199,13 +210,6 @@
     - disk: { target: d, effect: bit-flip|misdirected-write, after: cut, for: 0.1T..0.4T }
     - kill: { target: rest, after: cut, for: 2.5T..3.5T }
 
-- name: old-backup
-  roles: { d: n1, a: half }
-  steps:
-    - partition: { id: cut, target: a, for: 2T }
-    - backup-restore: { target: d, with: cut, for: 2T }
-    - kill: { target: rest, after: cut, for: 2.5T..3.5T }
-
 - name: failing-disk
   roles: { old: leader, a: half }
   steps:
@@ -224,6 +228,13 @@
     - one-of: [~, snapshot: { target: old, with: away, offset: 0.9T }]
     - kill|partition: { target: b|b|old, after: away, for: 0.5T, hold: true }
 
+# The same after so long that windows are full, and retries rare.
+- name: long-absence
+  roles: { old: leader, a: half, b: half }
+  steps:
+    - partition|pause|kill: { id: away, target: a|a|old, for: 6T..14T }
+    - partition: { target: b, after: away, offset: -|0.05T..1T, for: 0.5T, hold: true }
+
 # The same with a deposed leader, whose log has entries that nobody else has.
 - name: deposed-is-needed
   weight: 3
@@ -232,6 +243,16 @@
     - partition: { id: cut, target: old, for: 1.8T..2.6T }
     - one-of: [~, snapshot: { target: successor, with: cut, offset: 1.7T }, snapshot: { target: successor, on: election, offset: 0.02T..0.3T }]
     - kill|partition: { target: rest|rest|successor, after: cut, for: 0.5T, hold: true }
+
+# The leader is gone right after the first write for which it has counted on a node that has returned.
+- name: first-acknowledgement
+  weight: 2
+  roles: { old: leader }
+  steps:
+    - latency: { target: all, delay: 0.03T..0.1T }
+    - partition: { id: cut, target: old, mode: drop|refuse, offset: 0.2T, for: 2.2T }
+    - partition: { target: rest, with: cut, offset: 1.8T..2T, for: 0.9T }
+    - partition|partition|power-loss: { target: successor, after: cut, on: acknowledgement, within: 1T, for: 1T, hold: true }
 
 - name: interrupted-catch-up
   weight: 2
@@ -356,20 +377,31 @@
   weight: 3
   roles: { old: leader, a: follower, b: follower }
   steps:
-    - partition: { id: cut, target: old, mode: drop|refuse, for: 2T..3T, hold: true }
-    - remove: { target: a, via: old, with: cut, offset: 0.01T..0.1T, for: 3.5T }
-    - one-of: [~, remove: { target: b, via: old, with: cut, offset: 0.12T..0.3T, for: 3.5T }]
-    - one-of: [~, kill|partition: { target: a|b|successor, after: cut, offset: 0.1T..0.5T, for: 0.3T, hold: true }]
+    - partition: { id: cut, target: old, mode: drop|refuse, for: 2T..2.5T }
+    - remove: { target: a, via: old, with: cut, offset: 0.01T..0.1T, for: 2.5T }
+    - one-of: [~, remove: { target: b, via: old, with: cut, offset: 0.12T..0.3T, for: 2.5T }]
+    - one-of: [~, transfer: { target: old, after: cut, offset: 0.6T }]
+    - kill|partition: { target: a|b|b, after: cut, offset: 1T, for: 0.3T, hold: true }
 
-# A node misses a removal, and learns of it from a snapshot.
+# A member is removed while it is away, and returns believing that it votes.
+- name: removed-while-away
+  weight: 3
+  roles: { old: leader, a: follower }
+  steps:
+    - partition|partition|pause: { id: away, target: a, for: 1.5T..2.5T }
+    - remove: { target: a, with: away, offset: 0.05T..0.5T, for: 3T..4T }
+    - one-of: [~, kill|partition: { target: old, after: away, for: 0.5T..2T }]
+
+# A node misses a change of members, learns of it from a snapshot, and leads.
 - name: missed-removal
-  weight: 2
+  weight: 3
   roles: { old: leader, a: follower, b: follower }
   steps:
-    - remove: { id: out, target: a, for: 0.3T..1T }
-    - partition|kill: { id: away, target: b, with: out, offset: 0.02T..1.5T, for: 1.5T..3T }
-    - snapshot: { target: old, with: away, offset: 1.4T }
-    - kill|partition: { target: old, after: away, offset: 0.3T..1T, for: 1T, hold: true }
+    - partition|kill: { id: away, target: b, offset: -|0.02T..0.6T, for: 3T }
+    - remove: { target: a, for: 0.3T }
+    - snapshot: { target: old, with: away, offset: 2.8T }
+    - transfer: { id: lead, target: b, after: away, offset: 0.8T }
+    - kill|partition: { target: old, after: lead, offset: 0.3T, for: 0.5T, hold: true }
 
 - name: wrong-clock
   roles: { old: leader, a: half }

@@ -1,6 +1,5 @@
 # What `faults: { episodes: '1' }` may draw for the reference store: the key `episodes` of a store file.
 nodes: [1, 2, 3, 4, 5, 7]
-survives_old_backups: true
 settings:
   snapshots:
     - { snapshot-entries: '30', snapshot-trailing: '0' }

@@ -1,6 +1,6 @@
 # What `faults: { episodes: 1 }` draws once for a run. docs/episodes.md explains the choices.
 
-sizes: [3, 3, 3, 3, 3, 3, 3, 3, 3, 3, 3, 3, 5, 5, 5, 1, 1, 2, 4, 7]
+sizes: [3, 3, 3, 3, 3, 3, 3, 3, 3, 3, 3, 3, 5, 5, 5, 5, 1, 2, 4, 7]
 
 # How many patterns a run has, and how many of the faults in steps.yaml.
 patterns: 10
@@ -31,14 +31,14 @@ loads:
       - &impatient { mix: { get: 1 }, keys: hot, clients: 4, rate: 10/s..25/s, timeout: 0.6T }
       - { mix: { put: 2, cas: 1 }, keys: hot, clients: 8, rate: 30/s..80/s, timeout: 2T }
       - &writers { at: leader, mix: { put: 3, cas: 1 }, keys: fresh, clients: 32, rate: 50/s..120/s, timeout: 2T..4T, retries: -|0 }
-    value_size: 16..200
+    value_size: 32..200
   # Many writers at each node, so that a deposed leader has a long log.
   - weight: 2
     groups:
       - *readers
       - { mix: { put: 4, cas: 1 }, keys: fresh, clients: 64, rate: 80/s..160/s, timeout: 1T..3T }
       - { at: leader, mix: { put: 2, cas: 2, get: 1 }, keys: hot, clients: 4, rate: 20/s..50/s, timeout: 2T }
-    value_size: 16..200
+    value_size: 32..200
   # All operations on keys that come and go.
   - weight: 2
     groups:
@@ -46,7 +46,7 @@ loads:
       - { mix: { get: 1 }, keys: 40, clients: 4, rate: 15/s..30/s, timeout: 2T }
       - { at: leader|any, mix: { put: 3, cas: 4, delete: 2, get: 1 }, keys: 40, clients: 16, rate: 50/s..120/s, timeout: 2T..4T }
       - { mix: { put: 1 }, keys: fresh, clients: 16, rate: 30/s..60/s, timeout: 2T }
-    value_size: 16..1000
+    value_size: 32..1000
   # Few operations, so that logs are often equal and a node is often idle; with large values.
   - groups:
       - { mix: { get: 1 }, keys: fresh, clients: 4, rate: 4/s..10/s, timeout: 2T }

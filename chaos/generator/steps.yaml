@@ -49,11 +49,7 @@ faults:
       - disk: { target: *any, effect: slow, delay: 0.03T..1T, for: *long }
       - disk: { target: *any, effect: stall, for: *long, hold: -|true }
   - disk: { target: *any, effect: full|full|io-error, for: *long, hold: -|true }
-  - weight: 2
-    one-of:
-      - disk: { target: d, effect: bit-flip|misdirected-write, for: 0.1T..1T }
-      - disk: { target: d, effect: bit-flip|misdirected-write, for: 0.1T..1T }
-      - backup-restore: { target: d, for: *long }
+  - { weight: 2, disk: { target: d, effect: bit-flip|misdirected-write, for: 0.1T..1T } }
   - { weight: 2, snapshot: { target: old|leader|leader|a|all } }
   - { weight: 2, transfer: { target: old|a|a|b|most-behind } }
   - { weight: 2, membership: { for: *long } }

@@ -41,8 +41,6 @@ pub(crate) enum Set {
     Known,
     /// See [`Marks::held_out`].
     HeldOut,
-    /// The random mix does not try them, so they are not in its total either.
-    Rare,
 }
 
 /// The result of all runs.
@@ -120,17 +118,22 @@ impl LevelBench {
             shown: Mutex::default(),
         };
         let mut subjects = vec![subject(None, None, limits.controls)];
-        subjects.extend(cards.iter().filter(|card| card.mutant().is_some()).map(|card| {
-            let set = match card.class {
-                Class::Equivalent => {
-                    return subject(card.mutant(), None, limits.first_runs.min(limits.controls));
-                }
-                _ if Marks::of(card).held_out => Set::HeldOut,
-                _ if card.rare => Set::Rare,
-                _ => Set::Known,
-            };
-            subject(card.mutant(), Some(set), limits.runs)
-        }));
+        // A rare bug needs a fault that is never drawn.
+        subjects.extend(
+            cards
+                .iter()
+                .filter(|card| card.mutant().is_some() && (!card.rare || Marks::of(card).held_out))
+                .map(|card| {
+                    let set = match card.class {
+                        Class::Equivalent => {
+                            return subject(card.mutant(), None, limits.first_runs.min(limits.controls));
+                        }
+                        _ if Marks::of(card).held_out => Set::HeldOut,
+                        _ => Set::Known,
+                    };
+                    subject(card.mutant(), Some(set), limits.runs)
+                }),
+        );
         let runs_of =
             |(index, subject): (usize, &Subject)| (0..subject.runs_max).map(move |run| (index, run));
         let mut tasks: Vec<(usize, u64)> = subjects.iter().enumerate().flat_map(runs_of).collect();

@@ -71,7 +71,6 @@ fn by_level(score: &LevelScore) -> String {
         let note = match bug.set {
             Set::Known => "",
             Set::HeldOut => " (held out)",
-            Set::Rare => " (not in the total)",
         };
         let _ = writeln!(
             text,

@@ -50,7 +50,8 @@ impl Limits<'_> {
         match step.action.kind().node_effects().data {
             Data::Kept => true,
             Data::Damaged => !self.removes,
-            Data::Restored => !self.removes && self.store.survives_old_backups,
+            // Unless a node that is up has witnessed the lost writes, nothing shows that a copy is old.
+            Data::Restored => false,
         }
     }
 

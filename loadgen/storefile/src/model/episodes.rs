@@ -16,8 +16,6 @@ pub struct Episodes {
     pub settings: BTreeMap<String, Vec<BTreeMap<String, String>>>,
     /// `false` if the cluster does not form again by itself after a majority of its processes has ended.
     pub survives_total_outages: bool,
-    /// `true` if a node may be restarted on an old copy of its data.
-    pub survives_old_backups: bool,
 }
 
 impl Default for Episodes {
@@ -26,7 +24,6 @@ impl Default for Episodes {
             nodes: vec![3, 5],
             settings: BTreeMap::new(),
             survives_total_outages: true,
-            survives_old_backups: false,
         }
     }
 }
