@@ -146,7 +146,7 @@ pub struct Checks {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub min_acknowledged: Option<u64>,
     /// The share of faults that must show an effect; with less, the run is inconclusive. The default is 100 %, or 70 %
-    /// for random faults, which are drawn without knowing the state of the cluster.
+    /// for random faults and 40 % for drawn episodes, which are drawn without knowing the state of the cluster.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub effective_faults: Option<Share>,
 }
