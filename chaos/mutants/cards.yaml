@@ -30,6 +30,7 @@
   scenario: torn-connections
   checks: [monotonic, one_vote_per_term]
 - id: M05
+  out_of_reach: a candidate that grants a vote gives up its own candidacy, and pre-vote covers a restart, so the missing record elects no second leader
   class: safety
   source: nebula pull request 3415; daos-stack/raft issue 70
   needs: an election
@@ -100,6 +101,7 @@
   scenario: newcomers
   checks: [membership]
 - id: M17
+  out_of_reach: the known bug is one of single-server changes; with joint consensus, an early change still needs both majorities
   class: safety
   source: Ongaro on raft-dev in 2015, on changes of one server at a time
   needs: a change of the membership right after an election
@@ -112,6 +114,7 @@
   scenario: newcomers
   checks: [membership]
 - id: M19
+  out_of_reach: a node that replaces another gets a new name, and harm would need an outdated configuration as well
   class: safety
   source: RethinkDB 2.2.3, in the Jepsen analysis of its reconfigurations
   needs: a node that is removed

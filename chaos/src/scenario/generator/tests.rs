@@ -41,13 +41,7 @@ fn a_hundred_seeds_keep_drawing_the_same_runs() {
     let (mut sizes, mut names) = (BTreeSet::new(), BTreeSet::new());
     for seed in 1..=100 {
         let drawn = scenario.drawn(seed);
-        let parts = (
-            &drawn.cluster,
-            &drawn.workload.groups,
-            &drawn.background,
-            &drawn.episodes,
-        );
-        hash.update(serde_json::to_string(&parts).unwrap());
+        hash.update(drawn.to_yaml());
         sizes.insert(drawn.cluster.nodes.value);
         names.extend(drawn.episodes.into_iter().map(|episode| episode.name.value));
     }
