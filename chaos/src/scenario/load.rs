@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use engine::groups;
-use loadgen::{Arrivals, LoadConfig, Mix, Rate, WorkloadConfig};
+use loadgen::{Arrivals, LoadConfig, Mix, Rate, Workload, WorkloadConfig, WorkloadError};
 use reports::record::Function;
 
 use super::{At, Pace, ScenarioSpec};
@@ -65,13 +65,17 @@ impl ScenarioSpec {
             },
             Pace::Closed => Arrivals::Closed { clients },
         };
+        let mut config = WorkloadConfig {
+            mix,
+            keys: u64::from(workload.shared_keys()),
+            value_size: (workload.value_size.value as usize).into(),
+            ..WorkloadConfig::default()
+        };
+        if let Err(WorkloadError::ValueTooSmall { needed, .. }) = Workload::new(config.clone(), seed) {
+            config.value_size = needed.into();
+        }
         LoadConfig {
-            workload: WorkloadConfig {
-                mix,
-                keys: u64::from(workload.shared_keys()),
-                value_size: (workload.value_size.value as usize).into(),
-                ..WorkloadConfig::default()
-            },
+            workload: config,
             arrivals,
             duration: self.load_length_max(),
             timeout: workload.timeout.0,

@@ -97,7 +97,7 @@ pub struct WorkloadSpec {
     /// Groups of clients, which may be pinned to nodes. They replace `mix`, `keys`, `clients`, `rate` and `closed`.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(crate) groups: Vec<Group>,
-    /// Size of a value in bytes, 16 to 1,000,000.
+    /// Size of a value in bytes, 16 to 1,000,000. None is shorter than its header, of about 24.
     pub value_size: Spanned<u32>,
     /// How long a client waits for a response before it records the outcome as unknown.
     pub timeout: Spanned<Span>,

@@ -80,6 +80,15 @@ fn a_single_load_has_only_the_auxiliary_clients_that_it_names() {
 }
 
 #[test]
+fn values_may_be_as_small_as_a_scenario_allows() {
+    let run = from_outside(
+        &scenario(&["workload: { rate: 50/s, value_size: 16 }\n"]),
+        testkit::seed_or(1),
+    );
+    assert_eq!(run.verdict.outcome, Outcome::Pass, "{:#?}", run.verdict);
+}
+
+#[test]
 fn every_node_gets_operations_of_groups_and_a_final_read_of_each_key() {
     let record = record_of(&scenario(&[GROUPS]));
     let from = record.final_reads_from.unwrap();
