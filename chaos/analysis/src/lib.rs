@@ -1,7 +1,7 @@
 //! Internal: the parts of a verdict of `chaos` that visit every operation or sample of a run. They may change with any release.
 //!
 //! * [`history`] holds a history to the guarantees of its store; [`coverage()`] tells what a pass has shown.
-//! * [`writes`]: when writes were pending and acknowledged.
+//! * [`writes`]: when writes were pending and acknowledged; [`invocations`]: when the open operations of a running load began.
 //! * [`attempts`]: when clients tried to use a service in vain; [`lag`]: when a node stayed behind.
 //! * [`recovery`]: how long the cluster took to recover from each fault, and the throughput that it lost.
 //! * [`situations`]: which of the situations in which stores go wrong a run has reached.
@@ -11,6 +11,7 @@
 pub mod attempts;
 mod coverage;
 pub mod history;
+pub mod invocations;
 pub mod lag;
 pub mod recovery;
 pub mod situations;

@@ -194,6 +194,7 @@ impl Simulation {
     /// After all faults are healed: lets operations in flight complete, and runs the final reads and writes.
     pub fn run_final_checks(&mut self) {
         let world = &mut self.world;
+        world.watch.end();
         // Every operation has a deadline, and groups may have far ones.
         let drain = if world.clients.has_groups() {
             Nanos::MAX

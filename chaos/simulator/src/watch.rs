@@ -34,6 +34,11 @@ pub(super) struct Watch {
 }
 
 impl Watch {
+    /// No fault waits for anything after the load.
+    pub(super) fn end(&mut self) {
+        self.on_sight = None;
+    }
+
     /// The owner has learnt something new.
     pub(super) fn check_stop(&mut self) {
         self.has_stopped = self.stops_when.as_ref().is_some_and(|is_done| is_done());

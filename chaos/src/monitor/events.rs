@@ -1,9 +1,10 @@
 //! What a cluster does that a fault can wait for. All of it is visible from outside: to clients, to the monitor, or on links.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard};
 
-use record::{Event, EventKind, Function, Nanos, NodeSample, Role};
+use analysis::invocations::Invocations;
+use record::{Event, Function, Nanos, NodeSample, Role};
 use tokio::sync::Notify;
 
 use super::answers::Answers;
@@ -44,8 +45,7 @@ struct State {
     answers: Answers,
     /// The events of each kind and node, in order of time.
     times: BTreeMap<(Occurrence, usize), Vec<Period>>,
-    /// The start of the open operation of each client.
-    open: HashMap<u64, Nanos>,
+    open: Invocations,
     /// The latest start of a write that was acknowledged.
     newest_write: Option<Nanos>,
     /// The index before the first entry in the log of the leader, if the store reports it.
@@ -99,7 +99,7 @@ impl ClusterEvents {
             leadership: Leadership::new(names.len(), writes_anywhere),
             names,
             times: BTreeMap::new(),
-            open: HashMap::new(),
+            open: Invocations::default(),
             newest_write: None,
             leader_log_start: 0,
             now: 0,
@@ -119,11 +119,7 @@ impl ClusterEvents {
     pub(crate) fn follow(&self, event: &Event) {
         let state = &mut *self.lock();
         state.now = state.now.max(event.time);
-        if event.kind == EventKind::Invoke {
-            state.open.insert(event.process, event.time);
-            return;
-        }
-        let (Some(began), EventKind::Ok) = (state.open.remove(&event.process), event.kind) else {
+        let Some(began) = state.open.follow(event) else {
             return;
         };
         let known = state
@@ -288,7 +284,7 @@ mod tests {
     use super::*;
 
     fn write(events: &ClusterEvents, node: &str, (began, at): Period) {
-        for (kind, time) in [(EventKind::Invoke, began), (EventKind::Ok, at)] {
+        for (kind, time) in [(record::EventKind::Invoke, began), (record::EventKind::Ok, at)] {
             events.follow(&Event {
                 node: Some(node.to_owned()),
                 ..Event::bare(0, kind, Function::Write, "k".to_owned(), Value::Absent, time)

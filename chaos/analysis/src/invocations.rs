@@ -1,0 +1,22 @@
+//! Pairs the events of a history while it grows.
+
+use std::collections::HashMap;
+
+use record::{Event, EventKind, Nanos};
+
+/// The start of the open operation of each client.
+#[derive(Debug, Default)]
+pub struct Invocations(HashMap<u64, Nanos>);
+
+impl Invocations {
+    /// Takes the next event. If an operation has succeeded with it, returns when that began.
+    pub fn follow(&mut self, event: &Event) -> Option<Nanos> {
+        if event.kind == EventKind::Invoke {
+            self.0.insert(event.process, event.time);
+            return None;
+        }
+        self.0
+            .remove(&event.process)
+            .filter(|_| event.kind == EventKind::Ok)
+    }
+}
