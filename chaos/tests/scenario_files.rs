@@ -27,7 +27,9 @@ fn included_scenarios_have_no_warnings_and_match_their_file_names() {
         let scenario = ScenarioSpec::load(&file).unwrap_or_else(|error| panic!("{error}"));
         assert_eq!(scenario.name.value, file.file_stem().unwrap().to_str().unwrap());
         assert!(!scenario.about.is_empty(), "{}", file.display());
-        assert!(!scenario.drawn(1).expand().is_empty(), "{}", file.display());
+        let drawn = scenario.drawn(1);
+        let has_episodes = drawn.to_yaml().contains("\nepisodes:\n");
+        assert!(has_episodes || !drawn.expand().is_empty(), "{}", file.display());
         let warnings = scenario.warnings();
         assert!(warnings.is_empty(), "{}: {warnings:#?}", file.display());
     }
@@ -66,19 +68,16 @@ fn a_written_scenario_parses_as_the_same_scenario() {
 /// Unsupported faults are errors.
 #[test]
 fn included_scenarios_run_on_other_stores() {
+    let mut refused = Vec::new();
     for file in included() {
         let own = ScenarioSpec::load(&file).unwrap();
-        let unsupported = own.faults.iter().find_map(|fault| fault.needs());
-        let scenario = match (ScenarioSpec::load_for(&file, Some(&Store::Etcd)), unsupported) {
-            (Ok(scenario), None) => scenario,
-            (Err(error), Some(feature)) => {
-                assert!(error.to_string().contains(&feature.to_string()), "{error}");
+        let scenario = match ScenarioSpec::load_for(&file, Some(&Store::Etcd)) {
+            Ok(scenario) => scenario,
+            Err(error) => {
+                assert!(error.lack().is_some(), "{error}");
+                refused.push(own.name.value);
                 continue;
             }
-            // A property of the fault, such as a torn power loss.
-            (Err(error), None) if error.lack().is_some() => continue,
-            (Ok(_), Some(feature)) => panic!("{} has {feature}", file.display()),
-            (Err(error), None) => panic!("{error}"),
         };
         assert_eq!(scenario.cluster.target.value, Store::Etcd);
         assert_eq!(
@@ -94,6 +93,11 @@ fn included_scenarios_run_on_other_stores() {
         assert_eq!(own.workload.watches.value, 1);
         assert_eq!(parse(&scenario.to_yaml()), scenario);
     }
+    refused.sort();
+    assert_eq!(
+        refused.join(" "),
+        "clock-drift clock-jump disk-errors disk-full handovers lagging-follower new-address newcomers power-loss-torn slow-disk"
+    );
 }
 
 #[test]

@@ -166,8 +166,17 @@ mod tests {
             .iter()
             .filter(|one| one.load(Some(&Store::Redis)).is_err());
         let mut expected: Vec<&str> = by_redis.map(|one| one.name).collect();
+        // Redis takes snapshots on request.
+        expected.push("lagging-follower");
+        expected.sort_unstable();
         assert_eq!(skipped(&bare("{data}")), expected);
-        expected.extend(["old-backup", "power-loss-all"]);
+        expected.extend([
+            "bit-flip",
+            "disk-stall",
+            "misdirected-write",
+            "old-backup",
+            "power-loss-all",
+        ]);
         expected.sort_unstable();
         assert_eq!(skipped(&bare("in-memory")), expected);
     }

@@ -108,8 +108,9 @@ impl ScenarioSpec {
         } else if !scenario.episodes.is_empty() || matches!(scenario.faults, super::FaultsSpec::Episodes(_)) {
             scenario.checks.leave_to_the_failover_time(text);
         }
-        if scenario.workload.rate.is_none() && !scenario.workload.closed.value {
-            scenario.workload.rate = Some(Spanned::from(WorkloadSpec::DEFAULT_RATE));
+        let workload = &mut scenario.workload;
+        if workload.rate.is_none() && !workload.closed.value && workload.groups.is_empty() {
+            workload.rate = Some(Spanned::from(WorkloadSpec::DEFAULT_RATE));
         }
         let store = &scenario.cluster.target;
         scenario

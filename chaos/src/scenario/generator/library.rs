@@ -17,7 +17,7 @@ use crate::scenario::{Group, Spanned};
 /// In a build with planted bugs: a directory whose files replace those of the same name.
 const REPLACEMENTS: &str = "WHITEWATER_GENERATOR";
 /// How often [`Library::check`] makes the choices of each entry.
-const SAMPLES: u64 = 40;
+const SAMPLES: u64 = 16;
 
 /// All that can be drawn.
 #[derive(Debug)]

@@ -122,7 +122,7 @@ impl ScenarioSpec {
                 continue;
             };
             let mut loaded = self.clone();
-            loaded.workload.groups = groups;
+            (loaded.workload.groups, loaded.workload.rate) = (groups, None);
             if is_open(&loaded.workload.value_size, &default.value_size) {
                 loaded.workload.value_size = value_size.into();
             }

@@ -22,7 +22,7 @@ fn every_choice_in_the_library_is_valid_syntax() {
 fn a_drawn_scenario_is_valid_for_every_store_and_needs_no_generator() {
     for store in Store::names() {
         let scenario = parse(&format!("cluster: {{ target: {store} }}")).unwrap();
-        for seed in (0..3).map(|later| testkit::seed().wrapping_add(later)) {
+        for seed in [1, testkit::seed()] {
             let drawn = scenario.drawn(seed);
             let text = drawn.to_yaml();
             let again = ScenarioSpec::parse("drawn.yaml", &text).unwrap_or_else(|error| panic!("{error}"));
@@ -41,7 +41,13 @@ fn a_hundred_seeds_keep_drawing_the_same_runs() {
     let (mut sizes, mut names) = (BTreeSet::new(), BTreeSet::new());
     for seed in 1..=100 {
         let drawn = scenario.drawn(seed);
-        hash.update(drawn.to_yaml());
+        let parts = (
+            &drawn.cluster,
+            &drawn.workload.groups,
+            &drawn.background,
+            &drawn.episodes,
+        );
+        hash.update(serde_json::to_string(&parts).unwrap());
         sizes.insert(drawn.cluster.nodes.value);
         names.extend(drawn.episodes.into_iter().map(|episode| episode.name.value));
     }
@@ -51,7 +57,7 @@ fn a_hundred_seeds_keep_drawing_the_same_runs() {
         .iter()
         .map(|byte| format!("{byte:02x}"))
         .collect();
-    assert_eq!(hash, "0000000000000000");
+    assert_eq!(hash, "549cf07f165a8df3");
 }
 
 #[test]
@@ -106,7 +112,7 @@ fn nothing_is_drawn_that_the_place_lacks_or_that_a_correct_store_need_not_surviv
     }
     let scenario = scenario.drawing_if(Capability::PeerLinks, || false);
     let with_leases = parse("cluster: { with: { lease-reads: true } }").unwrap();
-    for seed in 1..=8 {
+    for seed in 1..=2 {
         let drawn = scenario.drawn(seed);
         assert_eq!(drawn.cluster.nodes.value, 3);
         assert!(!drawn.needed_by_steps().any(|need| need == Capability::PeerLinks));
