@@ -8,7 +8,7 @@ use super::Period;
 use super::throughput::Throughput;
 use super::writes::Writes;
 
-/// Fills in the recovery of every fault. `end` is the end of the load.
+/// Fills in the recovery of every fault. `end` is the end of the load. The cost in throughput is measured by `events`, if there are any.
 pub fn measure(
     windows: &mut [FaultWindow],
     requires_progress: &dyn Fn(&FaultWindow) -> Option<bool>,

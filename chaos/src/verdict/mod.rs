@@ -180,10 +180,16 @@ pub(crate) fn measure(scenario: &ScenarioSpec, nodes: &[String], record: &mut Ru
         &record.samples,
         &first_ack,
     );
+    // A pool at a node that is cut off gets no answers however well the cluster has recovered, and a full pool starts nothing.
+    let throughput = if scenario.workload.groups.is_empty() {
+        &record.events[..]
+    } else {
+        &[]
+    };
     recovery::measure(
         &mut record.windows,
         &|window| availability.requires_progress(window),
-        &record.events,
+        throughput,
         &writes,
         &record.samples,
         end,

@@ -125,7 +125,7 @@ pub(super) fn traffic(
     let without_writes = without_writes(record, writes);
     if !without_writes.is_empty() {
         return inconclusive(format!(
-            "no write was attempted during {}; raise `workload.rate` or the fault's `for`",
+            "no write was attempted during {}; raise the `rate` of writes or the fault's `for`",
             join_reasons(without_writes)
         ));
     }

@@ -97,7 +97,7 @@ pub(super) fn faults(faults: &[FaultWindow], files: RecordFiles) -> Markup {
                 "New leader and first write: time from the start of the injection, for a write that also started after it. \
                  90 % throughput: time until throughput was back at 90 % of its previous level; operations lost: compared \
                  with that level, until then. Converged: time from the healing until all nodes had the same state. \
-                 –: it did not happen, was not disrupted, or there was too little traffic. No progress is required while the \
+                 –: it did not happen, was not disrupted, or there was no steady load. No progress is required while the \
                  active faults leave no majority that is alive, connected at full speed and reachable by clients."
             }
             (distributions(faults))

@@ -56,7 +56,7 @@ pub fn judge(history: &History, options: &Options, terms: Terms<'_>) -> Judged {
     {
         check.status = CheckStatus::Inconclusive;
         check.detail =
-            "no write from before a fault was read after it; give `get` a weight, or raise `workload.keys`"
+            "no write from before a fault was read after it; give `get` a weight, or use more `keys`"
                 .to_owned();
     }
     let is_weak = guarantees.is_weak();

@@ -129,7 +129,7 @@ fn recovered(
 ) -> (CheckStatus, String) {
     if !unmeasured.is_empty() {
         let detail = format!(
-            "too few writes after {} to measure recovery; raise `duration` or `workload.rate`",
+            "too few writes after {} to measure recovery; raise `duration` or the `rate` of writes",
             unmeasured.join(", ")
         );
         return (CheckStatus::Inconclusive, detail);
@@ -169,7 +169,7 @@ fn fault_costs(windows: &[FaultWindow]) -> String {
             .filter(|recovery| recovery.throughput_before.is_some())
     };
     if measured().count() == 0 {
-        return text + ", too little traffic to measure their cost in throughput";
+        return text + ", no steady load to measure their cost in throughput";
     }
     if let Some(longest) = measured().filter_map(|recovery| recovery.throughput_back).max() {
         text += &format!(", 90 % of throughput restored within {}", seconds(longest));
