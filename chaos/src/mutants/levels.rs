@@ -103,8 +103,9 @@ pub(crate) struct LevelBench {
     scenario: ScenarioSpec,
     limits: Limits,
     subjects: Vec<Subject>,
-    /// Indexes of subjects, each with the number of a run. The early runs of all come first, in case the time runs out.
-    tasks: Vec<(usize, u64)>,
+    /// Indexes of subjects, each with the number of a run and the level that needs it. In case the time runs out, the early runs of all
+    /// come first, and the late ones that only `history` needs come last.
+    tasks: Vec<(usize, u64, EvidenceLevel)>,
     /// What the first seeds have drawn, which is the same for all subjects.
     drawn: Vec<OnceLock<ScenarioSpec>>,
 }
@@ -134,10 +135,17 @@ impl LevelBench {
                     subject(card.mutant(), Some(set), limits.runs)
                 }),
         );
-        let runs_of =
-            |(index, subject): (usize, &Subject)| (0..subject.runs_max).map(move |run| (index, run));
-        let mut tasks: Vec<(usize, u64)> = subjects.iter().enumerate().flat_map(runs_of).collect();
-        tasks.sort_by_key(|(_, run)| *run);
+        let (mut tasks, headline) = (Vec::new(), limits.evidence.max(EvidenceLevel::Service));
+        for (index, subject) in subjects.iter().enumerate() {
+            for run in 0..subject.runs_max {
+                let is_late = run >= limits.first_runs;
+                tasks.push((index, run, if is_late { headline } else { limits.evidence }));
+                if is_late && limits.evidence < headline && subject.set.is_some() {
+                    tasks.push((index, run, limits.evidence));
+                }
+            }
+        }
+        tasks.sort_by_key(|(_, run, level)| (*run >= limits.first_runs && *level < headline, *run));
         LevelBench {
             scenario,
             limits,
@@ -147,16 +155,20 @@ impl LevelBench {
         }
     }
 
-    /// The most runs that there can be.
+    /// The number of its tasks. Most need no run.
     pub(crate) fn tasks(&self) -> u64 {
         self.tasks.len() as u64
     }
 
     /// Executes the run of this number on this thread, unless an earlier one has found its bug.
     pub(crate) fn run(&self, task: u64) {
-        let (subject, run) = self.tasks[task as usize];
+        let (subject, run, evidence) = self.tasks[task as usize];
         let subject = &self.subjects[subject];
-        if subject.last_needed(self.limits).is_some_and(|last| last < run) {
+        let last = subject.last_needed(Limits {
+            evidence,
+            ..self.limits
+        });
+        if last.is_some_and(|last| last < run) || subject.shown().contains_key(&run) {
             return;
         }
         let seed = self.limits.first_seed.wrapping_add(run);

@@ -81,14 +81,18 @@ impl LevelScore {
                         bugs.len() as u64,
                     )
                 };
+                let later = format!(", {} in up to {}", within(limits.runs), limits.runs);
                 let _ = writeln!(
                     text,
-                    "Found by {}{which}, evidence {level}: {} in {}, {} in up to {}.",
+                    "Found by {}{which}, evidence {level}: {} in {}{}.",
                     self.scenario,
                     within(limits.first_runs),
                     count(limits.first_runs, "run"),
-                    within(limits.runs),
-                    limits.runs,
+                    if limits.runs > limits.first_runs {
+                        later.as_str()
+                    } else {
+                        ""
+                    },
                 );
             }
         }
