@@ -165,10 +165,12 @@ impl Simulation {
                 return true;
             }
         }
-        let seconds = timeout / SECOND;
-        world.crashes.push(format!(
-            "the new cluster elected no leader within {seconds} seconds"
-        ));
+        if world.violation.is_none() {
+            let seconds = timeout / SECOND;
+            world.crashes.push(format!(
+                "the new cluster elected no leader within {seconds} seconds"
+            ));
+        }
         false
     }
 
