@@ -17,6 +17,8 @@ use crate::testbed::{Awaited, Testbed};
 
 /// Twice what the check `traffic` needs before and after the faults.
 const QUIET_WRITES: usize = 20;
+/// The clients of a shorter run would do too little for a verdict.
+const LOAD_MIN: Duration = Duration::from_secs(3);
 
 /// The episodes of a run.
 #[derive(Debug, Clone)]
@@ -197,7 +199,8 @@ impl Series {
         } else {
             obligations.deadline
         };
-        if testbed.now() < since + nanos(length) {
+        let is_too_short = matches!(then, Then::End) && testbed.now() < nanos(LOAD_MIN);
+        if is_too_short || testbed.now() < since + nanos(length) {
             wakeup.by(testbed.now() + POLL_INTERVAL);
             return None;
         }
