@@ -8,6 +8,7 @@ use std::time::Duration;
 use analysis::{Period, lag};
 use record::{FaultWindow, Nanos, NodeSample, Role};
 
+use super::injector::REMOVE;
 use super::{Data, Fault, Impact};
 use crate::testbed::Route;
 
@@ -36,7 +37,9 @@ pub(crate) enum Needs<'a> {
     Majority,
     /// No fault disturbs this node.
     Node(&'a str),
-    /// No fault disturbs any other node.
+    /// No fault disturbs this node, but it may have been removed.
+    Place(&'a str),
+    /// No fault disturbs any node, but this one may have been removed.
     AllBut(&'a str),
     /// No fault disturbs any node, and none has joined: it might lead, and not all clients know it.
     AllNodes,
@@ -61,6 +64,8 @@ struct ActiveFault<'a> {
     impaired: Impaired<'a>,
     /// The nodes that it disturbs, even if they count for a quorum.
     disturbed: BTreeSet<&'a str>,
+    /// Whether it does so by removing them from the cluster.
+    removes: bool,
     /// Whether its nodes may win elections that they cannot use.
     is_erratic: bool,
     /// Nodes that may vote during this period only.
@@ -73,6 +78,7 @@ struct Span {
     /// Since when the same majority has been available; absent without a quorum.
     majority_since: Option<Nanos>,
     disturbed: BTreeSet<String>,
+    removed: BTreeSet<String>,
     is_erratic: bool,
     has_joined_node: bool,
 }
@@ -122,6 +128,7 @@ impl Availability {
                 healed,
                 impaired,
                 disturbed,
+                removes: window.kind == REMOVE,
                 is_erratic: impact != Impact::None && !takes_away(fault),
                 joins: joins(window, fault),
             });
@@ -150,9 +157,14 @@ impl Availability {
         for span in &self.spans {
             let holds = match needs {
                 Needs::Majority => true,
-                Needs::Node(node) => !span.disturbed.contains(node),
-                Needs::AllBut(node) => span.disturbed.iter().all(|other| other == node),
-                Needs::AllNodes => span.disturbed.is_empty() && !span.has_joined_node,
+                Needs::Node(node) => !span.disturbed.contains(node) && !span.removed.contains(node),
+                Needs::Place(node) => !span.disturbed.contains(node),
+                Needs::AllBut(node) => {
+                    span.disturbed.is_empty() && span.removed.iter().all(|other| other == node)
+                }
+                Needs::AllNodes => {
+                    span.disturbed.is_empty() && span.removed.is_empty() && !span.has_joined_node
+                }
             };
             let until = span.period.until;
             let Some(since) = span.majority_since.filter(|_| holds) else {
@@ -249,12 +261,18 @@ fn spans(nodes: &[String], fails_over: bool, faults: &[ActiveFault<'_>]) -> Vec<
         }
         let mut longest_first = available_since.clone();
         longest_first.sort_unstable();
-        let unhealed = in_force.iter().filter(|fault| fault.healed > from);
-        let disturbed = unhealed.flat_map(|fault| &fault.disturbed);
+        let disturbed = |removes: bool| {
+            let unhealed = in_force
+                .iter()
+                .filter(|fault| fault.healed > from && fault.removes == removes);
+            let nodes = unhealed.flat_map(|fault| &fault.disturbed);
+            nodes.map(|node| (*node).to_owned()).collect::<BTreeSet<String>>()
+        };
         spans.push(Span {
             period: Period { from, until },
             majority_since: is_available.then(|| longest_first[nodes.len() / 2]),
-            disturbed: disturbed.map(|node| (*node).to_owned()).collect(),
+            disturbed: disturbed(false),
+            removed: disturbed(true),
             is_erratic: in_force.iter().any(|fault| fault.is_erratic),
             has_joined_node: in_force.iter().any(|fault| !fault.joins.is_empty()),
         });

@@ -25,6 +25,8 @@ mod client_tests;
 #[cfg(test)]
 mod episode_tests;
 #[cfg(test)]
+mod liveness_tests;
+#[cfg(test)]
 mod tests;
 
 use std::time::Duration;

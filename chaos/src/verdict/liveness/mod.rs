@@ -109,14 +109,14 @@ impl<'a> Facts<'a> {
     fn although(&self, what: &str, period: Period, needs: Needs<'_>) -> String {
         let met = match needs {
             Needs::Majority => "the same majority was available".to_owned(),
-            Needs::Node(node) => format!("{node} and the same majority were available"),
+            Needs::Node(node) | Needs::Place(node) => format!("{node} and the same majority were available"),
             Needs::AllBut(_) | Needs::AllNodes => "all nodes were available".to_owned(),
         };
         let begun = self
             .record
             .windows
             .iter()
-            .filter(|window| window.injecting <= period.from);
+            .filter(|window| window.injecting <= period.from + self.limit);
         let last = begun.max_by_key(|window| window.injecting);
         let last = last.map_or_else(String::new, |window| {
             format!(

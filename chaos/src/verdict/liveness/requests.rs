@@ -32,7 +32,8 @@ fn overdue(facts: &Facts<'_>, request: &Request) -> Option<Check> {
         // etcd, for one, refuses to change its members until all of them have been connected for a while.
         _ if !is_reference => (Needs::AllBut(node), facts.limit + facts.copy_limit),
         Act::Promotion => (Needs::Node(node), facts.copy_limit),
-        Act::Join | Act::Removal | Act::Replacement => (Needs::Majority, facts.copy_limit),
+        Act::Replacement => (Needs::Place(node), facts.copy_limit),
+        Act::Join | Act::Removal => (Needs::Majority, facts.copy_limit),
     };
     let open = Period {
         from: request.asked,

@@ -366,6 +366,7 @@ fn a_request_has_to_finish_while_its_node_and_a_majority_are_there() {
     };
     assert_eq!(unfinished(Act::Transfer, &["n3"]), ["requests_finish"]);
     assert_eq!(unfinished(Act::Transfer, &["n2"]), NONE);
+    assert_eq!(unfinished(Act::Replacement, &["n2"]), NONE);
     assert_eq!(unfinished(Act::Removal, &["n2"]), ["requests_finish"]);
     assert_eq!(unfinished(Act::Removal, &["n1", "n3"]), NONE);
 }

@@ -1,0 +1,64 @@
+//! Simulated runs that show when a store has to serve, and that the run waits for it.
+
+#![allow(clippy::unwrap_used)]
+
+use record::{CheckName, Outcome, Verdict};
+use server::mutants::{Mutant, plant_here};
+
+use super::simulate_demanding;
+use crate::scenario::{Demands, ScenarioSpec};
+
+fn verdict(rest: &str) -> Verdict {
+    let text =
+        format!("name: short\nduration: 7s\nchecks: {{ recovers_within: 3s, converges: 3s }}\n{rest}\n");
+    let scenario = ScenarioSpec::parse("short.yaml", &text).unwrap_or_else(|error| panic!("{error}"));
+    simulate_demanding((&scenario, &Demands::default()), testkit::seed_or(1), true).verdict
+}
+
+fn episode(steps: &str) -> Verdict {
+    let workload = "workload: { groups: [{ mix: { put: 1, get: 1 }, rate: 100/s, timeout: 2T }] }";
+    let roles = "roles: { old: leader, a: follower }";
+    verdict(&format!(
+        "{workload}\nepisodes: [{{ name: one, {roles}, steps: [{steps}] }}]"
+    ))
+}
+
+/// Some majority is always connected, but another one every 430 ms. That used to fail `recovers_within`.
+#[test]
+fn a_correct_store_passes_although_every_leader_is_cut_off_at_once() {
+    let verdict = verdict(
+        "workload: { rate: 100/s, clients: 100 }\nfaults:\n\
+         - latency: { target: all, delay: 25ms, jitter: 10ms, at: 500ms, for: 5500ms }\n\
+         - partition: { shape: isolate, mode: refuse, target: leader, at: 1s, for: 420ms, every: 430ms, times: 10 }",
+    );
+    assert_eq!(verdict.outcome, Outcome::Pass, "{verdict:#?}");
+}
+
+#[test]
+fn a_short_fault_that_is_held_shows_an_outage_that_its_healing_would_end() {
+    let deaf = |hold| {
+        episode(&format!(
+            "partition: {{ shape: deaf, target: old, for: 1T, hold: {hold} }}"
+        ))
+    };
+    assert_eq!(deaf(true).outcome, Outcome::Pass);
+    plant_here(&[Mutant::M28]);
+    assert_eq!(deaf(false).outcome, Outcome::Pass);
+    let found = deaf(true);
+    assert_eq!(found.outcome, Outcome::Liveness, "{found:#?}");
+}
+
+#[test]
+fn a_transfer_that_has_failed_is_repeated_after_its_episode() {
+    let verdict = episode(
+        "partition: { id: cut, target: a, mode: refuse, for: 1T }, transfer: { target: a, during: cut }",
+    );
+    let requests = verdict
+        .checks
+        .iter()
+        .find(|check| check.name == CheckName::RequestsFinish);
+    assert!(
+        requests.unwrap().detail.starts_with("1 of 1 request finished"),
+        "{verdict:#?}"
+    );
+}
