@@ -17,8 +17,8 @@ use crate::testbed::{Awaited, Testbed};
 
 /// Twice what the check `traffic` needs before and after the faults.
 const QUIET_WRITES: usize = 20;
-/// The clients of a shorter run would do too little for a verdict.
-const LOAD_MIN: Duration = Duration::from_secs(3);
+/// Enough for the scans that a verdict needs, if the faults have left no time for them.
+const LAST_QUIET_MIN: Duration = Duration::from_millis(1500);
 
 /// The episodes of a run.
 #[derive(Debug, Clone)]
@@ -199,7 +199,7 @@ impl Series {
         } else {
             obligations.deadline
         };
-        let is_too_short = matches!(then, Then::End) && testbed.now() < nanos(LOAD_MIN);
+        let is_too_short = matches!(then, Then::End) && testbed.now() < since + nanos(LAST_QUIET_MIN);
         if is_too_short || testbed.now() < since + nanos(length) {
             wakeup.by(testbed.now() + POLL_INTERVAL);
             return None;

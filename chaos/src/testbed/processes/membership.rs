@@ -21,7 +21,7 @@ use tonic::{Response, Status};
 use super::admin::{client, with_timeout};
 use crate::cluster::{Cluster, ClusterError};
 use crate::monitor::Monitor;
-use crate::testbed::{MEMBERSHIP_TIMEOUT, evidence_of};
+use crate::testbed::{MEMBERSHIP_TIMEOUT, Occurrence, evidence_of};
 
 /// Before a refused change is requested again.
 const RETRY_PAUSE: Duration = Duration::from_millis(50);
@@ -164,6 +164,10 @@ async fn change(
     requests.begin(act, name, clock.now());
     let changed = request_until_committed(name, change, addresses, monitor).await;
     requests.end(name, clock.now(), changed.is_ok());
+    if changed.is_ok() {
+        // The node comes after all that the monitor knows.
+        monitor.note_now(Occurrence::Membership, monitor.log().polls().len());
+    }
     changed
 }
 
