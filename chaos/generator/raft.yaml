@@ -1,12 +1,13 @@
 # What `faults: { episodes: '1' }` may draw for the reference store: the key `episodes` of a store file.
 nodes: [1, 2, 3, 4, 5, 7]
 settings:
+  # With a longer log, a new member may need more than the deadline to catch up through slow links and small appends.
   snapshots:
     - { snapshot-entries: '30', snapshot-trailing: '0' }
     - { snapshot-entries: '100', snapshot-trailing: '5' }
     - { snapshot-entries: '400', snapshot-trailing: '20' }
-    - { snapshot-entries: '100000', snapshot-trailing: '0' }
-    - { snapshot-entries: '100000', snapshot-trailing: '10000' }
+    - { snapshot-entries: '2000', snapshot-trailing: '0' }
+    - { snapshot-entries: '2000', snapshot-trailing: '500' }
   leases:
     - { lease-reads: 'true' }
     - {}

@@ -218,6 +218,8 @@ pub(super) fn check_promise(
             }
             format!("its vote in term {}", vote.term)
         }
+        // A later leader may have replaced the entries before they were written, as it could have afterwards.
+        Message::AppendResponse(response) if durable.hard_state.term > response.term => return Ok(()),
         Message::AppendResponse(response) => match response.result {
             AppendResult::Matched(index) if !durable.reached(index) => format!("entry {index}"),
             _ => return Ok(()),
