@@ -45,3 +45,31 @@ fn a_leader_that_reads_without_a_majority_is_found_from_outside() {
         .map(|seed| simulated(&scenario, seed));
     assert!(runs.any(|run| run.verdict.outcome == Outcome::Violation));
 }
+
+#[test]
+fn a_step_begins_in_the_instant_of_its_event_and_a_stop_delays_no_other_step() {
+    let scenario = scenario(
+        "- name: instant\n  roles: { old: leader, a: follower }\n  steps:\n\
+         \x20 - stop: { id: stop, target: old, on: acknowledgement, for: 1ms }\n\
+         \x20 - pause: { target: a, with: stop, for: 1ms }\n",
+    );
+    let stops = Stops::of(&Demands::default(), true);
+    let (record, _) = Run::new(&scenario, (testkit::seed_or(1), stops), None).finish();
+    let [stop, pause] = &record.windows[..] else {
+        panic!("{:#?}", record.windows);
+    };
+    let is_write =
+        |event: &&record::Event| event.kind == record::EventKind::Ok && event.f != record::Function::Read;
+    let mut writes = record.events.iter().filter(is_write);
+    // The history keeps simultaneous events a nanosecond apart.
+    assert!(
+        writes.any(|write| write.time.abs_diff(stop.injecting) < 100),
+        "{stop:#?}"
+    );
+    assert!(pause.injecting.abs_diff(stop.injecting) < 100, "{pause:#?}");
+    assert!(
+        stop.injected > pause.healed && stop.healing >= stop.injected,
+        "{stop:#?}"
+    );
+    assert_eq!(stop.doubt(), None);
+}

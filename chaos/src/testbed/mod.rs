@@ -157,7 +157,7 @@ pub(crate) trait Testbed {
     /// The name that the next node to join will have.
     fn next_name(&self) -> String;
 
-    /// Whether each node has a process that is neither suspended nor stopping. It may still be starting.
+    /// Whether each node has a process that is neither suspended nor ending. It may still be starting.
     fn running(&self) -> Vec<bool>;
 
     /// Kills processes (SIGKILL).

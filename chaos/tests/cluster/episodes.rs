@@ -41,3 +41,31 @@ fn episodes_follow_the_cluster_and_record_their_roles() {
     let page = fs::read_to_string(scratch.out().join("report.html")).unwrap();
     assert!(page.contains(&format!("successor: {}", first.roles["successor"][0])));
 }
+
+#[test]
+fn a_run_measures_its_failover_time_and_proves_steps_that_hit_a_starting_node() {
+    let scenario = "
+name: at-once
+duration: 120s
+workload: { rate: 200/s, clients: 64 }
+episodes:
+  - name: blinks
+    steps:
+      - kill: { id: first, target: all, on: acknowledgement, within: 60s, for: 25ms }
+      - kill: { id: second, target: n1, after: first, for: 25ms }
+      - stop: { target: n1, after: second, for: 0.1T }
+";
+    let scratch = Scratch::new();
+    let output = scratch.run(&scratch.write(&without_deadlines(scenario)), &[]);
+    // So short a run may have too few operations for a pass.
+    printed(&output, if output.status.code() == Some(4) { 4 } else { 0 });
+    scratch.wait_until_gone();
+    let stored = fs::read_to_string(scratch.out().join("scenario.yaml")).unwrap();
+    assert!(stored.contains("\nfailover_time: "), "{stored}");
+    let faults = faults(&scratch);
+    assert_eq!(faults.len(), 3, "{faults:#?}");
+    for fault in faults {
+        let times = [Some(fault.injecting), fault.injected, fault.healing, fault.healed];
+        assert!(fault.doubt().is_none() && times.is_sorted(), "{fault:#?}");
+    }
+}

@@ -46,7 +46,7 @@ use host_monitor::HostMonitor;
 use link_faults::ActiveLinkFault;
 use membership::JoiningNode;
 use operators::Operator;
-use proofs::{Proofs, record};
+use proofs::{Ending, Proofs, record};
 use removal::Removal;
 use syncs::SyncDelay;
 
@@ -187,6 +187,15 @@ impl<C: DerefMut<Target = Cluster>> Processes<C> {
         }
     }
 
+    /// Waits the moment until killed processes are gone, before an operation that depends on whether a node has one.
+    async fn await_kills(&mut self) {
+        for node in 0..self.cluster.nodes().len() {
+            if self.proofs.ending(node) == Some(Ending::Kill) {
+                self.cluster.node_mut(node).as_node().has_process().await;
+            }
+        }
+    }
+
     /// After a node has got other ports.
     fn update_addresses(&mut self) {
         for other in self.links.values_mut() {
@@ -274,16 +283,16 @@ impl<C: DerefMut<Target = Cluster>> Testbed for Processes<C> {
     fn running(&self) -> Vec<bool> {
         let nodes = self.cluster.nodes().iter().enumerate();
         nodes
-            .map(|(node, process)| process.runs() && !self.proofs.is_stopping(node))
+            .map(|(node, process)| process.runs() && self.proofs.ending(node).is_none())
             .collect()
     }
 
     async fn kill(&mut self, injection: &mut Injection<'_>) -> Result {
         self.confirm_restarts().await?;
-        record(
-            process::kill(&self.cluster, &self.monitor, injection.nodes).await,
-            injection,
-        )
+        let killed = process::kill(&self.cluster, &self.monitor, injection.nodes);
+        self.proofs.conclude(self.clock, injection, killed).await?;
+        self.proofs.note_ending(injection, Ending::Kill);
+        Ok(())
     }
 
     async fn stop(&mut self, injection: &mut Injection<'_>) -> Result {
@@ -292,7 +301,7 @@ impl<C: DerefMut<Target = Cluster>> Testbed for Processes<C> {
         let may_kill = self.proofs.are_deferred || self.cluster.kills_after_stop_timeout();
         let stopped = process::stop(&self.cluster, &self.monitor, injection.nodes, may_kill);
         self.proofs.conclude(self.clock, injection, stopped).await?;
-        self.proofs.note_stopping(injection);
+        self.proofs.note_ending(injection, Ending::Stop);
         Ok(())
     }
 
@@ -301,6 +310,7 @@ impl<C: DerefMut<Target = Cluster>> Testbed for Processes<C> {
     }
 
     async fn resume(&mut self, injection: &mut Injection<'_>) -> Result {
+        self.await_kills().await;
         record(process::resume(&self.cluster, injection.nodes).await, injection)
     }
 
@@ -353,6 +363,7 @@ impl<C: DerefMut<Target = Cluster>> Testbed for Processes<C> {
     }
 
     async fn heal_disk_fault(&mut self, injection: &mut Injection<'_>) -> Result {
+        self.await_kills().await;
         let Some(fault) = self.disks.remove(&injection.number) else {
             return self.release_syncs(injection).await;
         };
@@ -374,6 +385,7 @@ impl<C: DerefMut<Target = Cluster>> Testbed for Processes<C> {
     }
 
     async fn correct_clocks(&mut self, injection: &mut Injection<'_>) -> Result {
+        self.await_kills().await;
         let Some(mut clocks) = self.clocks.remove(&injection.number) else {
             return Ok(());
         };
@@ -399,6 +411,7 @@ impl<C: DerefMut<Target = Cluster>> Testbed for Processes<C> {
     }
 
     async fn restore_data(&mut self, injection: &mut Injection<'_>) -> Result {
+        self.await_kills().await;
         let Some(copies) = self.copies.get_mut(&injection.number) else {
             return Ok(());
         };
@@ -442,6 +455,9 @@ impl<C: DerefMut<Target = Cluster>> Testbed for Processes<C> {
         }
         for &node in injection.nodes {
             let asked = admin::snapshot(&self.cluster, node).await;
+            if asked.effective {
+                self.monitor.note_now(Occurrence::Snapshot, node);
+            }
             injection.evidence.push(asked);
         }
         Ok(())
@@ -453,6 +469,7 @@ impl<C: DerefMut<Target = Cluster>> Testbed for Processes<C> {
     }
 
     async fn replace_removed(&mut self, injection: &mut Injection<'_>) -> Result<bool> {
+        self.await_kills().await;
         self.end_removal(injection).await
     }
 

@@ -50,7 +50,10 @@ pub(super) fn kill(
     let tasks = nodes.iter().map(|&node| -> Task {
         let (mut process, monitor) = (cluster.nodes()[node].shared(), monitor.clone());
         Box::pin(async move {
+            // At once, so that the next fault does not take it for the leader.
+            monitor.set_down(node, true);
             let killed = process.kill().await;
+            // Again, because it may have been seen to start meanwhile.
             monitor.set_down(node, true);
             let process = describe_named(process.name(), killed?, leader == Some(node));
             Ok(evidence_of(true, format!("{process} was killed (SIGKILL)")))

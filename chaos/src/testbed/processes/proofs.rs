@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::panic::resume_unwind;
 
+use futures_util::FutureExt as _;
 use loadgen::RunClock;
 use reports::record::Evidence;
 use tokio::task::JoinSet;
@@ -18,14 +19,21 @@ pub(super) fn record((evidence, result): Observed, injection: &mut Injection<'_>
     result
 }
 
+/// How a fault ends processes.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Ending {
+    Kill,
+    Stop,
+}
+
 /// The proofs that are still to be taken. Dropping this stops them.
 #[derive(Default)]
 pub(super) struct Proofs {
     /// Whether they run beside the schedule. Otherwise, operations wait for them.
     pub(super) are_deferred: bool,
     tasks: JoinSet<Proof>,
-    /// By the index of each fault in the plan: the nodes that it is stopping.
-    pending: BTreeMap<usize, Vec<usize>>,
+    /// By the index of each fault in the plan: the nodes whose processes it is ending.
+    pending: BTreeMap<usize, Vec<(usize, Ending)>>,
 }
 
 impl Proofs {
@@ -41,8 +49,14 @@ impl Proofs {
         }
         let number = injection.number;
         self.pending.insert(number, Vec::new());
+        // Its first step, such as a signal, does not wait for other tasks.
+        let mut rest = Box::pin(rest);
+        let early = rest.as_mut().now_or_never();
         self.tasks.spawn(async move {
-            let (evidence, result) = rest.await;
+            let (evidence, result) = match early {
+                Some(observed) => observed,
+                None => rest.await,
+            };
             let at = clock.now();
             Proof {
                 number,
@@ -51,20 +65,21 @@ impl Proofs {
                 result,
             }
         });
-        // Its first step, such as a signal, comes before that of the next fault.
+        // The wait for a node that is starting has to give way first.
         tokio::task::yield_now().await;
         Ok(())
     }
 
-    /// The targets count as stopping until the proof of this injection is taken, if it has one.
-    pub(super) fn note_stopping(&mut self, injection: &Injection<'_>) {
+    /// The targets count as ending until the proof of this injection is taken, if it has one.
+    pub(super) fn note_ending(&mut self, injection: &Injection<'_>, how: Ending) {
         if let Some(nodes) = self.pending.get_mut(&injection.number) {
-            nodes.extend(injection.nodes);
+            nodes.extend(injection.nodes.iter().map(|node| (*node, how)));
         }
     }
 
-    pub(super) fn is_stopping(&self, node: usize) -> bool {
-        self.pending.values().any(|nodes| nodes.contains(&node))
+    pub(super) fn ending(&self, node: usize) -> Option<Ending> {
+        let mut endings = self.pending.values().flatten();
+        endings.find(|(other, _)| *other == node).map(|(_, how)| *how)
     }
 
     pub(super) fn is_pending(&self, number: usize) -> bool {
