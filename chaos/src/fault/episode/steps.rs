@@ -448,11 +448,14 @@ impl Steps {
                 }
                 Err(Missing::Yet(_)) if now < self.deadline(step, at) => {
                     wakeup.by(now + POLL_INTERVAL);
-                    wakeup.awaited.push(Awaited {
+                    let election = Awaited {
                         kind: Occurrence::Election,
                         since: now + 1,
                         nodes: Vec::new(),
-                    });
+                    };
+                    // A simulated history may be some nanoseconds ahead of the clock. Waiting for what it has would take no time.
+                    let is_pending = testbed.happened(&election).is_none();
+                    wakeup.awaited.extend(is_pending.then_some(election));
                     return Ok(None);
                 }
                 Err(Missing::Yet(why) | Missing::ForGood(why)) => return Err(why),
