@@ -1,14 +1,36 @@
 //! What the kinds of faults contribute to the situations that a hunt counts.
 
 use analysis::situations::Effect as Contribution;
+use record::FaultWindow;
 
+use super::episode::Action;
+use super::injector::REMOVE;
 use super::{Effect, Fault, Process};
 use crate::store::Capability;
 use crate::syntax::Shape;
 
-impl Fault {
+impl Action {
     /// What it does to its targets, if any situation depends on that.
     pub(crate) fn situation_effect(&self) -> Option<Contribution> {
+        if self.is_removal() {
+            Some(Contribution::Removal)
+        } else {
+            self.kind().own_effect()
+        }
+    }
+}
+
+impl Fault {
+    /// The same for the fault of this window. That of a removal only stands in for it.
+    pub(crate) fn situation_effect(&self, window: &FaultWindow) -> Option<Contribution> {
+        if window.kind == REMOVE {
+            Some(Contribution::Removal)
+        } else {
+            self.own_effect()
+        }
+    }
+
+    fn own_effect(&self) -> Option<Contribution> {
         match self {
             Fault::Kill(_) | Fault::PowerLoss(_) => Some(Contribution::Crash),
             Fault::Pause(_) => Some(Contribution::Pause),

@@ -65,7 +65,7 @@ impl Exploration {
 /// What a fault did to each node. Nothing, if it was not injected, or if it has been shown to have had no effect.
 fn node_faults<'a>(nodes: &'a [String], window: &'a FaultWindow, fault: &PlannedFault) -> Vec<NodeFault<'a>> {
     let is_refuted = window.evidence.iter().any(|one| !one.effective && !one.neutral);
-    let effect = fault.action.situation_effect();
+    let effect = fault.action.situation_effect(window);
     let Some(effect) = effect.filter(|_| window.injected.is_some() && !is_refuted) else {
         return Vec::new();
     };

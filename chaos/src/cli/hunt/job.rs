@@ -1,6 +1,7 @@
 //! One job of a hunt: run after run, and the shrinking of what they find.
 
 use std::error::Error;
+use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::Path;
 use std::time::{Duration, Instant};
 
@@ -52,8 +53,11 @@ pub(super) fn draw(selected: &SelectedScenario, place: Option<&Inventory>, seed:
 impl Hunter<'_> {
     /// Hunts until the time is over, or the hunt has ended for another reason.
     pub(super) fn work(&self) {
-        let result = super::super::runtime().map_err(Into::into);
-        if let Err(error) = result.and_then(|runtime| engine::block_on(&runtime, self.run_all())) {
+        let run = || engine::block_on(&super::super::runtime()?, self.run_all());
+        // What the hunt has found until a bug of ours is still worth its page.
+        let result = catch_unwind(AssertUnwindSafe(run));
+        if let Err(error) = result.unwrap_or_else(|_| Err("internal error: a run panicked; see above".into()))
+        {
             self.ledger().fail(reports::with_causes(&*error));
             self.stop.send_replace(true);
         }

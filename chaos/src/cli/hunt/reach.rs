@@ -13,22 +13,33 @@ use super::job::draw;
 use crate::fault::capability_for;
 use crate::store::{Capability, Store};
 
-/// These seeds draw every size and every kind of step.
-const SEEDS: u64 = 48;
+/// Consecutive seeds are dealt every size and every pattern.
+const SEEDS_MAX: u64 = 20;
 
 /// All situations, none of them reached yet.
 pub(super) fn situations(selected: &SelectedScenario, place: Option<&Inventory>) -> Vec<SituationCount> {
     let (mut effects, mut nodes) = (BTreeSet::new(), 0);
-    for seed in 0..SEEDS {
+    let store = &selected.scenario.cluster.target.value;
+    let needed = SITUATIONS
+        .iter()
+        .flat_map(|situation| situation.needs.iter().copied().flatten());
+    let offered: BTreeSet<Effect> = needed
+        .copied()
+        .filter(|effect| store.offers(capability_for(*effect)))
+        .collect();
+    for seed in 0..SEEDS_MAX {
+        // Drawing takes time, so it ends as soon as the store itself is the only obstacle.
+        let is_open = |one: &Situation| {
+            obstacle(one, store, nodes, &effects).is_some()
+                && obstacle(one, store, u32::MAX, &offered).is_none()
+        };
+        if seed > 0 && !SITUATIONS.iter().any(is_open) {
+            break;
+        }
         let drawn = draw(selected, place, seed);
-        effects.extend(
-            drawn
-                .steps()
-                .filter_map(|step| step.action.kind().situation_effect()),
-        );
+        effects.extend(drawn.steps().filter_map(|step| step.action.situation_effect()));
         nodes = nodes.max(drawn.cluster.nodes.value);
     }
-    let store = &selected.scenario.cluster.target.value;
     let count = |situation: &Situation| SituationCount {
         name: situation.name.to_owned(),
         about: situation.about.to_owned(),
@@ -47,9 +58,13 @@ fn obstacle(situation: &Situation, store: &Store, nodes: u32, effects: &BTreeSet
     if nodes < situation.nodes_min {
         return Some(format!("it takes {} nodes", situation.nodes_min));
     }
-    let mut needs = situation.needs.iter();
-    let missing = needs.find(|any| !any.iter().any(|effect| effects.contains(effect)))?;
-    let capability = capability_for(*missing.first()?);
+    let missing = situation
+        .needs
+        .iter()
+        .filter(|any| !any.iter().any(|effect| effects.contains(effect)));
+    // What the store lacks is the better reason.
+    let missing = missing.filter_map(|any| any.first().copied().map(capability_for));
+    let capability = missing.min_by_key(|capability| store.offers(*capability))?;
     let with = if store.offers(capability) {
         "here"
     } else {
