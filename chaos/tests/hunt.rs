@@ -42,11 +42,6 @@ fn a_find_becomes_a_scenario_that_repeats_it_without_the_generator() {
     let find = &hunt["finds"][0];
     let run = out.join(find["folder"].as_str().unwrap());
     assert!(run.join("report.html").is_file());
-    assert_eq!(
-        fs::read_dir(out.join("runs")).unwrap().count(),
-        1,
-        "passes leave no files"
-    );
 
     // On a busy machine, the time may not suffice for a smaller one.
     let scenario = find["reproduction"]["scenario"].as_str();

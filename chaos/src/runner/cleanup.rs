@@ -40,7 +40,7 @@ pub(super) fn outlived(processes: &[i32]) -> String {
 
 /// Removes the data of the nodes after a pass, since it takes tens of megabytes per run. Logs are kept, if there are
 /// any.
-pub(super) fn remove_data(folder: &RunFolder) {
+pub(crate) fn remove_data(folder: &RunFolder) {
     let all = folder.path().join(NODES);
     // Includes nodes that joined and left during the run.
     let nodes = std::fs::read_dir(&all).into_iter().flatten();

@@ -45,6 +45,7 @@ use self::failure::Failure;
 use crate::scenario::{Demands, Refusal, RunOption, Scenario, ScenarioSpec, admit_here, admit_options};
 use crate::verdict::RunRecord;
 
+pub(crate) use self::cleanup::remove_data;
 pub use self::event::RunEvent;
 pub(crate) use self::finished::Finished;
 pub(crate) use self::footprint::{WriteVolume, needs_trial_restarts};

@@ -6,7 +6,7 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use hosts::place::Inventory;
-use record::{HuntEnd, Outcome, Reproduction, Shrunk, Verdict};
+use record::{HuntEnd, Outcome, Reproduction, RunFolder, Shrunk, Verdict};
 
 use super::super::recorded_run::RecordedRun;
 use super::super::run::options;
@@ -103,6 +103,9 @@ impl Hunter<'_> {
                         .await?
                 }
                 _ => {}
+            }
+            if entry.is_kept && !entry.keeps_data {
+                runner::remove_data(&RunFolder::open(&folder)?);
             }
             if let Some(find) = to_shrink {
                 self.shrink(find, &folder, Symptom::of(&verdict)).await?;

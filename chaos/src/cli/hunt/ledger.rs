@@ -52,6 +52,8 @@ pub(super) struct Ended<'a> {
 pub(super) struct Entry {
     /// Whether the record refers to its directory.
     pub(super) is_kept: bool,
+    /// Whether it is the first to violate its check. The data of nodes is large, so only such a run keeps it.
+    pub(super) keeps_data: bool,
     /// The index of the find that it is the first run of.
     pub(super) new_find: Option<usize>,
 }
@@ -161,7 +163,16 @@ impl Ledger {
                 folder: is_kept.then(|| run.folder.to_owned()),
             });
         }
-        Entry { is_kept, new_find }
+        let keeps_data = new_find.is_some_and(|index| {
+            let (earlier, find) = (&self.hunt.finds[..index], &self.hunt.finds[index]);
+            let is_like_it = |other: &Find| other.outcome == find.outcome && other.check == find.check;
+            find.outcome != Outcome::Pass && !earlier.iter().any(is_like_it)
+        });
+        Entry {
+            is_kept,
+            keeps_data,
+            new_find,
+        }
     }
 
     /// Counts a run for its find, if it has one. Returns the index of that if it is new.
@@ -471,7 +482,10 @@ mod tests {
             (VIOLATION, 0),
             (VIOLATION, 1),
         ];
-        let kept = runs.map(|(run, suspect)| add(&mut ledger, run, suspect, true).is_kept);
+        let entries = runs.map(|(run, suspect)| add(&mut ledger, run, suspect, true));
+        let with_data = entries.each_ref().map(|entry| entry.keeps_data);
+        assert_eq!(with_data, [false, false, false, true, false, false]);
+        let kept = entries.map(|entry| entry.is_kept);
         assert_eq!(kept, [false, true, false, true, false, true]);
         let hunt = ledger.record(SECOND);
         let finds = hunt.finds.iter();
