@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use analysis::situations::{self, Effect, NodeFault, Observed, Reached};
-use record::{CheckStatus, EpisodeRun, FaultWindow, Halt, Nanos, NodeInfo, Verdict};
+use record::{CheckStatus, EpisodeRun, FaultWindow, Function, Halt, Nanos, NodeInfo, Verdict};
 
 use super::RunRecord;
 use crate::fault::PlannedFault;
@@ -98,20 +98,71 @@ pub(crate) fn suspect(
     let operations = proof.iter().flat_map(|proof| &proof.operations);
     let (during, afterwards): (Vec<_>, Vec<_>) =
         operations.partition(|(invoke, _)| invoke.time < final_reads_from.unwrap_or(Nanos::MAX));
-    let last = during
-        .iter()
-        .map(|(invoke, end)| end.as_ref().unwrap_or(invoke).time)
-        .max();
+    let last = during.into_iter().max_by_key(|(invoke, _)| invoke.time);
     let episode = match last {
         // A write that the final reads lack was lost after its acknowledgement.
-        Some(acknowledged) if !afterwards.is_empty() => episodes
+        Some((write, Some(end))) if write.f != Function::Read && !afterwards.is_empty() => episodes
             .iter()
-            .find(|one| one.ended.is_none_or(|ended| ended >= acknowledged)),
-        // No episode follows one from which the cluster does not recover.
+            .find(|one| one.ended.is_none_or(|ended| ended >= end.time)),
+        // An operation may wait until the next episode has begun. None follows one from which the cluster does not recover.
         _ => {
-            let seen = last.or(halt.map(|halt| halt.seen)).unwrap_or(Nanos::MAX);
-            episodes.iter().rfind(|one| one.began <= seen)
+            let seen = last.map(|(invoke, _)| invoke.time).or(halt.map(|halt| halt.seen));
+            episodes
+                .iter()
+                .rfind(|one| one.began <= seen.unwrap_or(Nanos::MAX))
         }
     };
     episode.map(|episode| episode.index)
+}
+
+#[cfg(test)]
+mod tests {
+    use record::{CheckName, Event, EventKind, Outcome, Value, Witness};
+
+    use super::*;
+
+    /// With episodes from 10 to 20 and from 22 to 30, and final reads from 40 on.
+    fn suspect_of(proof: &[(Function, Nanos, Nanos)]) -> Option<usize> {
+        let episode = |index, began, ended| EpisodeRun {
+            index,
+            name: String::new(),
+            began,
+            ended: Some(ended),
+            roles: Default::default(),
+            steps: Vec::new(),
+        };
+        let operation = |&(f, from, until): &(Function, Nanos, Nanos)| {
+            let event = |kind, time| Event::bare(0, kind, f, "k".into(), Value::Absent, time);
+            (event(EventKind::Invoke, from), Some(event(EventKind::Ok, until)))
+        };
+        let mut check = CheckName::Linearizable.check(CheckStatus::Violation, String::new());
+        check.witness = Some(Witness {
+            key: "k".into(),
+            sentence: String::new(),
+            operations: proof.iter().map(operation).collect(),
+        });
+        let verdict = Verdict {
+            outcome: Outcome::Violation,
+            reason: String::new(),
+            checks: vec![check],
+        };
+        suspect(
+            &verdict,
+            &[episode(0, 10, 20), episode(1, 22, 30)],
+            None,
+            Some(40),
+        )
+    }
+
+    #[test]
+    fn a_wrong_read_points_to_the_episode_before_it_and_a_lost_write_to_the_one_after_it() {
+        use Function::{Read, Write};
+        assert_eq!(
+            suspect_of(&[(Write, 17, 18), (Read, 19, 23), (Read, 41, 42)]),
+            Some(0)
+        );
+        assert_eq!(suspect_of(&[(Write, 20, 21), (Read, 41, 42)]), Some(1));
+        assert_eq!(suspect_of(&[(Write, 1, 2), (Read, 3, 4)]), None);
+        assert_eq!(suspect_of(&[]), Some(1));
+    }
 }
