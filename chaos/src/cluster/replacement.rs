@@ -31,9 +31,15 @@ impl Cluster {
         absent: Vec<usize>,
     ) -> Result<(), ClusterError> {
         let names = (0..self.nodes.len()).map(|node| self.own_name(node)).collect();
+        // Others may have got new names and addresses since it was vacated, and each name has to go with its address.
+        let mut plan = self.plan_for_node(node, &self.plan);
+        plan.seats[node] = self.nodes[node].node_spec().clone();
         let process = &mut self.nodes[node];
         // Another fault may have restarted it on its old data.
         process.kill_if_running().await?;
+        if self.kind.is_reference_store() {
+            process.apply_plan(&plan, node)?;
+        }
         process.as_node().replace(Replacement { names, absent }).await?;
         if self.kind.startup().is_some() {
             process

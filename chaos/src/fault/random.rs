@@ -97,6 +97,10 @@ impl RandomKind {
 
     /// Whether a plain `random` may draw it for this store.
     pub(crate) fn is_default_for(self, store: &Store) -> bool {
+        // The schedule of a seed must not depend on the `operators` of a store file.
+        if matches!(self, RandomKind::Transfer | RandomKind::Snapshot) && *store != Store::Raft {
+            return false;
+        }
         let mut needs = self.needs().iter().chain(self.default_mix_needs());
         needs.all(|need| store.offers(*need) && (*need != Capability::PeerLinks || store.draws_link_faults()))
     }

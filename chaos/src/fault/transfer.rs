@@ -18,8 +18,6 @@ fields! {
 impl FaultKind for Transfer {
     const NAME: &'static str = "transfer";
     const NEEDS: &'static [Capability] = &[Capability::Transfers];
-    /// Only the reference store has that. The schedules of other stores do not depend on their `operators`.
-    const DEFAULT_MIX_NEEDS: &'static [Capability] = &[Capability::Membership];
 
     fn impact(&self) -> Impact {
         Impact::None

@@ -53,7 +53,7 @@ pub(crate) fn check() -> Result<(), Untraceable> {
 
 fn try_tracing() -> Result<(), Untraceable> {
     let refused = |error: std::io::Error| Untraceable::Refused(error.to_string());
-    let mut subject = process::Command::new("cat")
+    let mut subject = process::Command::new("/bin/cat")
         .stdin(Stdio::piped())
         .spawn()
         .map_err(refused)?;

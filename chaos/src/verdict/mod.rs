@@ -236,7 +236,9 @@ pub(crate) fn verdict(
     checks.extend(invariant_checks(scenario, record, terms));
     let agreement = own_store.and_then(|store| store.agreement.clone());
     let agreement = agreement.map(|agreement| agreement.limited_to(level));
-    if let Some(agreement) = agreement.filter(|_| scenario.checks.converges.deadline().is_some()) {
+    if let Some(agreement) =
+        agreement.filter(|_| scenario.checks.converges.deadline().is_some() && !may_keep_damage(scenario))
+    {
         agreement.judge(terms, &mut checks, &mut anomalies);
     }
     checks.extend(node_checks(scenario, terms, record, measured.is_external));
@@ -458,7 +460,9 @@ fn node_checks(
     let settled = record
         .final_reads_from
         .filter(|_| record.halt.is_none() && record.own_store.is_none());
-    if let (Some(within), Some(from)) = (scenario.checks.converges.deadline(), settled) {
+    if settled.is_some() && may_keep_damage(scenario) {
+        checks.push(CheckName::Converges.check(CheckStatus::Skipped, KEPT_DAMAGE.to_owned()));
+    } else if let (Some(within), Some(from)) = (scenario.checks.converges.deadline(), settled) {
         let converges = convergence_check(is_external);
         // The nodes need not get back to an index that they were allowed to lose.
         let last_loss = history::unsynced_losses(terms).into_iter().max().unwrap_or(0);
@@ -564,6 +568,16 @@ pub(crate) fn invariants(
     let by_name: Vec<_> = unsupported_checks
         .iter()
         .map(|(check, reason)| (check.as_str(), *reason))
+        .chain(may_keep_damage(scenario).then_some((CheckName::SameState.as_str(), KEPT_DAMAGE)))
         .collect();
     Invariants::of_cluster(nodes, scenario.checks.one_leader_per_term).without(&by_name)
+}
+
+/// Why digests are not compared if [`may_keep_damage`].
+const KEPT_DAMAGE: &str = "a damaged node may have another digest, and only its wrong answers count";
+
+/// Whether files of nodes are damaged that need not notice it.
+fn may_keep_damage(scenario: &ScenarioSpec) -> bool {
+    let is_damaged = scenario.has_fault(|effects| effects.data == Data::Damaged);
+    is_damaged && !scenario.cluster.target.offers(Capability::Disks)
 }

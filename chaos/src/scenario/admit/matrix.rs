@@ -74,7 +74,7 @@ fn tables() -> String {
     stores.push(("command", serde_json::from_value(command).unwrap()));
     let text = concat!(
         include_str!("../../../tests/cluster/own_store/tiny.yaml"),
-        include_str!("../../../tests/cluster/own_store/operators.yaml")
+        include_str!("../../../tests/cluster/own_store/operators.fragment")
     );
     let file = StoreFile::parse(Path::new("/tiny.yaml"), text).unwrap();
     stores.push(("store file", Store::from_file(file)));

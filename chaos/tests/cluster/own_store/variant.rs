@@ -41,7 +41,7 @@ impl Variant {
 
     /// Adds all that an operator can ask of the store.
     pub(crate) fn with_operators(self) -> Variant {
-        self.and(include_str!("operators.yaml"))
+        self.and(include_str!("operators.fragment"))
     }
 
     /// Lets a shell start each node, and stay its parent.
