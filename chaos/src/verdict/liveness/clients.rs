@@ -51,7 +51,7 @@ pub(super) fn serves_clients(facts: &Facts<'_>) -> Option<Check> {
         &facts.scenario.workload.groups,
         facts.scenario.cluster.nodes.value,
     );
-    let reads_anywhere = |group: &Group| group.mix.get > 0 && group.is_anywhere(nodes.into());
+    let reads_anywhere = |group: &Group| group.mix.get > 0 && group.is_anywhere(nodes);
     let reads = reads.filter(|_| groups.is_empty() || groups.iter().any(reads_anywhere));
     let missed: Vec<Check> = reads.into_iter().chain(auxiliary).collect();
     let passed = format!("no kind of client waited in vain for {}", seconds(facts.limit));
