@@ -1,5 +1,6 @@
 # What `faults: { episodes: '1' }` may draw for the reference store: the key `episodes` of a store file.
 nodes: [1, 2, 3, 4, 5, 7]
+survives_damage: true
 settings:
   # With a longer log, a new member may need more than the deadline to catch up through slow links and small appends.
   snapshots:

@@ -16,8 +16,8 @@ const HEAD: &str = "# What the suite finds
 Bugs from real systems are planted in the store, one at a time, and the suite has to find them.
 
 * **Episodes** are drawn from the seed, and scored at each [level of evidence](docs/checks.md#levels-of-evidence). The headline is the
-  level *service*, which every store gives. The patterns were written with most of these bugs in view. The *held-out* ones were planted
-  afterwards and without a look at the generator, so their score is the fair one for unknown bugs.
+  level *service*, which every store gives. The patterns were written with these bugs in view, so the score for unknown bugs
+  is likely to be lower. Bugs whose cards say `held_out` were chosen without a look at the generator, and are scored apart.
 * **The random mix** and **a scenario designed for the bug** run with all checks, among them those of the internal state of simulated
   nodes. The random mix also runs as a black box, without these, but with indexes and samples. A bug that the first runs missed gets more
   while the budget lasts, and its rate is then only an order of magnitude.

@@ -35,6 +35,26 @@ fn a_correct_store_passes_although_every_leader_is_cut_off_at_once() {
 }
 
 #[test]
+fn clients_that_write_too_seldom_or_wait_too_briefly_accuse_no_store() {
+    let seldom = "duration: 60s\nworkload: { groups: [{ mix: { put: 1 }, rate: 0.15/s }], sessions: 0, watches: 0, scans: 0 }";
+    let impatient = "duration: 7s\nworkload:\n  groups:\n\
+                     \x20 - { mix: { get: 1 }, rate: 20/s, timeout: 100ms }\n\
+                     \x20 - { at: leader, mix: { put: 1 }, rate: 20/s, timeout: 2s }\n\
+                     faults: [latency: { target: all, delay: 50ms, at: 1s, for: 5s }]";
+    for (rest, remedy) in [
+        (seldom, "raise their `rate`"),
+        (impatient, "raise their `timeout`"),
+    ] {
+        let text = format!("name: blind\nchecks: {{ recovers_within: 3s }}\n{rest}\n");
+        let scenario = ScenarioSpec::parse("blind.yaml", &text).unwrap_or_else(|error| panic!("{error}"));
+        let verdict = simulate_demanding((&scenario, &Demands::default()), 1, true).verdict;
+        assert_eq!(verdict.outcome, Outcome::Inconclusive, "{verdict:#?}");
+        let mut checks = verdict.checks.iter();
+        assert!(checks.any(|check| check.detail.contains(remedy)), "{verdict:#?}");
+    }
+}
+
+#[test]
 fn a_short_fault_that_is_held_shows_an_outage_that_its_healing_would_end() {
     let deaf = |hold| {
         episode(&format!(

@@ -114,7 +114,8 @@ impl Ledger {
         let with_outcome = self.hunt.outcomes.entry(verdict.outcome).or_default();
         *with_outcome += 1;
         let is_undecided = matches!(verdict.outcome, Outcome::Inconclusive | Outcome::Error);
-        let is_example = is_undecided && *with_outcome <= UNDECIDED_KEPT_MAX;
+        let is_example =
+            (is_undecided || verdict.outcome == Outcome::Interrupted) && *with_outcome <= UNDECIDED_KEPT_MAX;
         self.hunt.episodes += exploration.episodes;
         self.hunt.acknowledged += exploration.acknowledged;
         if let Some(time) = failover_time {
@@ -322,6 +323,11 @@ impl Ledger {
                         Outcome::Inconclusive,
                         "most runs reached no verdict about the store".to_owned(),
                     )),
+                    _ if runs_with(|outcome| outcome == Outcome::Interrupted) > 0 => Some((
+                        Outcome::Inconclusive,
+                        "a run had not ended when the time was over, so the store may hang; repeat its seed with `chaos run episodes`"
+                            .to_owned(),
+                    )),
                     _ if missed > 0 => {
                         let missed = count(missed, "possible situation");
                         Some((
@@ -457,6 +463,11 @@ mod tests {
                 &[(PASS, true), (ERROR, false), (ERROR, false), (ERROR, false)],
                 Time,
                 Outcome::Error,
+            ),
+            (
+                &[(PASS, true), ((Outcome::Interrupted, CheckStatus::Pass), false)],
+                Time,
+                Outcome::Inconclusive,
             ),
             (&[(PASS, true)], Interrupted, Outcome::Interrupted),
             (&[(PASS, true)], Unfinished, Outcome::Interrupted),

@@ -49,7 +49,7 @@ impl Limits<'_> {
     fn is_survivable(&self, step: &Step) -> bool {
         match step.action.kind().node_effects().data {
             Data::Kept => true,
-            Data::Damaged => !self.removes,
+            Data::Damaged => self.store.survives_damage && !self.removes,
             // Unless a node that is up has witnessed the lost writes, nothing shows that a copy is old.
             Data::Restored => false,
         }

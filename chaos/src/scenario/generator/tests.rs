@@ -122,6 +122,18 @@ fn nothing_is_drawn_that_the_place_lacks_or_that_a_correct_store_need_not_surviv
 }
 
 #[test]
+fn damage_is_drawn_only_for_a_store_that_says_that_it_survives_it() {
+    for (store, survives) in [("raft", true), ("etcd", false)] {
+        let scenario = parse(&format!("cluster: {{ target: {store} }}")).unwrap();
+        let damages = |seed| {
+            let drawn = scenario.drawn(seed);
+            drawn.has_fault(|effects| effects.data == crate::fault::Data::Damaged)
+        };
+        assert_eq!((1..=12).any(damages), survives, "{store}");
+    }
+}
+
+#[test]
 fn settings_that_weaken_a_guarantee_are_refused() {
     let scenario = parse("cluster: { target: etcd }").unwrap();
     let entry = [("unsafe-no-fsync".to_owned(), "true".to_owned())].into();

@@ -3,6 +3,7 @@
 //! The faults in the record decide when a service is [due](Availability::stretches). A missed deadline is a liveness violation, unless
 //! the machine itself stalled.
 
+mod blind_clients;
 mod clients;
 mod nodes;
 mod requests;
@@ -129,9 +130,13 @@ impl<'a> Facts<'a> {
         format!("{what} for {length} from {from} on, although {met}{last}")
     }
 
-    /// The result for a deadline that was missed in `period`: inconclusive if the machine never ran for that long without a stall.
+    /// The result for a deadline that was missed in `period`: inconclusive if the clients could not have seen a service, or if the
+    /// machine never ran for that long without a stall.
     fn missed(&self, name: CheckName, (period, limit): (Period, Nanos), what: &str) -> Check {
         let what = format!("{what} (limit {})", seconds(limit));
+        if let Some(why) = self.blind_clients(name, period, limit) {
+            return name.check(CheckStatus::Inconclusive, format!("{what}; but {why}"));
+        }
         let after_stalls = self.stalls.iter().map(|stall| stall.to.max(period.from));
         let mut starts = after_stalls.chain([period.from]);
         if starts.any(|from| from + limit <= period.until && stalled(self.stalls, from, from + limit) == 0) {

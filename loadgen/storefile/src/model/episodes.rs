@@ -16,6 +16,8 @@ pub struct Episodes {
     pub settings: BTreeMap<String, Vec<BTreeMap<String, String>>>,
     /// `false` if the cluster does not form again by itself after a majority of its processes has ended.
     pub survives_total_outages: bool,
+    /// `true` if the cluster gives no wrong answer and loses no write when a file of one node is damaged. Only then is damage drawn.
+    pub survives_damage: bool,
 }
 
 impl Default for Episodes {
@@ -24,6 +26,7 @@ impl Default for Episodes {
             nodes: vec![3, 5],
             settings: BTreeMap::new(),
             survives_total_outages: true,
+            survives_damage: false,
         }
     }
 }
