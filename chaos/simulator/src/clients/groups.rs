@@ -1,4 +1,4 @@
-//! The operations of groups of clients. [`Groups`] decides everything about them, as it does in real runs.
+//! The operations of groups of clients. [`engine::groups`] decides everything about them, as it does in real runs.
 
 use engine::groups::Next;
 use record::Nanos;
