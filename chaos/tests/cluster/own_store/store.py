@@ -361,7 +361,8 @@ class Node:
             peer = self.others[name]
             peer.next, peer.matched, peer.round, peer.heard = 1, 0, 0, time.monotonic()
         members = sorted({*self.members, name} if act == "add" else {*self.members} - {name})
-        done = self.writes[len(self.log)] = asyncio.get_running_loop().create_future()
+        done: asyncio.Future[Response] = asyncio.get_running_loop().create_future()
+        self.writes[len(self.log)] = done
         self.put_entry(len(self.log), [self.term, ["members", "", members, None]])
         return await done
 
