@@ -23,6 +23,11 @@ pub(super) struct ParallelRuns<'a> {
     pub(super) label: &'a str,
 }
 
+/// The default number of threads.
+pub(super) fn processors() -> u32 {
+    thread::available_parallelism().map_or(1, |number| number.get() as u32)
+}
+
 impl ParallelRuns<'_> {
     /// Executes the runs and passes each result to `on_result`, in any order. `on_result` is also called a few times
     /// a second without a result. Once it returns `Break`, no more runs start, but it still gets the results of those
@@ -32,8 +37,7 @@ impl ParallelRuns<'_> {
         work: impl Fn(u64) -> T + Sync,
         mut on_result: impl FnMut(Option<T>) -> ControlFlow<()>,
     ) {
-        let processors = thread::available_parallelism().map_or(1, |number| number.get() as u32);
-        let jobs = u64::from(self.jobs.unwrap_or(processors)).min(self.count);
+        let jobs = u64::from(self.jobs.unwrap_or_else(processors)).min(self.count);
         let (next, stop) = (AtomicU64::new(0), AtomicBool::new(false));
         let (sender, results) = channel();
         let mut progress = Progress::new(self);

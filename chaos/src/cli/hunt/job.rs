@@ -13,7 +13,7 @@ use super::super::run::options;
 use super::super::selection::SelectedScenario;
 use super::super::shrink::{Effort, Shrinking, remove, shrink_run};
 use super::Hunter;
-use super::ledger::{Ended, Entry};
+use super::ledger::{Ended, Entry, headline};
 use crate::runner::{self, Engine, SCENARIO_FILE, as_drawn};
 use crate::scenario::{ScenarioSpec, Span};
 use crate::shrink::episodes;
@@ -58,8 +58,7 @@ impl Hunter<'_> {
         let result = catch_unwind(AssertUnwindSafe(run));
         if let Err(error) = result.unwrap_or_else(|_| Err("internal error: a run panicked; see above".into()))
         {
-            self.ledger().fail(reports::with_causes(&*error));
-            self.stop.send_replace(true);
+            self.fail(&*error);
         }
     }
 
@@ -190,7 +189,7 @@ impl Hunter<'_> {
         } else {
             verdict.outcome.name()
         };
-        let headline = verdict.reason.lines().next().unwrap_or_default();
+        let headline = headline(verdict);
         line += &match (entry.new_find, verdict.outcome) {
             (Some(_), _) => format!(": NEW {word}: {headline}"),
             (None, Outcome::Pass | Outcome::Interrupted) => format!(": {word}"),

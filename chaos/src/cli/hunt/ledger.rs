@@ -12,7 +12,7 @@ use crate::verdict::Exploration;
 
 /// Later runs are only counted, unless their directories are kept.
 const RUNS_LISTED_MAX: usize = 200;
-/// This many runs keep their directories among those that were inconclusive, and among those that ended with an error.
+/// This many runs keep their directories for each outcome that says nothing about the store.
 const UNDECIDED_KEPT_MAX: u64 = 3;
 /// After this many errors in a row, the next run would end like them.
 const ERRORS_IN_A_ROW_MAX: u32 = 3;
@@ -113,9 +113,7 @@ impl Ledger {
         let failover_time = exploration.failover_time.map(|time| time.as_nanos() as Nanos);
         let with_outcome = self.hunt.outcomes.entry(verdict.outcome).or_default();
         *with_outcome += 1;
-        let is_undecided = matches!(verdict.outcome, Outcome::Inconclusive | Outcome::Error);
-        let is_example =
-            (is_undecided || verdict.outcome == Outcome::Interrupted) && *with_outcome <= UNDECIDED_KEPT_MAX;
+        let is_example = !is_decided(verdict.outcome) && *with_outcome <= UNDECIDED_KEPT_MAX;
         self.hunt.episodes += exploration.episodes;
         self.hunt.acknowledged += exploration.acknowledged;
         if let Some(time) = failover_time {
@@ -367,7 +365,7 @@ fn is_decided(outcome: Outcome) -> bool {
     matches!(outcome, Outcome::Pass | Outcome::Liveness | Outcome::Violation)
 }
 
-fn headline(verdict: &Verdict) -> String {
+pub(super) fn headline(verdict: &Verdict) -> String {
     verdict.reason.lines().next().unwrap_or_default().to_owned()
 }
 

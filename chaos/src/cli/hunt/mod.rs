@@ -152,7 +152,7 @@ impl HuntArgs {
     fn jobs(&self) -> u32 {
         self.jobs.unwrap_or_else(|| match self.engine {
             Engine::Process => 1,
-            Engine::Sim => thread::available_parallelism().map_or(1, |number| number.get() as u32),
+            Engine::Sim => super::parallel::processors(),
         })
     }
 }
@@ -280,6 +280,12 @@ impl Hunter<'_> {
         self.ledger.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
+    /// Ends the hunt with an error, and the runs that are under way.
+    fn fail(&self, error: &(dyn Error + 'static)) {
+        self.ledger().fail(reports::with_causes(error));
+        self.stop.send_replace(true);
+    }
+
     fn time_left(&self) -> Duration {
         self.arguments.time.0.saturating_sub(self.started.elapsed())
     }
@@ -299,8 +305,7 @@ impl Hunter<'_> {
             if saved.elapsed() > SAVE_INTERVAL {
                 saved = Instant::now();
                 if let Err(error) = self.save() {
-                    self.ledger().fail(reports::with_causes(&*error));
-                    self.stop.send_replace(true);
+                    self.fail(&*error);
                 }
             }
         }
