@@ -100,7 +100,7 @@ impl Card {
 /// # Panics
 /// If the embedded `cards.yaml` is invalid, which a test rules out.
 pub fn cards() -> Vec<Card> {
-    entries().into_iter().map(|(card, _)| card).collect()
+    ENTRIES.iter().map(|(card, _)| card.clone()).collect()
 }
 
 /// The further fields of a card, which the released [`Card`] cannot get.
@@ -120,11 +120,12 @@ impl Marks {
 
     /// Those of a card; none, if it is not from `cards.yaml`.
     pub(crate) fn of(card: &Card) -> Marks {
-        static ALL: LazyLock<Vec<(Card, Marks)>> = LazyLock::new(entries);
-        let entry = ALL.iter().find(|(known, _)| known.id == card.id);
+        let entry = ENTRIES.iter().find(|(known, _)| known.id == card.id);
         entry.map(|(_, marks)| marks.clone()).unwrap_or_default()
     }
 }
+
+static ENTRIES: LazyLock<Vec<(Card, Marks)>> = LazyLock::new(entries);
 
 fn entries() -> Vec<(Card, Marks)> {
     let read = |mut fields: Mapping| {
