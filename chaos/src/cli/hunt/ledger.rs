@@ -323,7 +323,7 @@ impl Ledger {
                     )),
                     _ if runs_with(|outcome| outcome == Outcome::Interrupted) > 0 => Some((
                         Outcome::Inconclusive,
-                        "a run had not ended when the time was over, so the store may hang; repeat its seed with `chaos run episodes`"
+                        "a run had not ended when the time was over, so the store may hang; the page links its run folder, for `chaos replay`"
                             .to_owned(),
                     )),
                     _ if missed > 0 => {
