@@ -91,30 +91,8 @@ pub(crate) fn needs_trial_restarts(scenario: &ScenarioSpec) -> bool {
     };
     // The trial itself ends one.
     let tolerated = (nodes.saturating_sub(1) / 2).max(1);
-    let listed = plan.iter().map(down_at_start_of).max().unwrap_or(0);
-    // Any steps of an episode may coincide; and without a wait, also with those of the episodes before.
-    let (mut down, mut by_steps) = (0, 0);
-    for episode in &scenario.episodes {
-        let ending = episode
-            .steps
-            .iter()
-            .filter(|step| step.action.kind().node_effects().process == Process::Ends);
-        let own: usize = ending
-            .flat_map(|step| step.sides())
-            .map(|target| target.count_max(&episode.roles, nodes))
-            .sum();
-        down = if episode.wait {
-            own
-        } else {
-            down + own * episode.repetitions() as usize
-        };
-        by_steps = by_steps.max(down);
-    }
-    let in_background = scenario
-        .background
-        .iter()
-        .any(|step| step.action.kind().node_effects().process == Process::Ends);
-    (listed + by_steps + nodes * usize::from(in_background)).min(nodes) > tolerated
+    plan.iter()
+        .any(|fault| down_at_start_of(fault).min(nodes) > tolerated)
 }
 
 #[cfg(test)]
