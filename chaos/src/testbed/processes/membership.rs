@@ -60,8 +60,6 @@ pub(super) async fn join(
     let node = cluster.start_newcomer().await?;
     let (name, address) = (node.name().to_owned(), node.address());
     let (addresses, monitor) = (Arc::new(Mutex::new(cluster.addresses())), monitor.clone());
-    // After all initial nodes.
-    let number = cluster.nodes().len();
     let (leave, leave_requested) = oneshot::channel();
     Ok(JoiningNode {
         name: name.clone(),
@@ -69,27 +67,19 @@ pub(super) async fn join(
         leave: Some(leave),
         result: tokio::spawn(async move {
             let mut result = MembershipResult::default();
-            let note = |changed: &Result<u64, Status>| {
-                if changed.is_ok() {
-                    monitor.note_now(Occurrence::Membership, number);
-                }
-            };
             let added = change(&name, &Change::Add(address), &addresses, (&monitor, clock)).await;
-            note(&added);
             let is_added = added.is_ok();
             result
                 .evidence
                 .push(change_evidence(&name, ["joined", "join"], added));
             if is_added {
                 let promoted = change(&name, &Change::Promote, &addresses, (&monitor, clock)).await;
-                note(&promoted);
                 result
                     .evidence
                     .push(change_evidence(&name, ["got a vote", "get a vote"], promoted));
             }
             let _ = leave_requested.await;
             let removed = change(&name, &Change::Remove, &addresses, (&monitor, clock)).await;
-            note(&removed);
             result.is_removed = removed.is_ok();
             result
                 .evidence
