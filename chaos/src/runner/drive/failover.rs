@@ -33,8 +33,7 @@ const ATTEMPT_INTERVAL_MIN: Duration = Duration::from_millis(10);
 
 /// Whether the others go on if one node fails.
 fn fails_over(scenario: &ScenarioSpec) -> bool {
-    let file = scenario.cluster.target.file();
-    scenario.cluster.nodes.value > 2 && file.and_then(|file| file.failover).unwrap_or(true)
+    scenario.cluster.nodes.value > 2 && scenario.tolerance().fails_over
 }
 
 /// An error if the measurement would do more to an external cluster than its scenario.
