@@ -45,12 +45,6 @@ impl Time {
     }
 }
 
-impl From<Duration> for Time {
-    fn from(duration: Duration) -> Time {
-        Time::Fixed(duration)
-    }
-}
-
 impl FromStr for Time {
     type Err = String;
 

@@ -112,27 +112,6 @@ impl Episode {
     }
 }
 
-impl From<Action> for Step {
-    /// A step without a target and a length, which begins with its episode.
-    fn from(action: Action) -> Step {
-        Step {
-            action,
-            id: None,
-            target: None,
-            between: None,
-            length: None,
-            until: None,
-            hold: false,
-            with: None,
-            during: None,
-            after: None,
-            on: None,
-            within: None,
-            offset: None,
-        }
-    }
-}
-
 impl Step {
     /// The steps that it refers to. In a valid scenario, that is at most one.
     pub(crate) fn relations(&self) -> impl Iterator<Item = (Relation, &Spanned<String>)> {

@@ -21,12 +21,6 @@ pub(crate) enum Trigger {
     Holds(Condition),
 }
 
-impl From<Occurrence> for Trigger {
-    fn from(kind: Occurrence) -> Trigger {
-        Trigger::Event(kind, None)
-    }
-}
-
 impl fmt::Display for Trigger {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
