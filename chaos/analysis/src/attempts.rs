@@ -1,10 +1,10 @@
 //! When clients tried to use a service of the store, and when it answered.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::BTreeMap;
 
 use record::{Event, EventKind, Function, MISMATCH, Nanos};
 
-use super::Period;
+use super::{Period, invocations};
 
 /// Clients that pause for more than this part of a deadline have not kept trying.
 const PAUSES_PER_DEADLINE: Nanos = 3;
@@ -106,15 +106,7 @@ pub struct NodeServices {
 impl<'a> Services<'a> {
     /// The attempts in a history.
     pub fn from_events(events: &'a [Event]) -> Services<'a> {
-        let mut open: HashMap<u64, Nanos> = HashMap::new();
-        let mut ended = Vec::new();
-        for event in events {
-            if event.kind == EventKind::Invoke {
-                open.insert(event.process, event.time);
-            } else if let Some(from) = open.remove(&event.process) {
-                ended.push((from, event));
-            }
-        }
+        let mut ended: Vec<(Nanos, &Event)> = invocations::ended(events).collect();
         // Several clients append to a history, each in the order of its own events.
         ended.sort_by_key(|(_, event)| event.time);
         let mut services = Services::default();

@@ -11,12 +11,23 @@ pub struct Invocations(HashMap<u64, Nanos>);
 impl Invocations {
     /// Takes the next event. If an operation has succeeded with it, returns when that began.
     pub fn follow(&mut self, event: &Event) -> Option<Nanos> {
+        self.pair(event).filter(|_| event.kind == EventKind::Ok)
+    }
+
+    /// The same for an operation that has ended in any way.
+    fn pair(&mut self, event: &Event) -> Option<Nanos> {
         if event.kind == EventKind::Invoke {
             self.0.insert(event.process, event.time);
             return None;
         }
-        self.0
-            .remove(&event.process)
-            .filter(|_| event.kind == EventKind::Ok)
+        self.0.remove(&event.process)
     }
+}
+
+/// The start and the last event of each operation that has ended, in the order of those events.
+pub(crate) fn ended(events: &[Event]) -> impl Iterator<Item = (Nanos, &Event)> {
+    let mut open = Invocations::default();
+    events
+        .iter()
+        .filter_map(move |event| Some((open.pair(event)?, event)))
 }

@@ -5,6 +5,7 @@ use std::collections::{BTreeSet, HashMap};
 use record::{EventKind, Function, Nanos, Role};
 
 use super::{Effect, NodeFault, OUTAGES, Observed};
+use crate::invocations;
 use crate::writes::Writes;
 
 const ABSENCES: &[Effect] = &[
@@ -138,21 +139,14 @@ impl<'a> Course<'a> {
 }
 
 fn requests(observed: Observed<'_>) -> Vec<Request<'_>> {
-    let mut open: HashMap<u64, Nanos> = HashMap::new();
-    let mut requests = Vec::new();
-    for event in observed.events {
-        if event.kind == EventKind::Invoke {
-            open.insert(event.process, event.time);
-        } else if let Some(started) = open.remove(&event.process) {
-            requests.push(Request {
-                started,
-                ended: event.time,
-                is_read: event.f == Function::Read,
-                is_ok: event.kind == EventKind::Ok,
-                node: event.node.as_deref(),
-            });
-        }
-    }
+    let requests = invocations::ended(observed.events).map(|(started, event)| Request {
+        started,
+        ended: event.time,
+        is_read: event.f == Function::Read,
+        is_ok: event.kind == EventKind::Ok,
+        node: event.node.as_deref(),
+    });
+    let mut requests: Vec<Request<'_>> = requests.collect();
     requests.sort_by_key(|request| request.started);
     requests
 }
