@@ -1,6 +1,6 @@
 //! Checks of episodes and of the background.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use hosts::yaml::nearest;
@@ -478,9 +478,7 @@ impl Scope<'_> {
                 [one, other],
                 Some(Route::Cut(Shape::Isolate | Shape::Split | Shape::OneWay) | Route::All(Links::Peers)),
             ) => {
-                let names: BTreeSet<String> = one.0.iter().map(Who::to_string).collect();
-                let is_twice =
-                    |who: &&Who| names.contains(&who.to_string()) && **who != Who::Target(Target::Random);
+                let is_twice = |who: &&Who| one.0.contains(*who) && **who != Who::Target(Target::Random);
                 if let Some(who) = other.0.iter().find(is_twice) {
                     self.error(
                         place,
