@@ -23,11 +23,9 @@ impl Clients {
         self.groups.as_ref().filter(|_| !self.has_ended)?.next_due()
     }
 
-    /// The monitor has seen this leader. Only a change moves the groups at the leader: they may have left one that they cannot reach.
+    /// The monitor has seen this leader.
     pub(crate) fn follow_leader(&mut self, leader: Option<usize>) {
-        if let Some((groups, leader)) = self.groups.as_mut().zip(leader)
-            && self.last_leader.replace(leader) != Some(leader)
-        {
+        if let Some((groups, leader)) = self.groups.as_mut().zip(leader) {
             groups.follow_leader(leader);
         }
     }

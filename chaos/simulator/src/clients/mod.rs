@@ -57,8 +57,6 @@ pub(super) struct Clients {
     schedule: Option<Schedule>,
     /// They replace the schedule and the closed loop.
     groups: Option<Groups>,
-    /// The leader that the monitor has seen last.
-    last_leader: Option<usize>,
     /// Whether the load is over.
     has_ended: bool,
     final_reads: Option<FinalReads>,
@@ -103,7 +101,6 @@ impl Clients {
             schedule: config.arrivals.schedule(config.duration, config.seed),
             groups: (!groups.is_empty())
                 .then(|| Groups::new(groups, &workload, node_names.len(), config.seed, 0)),
-            last_leader: None,
             has_ended: false,
             final_reads: None,
             timeout: config.timeout.as_nanos() as Nanos,

@@ -118,6 +118,8 @@ pub struct Groups {
     pools: Vec<Pool>,
     /// The nodes that clients use.
     nodes: Vec<usize>,
+    /// The last leader that the caller knew.
+    leader: Option<usize>,
     known: KnownKeys,
     /// The next write-once key.
     next_key: u64,
@@ -137,6 +139,7 @@ impl Groups {
             groups: groups.to_vec(),
             pools: Vec::new(),
             nodes: Vec::new(),
+            leader: None,
             known: KnownKeys::new(workload),
             next_key: workload.key_count(),
             recent: VecDeque::new(),
@@ -202,7 +205,11 @@ impl Groups {
     }
 
     /// Moves the groups at the leader to this node. They need that in a store whose followers forward operations.
+    /// Only a change moves them: they may have left a leader that they cannot reach.
     pub fn follow_leader(&mut self, node: usize) {
+        if self.leader.replace(node) == Some(node) {
+            return;
+        }
         for pool in self.pools.iter_mut().filter(|pool| pool.group.at == At::Leader) {
             pool.node = node;
         }

@@ -32,8 +32,6 @@ pub(super) struct Grouped {
     groups: Groups,
     /// The number of nodes that the client was given. Further ones have joined, and were named as the leader.
     given: usize,
-    /// The last leader that the caller knew.
-    leader: Option<usize>,
     /// The operations between two attempts: when the next is due, and the token.
     pauses: BinaryHeap<Reverse<(Nanos, u64)>>,
 }
@@ -64,7 +62,6 @@ impl Grouped {
             groups: Groups::new(&load.groups, workload, given, seed, now).for_target(&**client.target()),
             load,
             given,
-            leader: None,
             pauses: BinaryHeap::new(),
         }
     }
@@ -76,11 +73,9 @@ impl Grouped {
         start.into_iter().chain(retry).min()
     }
 
-    /// Only a change moves the groups at the leader: they may have left one that they cannot reach.
+    /// Tells the groups whom the caller takes for the leader.
     pub(super) fn follow_leader(&mut self) {
-        if let Some(leader) = (self.load.leader)()
-            && self.leader.replace(leader) != Some(leader)
-        {
+        if let Some(leader) = (self.load.leader)() {
             self.groups.follow_leader(leader);
         }
     }
