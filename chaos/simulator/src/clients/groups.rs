@@ -53,13 +53,6 @@ impl Clients {
             return None;
         };
         let groups = self.groups.as_mut()?;
-        // Clients use a node that has joined from when they are sent there until it is gone.
-        if let Some(joined) = leader.filter(|leader| *leader >= self.nodes) {
-            groups.add_node(joined, now);
-        }
-        if error == Disposition::NotSent && started.node >= self.nodes {
-            groups.remove_node(started.node);
-        }
         let next = groups.failed(started, error, leader, now);
         if let Next::Retry(pause) = next {
             // Whatever else comes from the failed attempt is too late.

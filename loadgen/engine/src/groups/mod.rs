@@ -118,6 +118,8 @@ pub struct Groups {
     pools: Vec<Pool>,
     /// The nodes that clients use.
     nodes: Vec<usize>,
+    /// The number of nodes at the start. Further ones have joined, and were named as the leader.
+    given: usize,
     /// The last leader that the caller knew.
     leader: Option<usize>,
     known: KnownKeys,
@@ -139,6 +141,7 @@ impl Groups {
             groups: groups.to_vec(),
             pools: Vec::new(),
             nodes: Vec::new(),
+            given: nodes,
             leader: None,
             known: KnownKeys::new(workload),
             next_key: workload.key_count(),
@@ -297,6 +300,14 @@ impl Groups {
         leader: Option<usize>,
         now: Nanos,
     ) -> Next {
+        // Clients use a node that has joined from when they are sent there until it is gone.
+        if let Some(joined) = leader.filter(|leader| *leader >= self.given) {
+            self.add_node(joined, now);
+        }
+        // No proxy stands before a node that has joined, so its process is gone.
+        if error == Disposition::NotSent && started.node >= self.given {
+            self.remove_node(started.node);
+        }
         let pool = &mut self.pools[started.pool];
         let from = started.node;
         let leader = leader.filter(|leader| *leader != from && !pool.is_pinned());

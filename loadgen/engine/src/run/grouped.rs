@@ -30,8 +30,6 @@ pub struct GroupLoad {
 pub(super) struct Grouped {
     load: GroupLoad,
     groups: Groups,
-    /// The number of nodes that the client was given. Further ones have joined, and were named as the leader.
-    given: usize,
     /// The operations between two attempts: when the next is due, and the token.
     pauses: BinaryHeap<Reverse<(Nanos, u64)>>,
 }
@@ -61,7 +59,6 @@ impl Grouped {
         Grouped {
             groups: Groups::new(&load.groups, workload, given, seed, now).for_target(&**client.target()),
             load,
-            given,
             pauses: BinaryHeap::new(),
         }
     }
@@ -185,13 +182,6 @@ impl Driver {
         if error.is_claimed {
             // The store file may be wrong. Then a write that is sent again would take effect twice.
             part.started.forbid_retries();
-        }
-        if let Some(joined) = error.leader.filter(|leader| *leader >= grouped.given) {
-            grouped.groups.add_node(joined, now);
-        }
-        // No proxy stands before a node that has joined, so its process is gone.
-        if error.disposition == Disposition::NotSent && part.started.node >= grouped.given {
-            grouped.groups.remove_node(part.started.node);
         }
         match grouped
             .groups
