@@ -4,7 +4,7 @@ use record::{Nanos, Operation};
 
 use super::{At, Group, Started};
 use crate::clock::nanos;
-use crate::workload::mix_bits;
+use crate::workload::{below, mix_bits};
 
 /// A pinned pool without a free client still starts so many reads within one timeout.
 pub(super) const EXTRA_READS: u64 = 16;
@@ -147,7 +147,7 @@ impl Pool {
     /// A random number below `limit`, or zero.
     pub(super) fn below(&mut self, limit: u64) -> u64 {
         self.random = self.random.wrapping_add(1);
-        ((u128::from(mix_bits(self.random)) * u128::from(limit)) >> 64) as u64
+        below(mix_bits(self.random), limit)
     }
 
     /// Takes a client for an operation. Returns whether it is an extra read, which has none.

@@ -34,5 +34,5 @@ pub use keys::KeyChoice;
 pub use mix::Mix;
 pub use plan::{Inspected, Planned, Workload};
 pub use preset::Preset;
-pub(crate) use random::mix_bits;
+pub(crate) use random::{below, mix_bits};
 pub use sizes::ValueSize;

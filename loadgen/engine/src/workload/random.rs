@@ -84,7 +84,7 @@ pub(crate) fn mix_bits(number: u64) -> u64 {
 
 /// Maps a word to a number below `limit`, with a negligible bias of at most `limit / 2^64`.
 #[inline]
-pub(super) fn below(word: u64, limit: u64) -> u64 {
+pub(crate) fn below(word: u64, limit: u64) -> u64 {
     ((u128::from(word) * u128::from(limit)) >> 64) as u64
 }
 
