@@ -3,6 +3,7 @@
 # `server/src/mutants.rs` describes each bug, and `grep -rn 'mutant!(M07)' server/src` finds its code.
 # `scenario` is aimed at the bug, and there at least one of `checks` must notice it. `needs` says what has to happen first.
 # `held_out` marks a bug that was planted after the generator of episodes was frozen, and without a look at it: never tune for one.
+# Its condition in the code is `held_out!(H07)`.
 # `out_of_reach` says why no client is likely to see a bug, and `also_on_processes` selects those that are tried on real processes too.
 
 - id: M01
@@ -399,3 +400,79 @@
 - id: E2
   class: equivalent
   source: any heartbeat interval well below the election timeout is correct
+
+- id: H01
+  held_out: true
+  class: safety
+  source: ScyllaDB issue 10578
+  needs: a follower with uncommitted entries of an earlier leader, and a heartbeat that arrives before they are replaced
+- id: H02
+  held_out: true
+  class: safety
+  source: little-raft issue 44
+  needs: a vote that arrives during the next election of its candidate
+- id: H03
+  held_out: true
+  class: safety
+  source: jgroups-raft issue 301
+  needs: a key that is deleted while a follower lags, and a snapshot for that follower
+- id: H04
+  held_out: true
+  class: safety
+  source: RedisLabs/raft pull request 125; orion-server issue 392
+  needs: a change of the membership after a snapshot, and a restart before the next one
+- id: H05
+  held_out: true
+  class: durability
+  source: ClickHouse issue 116316, on Keeper; braft issue 254
+  needs: a new segment, and a power cut before anything else syncs the directory
+- id: H06
+  held_out: true
+  class: durability
+  source: ArcadeDB issue 4830
+  needs: a power cut after a follower has installed a snapshot
+- id: H07
+  held_out: true
+  class: durability
+  source: rostam issue 94; WiredTiger pull request 4072
+  needs: a sync that fails once and drops its pages, and a restart that reads them from the disk
+- id: H08
+  held_out: true
+  class: reads
+  source: TiKV issue 15035
+  needs: reads by lease, a follower that is cut off from the leader, and a restart of another one within the lease
+- id: H09
+  held_out: true
+  class: reads
+  source: TiKV pull request 7995
+  needs: a write that is committed during the round of one read, and then a read by way of a follower in the same round
+- id: H10
+  held_out: true
+  class: reads
+  source: etcd issue 8411
+  needs: a watch on a node that installs a snapshot or restarts from one
+- id: H11
+  held_out: true
+  class: liveness
+  source: hashicorp/raft issue 696, found by Antithesis
+  needs: a transfer to a follower that lags, a leader that steps down meanwhile, and its reelection without a restart
+- id: H12
+  held_out: true
+  class: liveness
+  source: openraft issue 1796
+  needs: a majority that needs both a node with the longer log and one with a later term
+- id: H13
+  held_out: true
+  class: liveness
+  source: etcd issue 12136
+  needs: a change of leaders in the middle of a change of the membership, and then another such change
+- id: H14
+  held_out: true
+  class: liveness
+  source: raft-rs issue 57 and pull request 58
+  needs: a learner that has missed its promotion, and an election that needs its vote
+- id: H15
+  held_out: true
+  class: liveness
+  source: etcd pull request 10199; CockroachDB pull request 31689
+  needs: so many writes in one term that 32 bytes of each add up to the limit on pending bytes

@@ -6,6 +6,9 @@
 //!
 //! `M` are bugs that real systems have had, `P` are performance bugs, and `E` are equivalent mutants: reporting one is
 //! a false positive. What each needs to show, and its source, is in `chaos/mutants/cards.yaml`.
+//!
+//! `H` are held-out bugs, whose condition is `held_out!(H07)`. The released [`Mutant`] is exhaustive and cannot list them, so
+//! `--mutant` does not know them. `WHITEWATER_MUTANT` does.
 
 /// Whether one of these bugs is planted.
 #[cfg(feature = "mutants")]
@@ -23,10 +26,26 @@ macro_rules! mutant {
     };
 }
 
+/// Whether this held-out bug is planted.
+#[cfg(feature = "mutants")]
+macro_rules! held_out {
+    ($id:ident) => {
+        $crate::mutants::bug::HeldOut::$id.is_planted()
+    };
+}
+
+/// Whether this held-out bug is planted: never, in this build.
+#[cfg(not(feature = "mutants"))]
+macro_rules! held_out {
+    ($id:ident) => {
+        false
+    };
+}
+
 /// Whether any bug is planted for the current thread.
 pub(crate) fn is_any_planted() -> bool {
     #[cfg(feature = "mutants")]
-    return Mutant::all().iter().any(|mutant| is_planted(*mutant));
+    return bug::Bug::all().any(bug::Bug::is_planted);
     #[cfg(not(feature = "mutants"))]
     false
 }
@@ -248,7 +267,7 @@ mod planted {
     }
 
     /// One bit per bug.
-    type MutantSet = u128;
+    pub(super) type MutantSet = u128;
 
     /// The bugs of the whole process, in two halves.
     static PROCESS_MUTANTS: [AtomicU64; 2] = [const { AtomicU64::new(0) }; 2];
@@ -270,19 +289,29 @@ mod planted {
 
     /// Plants exactly these bugs in the whole process.
     pub fn plant(mutants: &[Mutant]) {
-        let set = to_set(mutants);
+        plant_set(to_set(mutants));
+    }
+
+    pub(super) fn plant_set(set: MutantSet) {
         PROCESS_MUTANTS[0].store(set as u64, Relaxed);
         PROCESS_MUTANTS[1].store((set >> 64) as u64, Relaxed);
     }
 
     /// Plants exactly these bugs in the current thread, but not in threads that it starts.
     pub fn plant_here(mutants: &[Mutant]) {
-        THREAD_MUTANTS.set(to_set(mutants));
+        plant_set_here(to_set(mutants));
+    }
+
+    pub(super) fn plant_set_here(set: MutantSet) {
+        THREAD_MUTANTS.set(set);
     }
 
     /// Whether a bug is planted for the current thread.
     pub fn is_planted(mutant: Mutant) -> bool {
-        let place = mutant as usize;
+        is_planted_at(mutant as usize)
+    }
+
+    pub(super) fn is_planted_at(place: usize) -> bool {
         let of_process = PROCESS_MUTANTS[place / 64].load(Relaxed) >> (place % 64);
         let of_thread = THREAD_MUTANTS.get() >> place;
         (of_process | of_thread as u64) & 1 == 1
@@ -305,6 +334,193 @@ mod planted {
             }
             let elsewhere = std::thread::spawn(|| is_planted(Mutant::E2));
             assert!(!elsewhere.join().expect("it only looks"));
+        }
+    }
+}
+
+/// All bugs of a build without any.
+#[cfg(not(feature = "mutants"))]
+pub(crate) mod bug {
+    /// This build has no planted bugs.
+    #[derive(Debug, Clone, Copy, PartialEq, Eq)]
+    pub enum Bug {}
+
+    impl Bug {
+        /// All planted bugs of this build.
+        pub fn all() -> impl Iterator<Item = Bug> {
+            std::iter::empty()
+        }
+
+        /// The name, such as `H07`.
+        pub fn id(self) -> String {
+            match self {}
+        }
+
+        /// A description of the bug.
+        pub fn description(self) -> String {
+            match self {}
+        }
+
+        /// The bugs in `WHITEWATER_MUTANT`: none.
+        ///
+        /// # Panics
+        /// If `WHITEWATER_MUTANT` names a bug.
+        pub fn of_environment() -> Vec<Bug> {
+            super::of_environment();
+            Vec::new()
+        }
+
+        /// Does nothing in this build.
+        pub fn plant(_: &[Bug]) {}
+
+        /// Does nothing in this build.
+        pub fn plant_here(_: &[Bug]) {}
+    }
+}
+
+/// All bugs: the released ones and the held-out ones.
+#[cfg(feature = "mutants")]
+pub(crate) mod bug {
+    use clap::ValueEnum;
+    use clap::builder::PossibleValue;
+
+    use super::planted::{Mutant, MutantSet, is_planted_at, plant_set, plant_set_here};
+
+    /// A bug that was planted without a look at the generator of episodes.
+    #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
+    #[value(rename_all = "verbatim")]
+    pub(crate) enum HeldOut {
+        /// A heartbeat commits entries of a follower that were never compared with the leader's.
+        H01,
+        /// A candidate counts votes that it was given in an earlier term.
+        H02,
+        /// Installing a snapshot keeps the keys that were deleted in the meantime.
+        H03,
+        /// A restarted node has the membership of its snapshot, and ignores the changes in its log.
+        H04,
+        /// The directory is not synced when a segment of the log is created.
+        H05,
+        /// A received snapshot replaces the log without being synced.
+        H06,
+        /// A failed sync of the log is repeated, and the second result is believed.
+        H07,
+        /// A restarted node votes at once, although it may have granted a lease before.
+        H08,
+        /// A read joins an earlier one that still waits for its round, and gets its read index.
+        H09,
+        /// A watch silently skips the changes that its node has only from a snapshot.
+        H10,
+        /// A leadership transfer that a step-down interrupts never ends, so the node refuses writes when it leads again.
+        H11,
+        /// A rejected pre-vote does not pass on the later term.
+        H12,
+        /// A leader never leaves a joint configuration that it has inherited.
+        H13,
+        /// A node that takes itself for a learner does not answer candidates.
+        H14,
+        /// A leader releases fewer bytes for a committed entry than it has reserved, until it refuses all writes.
+        H15,
+    }
+
+    impl HeldOut {
+        pub(crate) fn is_planted(self) -> bool {
+            is_planted_at(Mutant::all().len() + self as usize)
+        }
+    }
+
+    /// Any planted bug: a [`Mutant`], or a held-out one.
+    #[derive(Debug, Clone, Copy, PartialEq, Eq)]
+    pub struct Bug {
+        /// Its bit in a set. The held-out bugs come after the others.
+        place: usize,
+    }
+
+    impl From<Mutant> for Bug {
+        fn from(mutant: Mutant) -> Bug {
+            Bug {
+                place: mutant as usize,
+            }
+        }
+    }
+
+    impl Bug {
+        /// All planted bugs of this build.
+        pub fn all() -> impl Iterator<Item = Bug> {
+            let count = Mutant::all().len() + HeldOut::value_variants().len();
+            (0..count).map(|place| Bug { place })
+        }
+
+        /// The name, such as `H07`.
+        pub fn id(self) -> String {
+            self.possible_value().get_name().to_owned()
+        }
+
+        /// A description of the bug.
+        pub fn description(self) -> String {
+            self.possible_value()
+                .get_help()
+                .map(ToString::to_string)
+                .unwrap_or_default()
+        }
+
+        /// The bugs in `WHITEWATER_MUTANT`.
+        ///
+        /// # Panics
+        /// If there is no such bug, because the run would be mistaken for one with it.
+        pub fn of_environment() -> Vec<Bug> {
+            let names = std::env::var("WHITEWATER_MUTANT").unwrap_or_default();
+            let names = names.split(',').filter(|name| !name.is_empty());
+            let known = |name: &str| {
+                let bug = Bug::all().find(|bug| bug.id() == name);
+                bug.expect("WHITEWATER_MUTANT names planted bugs")
+            };
+            names.map(known).collect()
+        }
+
+        /// Plants exactly these bugs in the whole process.
+        pub fn plant(bugs: &[Bug]) {
+            plant_set(to_set(bugs));
+        }
+
+        /// Plants exactly these bugs in the current thread, but not in threads that it starts.
+        pub fn plant_here(bugs: &[Bug]) {
+            plant_set_here(to_set(bugs));
+        }
+
+        pub(crate) fn is_planted(self) -> bool {
+            is_planted_at(self.place)
+        }
+
+        fn possible_value(self) -> PossibleValue {
+            let value = match self.place.checked_sub(Mutant::all().len()) {
+                None => Mutant::all()[self.place].to_possible_value(),
+                Some(at) => HeldOut::value_variants()[at].to_possible_value(),
+            };
+            value.expect("none is hidden")
+        }
+    }
+
+    fn to_set(bugs: &[Bug]) -> MutantSet {
+        bugs.iter().fold(0, |set, bug| set | 1 << bug.place)
+    }
+
+    #[cfg(test)]
+    mod tests {
+        use super::*;
+
+        #[test]
+        fn a_bug_plants_the_condition_of_its_name_and_no_other() {
+            for bug in Bug::all() {
+                Bug::plant_here(&[bug]);
+                let released = Mutant::all()
+                    .iter()
+                    .filter(|one| crate::mutants::is_planted(**one));
+                let held_out = HeldOut::value_variants().iter().filter(|one| one.is_planted());
+                let mut planted: Vec<String> = released.map(|one| one.id()).collect();
+                planted.extend(held_out.map(|one| format!("{one:?}")));
+                assert_eq!(planted, [bug.id()]);
+            }
+            Bug::plant_here(&[]);
         }
     }
 }

@@ -3,5 +3,6 @@
 
 pub use crate::counters::Operation;
 pub use crate::grpc::{UnaryRequest, WatchCursor, failure_status};
+pub use crate::mutants::bug::Bug;
 pub use crate::node::{Failure, Found, NodeRequest, Query, Read, ResultValue, header};
 pub use crate::run::{core_config, min_election_timeout_ms, snapshot_limits};

@@ -166,7 +166,7 @@ const EXIT_FAILED: u8 = 5;
 pub fn main() -> ExitCode {
     let command = Cli::parse().command;
     // For the simulator. Node processes read the environment themselves.
-    server::mutants::plant(&server::mutants::of_environment());
+    server::simulation::Bug::plant(&server::simulation::Bug::of_environment());
     match command {
         // A node sets up its own logging and runtime.
         Command::Node(NodeArgs { node, obey: true }) => server::faults::node(node),

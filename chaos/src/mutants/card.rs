@@ -5,6 +5,7 @@ use std::sync::LazyLock;
 use serde::Deserialize;
 use serde_yaml::Mapping;
 use server::mutants::Mutant;
+use server::simulation::Bug;
 
 /// The effect of a bug on the users of a store.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize)]
@@ -78,10 +79,15 @@ pub struct Card {
 }
 
 impl Card {
-    /// The planted bug, if this build contains it.
+    /// The planted bug, if this build contains it and it is not held out.
     pub fn mutant(&self) -> Option<Mutant> {
         let mut all = Mutant::all().iter().copied();
         all.find(|mutant| mutant.id() == self.id)
+    }
+
+    /// Like [`Card::mutant`], for held-out bugs too.
+    pub(crate) fn bug(&self) -> Option<Bug> {
+        Bug::all().find(|bug| bug.id() == self.id)
     }
 
     /// Whether checks, rather than a benchmark, decide about it.
@@ -150,7 +156,7 @@ mod tests {
     fn every_bug_has_a_card_and_every_card_a_bug_or_a_reason() {
         let cards = cards();
         for card in &cards {
-            assert_eq!(card.mutant().is_none(), card.left_out.is_some(), "{}", card.id);
+            assert_eq!(card.bug().is_none(), card.left_out.is_some(), "{}", card.id);
             assert!(!card.source.is_empty(), "{}", card.id);
             for check in &card.checks {
                 assert!(record::CheckName::parse(check).is_some(), "{}: {check}", card.id);
@@ -160,8 +166,8 @@ mod tests {
         }
         let ids: BTreeSet<&str> = cards.iter().map(|card| card.id.as_str()).collect();
         assert_eq!(ids.len(), cards.len(), "duplicate card");
-        for mutant in Mutant::all() {
-            assert!(ids.contains(mutant.id().as_str()), "{mutant:?} has no card");
+        for id in Bug::all().map(Bug::id) {
+            assert!(ids.contains(id.as_str()), "{id} has no card");
         }
     }
 

@@ -5,7 +5,7 @@ use std::sync::{Mutex, MutexGuard, OnceLock};
 
 use record::{EvidenceLevel, Outcome};
 use serde::Serialize;
-use server::mutants::{Mutant, plant_here};
+use server::simulation::Bug;
 
 use super::card::{Card, Class, Marks};
 use crate::scenario::{Demands, ScenarioSpec};
@@ -90,7 +90,7 @@ struct Shown {
 
 /// A store under test.
 struct Subject {
-    mutant: Option<Mutant>,
+    mutant: Option<Bug>,
     /// Absent for a store without a bug.
     set: Option<Set>,
     runs_max: u64,
@@ -123,16 +123,16 @@ impl LevelBench {
         subjects.extend(
             cards
                 .iter()
-                .filter(|card| card.mutant().is_some() && (!card.rare || Marks::of(card).held_out))
+                .filter(|card| card.bug().is_some() && (!card.rare || Marks::of(card).held_out))
                 .map(|card| {
                     let set = match card.class {
                         Class::Equivalent => {
-                            return subject(card.mutant(), None, limits.first_runs.min(limits.controls));
+                            return subject(card.bug(), None, limits.first_runs.min(limits.controls));
                         }
                         _ if Marks::of(card).held_out => Set::HeldOut,
                         _ => Set::Known,
                     };
-                    subject(card.mutant(), Some(set), limits.runs)
+                    subject(card.bug(), Some(set), limits.runs)
                 }),
         );
         let (mut tasks, headline) = (Vec::new(), limits.evidence.max(EvidenceLevel::Service));
@@ -177,9 +177,9 @@ impl LevelBench {
             .drawn
             .get(run as usize)
             .map_or_else(draw, |drawn| drawn.get_or_init(draw).clone());
-        plant_here(subject.mutant.as_slice());
+        Bug::plant_here(subject.mutant.as_slice());
         let (service, all) = symptoms_by_evidence(&scenario, seed);
-        plant_here(&[]);
+        Bug::plant_here(&[]);
         let is_inconclusive = service.outcome != Outcome::Pass && !service.is_violation();
         let [service, all] = [service, all].map(|found| {
             if found.is_violation() {
@@ -255,8 +255,8 @@ impl Subject {
             Some((level.as_str(), found))
         };
         BugRuns {
-            id: self.mutant.map(Mutant::id).unwrap_or_default(),
-            bug: self.mutant.map(Mutant::bug).unwrap_or_default(),
+            id: self.mutant.map(Bug::id).unwrap_or_default(),
+            bug: self.mutant.map(Bug::description).unwrap_or_default(),
             set,
             runs: shown.range(..=last).count() as u64,
             found: limits.levels().filter_map(found).collect(),
@@ -266,7 +266,7 @@ impl Subject {
     fn add_controls(&self, score: &mut LevelScore) {
         let store = self
             .mutant
-            .map_or_else(|| "the correct store".to_owned(), Mutant::id);
+            .map_or_else(|| "the correct store".to_owned(), Bug::id);
         for (run, shown) in self.shown().iter() {
             let seed = score.limits.first_seed.wrapping_add(*run);
             score.controls += 1;
@@ -329,7 +329,7 @@ mod tests {
         let score = bench.score();
         assert_eq!((score.controls, score.alarms.len()), (1, 0));
         for (card, runs) in cards.iter().zip(&score.bugs) {
-            plant_here(&[card.mutant().unwrap()]);
+            Bug::plant_here(&[card.bug().unwrap()]);
             for level in EvidenceLevel::LEVELS {
                 let demands = Demands::default().with_evidence(level);
                 let fails = |seed: &u64| {
@@ -341,7 +341,7 @@ mod tests {
                 let first = runs.found.get(level.as_str()).map(|found| found.seed);
                 assert_eq!(first, (1..=2).find(fails), "{} at {level}", card.id);
             }
-            plant_here(&[]);
+            Bug::plant_here(&[]);
         }
         let levels: Vec<usize> = score.bugs.iter().map(|bug| bug.found.len()).collect();
         assert_eq!(levels, [1, 2, 3]);

@@ -62,7 +62,7 @@ impl History {
     /// An empty history that starts after `index`.
     pub(super) fn starting_after(index: Index) -> History {
         History {
-            events_after: index,
+            events_after: if held_out!(H10) { 0 } else { index },
             digests_after: index,
             ..History::default()
         }

@@ -389,6 +389,15 @@ impl Store {
         store
     }
 
+    /// Adds the keys of `old` that do not exist here. Only a planted bug does that.
+    pub(crate) fn keep_keys_of(&mut self, old: &Store) {
+        for (key, version) in old.map.range("") {
+            if version.value.is_some() && self.get(key).value.is_none() {
+                self.put_version(key.clone(), version.clone());
+            }
+        }
+    }
+
     fn set(&mut self, key: String, value: Option<Bytes>) -> Versioned {
         let version = Versioned {
             value,

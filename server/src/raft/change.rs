@@ -197,6 +197,9 @@ impl Core {
             return;
         }
         if configuration.joint {
+            if held_out!(H13) && self.log.term_at(index) != Some(self.hard_state.term) {
+                return;
+            }
             let next = configuration.after_joint();
             self.append_configuration(&next);
         } else if !configuration.members.contains_key(&self.config.id) {

@@ -107,6 +107,8 @@ pub struct Core {
     disk_stalled_ticks: u32,
     /// The caller says that this node should not lead.
     pub(super) unfit: bool,
+    /// A transfer has outlived its leadership. Only a planted bug sets this.
+    transfer_is_stuck: bool,
     /// See [`Recovered::suspect`].
     pub(super) recovering_until: Option<Position>,
     pub(super) recovery_is_new: bool,
@@ -163,6 +165,7 @@ impl Core {
             io_recovery: 0,
             disk_stalled_ticks: 0,
             unfit: false,
+            transfer_is_stuck: false,
             recovering_until,
             recovery_is_new: false,
             recovery_is_done: false,
@@ -301,6 +304,7 @@ impl Core {
     pub fn propose(&mut self, payload: Bytes) -> Result<Position, Refused> {
         match &self.role {
             Role::Leader(leadership) if leadership.transfer.is_some() => return Err(Refused::Transferring),
+            Role::Leader(_) if self.transfer_is_stuck => return Err(Refused::Transferring),
             Role::Leader(_) if self.unfit => return Err(Refused::Unfit),
             Role::Leader(_) => {}
             _ => return Err(Refused::NotLeader(self.leader)),
@@ -492,6 +496,9 @@ impl Core {
     pub(super) fn become_follower(&mut self, term: Term, leader: Option<NodeId>) {
         if term > self.hard_state.term {
             self.set_hard_state(term, None);
+        }
+        if held_out!(H11) && self.transfer_awaits_target() {
+            self.transfer_is_stuck = true;
         }
         self.fail_pending_reads(leader);
         if !matches!(self.role, Role::Follower) {

@@ -82,6 +82,9 @@ impl Core {
     }
 
     pub(super) fn on_vote_request(&mut self, from: NodeId, request: VoteRequest) {
+        if held_out!(H14) && !self.is_voter() {
+            return;
+        }
         let own_term = self.hard_state.term;
         // The candidate must have everything that this node ever acknowledged, including entries lost since.
         let required = self.log.last().max(self.recovering_until.unwrap_or_default());
@@ -140,9 +143,8 @@ impl Core {
     /// after a restart, since it may have heard from a leader just before, and after hearing of a later term, since the earlier
     /// leader may still hold a lease.
     fn in_leader_lease(&self) -> bool {
-        if self.config.lease_ms > 0
-            && (self.uptime_ticks < self.config.election_ticks.start || self.sticky_ticks_left > 0)
-        {
+        let has_just_started = self.uptime_ticks < self.config.election_ticks.start && !held_out!(H08);
+        if self.config.lease_ms > 0 && (has_just_started || self.sticky_ticks_left > 0) {
             return true;
         }
         match self.role {
@@ -155,13 +157,15 @@ impl Core {
         let own_term = self.hard_state.term;
         if !response.granted {
             // This also applies to pre-votes. Otherwise nodes in different terms might never agree.
-            if response.term > own_term {
+            let is_ignored = held_out!(H12) && response.pre_vote;
+            if response.term > own_term && !is_ignored {
                 self.become_follower(response.term, None);
             }
             return;
         }
         let is_current = match self.role {
             Role::PreCandidate { .. } => response.pre_vote && response.term == own_term + 1,
+            Role::Candidate { .. } if held_out!(H02) => !response.pre_vote && response.term <= own_term,
             Role::Candidate { .. } => !response.pre_vote && response.term == own_term,
             _ => false,
         };

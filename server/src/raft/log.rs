@@ -96,7 +96,9 @@ impl Log {
             .collect();
         let offset = (snapshot.last.index - base.index) as usize;
         let found = log.entries[offset..].iter().filter_map(configuration_in);
-        log.configurations.extend(found);
+        if !held_out!(H04) || log.configurations.is_empty() {
+            log.configurations.extend(found);
+        }
         log
     }
 

@@ -191,12 +191,15 @@ impl Core {
             leadership.term_start_index
         };
         let seq = leadership.read_seq + u64::from(!mutant!(M40));
+        let joined = leadership.reads.back().filter(|_| held_out!(H09));
+        let joined = joined.map(|earlier| (earlier.seq, earlier.index));
         let new = self.reads_new.drain(..).map(|origin| {
             let index = match origin {
                 ReadOrigin::Local(_) if mutant!(M12) => committed,
                 ReadOrigin::Follower { .. } if mutant!(M38) => committed,
                 _ => committed.max(term_start_index),
             };
+            let (seq, index) = joined.unwrap_or((seq, index));
             PendingRead { seq, index, origin }
         });
         leadership.reads.extend(new);

@@ -5,7 +5,7 @@ use super::core::{Core, Role, SendWhen};
 use super::log::entry_bytes;
 use super::message::{AppendRequest, AppendResponse, AppendResult, Heartbeat, HeartbeatResponse, Message};
 use super::progress::Progress;
-use super::types::{NodeId, Position};
+use super::types::{Entry, NodeId, Position};
 
 impl Core {
     pub(super) fn tick_leader(&mut self) {
@@ -68,7 +68,11 @@ impl Core {
             .filter(|(peer, _)| self.connected.contains_key(peer))
             .map(|(peer, progress)| {
                 // Capped at the follower's matching index: a heartbeat does not prove that the logs match beyond it.
-                let commit = leader_commit.min(progress.matched);
+                let commit = if held_out!(H01) {
+                    leader_commit
+                } else {
+                    leader_commit.min(progress.matched)
+                };
                 let index = progress.confirmed;
                 let confirmed = Position {
                     term: self.log.term_at(index).unwrap_or_default(),
@@ -276,7 +280,10 @@ impl Core {
         leadership.pending_bytes = if leadership.pending_after < base {
             self.log.range_bytes(pending_after + 1, self.log.last().index)
         } else {
-            let freed = self.log.range_bytes(leadership.pending_after + 1, pending_after);
+            let mut freed = self.log.range_bytes(leadership.pending_after + 1, pending_after);
+            if held_out!(H15) {
+                freed -= (pending_after - leadership.pending_after) as usize * entry_bytes(&Entry::default());
+            }
             leadership.pending_bytes.saturating_sub(freed)
         };
         leadership.pending_after = pending_after;

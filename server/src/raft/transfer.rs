@@ -72,6 +72,17 @@ impl Core {
         }
     }
 
+    /// Whether a transfer waits for its target to catch up.
+    pub(super) fn transfer_awaits_target(&self) -> bool {
+        let Role::Leader(leadership) = &self.role else {
+            return false;
+        };
+        leadership
+            .transfer
+            .as_ref()
+            .is_some_and(|transfer| !transfer.timeout_now_sent)
+    }
+
     /// Sends `TimeoutNow` once the target has the whole log on its disk.
     pub(super) fn send_timeout_now_if_caught_up(&mut self) {
         let (term, last) = (self.hard_state.term, self.log.last().index);

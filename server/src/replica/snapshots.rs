@@ -230,6 +230,9 @@ impl<W: RequestIds> Replica<W> {
             return Ok(None);
         }
         let replaced = std::mem::replace(&mut self.store, store);
+        if held_out!(H03) {
+            self.store.keep_keys_of(&replaced);
+        }
         self.snapshots.bytes_at_newest = self.snapshots.applied_bytes;
         self.snapshots.bytes_at_taking = self.snapshots.applied_bytes;
         self.snapshots.release = Some(last.index);

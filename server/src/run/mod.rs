@@ -138,7 +138,12 @@ pub async fn run(
     stop: impl Future<Output = ()>,
 ) -> Result<(), NodeError> {
     #[cfg(feature = "mutants")]
-    crate::mutants::plant(&[args.mutant.clone(), crate::mutants::of_environment()].concat());
+    {
+        use crate::mutants::bug::Bug;
+        let mut bugs = Bug::of_environment();
+        bugs.extend(args.mutant.iter().copied().map(Bug::from));
+        Bug::plant(&bugs);
+    }
     args.check().map_err(NodeError::Usage)?;
     let token = args.admin_token_file.as_deref().map(Token::read).transpose();
     let token = token.map_err(NodeError::Usage)?;

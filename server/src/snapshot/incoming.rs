@@ -137,9 +137,11 @@ impl Incoming {
                 total: self.total,
             });
         }
-        self.file
-            .sync_data()
-            .map_err(SnapshotError::disk("sync", &self.path))?;
+        if !held_out!(H06) {
+            self.file
+                .sync_data()
+                .map_err(SnapshotError::disk("sync", &self.path))?;
+        }
         let verified = self.verify();
         if verified.is_err() {
             self.start_over()?;

@@ -146,7 +146,7 @@ impl Segment {
         unfinished: &Path,
     ) -> Result<(), WalError> {
         disk.rename(unfinished, &self.path)
-            .and_then(|()| disk.sync_dir(dir))
+            .and_then(|()| sync_names(disk, dir))
             .map_err(|source| WalError::io("put in place the log segment", &self.path, source))
     }
 
@@ -194,10 +194,7 @@ impl<'a> UnfinishedSegment<'a> {
             filled_bytes: 0,
         };
         let dir = filling.path.parent().unwrap_or(Path::new("."));
-        match disk
-            .sync_dir(dir)
-            .and_then(|()| filling.file.allocate(segment_bytes))
-        {
+        match sync_names(disk, dir).and_then(|()| filling.file.allocate(segment_bytes)) {
             Ok(()) => Ok(filling),
             Err(source) => {
                 let failed = WalError::io("reserve space for the log segment", &filling.path, source);
@@ -268,6 +265,14 @@ impl<'a> UnfinishedSegment<'a> {
     pub(super) fn discard(self) {
         let _ = self.disk.remove(&self.path);
     }
+}
+
+/// Makes the names of new segments durable.
+fn sync_names(disk: &dyn Disk, dir: &Path) -> std::io::Result<()> {
+    if held_out!(H05) {
+        return Ok(());
+    }
+    disk.sync_dir(dir)
 }
 
 /// Creates a segment completely filled with zeros.

@@ -130,6 +130,12 @@ pub(super) fn main(arguments: &MutantArgs) -> ExitCode {
         (Ok(mutants), Ok(_)) => mutants,
         (Err(error), _) | (_, Err(error)) => return usage_error(format!("error: {error}")),
     };
+    let has_flag = |id: &str| Mutant::all().iter().any(|mutant| mutant.id() == id);
+    if let Some(id) = arguments.on_processes.iter().find(|id| !has_flag(id.as_str())) {
+        return usage_error(format!(
+            "error: `--mutant` does not know the held-out bug {id}: run `WHITEWATER_MUTANT={id} chaos run episodes`"
+        ));
+    }
     let paths = match arguments.scenarios.clone().or_else(checkout_folder) {
         Some(folder) => vec![folder],
         None => INCLUDED.iter().map(|one| PathBuf::from(one.name)).collect(),
