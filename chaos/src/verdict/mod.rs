@@ -3,6 +3,7 @@
 mod evidence;
 mod exploration;
 mod liveness;
+mod nodes;
 mod own_store;
 mod reason;
 mod run_record;
@@ -17,7 +18,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use analysis::coverage;
-use analysis::history::{self, Events, Guarded, Judged, Terms, is_violation};
+use analysis::history::{self, Events, Guarded, Judged, Terms};
 use analysis::recovery::{self, Leaders};
 use analysis::writes::Writes;
 use record::hlog::IntervalLog;
@@ -30,14 +31,16 @@ use stores::declared::Adapter;
 
 pub(crate) use self::evidence::{limit_checks, limit_history};
 pub(crate) use self::exploration::{Exploration, suspect};
+pub(crate) use self::nodes::{convergence_check, invariants};
+use self::nodes::{invariant_checks, may_keep_damage, node_checks};
 pub(crate) use self::own_store::{Agreement, ClientBreak, OwnStore};
 pub(crate) use self::reason::Judgement;
 use crate::checker::history::History;
-use crate::checker::{self, Invariants, Options};
-use crate::fault::{Availability, Data, Hit, PlannedFault, Process};
+use crate::checker::{self, Options};
+use crate::fault::{Availability, Hit, PlannedFault, Process};
 use crate::scenario::{Demands, LostWrites, ScenarioSpec, Target};
-use crate::store::{Capability, Guarantees, Settings};
-use crate::testbed::{RunErrors, Stall, evidence_of, neutral_evidence, stalled};
+use crate::store::{Guarantees, Settings};
+use crate::testbed::{RunErrors, Stall, evidence_of, neutral_evidence};
 
 /// With fewer answered scans, the check is inconclusive.
 const SCANS_MIN: usize = 10;
@@ -424,103 +427,6 @@ fn online_check(halt: &Halt) -> Check {
     CheckName::Online.check(status, detail)
 }
 
-/// The invariants of Raft. A node that may lose what it has not synced breaks them across that moment, but at no other.
-fn invariant_checks(scenario: &ScenarioSpec, record: &RunRecord, terms: Terms<'_>) -> Vec<Check> {
-    let judge = |samples| invariants(scenario, &record.unsupported_checks).judge(samples);
-    let mut checks = judge(&record.samples);
-    let losses = history::unsynced_losses(terms);
-    if losses.is_empty() || !checks.iter().any(is_violation) {
-        return checks;
-    }
-    let is_between =
-        |one: &NodeSample, next: &NodeSample| !losses.iter().any(|at| (one.time..next.time).contains(at));
-    let within: Vec<Check> = record
-        .samples
-        .chunk_by(is_between)
-        .flat_map(judge)
-        .filter(is_violation)
-        .collect();
-    for check in checks.iter_mut().filter(|check| is_violation(check)) {
-        let demand = CheckName::parse(&check.name).and_then(|name| terms.demands.source(name));
-        if demand.is_none() && within.iter().all(|broken| broken.name != check.name) {
-            check.status = CheckStatus::NotPromised;
-        }
-    }
-    checks
-}
-
-/// Checks of convergence and of node crashes.
-fn node_checks(
-    scenario: &ScenarioSpec,
-    terms: Terms<'_>,
-    record: &RunRecord,
-    is_external: bool,
-) -> Vec<Check> {
-    let mut checks = Vec::new();
-    let settled = record
-        .final_reads_from
-        .filter(|_| record.halt.is_none() && record.own_store.is_none());
-    if settled.is_some() && may_keep_damage(scenario) {
-        checks.push(CheckName::Converges.check(CheckStatus::Skipped, KEPT_DAMAGE.to_owned()));
-    } else if let (Some(within), Some(from)) = (scenario.checks.converges.deadline(), settled) {
-        let converges = convergence_check(is_external);
-        // The nodes need not get back to an index that they were allowed to lose.
-        let last_loss = history::unsynced_losses(terms).into_iter().max().unwrap_or(0);
-        let since = record.samples.partition_point(|sample| sample.time < last_loss);
-        checks.push(converges(
-            &record.samples[since..],
-            terms.events.replicas,
-            from,
-            within.as_nanos() as Nanos,
-        ));
-    }
-    checks.push(crash_check(&record.errors, &record.stalls));
-    // Only the reference store says so in a known way.
-    checks.extend(damage_noticed(record).filter(|_| scenario.cluster.target.offers(Capability::Disks)));
-    checks
-}
-
-/// The check that all nodes kept running, or came back after a fault.
-fn crash_check(errors: &RunErrors, stalls: &[Stall]) -> Check {
-    let what = reason::distinct(&[&errors.crashes[..], &errors.late_starts].concat()).join("; ");
-    let stalled = stalled(stalls, 0, Nanos::MAX);
-    let (status, detail) = if what.is_empty() {
-        (CheckStatus::Pass, "no node exited unexpectedly".to_owned())
-    } else if errors.crashes.is_empty() && stalled > 0 {
-        let stalled = Duration::from_nanos(stalled);
-        let detail = format!(
-            "{what}; but the test machine or one with nodes stalled for {stalled:.1?} during the run"
-        );
-        (CheckStatus::Inconclusive, detail)
-    } else {
-        (CheckStatus::Liveness, what)
-    };
-    CheckName::NoCrashes.check(status, detail)
-}
-
-/// The check that all nodes reach the same state after the load. Others may go on writing to an external cluster.
-pub(crate) fn convergence_check(is_external: bool) -> fn(&[NodeSample], &[String], Nanos, Nanos) -> Check {
-    if is_external {
-        checker::converges_while_others_write
-    } else {
-        checker::converges
-    }
-}
-
-/// Whether every node that read corrupted data reported it. Otherwise it may serve that data, or vote based on it.
-fn damage_noticed(record: &RunRecord) -> Option<Check> {
-    let causes_damage = |fault: &&PlannedFault| fault.action.node_effects().data == Data::Damaged;
-    let count = record.plan.iter().filter(causes_damage).count();
-    let (status, detail) = match &record.unreported_damage[..] {
-        [] => (
-            CheckStatus::Pass,
-            "every node that read corrupted data reported it".to_owned(),
-        ),
-        overlooked => (CheckStatus::Violation, overlooked.join("; ")),
-    };
-    (count > 0).then(|| CheckName::DamageNoticed.check(status, detail))
-}
-
 /// Adds evidence that a killed node was the leader: in that case, a later term has to begin.
 fn leaders_replaced(windows: &mut [FaultWindow], plan: &[PlannedFault], samples: &[NodeSample]) {
     let leaders = Leaders::from_samples(samples);
@@ -557,27 +463,4 @@ fn final_write(record: &RunRecord) -> Option<Check> {
         )
     };
     Some(CheckName::ServesAgain.check(status, detail.to_owned()))
-}
-
-/// The Raft invariants to check, during the run and after it.
-pub(crate) fn invariants(
-    scenario: &ScenarioSpec,
-    unsupported_checks: &[(CheckName, &'static str)],
-) -> Invariants {
-    let nodes = scenario.cluster.nodes.value as usize;
-    let by_name: Vec<_> = unsupported_checks
-        .iter()
-        .map(|(check, reason)| (check.as_str(), *reason))
-        .chain(may_keep_damage(scenario).then_some((CheckName::SameState.as_str(), KEPT_DAMAGE)))
-        .collect();
-    Invariants::of_cluster(nodes, scenario.checks.one_leader_per_term).without(&by_name)
-}
-
-/// Why digests are not compared if [`may_keep_damage`].
-const KEPT_DAMAGE: &str = "a damaged node may have another digest, and only its wrong answers count";
-
-/// Whether files of nodes are damaged that need not notice it.
-fn may_keep_damage(scenario: &ScenarioSpec) -> bool {
-    let is_damaged = scenario.has_fault(|effects| effects.data == Data::Damaged);
-    is_damaged && !scenario.cluster.target.offers(Capability::Disks)
 }

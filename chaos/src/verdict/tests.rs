@@ -4,6 +4,7 @@
 
 use record::{CheckStatus, Load, Outcome, Role, ScanAnswer};
 
+use super::nodes::{crash_check, damage_noticed};
 use super::*;
 use crate::cluster::ClusterError;
 use crate::fault::tests::window;

@@ -91,7 +91,7 @@ impl Hunter<'_> {
             });
             self.tell(number, &verdict, &exploration, &entry);
             let to_shrink = entry.new_find.filter(|_| verdict.outcome >= Outcome::Liveness);
-            if to_shrink.is_some() && self.arguments.fail_fast {
+            if to_shrink.is_some() && self.stops_at_first_find() {
                 self.ledger().end(HuntEnd::FirstFind);
                 self.stop.send_replace(true);
             }
@@ -200,7 +200,7 @@ impl Hunter<'_> {
 
     /// Shrinks a new find, within its share of the time.
     async fn shrink(&self, find: usize, run: &Path, symptom: Symptom) -> Result<(), Box<dyn Error>> {
-        let (left, is_last) = (self.time_left(), self.arguments.fail_fast);
+        let (left, is_last) = (self.time_left(), self.stops_at_first_find());
         let Some(budget) = self.ledger().begin_shrinking(left, is_last) else {
             return Ok(());
         };

@@ -86,7 +86,7 @@ pub(super) struct HuntArgs {
     #[arg(long, help_heading = "Finds")]
     fail_fast: bool,
 
-    /// Maximum time for shrinking all finds; 0s turns it off [default: a third of --for].
+    /// Maximum time for shrinking all finds; 0s turns it off [default: a third of --for; none in an external cluster].
     #[arg(long, value_name = "TIME", help_heading = "Finds")]
     shrink_for: Option<Span>,
 
@@ -213,7 +213,12 @@ fn hunt(
         folder.display(),
         record.seed
     ));
-    let shrinking = arguments.shrink_for.map_or(time.0 / 3, |time| time.0);
+    let usual = if is_external(place.as_ref()) {
+        Duration::ZERO
+    } else {
+        time.0 / 3
+    };
+    let shrinking = arguments.shrink_for.map_or(usual, |time| time.0);
     let hunter = Hunter {
         arguments,
         of_runs,
@@ -257,6 +262,10 @@ fn hunt(
     })
 }
 
+fn is_external(place: Option<&Inventory>) -> bool {
+    place.is_some_and(|place| place.running().is_some())
+}
+
 fn new_record(arguments: &HuntArgs, selected: &SelectedScenario, place: Option<&Inventory>) -> Hunt {
     let store = &selected.scenario.cluster.target.value;
     Hunt {
@@ -284,6 +293,11 @@ impl Hunter<'_> {
     fn fail(&self, error: &(dyn Error + 'static)) {
         self.ledger().fail(reports::with_causes(error));
         self.stop.send_replace(true);
+    }
+
+    /// An external cluster keeps what a violation has left of it, so later runs would show the same again, and may make it worse.
+    fn stops_at_first_find(&self) -> bool {
+        self.arguments.fail_fast || is_external(self.place.as_ref())
     }
 
     fn time_left(&self) -> Duration {

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use engine::ReadBack;
+use engine::{ReadBack, Unread};
 use loadgen::{Client, FinalReads, Workload};
 use reports::record::{CheckStatus, Nanos};
 use stores::store::Allows;
@@ -89,9 +89,25 @@ impl Driver<'_> {
             self.run.scenario.checks.converges != Within::Off && !self.guarantees.allows(Allows::Divergence);
         if plan.at_nodes && must_agree && record.final_write_acknowledged == Some(true) {
             let last = (self.keys.probe(), LAST_VALUE);
-            self.record_reads(keys.at_nodes(self.node_readers()?, last).await, record)?;
+            let (reads, unread) = keys.at_nodes(self.node_readers()?, last).await;
+            self.record_reads(reads, record)?;
+            let notes = unread
+                .iter()
+                .filter_map(|(node, why)| self.unread_note(node, *why));
+            record.errors.notes.extend(notes);
         }
         Ok(())
+    }
+
+    /// Says that the verdict does not cover the data of a node, unless no run of this store does.
+    fn unread_note(&self, node: &str, why: Unread) -> Option<String> {
+        let why = match why {
+            Unread::NoReads if !self.service.serves_anywhere => return None,
+            Unread::NoReads => "it answered no read".to_owned(),
+            Unread::Behind => "it did not show the last write".to_owned(),
+            Unread::Keys(keys) => format!("{} could not be compared", reports::count(keys, "key")),
+        };
+        Some(format!("the final reads at {node} are incomplete: {why}"))
     }
 
     fn record_reads(&self, reads: FinalReads, record: &mut RunRecord) -> Result<(), Failure> {

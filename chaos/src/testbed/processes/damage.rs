@@ -1,8 +1,8 @@
 //! Damaged files of nodes that cannot damage their logs by themselves.
 //!
 //! A store may refuse to start on damaged data, or exit when it reads it: that is no crash. The node then gets the original bytes back,
-//! and keeps all that it has written since. If it has overwritten them, it gets a copy from before the damage, but only until it has
-//! applied a later write, which it would forget. A node that has gone on with damaged data may have spread it, and stays
+//! and keeps all that it has written since. If it has overwritten them, it gets a copy from before the damage, but only if it has not
+//! come up: otherwise it would forget what it has confirmed. A node that has gone on with damaged data may have spread it, and stays
 //! excused.
 
 use std::io;
@@ -11,7 +11,6 @@ use std::path::Path;
 
 use rand::SeedableRng;
 use rand_chacha::ChaCha8Rng;
-use record::Nanos;
 use server::faults::DamageKind;
 
 use super::{Processes, process};
@@ -19,16 +18,14 @@ use crate::cluster::disks::damage::Damage;
 use crate::cluster::{Cluster, ClusterError, DataCopy};
 use crate::testbed::{Injection, Result};
 
-/// A node that reports no index has taken part in the cluster after so long.
-const COPY_LIFETIME: Nanos = 3_000_000_000;
-
 /// The damage of one node, and the means to repair it.
 pub(super) struct DamagedNode {
     /// `None` once it was reverted.
     damage: Option<Damage>,
+    /// Its data from before the damage, until it has come up.
     copy: Option<DataCopy>,
-    /// Its first start on the damaged data, and the highest commit index of the cluster then.
-    started: Option<(Nanos, u64)>,
+    /// Whether it was started on the damaged data.
+    was_started: bool,
 }
 
 impl<C: DerefMut<Target = Cluster>> Processes<C> {
@@ -37,7 +34,7 @@ impl<C: DerefMut<Target = Cluster>> Processes<C> {
         self.tend_damaged_nodes().await;
         // Damage that nodes have not read so far must not add up to a majority.
         for earlier in self.damaged.values_mut() {
-            if earlier.started.is_some()
+            if earlier.was_started
                 && let Some(damage) = earlier.damage.take()
             {
                 damage
@@ -88,7 +85,7 @@ impl<C: DerefMut<Target = Cluster>> Processes<C> {
                 DamagedNode {
                     damage,
                     copy,
-                    started: None,
+                    was_started: false,
                 },
             );
         }
@@ -97,7 +94,6 @@ impl<C: DerefMut<Target = Cluster>> Processes<C> {
 
     /// Starts the targets on their damaged files, and repairs those that refuse.
     pub(super) async fn restart_on_damaged_files(&mut self, injection: &mut Injection<'_>) -> Result {
-        let started = Some((self.clock.now(), self.monitor.log().commit()));
         process::restart(
             &mut self.cluster,
             injection.nodes,
@@ -109,8 +105,15 @@ impl<C: DerefMut<Target = Cluster>> Processes<C> {
             let Some(damaged) = self.damaged.get_mut(&node) else {
                 continue;
             };
-            damaged.started = started;
+            damaged.was_started = true;
             let mut repairs = self.repair(node).await?;
+            if let Some(damaged) = self.damaged.get_mut(&node) {
+                damaged.copy = None;
+                // It has failed, and runs on the original bytes now.
+                if damaged.damage.is_none() {
+                    self.forget_damage(node);
+                }
+            }
             if repairs.is_empty() {
                 repairs.push(format!(
                     "{} started on the damaged data",
@@ -122,27 +125,12 @@ impl<C: DerefMut<Target = Cluster>> Processes<C> {
         Ok(())
     }
 
-    /// Repairs the nodes that have exited since, and drops the copies that would make a node forget.
+    /// Repairs the nodes that have exited since.
     pub(super) async fn tend_damaged_nodes(&mut self) {
         for node in Vec::from_iter(self.damaged.keys().copied()) {
             match self.repair(node).await {
                 Ok(repairs) => self.errors.notes.extend(repairs),
                 Err(error) => self.errors.add(&error, "a damaged node could not be repaired"),
-            }
-            let Some(damaged) = self.damaged.get_mut(&node) else {
-                continue;
-            };
-            let Some((time, commit)) = damaged.started else {
-                continue;
-            };
-            let has_gone_on = if commit == 0 {
-                self.clock.now() > time + COPY_LIFETIME
-            } else {
-                let sample = self.monitor.log().last_sample(node);
-                sample.is_some_and(|sample| sample.time > time && sample.applied > commit)
-            };
-            if has_gone_on && damaged.copy.take().is_some() && damaged.damage.is_none() {
-                self.forget_damage(node);
             }
         }
     }
@@ -150,10 +138,7 @@ impl<C: DerefMut<Target = Cluster>> Processes<C> {
     /// If a damaged node has failed, repairs and restarts it until it runs. Returns what has happened, one sentence each.
     async fn repair(&mut self, node: usize) -> Result<Vec<String>> {
         let (mut repairs, mut has_restarted) = (Vec::new(), false);
-        while let Some(damaged) = self
-            .damaged
-            .get_mut(&node)
-            .filter(|damaged| damaged.started.is_some())
+        while let Some(damaged) = self.damaged.get_mut(&node).filter(|damaged| damaged.was_started)
             && let Some(failure) = self.cluster.node_mut(node).excuse.take_failure()
         {
             self.cluster.node_mut(node).kill_if_running().await?;

@@ -50,6 +50,17 @@ pub struct NodeReader {
     pub clients: Vec<Client>,
 }
 
+/// Why a node was not read in full.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Unread {
+    /// It answered no read, as the followers of some stores do.
+    NoReads,
+    /// It answered, but did not show the last write in time.
+    Behind,
+    /// So many keys were not compared.
+    Keys(usize),
+}
+
 impl ReadBack {
     /// For the first so many `keys` of a workload. Process identifiers start at `first_process`, which must be beyond those of the load.
     pub fn new(
@@ -137,12 +148,12 @@ impl ReadBack {
     }
 
     /// After [`ReadBack::through_cluster`]: reads the keys again, at each of the `nodes` that returns the `value` of this `key`. That must
-    /// have been written after the load. The history gets only reads with an answer.
+    /// have been written after the load. The history gets only reads with an answer. Also returns the nodes that were not read in full.
     pub fn at_nodes<'a>(
         self: &'a Arc<Self>,
         nodes: Vec<NodeReader>,
         (key, value): (&'a str, &'a str),
-    ) -> BoxFuture<'a, FinalReads> {
+    ) -> BoxFuture<'a, (FinalReads, Vec<(String, Unread)>)> {
         Box::pin(async move {
             let answers = Arc::new(std::mem::take(&mut *lock(&self.answers)));
             let mut readers = JoinSet::new();
@@ -150,24 +161,29 @@ impl ReadBack {
                 let (this, answers) = (Arc::clone(self), Arc::clone(&answers));
                 let (key, value) = (key.to_owned(), value.to_owned());
                 readers.spawn(async move {
-                    match node.client_that_shows(&key, &value).await {
-                        Some(client) => this.at_node(node.name.as_str().into(), client, answers).await,
-                        None => Vec::new(),
-                    }
+                    let (reads, unread) = match node.client_that_shows(&key, &value).await {
+                        Ok(client) => this.at_node(node.name.as_str().into(), client, answers).await,
+                        Err(unread) => (Vec::new(), Some(unread)),
+                    };
+                    (reads, unread.map(|unread| (node.name, unread)))
                 });
             }
-            let reads: Vec<Read> = readers.join_all().await.into_iter().flatten().collect();
+            let (reads, unread): (Vec<_>, Vec<_>) = readers.join_all().await.into_iter().unzip();
+            let reads: Vec<Read> = reads.into_iter().flatten().collect();
+            let mut unread: Vec<_> = unread.into_iter().flatten().collect();
+            unread.sort_unstable();
             let integrity_errors = reads.iter().filter(|read| !read.is_intact).count() as u64;
             let mut events: Vec<Event> = reads
                 .into_iter()
                 .flat_map(|read| [read.invocation, read.end])
                 .collect();
             events.sort_by_key(|event| event.time);
-            FinalReads {
+            let reads = FinalReads {
                 events,
                 unread: Vec::new(),
                 integrity_errors,
-            }
+            };
+            (reads, unread)
         })
     }
 
@@ -176,7 +192,7 @@ impl ReadBack {
         name: Arc<str>,
         client: &Client,
         answers: Arc<Vec<(u64, Event)>>,
-    ) -> Vec<Read> {
+    ) -> (Vec<Read>, Option<Unread>) {
         let (next, differences) = (Arc::new(AtomicUsize::new(0)), Arc::new(AtomicUsize::new(0)));
         let mut readers = JoinSet::new();
         for _ in 0..self.keys.min(CONCURRENT_MAX) {
@@ -184,7 +200,7 @@ impl ReadBack {
             let (name, answers) = (Arc::clone(&name), Arc::clone(&answers));
             let (next, differences) = (Arc::clone(&next), Arc::clone(&differences));
             readers.spawn(async move {
-                let mut reads = Vec::new();
+                let (mut reads, mut unanswered) = (Vec::new(), 0);
                 while differences.load(Ordering::Relaxed) < DIFFERENCES_MAX
                     && let Some((number, expected)) = answers.get(next.fetch_add(1, Ordering::Relaxed))
                 {
@@ -192,36 +208,53 @@ impl ReadBack {
                         continue;
                     }
                     match this.compare(&client, process, *number, expected).await {
+                        Err(NoAnswer) => {
+                            differences.fetch_add(1, Ordering::Relaxed);
+                            unanswered += 1;
+                        }
                         // The index of an absent key may be that of the moment, by which nodes need not agree.
-                        Some(read) if read.end.value == expected.value => {
+                        Ok(Some(read)) if read.end.value == expected.value => {
                             reads.extend((read.end.index == expected.index).then_some(read));
                         }
-                        other => {
+                        Ok(other) => {
                             differences.fetch_add(1, Ordering::Relaxed);
                             reads.extend(other);
                         }
                     }
                 }
-                reads
+                (reads, unanswered)
             });
         }
-        readers.join_all().await.into_iter().flatten().collect()
+        let (reads, unanswered): (Vec<_>, Vec<usize>) = readers.join_all().await.into_iter().unzip();
+        let skipped = answers.len().saturating_sub(next.load(Ordering::Relaxed));
+        let unread = skipped + unanswered.into_iter().sum::<usize>();
+        let reads = reads.into_iter().flatten().collect();
+        (reads, (unread > 0).then_some(Unread::Keys(unread)))
     }
 
     /// Reads a key at a node until that returns the `expected` value. Another value is only returned if it stays, and if the cluster still
     /// has the expected one afterwards: a write of unknown outcome may take effect at any time.
-    async fn compare(&self, node: &Client, process: u64, number: u64, expected: &Event) -> Option<Read> {
+    async fn compare(
+        &self,
+        node: &Client,
+        process: u64,
+        number: u64,
+        expected: &Event,
+    ) -> Result<Option<Read>, NoAnswer> {
         let (began, mut other) = (Instant::now(), None);
         while began.elapsed() < CATCH_UP_TIME {
             match self.read_once(node, process, number).await {
-                Some(read) if read.end.value == expected.value => return Some(read),
+                Some(read) if read.end.value == expected.value => return Ok(Some(read)),
                 read => other = read.or(other),
             }
             sleep(READ_PAUSE).await;
         }
-        let other = other?;
-        let again = self.read_once(&self.client, process, number).await?;
-        (again.end.value == expected.value).then_some(other)
+        let other = other.ok_or(NoAnswer)?;
+        let again = self
+            .read_once(&self.client, process, number)
+            .await
+            .ok_or(NoAnswer)?;
+        Ok((again.end.value == expected.value).then_some(other))
     }
 
     async fn read_once(&self, client: &Client, process: u64, number: u64) -> Option<Read> {
@@ -250,6 +283,9 @@ impl ReadBack {
     }
 }
 
+/// A key could not be compared.
+struct NoAnswer;
+
 /// A read with an answer.
 struct Read {
     invocation: Event,
@@ -259,7 +295,7 @@ struct Read {
 
 impl NodeReader {
     /// The first client that gets this value of a key from the node.
-    async fn client_that_shows(&self, key: &str, value: &str) -> Option<&Client> {
+    async fn client_that_shows(&self, key: &str, value: &str) -> Result<&Client, Unread> {
         let began = Instant::now();
         while began.elapsed() < CATCH_UP_TIME {
             let mut serves = false;
@@ -268,16 +304,16 @@ impl NodeReader {
                 match result.answer() {
                     Some(Answer::Read {
                         value: Some(read), ..
-                    }) if read == value => return Some(client),
+                    }) if read == value => return Ok(client),
                     answer => serves |= answer.is_some(),
                 }
             }
             if !serves {
-                break;
+                return Err(Unread::NoReads);
             }
             sleep(READ_PAUSE).await;
         }
-        None
+        Err(Unread::Behind)
     }
 }
 
@@ -373,8 +409,12 @@ mod tests {
             name: "n".to_owned(),
             clients: vec![store(writes, last, Duration::ZERO).1],
         });
-        let events = reads.at_nodes(nodes.into(), ("last", "final")).await.events;
-        let ends = events.into_iter().filter(|event| event.kind == EventKind::Ok);
+        let (reads, unread) = reads.at_nodes(nodes.into(), ("last", "final")).await;
+        assert_eq!(unread, [("n".to_owned(), Unread::Behind)]);
+        let ends = reads
+            .events
+            .into_iter()
+            .filter(|event| event.kind == EventKind::Ok);
         let values: Vec<Value> = ends.map(|event| event.value).collect();
         assert_eq!(values, ["v1", "v9"].map(|name| Value::One(name.to_owned())));
     }

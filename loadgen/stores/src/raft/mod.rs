@@ -49,7 +49,9 @@ pub const INFO: StoreInfo = StoreInfo {
 
 /// Whether the store is only correct with these settings as long as the clocks of its nodes are.
 pub fn relies_on_clocks(settings: &crate::store::Settings) -> bool {
-    settings.get("lease-reads").is_some_and(|value| value != "false")
+    settings
+        .get("lease-reads")
+        .is_some_and(|value| yaml_switch(value) != Some(false))
 }
 
 #[derive(Debug)]
