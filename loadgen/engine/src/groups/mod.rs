@@ -6,6 +6,7 @@
 //!
 //! - Each group has a pool of clients, and a group at each node has one for each node. No pool waits for another.
 //! - The rate of a pool is an upper limit. While all its clients are busy, nothing starts and nothing queues up.
+//! - While its writes time out, a pool sends fewer at a time, so that a store that is only overloaded recovers.
 //! - A pool that is pinned to a node follows no redirect. It backs off while the node refuses it.
 //! - A node that does not answer keeps getting new reads, so that recent ones wait there when it resumes.
 
@@ -337,8 +338,10 @@ impl Groups {
         }
         pool.release(started);
         let is_refusal = matches!(error, Disposition::Redirect | Disposition::Elsewhere);
-        // An operation that has timed out has waited long enough.
-        if error != Disposition::Ambiguous(OutcomeKind::TimeoutClient) {
+        if error == Disposition::Ambiguous(OutcomeKind::TimeoutClient) {
+            // It has waited long enough, and needs no pause.
+            pool.timed_out(started, now);
+        } else {
             pool.back_off(started.operation, is_refusal, now);
         }
         if is_refusal && (pool.is_pinned() || started.retries == 0) {

@@ -8,6 +8,8 @@ use crate::workload::{below, mix_bits};
 
 /// A pinned pool without a free client still starts so many reads within one timeout.
 pub(super) const EXTRA_READS: u64 = 16;
+/// So many clients of a pool go on writing however many writes have timed out.
+const WINDOW_MIN: usize = 4;
 /// The least time after an arrival that has started nothing. At a high rate, these would take all the time of the caller.
 const SKIP_PAUSE: Nanos = 1_000_000;
 /// Pauses are fractions of the timeout, which follows the speed of the store, as long as it is within these limits.
@@ -29,6 +31,10 @@ pub(super) struct Pool {
     /// Its node is gone.
     pub(super) is_retired: bool,
     busy: usize,
+    /// A write starts only while fewer clients are busy.
+    window: usize,
+    /// When the window was last halved.
+    halved: Nanos,
     next_arrival: Nanos,
     last_read: Nanos,
     /// Of reads and of writes, since a replica may serve the first and refuse the second. `None` if the mix has none.
@@ -51,10 +57,12 @@ impl Pool {
         let backoffs = [group.mix.has(Operation::Get), group.mix.writes()];
         let mut pool = Pool {
             number,
-            group,
             node,
             is_retired: false,
             busy: 0,
+            window: group.clients,
+            halved: now,
+            group,
             next_arrival: now,
             last_read: now,
             backoffs: backoffs.map(|is_in_mix| is_in_mix.then(Backoff::default)),
@@ -77,7 +85,7 @@ impl Pool {
     fn due_of(&self, is_write: bool, acknowledged: Nanos) -> Option<Nanos> {
         let backoff = self.backoffs[usize::from(is_write)].filter(|_| !self.is_retired)?;
         let due = self.next_arrival.max(self.end_of(backoff, acknowledged));
-        if self.busy < self.group.clients {
+        if self.busy < if is_write { self.window } else { self.group.clients } {
             return Some(due);
         }
         let extra = self.last_read + nanos(self.group.timeout) / EXTRA_READS;
@@ -182,8 +190,20 @@ impl Pool {
         }
     }
 
+    /// An operation has timed out. A store may still be working on such writes, and would never catch up if as many new ones followed.
+    /// So the window is halved once for each timeout, and grows by one with each answer, like that of TCP.
+    pub(super) fn timed_out(&mut self, started: &Started, now: Nanos) {
+        if started.operation.is_write() && started.deadline >= self.halved + nanos(self.group.timeout) {
+            self.window = (self.window / 2).max(WINDOW_MIN).min(self.group.clients);
+            self.halved = now;
+        }
+    }
+
     /// An operation of this kind was answered.
     pub(super) fn served(&mut self, operation: Operation) {
+        if operation.is_write() {
+            self.window = self.group.clients.min(self.window + 1);
+        }
         if let Some(backoff) = self.backoff(operation) {
             backoff.failures = 0;
         }

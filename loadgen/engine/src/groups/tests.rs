@@ -103,6 +103,32 @@ fn a_node_that_hangs_keeps_getting_reads_and_holds_up_no_other() {
 }
 
 #[test]
+fn writes_that_time_out_are_followed_by_fewer_until_some_are_answered() {
+    let writers = Group {
+        clients: 32,
+        rate: 1000.0,
+        timeout: Duration::from_millis(250),
+        ..group(At::Node(0), Operation::Put, Keys::Fresh)
+    };
+    let serves = 2 * SECOND..2500 * MS;
+    let sent = attempts(&[writers], |_, now| {
+        if serves.contains(&now) {
+            Node::Serves
+        } else {
+            Node::Hangs
+        }
+    });
+    let writes = times(&sent, 0, Operation::Put);
+    let within_one_timeout = |from| {
+        writes
+            .iter()
+            .filter(|at| (from..from + 250 * MS).contains(at))
+            .count()
+    };
+    assert_eq!([0, 1500 * MS, 2500 * MS].map(within_one_timeout), [32, 4, 32]);
+}
+
+#[test]
 fn a_follower_is_asked_seldom_until_the_leader_falls_silent() {
     let sent = attempts(
         &[group(At::EachNode, Operation::Put, Keys::Fresh)],
