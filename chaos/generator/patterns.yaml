@@ -23,18 +23,32 @@
   steps:
     - pause: { target: old, on: -|acknowledgement, for: 1T..2.5T, hold: -|true }
 
-# Answers from before a pause reach the old leader after it, ahead of all news of its successor.
+# Requests that were repeated and answers from before a pause reach the old leader after it, ahead of all news of its successor. It hears
+# nothing for about as long as it can without stepping down, and has no read of its own from before its successor's writes.
 - name: late-answers
+  weight: 6
   roles: { old: leader }
   steps:
-    - partition: { id: unasked, shape: clients-only, mode: refuse, target: old, for: 2.6T }
-    - partition: { id: deaf, shape: deaf, mode: jam, target: old, with: unasked, offset: 0.08T, for: 3T }
-    - one-of:
-        - pause: { id: pause, target: old, with: deaf, offset: 0.3T, for: 2.55T }
-        - pause: { id: pause, target: old, with: deaf, offset: 0.45T, for: 2.4T }
-        - pause: { id: pause, target: old, with: deaf, offset: 0.55T, for: 2.3T }
-    - partition: { shape: one-way, mode: jam, target: old, with: pause, for: 3T }
-    - latency: { target: old, delay: 1.7T, with: deaf, offset: 2.4T, for: 1.8T }
+    - partition: { id: unasked, shape: clients-only, mode: refuse, target: old, for: 1.8T }
+    - latency: { target: old, delay: 0.06T, with: unasked, for: 0.6T }
+    - partition: { id: deaf, shape: deaf, mode: jam, target: old, with: unasked, offset: 0.5T, for: 1.3T }
+    - pause: { id: pause, target: old, with: deaf, offset: 0.7T..1.15T, for: 2.4T }
+    - partition: { shape: clients-only, mode: refuse, target: old, with: pause, for: 2T }
+    - partition: { shape: deaf, mode: jam, target: old, with: pause, for: 2.7T }
+    - partition: { shape: one-way, mode: jam, target: old, with: pause, for: 3.1T }
+    - latency: { target: old, delay: 2.4T, with: pause, offset: 2T, for: 2.5T }
+
+# A voter restarts, and has forgotten that it has just heard from its leader, which does not notice. Nobody writes before, so that
+# the node that has been cut off may win.
+- name: restarted-voter
+  weight: 2
+  roles: { old: leader, a: half, b: half }
+  steps:
+    - partition: { id: quiet, shape: clients-only, mode: refuse, target: all, for: 2T }
+    - partition: { between: [old, b], with: quiet, offset: 0.3T, for: 3.5T }
+    - slow-close: { target: old, delay: 1T, with: quiet, offset: 1.5T, for: 2T }
+    - partition: { target: old, after: quiet, for: 1.8T }
+    - kill: { target: a, after: quiet, offset: -|0.01T..0.1T, for: 0.01T..0.05T }
 
 - name: half-open
   roles: { old: leader, a: half }
@@ -128,6 +142,15 @@
     - partition: { id: apart, between: [a, b], mode: drop|jam|refuse, for: 1T..3T }
     - kill|partition|pause: { target: old, with: apart, for: 0.5T..3T }
 
+# Votes take about as long as an election may, and those of some nodes longer.
+- name: slow-election
+  weight: 2
+  roles: { old: leader, a: half, b: half }
+  steps:
+    - latency: { id: slow, target: a, delay: 0.4T..1.6T, jitter: 0.1T..0.35T, for: 8T }
+    - latency: { between: [old, b], delay: 0.2T..0.7T, jitter: 0.05T..0.18T, with: slow, for: 8T }
+    - kill: { target: old, with: slow, for: 0.05T..0.5T }
+
 - name: torn-election
   roles: { old: leader, a: half, b: half }
   steps:
@@ -213,7 +236,7 @@
 - name: failing-disk
   roles: { old: leader, a: half }
   steps:
-    - disk: { id: bad, target: old|old|a|all, effect: full|full|io-error|stall, for: 1T..3T, hold: -|true }
+    - disk: { id: bad, target: old|old|a|all, effect: full|full|io-error|io-error|stall, for: 1T..3T, hold: -|true }
     - one-of: [~, snapshot: { target: old, during: bad }]
     - one-of: [~, power-loss|kill: { target: old|a|all, after: bad, offset: -|0.02T..1T, for: 0.05T..1T }]
 
@@ -339,6 +362,16 @@
         - kill|partition: { target: old|a, with: ask, on: election, within: 2T, for: 0.5T..2T }
         - transfer: { target: old, with: ask, offset: 0.2T..1T }
 
+# A leader is deposed in the middle of a transfer, and leads again without a restart.
+- name: transfer-in-a-minority
+  weight: 2
+  roles: { old: leader, a: follower }
+  steps:
+    - partition: { id: cut, target: old, shape: isolate|deaf, mode: drop|jam, for: 2T..2.5T }
+    - transfer: { target: a, with: cut, offset: 0.05T..0.8T }
+    - transfer: { id: back, target: old, after: cut, offset: 0.8T }
+    - partition: { target: a, after: back, for: 0.3T, hold: true }
+
 - name: missed-change
   weight: 2
   roles: { old: leader, a: follower }
@@ -371,6 +404,15 @@
         - kill|partition|power-loss: { target: old|b|all, with: out, offset: 0.005T..0.5T, for: 0.1T..2T }
         - kill|partition: { target: old|b, with: out, on: membership, within: 3T, for: 0.1T..2T }
         - transfer: { target: a|b, with: out, offset: 0.005T..0.5T }
+
+# A new member is needed before it has learnt that it votes.
+- name: missed-promotion
+  weight: 3
+  roles: { old: leader, a: follower }
+  steps:
+    - remove: { id: out, target: a, for: 0.6T }
+    - latency: { id: slow, target: a, delay: 0.1T..0.3T, with: out, offset: 0.5T, until: membership, for: 8T }
+    - kill|partition: { target: old, with: slow, on: membership, within: 8T, for: 0.5T, hold: true }
 
 # A leader that is cut off is asked to remove the nodes that it does not reach.
 - name: removal-in-a-minority

@@ -44,6 +44,8 @@ struct DiskState {
 struct File {
     bytes: Vec<u8>,
     unsynced: Unsynced,
+    /// Its last sync has failed, and nothing was written since.
+    has_failed: bool,
 }
 
 /// The readable contents of a disk at one moment.
@@ -71,6 +73,7 @@ impl SimDisk {
             state.files.push(File {
                 unsynced: Unsynced::fully_synced(bytes.len() as u64),
                 bytes,
+                has_failed: false,
             });
         }
     }
@@ -156,6 +159,7 @@ impl SimDisk {
 
 impl File {
     fn write(&mut self, bytes: &[u8], at: usize) {
+        self.has_failed = false;
         let sectors = whole_sectors(at as u64, bytes.len());
         let known = sectors.start as usize..self.bytes.len().min(sectors.end as usize);
         let old = self.bytes.get(known).unwrap_or_default().to_vec();
@@ -319,6 +323,10 @@ impl DiskFile for SimFile {
 
     fn sync_data(&self) -> io::Result<()> {
         let mut state = self.disk.state();
+        // As on Linux: the pages are gone, so another sync has nothing to write, and succeeds.
+        if std::mem::take(&mut state.files[self.file].has_failed) && !state.powered_off {
+            return Ok(());
+        }
         let outcome = state.sync();
         let powered_off = state.powered_off;
         let file = &mut state.files[self.file];
@@ -331,6 +339,7 @@ impl DiskFile for SimFile {
                     .unsynced
                     .lose_writes(holds, &mut Survival::default(), &mut Loss::default());
                 file.restore(&lost);
+                file.has_failed = true;
             }
             Err(_) => {}
         }
@@ -419,8 +428,7 @@ mod tests {
             ..DiskFaults::default()
         });
         assert!(file.sync_data().is_err() && file.allocate(9999).is_err());
-        disk.set_trouble(DiskFaults::default());
-        file.sync_data().unwrap();
+        file.sync_data().expect("the error is reported once");
         assert_eq!(read(&disk), [1; 2048]);
         let stats = disk.stats();
         assert_eq!((stats.syncs_failed, stats.out_of_space), (1, 1));

@@ -9,17 +9,15 @@ use proxy::Symptom;
 use record::format::count;
 use record::{Evidence, Nanos, evidence_of, neutral_evidence};
 use server::faults::{DamageKind, DiskFaults, Loss};
-use server::raft::Index;
 
 use super::clock::combined_drift;
 use super::disk::DiskStats;
-use super::joining::{self, JoiningNode};
+use super::joining::JoiningNode;
 use super::links::{Directions, LinkFault};
 use super::machine::Machine;
 use super::node::Node;
 use super::removal::Removal;
 use super::simulation::{SECOND, Simulation};
-use super::watch::Sight;
 use super::world::World;
 
 /// How long a fault waits for a node to do what was requested.
@@ -76,7 +74,7 @@ impl<T> MachineFault<T> {
 
 impl Simulation {
     /// Runs the simulation until `condition` holds. Returns false after a timeout.
-    fn wait_for(&mut self, condition: impl Fn(&World) -> bool) -> bool {
+    pub(super) fn wait_for(&mut self, condition: impl Fn(&World) -> bool) -> bool {
         let until = self.world.now + RESPONSE_TIMEOUT;
         while !condition(&self.world) {
             if self.world.now >= until || self.world.violation.is_some() || self.is_interrupted() {
@@ -360,64 +358,6 @@ impl Simulation {
     /// Removes it from the links.
     pub fn heal_link_fault(&mut self, number: usize, symptom: Symptom, evidence: &mut Vec<Evidence>) {
         evidence.push(self.world.heal_links(symptom, number));
-    }
-
-    /// Asks the leader to transfer leadership to each of these nodes in turn.
-    pub fn transfer_leadership(&mut self, nodes: &[usize], evidence: &mut Vec<Evidence>) {
-        for &node in nodes {
-            let (name, id) = (self.name(node), self.world.machines[node].id);
-            let leader = joining::leader(&self.world).map(|(leader, _)| leader);
-            let begun = leader.and_then(|leader| {
-                self.world
-                    .with(leader, |node, actions| node.transfer(id, actions))
-            });
-            if begun != Some(true) {
-                let what = match leader {
-                    Some(leader) if leader == node => {
-                        format!("{name} was already the leader; nothing was done")
-                    }
-                    Some(_) => format!("the leader did not transfer leadership to {name}"),
-                    None => "there was no leader to transfer from".to_owned(),
-                };
-                evidence.push(evidence_of(false, what));
-                continue;
-            }
-            let leads = |world: &World| joining::leader(world).is_some_and(|(leader, _)| leader == node);
-            let done = self.wait_for(leads);
-            let what = if done {
-                format!("leadership was transferred to {name}")
-            } else {
-                format!("{name} did not become leader after a transfer request")
-            };
-            evidence.push(evidence_of(done, what));
-        }
-    }
-
-    /// Requests snapshots, and waits for them.
-    pub fn take_snapshots(&mut self, nodes: &[usize], evidence: &mut Vec<Evidence>) {
-        let applied =
-            |world: &World, node: usize| world.machines[node].node.as_ref().map_or(0, Node::applied);
-        let requested: Vec<(usize, Index)> = nodes
-            .iter()
-            .map(|node| (*node, applied(&self.world, *node)))
-            .collect();
-        for (node, _) in &requested {
-            self.world
-                .with(*node, |node, actions| node.request_snapshot(actions));
-            self.world.show(Sight::Snapshot(*node));
-        }
-        let newest =
-            |world: &World, node: usize| world.machines[node].node.as_ref().map_or(0, Node::snapshot_index);
-        self.wait_for(|world| {
-            requested
-                .iter()
-                .all(|(node, applied)| newest(world, *node) >= *applied)
-        });
-        for (node, applied) in requested {
-            let index = newest(&self.world, node);
-            let what = format!("{} has a snapshot up to index {index}", self.name(node));
-            evidence.push(evidence_of(index >= applied, what));
-        }
     }
 
     /// Starts a new node, which then joins the cluster as a voter.

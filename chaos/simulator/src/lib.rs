@@ -11,6 +11,7 @@
 //! This package knows no scenario and no verdict. Release builds optimise it but not `chaos`, so all code that runs for each simulated
 //! event belongs here.
 
+mod admin;
 mod auxiliary;
 mod clients;
 mod clock;
@@ -42,6 +43,7 @@ mod timer;
 mod watch;
 mod world;
 
+pub use admin::Requested;
 pub use clock::combined_drift;
 pub use coverage::Coverage;
 pub use faults::ClockSkew;

@@ -6,7 +6,7 @@
 //! whatever it promises before it does so; and a leader commits only what a majority has synced. Breaking one of these loses data only
 //! rarely, but the oracle reports it at once.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use record::{CheckName, Nanos};
 use server::raft::{
@@ -42,6 +42,8 @@ pub(super) struct Oracle {
     configurations: Vec<(Index, Configuration)>,
     /// The vote of each machine in each term, across restarts.
     votes: BTreeMap<(usize, Term), NodeId>,
+    /// All votes, as term, candidate and voter. Those of removed members stay.
+    granted: BTreeSet<(Term, NodeId, NodeId)>,
     /// Checks responses to writes.
     pub(super) responses: ResponseChecker,
 }
@@ -103,6 +105,30 @@ impl Oracle {
                 ),
             ))
         }
+    }
+
+    /// A node has granted its vote to another.
+    pub(super) fn note_vote(&mut self, term: Term, candidate: NodeId, voter: NodeId) {
+        self.granted.insert((term, candidate, voter));
+    }
+
+    /// Checks that a majority has voted for a new leader in its term. `all` lists all nodes.
+    pub(super) fn check_elected(
+        &self,
+        (number, id): (usize, NodeId),
+        core: &Core,
+        all: impl Iterator<Item = NodeId>,
+    ) -> Result<(), CheckFailure> {
+        let term = core.term();
+        let has_voted = |voter| voter == id || self.granted.contains(&(term, id, voter));
+        if is_quorum(core, has_voted, all) {
+            return Ok(());
+        }
+        let sentence = format!(
+            "n{} leads term {term} without the votes of a majority in that term",
+            number + 1
+        );
+        Err((CheckName::OneLeaderPerTerm, sentence))
     }
 
     /// Checks an entry that a node has applied, and the digest of its state after it.
@@ -274,24 +300,41 @@ pub(super) fn check_commit(
             "while it leads another term, in which a majority is not enough (Raft paper, §5.4.2)",
         );
     }
+    if is_quorum(core, holds, all) {
+        Ok(())
+    } else {
+        failure("before a majority had synced it")
+    }
+}
+
+/// Checks that an earlier leader has lost its lease by the time that the leader of `term` commits. A read there would be stale.
+pub(super) fn check_lease_ended(number: usize, core: &Core, term: Term) -> Result<(), CheckFailure> {
+    if core.term() >= term || core.lease_read().is_none() {
+        return Ok(());
+    }
+    let sentence = format!(
+        "n{} still holds a lease of term {} while the leader of term {term} commits",
+        number + 1,
+        core.term()
+    );
+    Err((CheckName::FreshReads, sentence))
+}
+
+/// Whether the nodes that count are a majority of each set of voters that this node knows. `all` lists all nodes.
+fn is_quorum(core: &Core, counts: impl Fn(NodeId) -> bool, all: impl Iterator<Item = NodeId>) -> bool {
     let is_majority = |voters: Vec<NodeId>, total: usize| {
-        let count = voters.into_iter().filter(|voter| holds(*voter)).count();
+        let count = voters.into_iter().filter(|voter| counts(*voter)).count();
         2 * count > total
     };
     let majority_of = |voters: Vec<NodeId>| {
         let total = voters.len();
         is_majority(voters, total)
     };
-    let is_safe = match core.configuration() {
+    match core.configuration() {
         Some((_, configuration)) => {
             majority_of(configuration.voters().collect())
                 && (!configuration.joint || majority_of(configuration.outgoing_voters().collect()))
         }
         None => is_majority(all.collect(), core.voters_told()),
-    };
-    if is_safe {
-        Ok(())
-    } else {
-        failure("before a majority had synced it")
     }
 }

@@ -187,7 +187,10 @@ impl World {
                     ))
                 }
             }
-            Message::VoteResponse(vote) if vote.granted => self.oracle.check_vote(node, vote.term, to),
+            Message::VoteResponse(vote) if vote.granted => {
+                self.oracle.note_vote(vote.term, to, self.machines[node].id);
+                self.oracle.check_vote(node, vote.term, to)
+            }
             _ => Ok(()),
         }
     }
@@ -241,7 +244,16 @@ impl World {
             .core();
         oracle::check_commit(node, core, commit, holds, all)?;
         self.oracle.note_commit(now.term, commit);
-        Ok(())
+        // A paused process has not read its clock.
+        let mut machines = self
+            .machines
+            .iter()
+            .enumerate()
+            .filter(|(_, machine)| !machine.paused);
+        machines.try_for_each(|(number, machine)| match &machine.node {
+            Some(other) => oracle::check_lease_ended(number, other.core(), now.term),
+            None => Ok(()),
+        })
     }
 
     /// Records the first violation, which ends the run.
@@ -268,17 +280,24 @@ impl World {
             return;
         }
         machine.leads_term = leads;
-        if leads.is_some()
-            && let Err(failure) =
-                self.oracle
-                    .check_leader((node, machine.incarnation), process, &machine.durable)
-        {
+        if let Err(failure) = self.check_new_leader(node) {
             self.report_violation(failure);
         }
         self.coverage.reigns = self.oracle.terms_led() as u64;
         if leads.is_some() {
             super::joining::request_change_too_early(self, node);
         }
+    }
+
+    fn check_new_leader(&mut self, node: usize) -> Result<(), CheckFailure> {
+        let machine = &self.machines[node];
+        let Some(process) = machine.node.as_ref().filter(|_| machine.leads_term.is_some()) else {
+            return Ok(());
+        };
+        self.oracle
+            .check_leader((node, machine.incarnation), process, &machine.durable)?;
+        let all = self.machines.iter().map(|machine| machine.id);
+        self.oracle.check_elected((node, machine.id), process.core(), all)
     }
 
     /// Schedules an event for the present process of a machine.

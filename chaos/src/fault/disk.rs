@@ -37,8 +37,8 @@ fields! {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum Effect {
-    /// Syncs and reads fail with EIO, and the data that a sync should have made durable is lost. The node may exit, and is then
-    /// restarted.
+    /// Syncs and reads fail with EIO, and the data that a sync should have made durable is lost. As on Linux, repeating that sync
+    /// succeeds. The node may exit, and is then restarted.
     IoError,
     /// Files cannot grow (ENOSPC). Writes to space that is already allocated succeed.
     Full,

@@ -47,6 +47,28 @@ fn a_leader_that_reads_without_a_majority_is_found_from_outside() {
 }
 
 #[test]
+fn a_step_with_a_request_interrupts_it_and_one_after_it_waits_for_it() {
+    for request in ["transfer", "snapshot"] {
+        let scenario = scenario(&format!(
+            "- name: asked\n  roles: {{ a: follower, b: follower }}\n  steps:\n\
+             \x20 - {request}: {{ id: ask, target: a }}\n\
+             \x20 - pause: {{ target: a, with: ask, for: 50ms }}\n\
+             \x20 - pause: {{ target: b, after: ask, for: 1ms }}\n"
+        ));
+        let stops = Stops::of(&Demands::default(), true);
+        let (record, _) = Run::new(&scenario, (testkit::seed_or(1), stops), None).finish();
+        let [ask, with, after] = &record.windows[..] else {
+            panic!("{:#?}", record.windows);
+        };
+        assert!(with.injecting.abs_diff(ask.injecting) < 100, "{with:#?}");
+        assert!(
+            ask.injected >= with.healed && Some(after.injecting) >= ask.injected,
+            "{ask:#?}"
+        );
+    }
+}
+
+#[test]
 fn a_step_begins_in_the_instant_of_its_event_and_a_stop_delays_no_other_step() {
     let scenario = scenario(
         "- name: instant\n  roles: { old: leader, a: follower }\n  steps:\n\

@@ -2,9 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use record::Nanos;
+use record::{Evidence, Nanos};
 use server::faults::{DamageKind, DiskFaults};
-use simulator::{ClockSkew, Sight, Simulation, Stopping};
+use simulator::{ClockSkew, Requested, Sight, Simulation, Stopping};
 
 use crate::monitor::Monitor;
 use crate::syntax::{Drift, Jump};
@@ -20,6 +20,8 @@ pub(super) struct SimulatedCluster {
     acts_at_once: bool,
     /// By the index of their fault in the plan.
     stops: BTreeMap<usize, Stopping>,
+    /// Transfers and snapshots, likewise.
+    requests: BTreeMap<usize, Requested>,
 }
 
 impl SimulatedCluster {
@@ -37,6 +39,7 @@ impl SimulatedCluster {
             monitor,
             acts_at_once: false,
             stops: BTreeMap::new(),
+            requests: BTreeMap::new(),
         }
     }
 }
@@ -65,23 +68,27 @@ impl Testbed for SimulatedCluster {
     }
 
     fn is_proving(&self, number: usize) -> bool {
-        self.stops.contains_key(&number)
+        self.stops.contains_key(&number) || self.requests.contains_key(&number)
     }
 
     fn take_proofs(&mut self) -> Vec<Proof> {
         let mut proofs = Vec::new();
-        self.stops.retain(|&number, stopping| {
-            let Some((at, evidence)) = self.simulation.end_stop(stopping) else {
-                return true;
-            };
-            let result = Ok(());
-            proofs.push(Proof {
+        let mut stays = |number, ended: Option<(Nanos, Vec<Evidence>)>| {
+            let stays = ended.is_none();
+            proofs.extend(ended.map(|(at, evidence)| Proof {
                 number,
                 at,
                 evidence,
-                result,
-            });
-            false
+                result: Ok(()),
+            }));
+            stays
+        };
+        let simulation = &mut self.simulation;
+        self.stops
+            .retain(|&number, stopping| stays(number, simulation.end_stop(stopping)));
+        self.requests.retain(|&number, requested| {
+            let evidence = simulation.end_request(requested);
+            stays(number, evidence.map(|evidence| (simulation.now(), evidence)))
         });
         proofs
     }
@@ -232,14 +239,24 @@ impl Testbed for SimulatedCluster {
     }
 
     async fn transfer_leadership(&mut self, injection: &mut Injection<'_>) -> Result {
-        self.simulation
-            .transfer_leadership(injection.nodes, &mut injection.evidence);
+        let (nodes, evidence) = (injection.nodes, &mut injection.evidence);
+        if self.acts_at_once {
+            let requested = self.simulation.request_transfers(nodes, evidence);
+            self.requests.insert(injection.number, requested);
+        } else {
+            self.simulation.transfer_leadership(nodes, evidence);
+        }
         Ok(())
     }
 
     async fn take_snapshots(&mut self, injection: &mut Injection<'_>) -> Result {
-        self.simulation
-            .take_snapshots(injection.nodes, &mut injection.evidence);
+        if self.acts_at_once {
+            let requested = self.simulation.request_snapshots(injection.nodes);
+            self.requests.insert(injection.number, requested);
+        } else {
+            self.simulation
+                .take_snapshots(injection.nodes, &mut injection.evidence);
+        }
         Ok(())
     }
 

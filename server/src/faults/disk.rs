@@ -3,6 +3,8 @@
 use std::io;
 use std::mem;
 use std::path::Path;
+use std::sync::atomic::AtomicBool;
+use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, RwLock, RwLockReadGuard};
 use std::time::Duration;
 
@@ -88,7 +90,11 @@ impl FaultyDisk {
 
     fn handle(&self, open: Arc<OpenFile>) -> Box<dyn DiskFile> {
         let shared = Arc::clone(&self.shared);
-        Box::new(FaultyFile { open, shared })
+        Box::new(FaultyFile {
+            has_failed: AtomicBool::new(false),
+            open,
+            shared,
+        })
     }
 }
 
@@ -183,6 +189,8 @@ impl Disk for FaultyDisk {
 struct FaultyFile {
     open: Arc<OpenFile>,
     shared: Arc<Shared>,
+    /// Its last sync has failed, and nothing was written since.
+    has_failed: AtomicBool,
 }
 
 impl DiskFile for FaultyFile {
@@ -193,6 +201,7 @@ impl DiskFile for FaultyFile {
 
     fn write_all_at(&self, buf: &[u8], offset: u64) -> io::Result<()> {
         let _power = self.shared.powered();
+        self.has_failed.store(false, Relaxed);
         let (file, mut unsynced) = (&*self.open.file, self.open.unsynced());
         let end = offset + buf.len() as u64;
         if end > unsynced.len_bytes {
@@ -215,6 +224,10 @@ impl DiskFile for FaultyFile {
     }
 
     fn sync_data(&self) -> io::Result<()> {
+        // As on Linux: the pages are gone, so another sync has nothing to write, and succeeds.
+        if self.has_failed.swap(false, Relaxed) {
+            return Ok(());
+        }
         let (sync_point, at_risk) = {
             let unsynced = self.open.unsynced();
             (unsynced.sync_point(), unsynced.bytes_at_risk())
@@ -226,6 +239,7 @@ impl DiskFile for FaultyFile {
             let lost = unsynced.lose_writes(holds, &mut Survival::default(), &mut loss);
             self.open.restore(&lost)?;
             self.shared.active_faults.record_dropped(loss.bytes);
+            self.has_failed.store(true, Relaxed);
             return Err(error);
         }
         if at_risk > 0 {

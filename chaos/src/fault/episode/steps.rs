@@ -283,7 +283,8 @@ impl Steps {
                         wakeup.by(now + POLL_INTERVAL);
                         return None;
                     }
-                    if !is_outage {
+                    // A request ends when it has succeeded or failed.
+                    if !is_outage && !step.length_at(self.failover_time).is_zero() {
                         self.progress[index].ended = Some(now);
                     }
                     State::Ending(has_come)

@@ -27,6 +27,7 @@ impl Limits<'_> {
             && scenario.needed_by_steps().all(|need| self.offers(need))
             && scenario.steps().all(|step| self.is_survivable(step))
             && self.has_nodes_for(episode)
+            && can_begin(episode)
             && (self.store.survives_total_outages || self.leaves_a_majority(episode))
     }
 
@@ -81,4 +82,12 @@ impl Limits<'_> {
             .sum();
         down <= Target::Minority.count(self.nodes())
     }
+}
+
+/// Whether the first step has its nodes. Nothing has made a successor by then, so the episode would only wait, and be skipped.
+fn can_begin(episode: &Episode) -> bool {
+    let first = episode.steps.iter().take(1).flat_map(|step| step.sides());
+    !first
+        .flat_map(|nodes| &nodes.0)
+        .any(|who| matches!(who, Who::Successor))
 }

@@ -57,7 +57,8 @@ impl DiskFault {
         if self.trouble.full {
             // The log may not need more space for minutes, because it is preallocated. A snapshot needs it at once.
             for reply in &self.before {
-                let asked = admin::snapshot(cluster, reply.node).await;
+                let node = &cluster.nodes()[reply.node];
+                let asked = admin::snapshot(node.name(), &node.address()).await;
                 evidence.push(neutral_evidence(format!("requested a snapshot: {}", asked.what)));
             }
         }

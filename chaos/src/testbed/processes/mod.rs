@@ -38,6 +38,7 @@ use super::{Awaited, Injection, LinkFault, Occurrence, Proof, Result, RunErrors,
 use crate::cluster::Cluster;
 use crate::monitor::{Monitor, MonitorGuard};
 use crate::syntax::{Drift, Jump};
+use admin::Admin;
 use backup::Backup;
 use clocks::ClockFault;
 use damage::DamagedNode;
@@ -441,11 +442,8 @@ impl<C: DerefMut<Target = Cluster>> Testbed for Processes<C> {
             let proven = operator.transfers(injection.nodes.to_vec());
             return self.proofs.conclude(self.clock, injection, proven).await;
         }
-        for &node in injection.nodes {
-            let asked = admin::transfer(&self.cluster, node, &self.monitor).await;
-            injection.evidence.push(asked);
-        }
-        Ok(())
+        let proven = Admin::of(&self.cluster, &self.monitor).transfers(injection.nodes.to_vec());
+        self.proofs.conclude(self.clock, injection, proven).await
     }
 
     async fn take_snapshots(&mut self, injection: &mut Injection<'_>) -> Result {
@@ -453,14 +451,8 @@ impl<C: DerefMut<Target = Cluster>> Testbed for Processes<C> {
             let proven = operator.snapshots(injection.nodes.to_vec());
             return self.proofs.conclude(self.clock, injection, proven).await;
         }
-        for &node in injection.nodes {
-            let asked = admin::snapshot(&self.cluster, node).await;
-            if asked.effective {
-                self.monitor.note_now(Occurrence::Snapshot, node);
-            }
-            injection.evidence.push(asked);
-        }
-        Ok(())
+        let proven = Admin::of(&self.cluster, &self.monitor).snapshots(injection.nodes.to_vec());
+        self.proofs.conclude(self.clock, injection, proven).await
     }
 
     async fn remove_original(&mut self, via: Option<usize>, injection: &mut Injection<'_>) -> Result {
