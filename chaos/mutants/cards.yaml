@@ -476,3 +476,78 @@
   class: liveness
   source: etcd pull request 10199; CockroachDB pull request 31689
   needs: so many writes in one term that 32 bytes of each add up to the limit on pending bytes
+- id: H16
+  held_out: true
+  class: safety
+  source: NuRaft pull request 668
+  needs: a follower that has just installed a snapshot, and a candidate that lacks committed entries
+- id: H17
+  held_out: true
+  class: safety
+  source: nebula pull request 1303
+  needs: a leader that is deposed before it learns that inherited entries are committed, and an election among nodes that lack them
+- id: H18
+  held_out: true
+  class: safety
+  source: canonical/raft pull request 367
+  needs: a follower with a slow disk, and a change of leaders while it writes entries that the new leader lacks
+- id: H19
+  held_out: true
+  class: safety
+  source: Redpanda pull request 3003
+  needs: a leader that is deposed with writes in its log, whose clients still wait when these are replaced
+- id: H20
+  held_out: true
+  class: safety
+  source: canonical/raft issue 250 and pull request 354
+  needs: a snapshot during a change of the membership that is then truncated, and a restart from that snapshot or its transfer
+- id: H21
+  held_out: true
+  class: reads
+  source: etcd issue 21986
+  needs: a key that is written during a snapshot, and again between its end and the merge of the buffer
+- id: H22
+  held_out: true
+  class: durability
+  source: ArcadeDB pull request 5356
+  needs: a snapshot while entries of a later term wait to be applied, and a restart from that snapshot or its transfer
+- id: H23
+  held_out: true
+  class: durability
+  source: canonical/raft issue 199
+  needs: a crash after a snapshot is on disk and before the log has reached it
+- id: H24
+  held_out: true
+  class: reads
+  source: hashicorp/raft pull request 308
+  needs: a leader that is cut off together with a learner, and still reached by clients
+- id: H25
+  held_out: true
+  class: reads
+  source: sofa-jraft issue 25 and pull request 26
+  needs: reads by lease, and one follower that is cut off from the leader but has the whole log
+- id: H26
+  held_out: true
+  class: liveness
+  source: willemt/raft pull request 85, in its review
+  needs: a disk that is full or fails during a snapshot, and a later request for one without a restart
+- id: H27
+  held_out: true
+  class: liveness
+  source: Redpanda pull request 31547; TemporalStore pull request 116
+  needs: a node that enters a later term and is cut off before the others hear of it, while they keep their leader
+- id: H28
+  held_out: true
+  class: liveness
+  source: TemporalStore pull request 114
+  needs: connections that break with a window's worth of appends in flight, under one leader
+- id: H29
+  held_out: true
+  class: liveness
+  source: nebula pull request 4019
+  needs: an interrupted transfer of a snapshot, and a newer snapshot or another leader before the next attempt
+- id: H30
+  held_out: true
+  class: liveness
+  source: mysticeti issue 219; timeplus-io/proton pull request 1229
+  needs: a power cut that leaves a part of a frame on the disk

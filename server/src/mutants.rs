@@ -420,6 +420,36 @@ pub(crate) mod bug {
         H14,
         /// A leader releases fewer bytes for a committed entry than it has reserved, until it refuses all writes.
         H15,
+        /// A voter whose log is all in a snapshot takes its last term for 0.
+        H16,
+        /// A leader that steps down removes the entries after its commit index.
+        H17,
+        /// An acknowledgement that has waited for the disk goes to whoever leads by then, in that term.
+        H18,
+        /// A write of a deposed leader succeeds with whatever entry is applied at its index.
+        H19,
+        /// A snapshot has the newest membership of the log, even an uncommitted one.
+        H20,
+        /// A change that was buffered during a snapshot overrides a later write of its key.
+        H21,
+        /// A snapshot records the term of a later entry as that of its last one.
+        H22,
+        /// A node cannot start if its log ends before its snapshot.
+        H23,
+        /// Responses of learners count as those of voters when a leader confirms that it still leads.
+        H24,
+        /// A follower votes for another candidate while its leader holds a lease.
+        H25,
+        /// A snapshot that could not be written stays in progress, so the node never takes another.
+        H26,
+        /// A leader ignores a later term in a response.
+        H27,
+        /// Appends that were lost with a connection occupy the follower's window for the rest of the term.
+        H28,
+        /// A partly received snapshot makes a node refuse every other one.
+        H29,
+        /// A node cannot start if the last write to its log is torn.
+        H30,
     }
 
     impl HeldOut {

@@ -412,7 +412,14 @@ impl Core {
     /// that the last request issued covers the current state.
     fn release_messages(&mut self, send: &mut Vec<(NodeId, Message)>) {
         while self.held.front().is_some_and(|(seq, ..)| *seq <= self.io_durable) {
-            let (_, to, message) = self.held.pop_front().expect("the queue has a front");
+            let (_, mut to, mut message) = self.held.pop_front().expect("the queue has a front");
+            if held_out!(H18)
+                && let Message::AppendResponse(response) = &mut message
+                && let Some(leader) = self.leader.filter(|leader| *leader != self.config.id)
+            {
+                to = leader;
+                response.term = self.hard_state.term;
+            }
             send.push((to, message));
         }
         for (when, to, message) in self.outbox.drain(..) {
@@ -453,6 +460,21 @@ impl Core {
             .map(reached)
             .collect();
         reached_by_majority(&mut values, self.config.voters)
+    }
+
+    /// [`Core::quorum_reached`] for the responses that show a leader that it still leads.
+    pub(super) fn contact_reached(&self, reached: impl Fn(NodeId) -> u64) -> u64 {
+        if held_out!(H24)
+            && let Some((_, configuration)) = self.log.configuration()
+        {
+            let mut values: Vec<u64> = configuration.members.keys().map(|id| reached(*id)).collect();
+            values.sort_unstable_by(|a, b| b.cmp(a));
+            return values
+                .get(configuration.voters().count() / 2)
+                .copied()
+                .unwrap_or(0);
+        }
+        self.quorum_reached(reached)
     }
 
     /// Whether this node is a voter.
@@ -499,6 +521,10 @@ impl Core {
         }
         if held_out!(H11) && self.transfer_awaits_target() {
             self.transfer_is_stuck = true;
+        }
+        if held_out!(H17) && matches!(self.role, Role::Leader(_)) {
+            let first_uncommitted = self.log.commit() + 1;
+            self.log.truncate_from(first_uncommitted);
         }
         self.fail_pending_reads(leader);
         if !matches!(self.role, Role::Follower) {

@@ -87,7 +87,11 @@ impl Core {
         }
         let own_term = self.hard_state.term;
         // The candidate must have everything that this node ever acknowledged, including entries lost since.
-        let required = self.log.last().max(self.recovering_until.unwrap_or_default());
+        let mut own_last = self.log.last();
+        if held_out!(H16) && own_last == self.log.base() {
+            own_last.term = 0;
+        }
+        let required = own_last.max(self.recovering_until.unwrap_or_default());
         let up_to_date = request.last >= required
             || mutant!(M02) && request.term > own_term
             || mutant!(M07) && request.last.index >= required.index;
@@ -144,6 +148,9 @@ impl Core {
     /// leader may still hold a lease.
     fn in_leader_lease(&self) -> bool {
         let has_just_started = self.uptime_ticks < self.config.election_ticks.start && !held_out!(H08);
+        if held_out!(H25) && !has_just_started {
+            return matches!(self.role, Role::Leader(_));
+        }
         if self.config.lease_ms > 0 && (has_just_started || self.sticky_ticks_left > 0) {
             return true;
         }

@@ -232,7 +232,7 @@ impl Log {
             .find(|(_, known, found)| known != found)
     }
 
-    fn truncate_from(&mut self, index: Index) {
+    pub(super) fn truncate_from(&mut self, index: Index) {
         if index > self.last().index {
             return;
         }

@@ -36,6 +36,8 @@ pub(super) struct Progress {
     snapshot_wait_ticks: u32,
     /// Most bytes in flight. Starts small and grows while the link keeps up.
     window_bytes: usize,
+    /// Appends of earlier connections that still count as in flight. Only a planted bug has any.
+    leaked_appends: usize,
 }
 
 #[derive(Debug)]
@@ -82,13 +84,19 @@ impl Progress {
             heartbeat_due: false,
             snapshot_wait_ticks: 0,
             window_bytes: WINDOW_BYTES_START,
+            leaked_appends: 0,
         }
     }
 
     /// The same follower after a reconnect. Appends in flight are lost, and the process may be a new one, so only what stays true
     /// for the leader's term is kept.
     pub(super) fn reconnected(&self, last: Index) -> Progress {
+        let lost = match &self.mode {
+            Mode::Replicate { in_flight, .. } if held_out!(H28) => in_flight.len(),
+            _ => 0,
+        };
         Progress {
+            leaked_appends: self.leaked_appends + lost,
             read_seq: self.read_seq,
             ticks_since_response: self.ticks_since_response,
             fit: self.fit,
@@ -103,7 +111,8 @@ impl Progress {
             Mode::Probe { waiting } => !waiting,
             Mode::Snapshot { .. } => false,
             Mode::Replicate { in_flight, bytes } => {
-                in_flight.len() < messages_max && *bytes < bytes_max.min(self.window_bytes)
+                in_flight.len() + self.leaked_appends < messages_max
+                    && *bytes < bytes_max.min(self.window_bytes)
             }
         }
     }

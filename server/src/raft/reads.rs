@@ -262,7 +262,7 @@ impl Core {
         let Role::Leader(leadership) = &self.role else {
             return 0;
         };
-        self.quorum_reached(|id| match leadership.progress.get(&id) {
+        self.contact_reached(|id| match leadership.progress.get(&id) {
             Some(progress) => progress.read_seq,
             None if id == self.config.id => leadership.read_seq,
             None => 0,

@@ -23,7 +23,7 @@ impl Core {
             return;
         };
         // Check-quorum (§6.2 of the thesis). A new leader starts with a full timeout for every follower.
-        let heard = self.quorum_reached(|id| match leadership.progress.get(&id) {
+        let heard = self.contact_reached(|id| match leadership.progress.get(&id) {
             Some(progress) => u64::from(progress.ticks_since_response < timeout_ticks),
             None => u64::from(id == self.config.id),
         });
@@ -224,7 +224,9 @@ impl Core {
     /// Otherwise records that the follower is alive and which read round it has seen.
     fn response_is_current(&mut self, from: NodeId, term: u64, read_seq: u64) -> bool {
         if term > self.hard_state.term {
-            self.become_follower(term, None);
+            if !held_out!(H27) {
+                self.become_follower(term, None);
+            }
             return false;
         }
         let Role::Leader(leadership) = &mut self.role else {

@@ -171,7 +171,7 @@ impl<W: RequestIds> Replica<W> {
     pub fn snapshot_taken(&mut self, taken: SnapshotResult) -> Vec<W::Admin> {
         self.store.thaw();
         let snapshots = &mut self.snapshots;
-        snapshots.is_taking = false;
+        snapshots.is_taking = held_out!(H26) && taken == SnapshotResult::Failed;
         match taken {
             SnapshotResult::Written(last) => {
                 snapshots.retry_at = None;
@@ -291,10 +291,14 @@ impl<W: RequestIds> Replica<W> {
     /// [`Effects::take_snapshot`](super::Effects::take_snapshot), call [`Replica::thaw_state`] after dropping it.
     pub(crate) fn freeze_state(&mut self) -> Option<(Frozen, SnapshotMeta)> {
         let index = self.store.applied();
-        let term = self.core.term_at(index)?;
+        let newest = self.core.last();
+        let term = self
+            .core
+            .term_at(if held_out!(H22) { newest.index } else { index })?;
+        let members_at = if held_out!(H20) { newest.index } else { index };
         let meta = SnapshotMeta {
             last: Position { term, index },
-            configuration: self.core.configuration_at(index).cloned(),
+            configuration: self.core.configuration_at(members_at).cloned(),
         };
         Some((self.store.freeze()?, meta))
     }

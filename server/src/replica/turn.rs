@@ -272,7 +272,8 @@ impl<W: RequestIds> Replica<W> {
         if leads == self.leading_term {
             return;
         }
-        while let Some((who, fate)) = self.writes.next_lost(leads) {
+        let keeps_writes = held_out!(H19) && leads.is_none();
+        while !keeps_writes && let Some((who, fate)) = self.writes.next_lost(leads) {
             self.effects.completed_writes.push((who, Ok(fate)));
         }
         if self.leading_term.is_some() {

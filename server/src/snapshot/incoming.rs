@@ -69,6 +69,10 @@ impl Incoming {
         for other in dir.names()?.iter().filter(|name| name.ends_with(".part")) {
             exists |= *other == name;
             if *other != name {
+                if held_out!(H29) {
+                    let in_the_way = std::io::Error::from(std::io::ErrorKind::AlreadyExists);
+                    return Err(SnapshotError::disk("replace", &dir.dir.join(other))(in_the_way));
+                }
                 dir.remove(other)?;
             }
         }

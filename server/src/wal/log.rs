@@ -145,6 +145,18 @@ impl Wal {
         options.check()?;
         let scan = match recover::scan(&*disk, dir, &options)? {
             Some(mut scan) => {
+                if held_out!(H30)
+                    && let Some(cut) = &scan.info.cut
+                {
+                    return Err(WalError::Corrupt(Box::new(Corruption {
+                        path: cut.path.clone(),
+                        offset_bytes: cut.offset_bytes,
+                        frame: cut.frame,
+                        index_first: scan.shape.end().index + 1,
+                        index_last: None,
+                        what: "the frame is incomplete".to_owned(),
+                    })));
+                }
                 scan.clean(&*disk, dir, &options)?;
                 scan
             }
@@ -202,7 +214,7 @@ impl Wal {
             Some(behind) => recovered.entries.get(behind as usize - 1).map(|entry| entry.term),
             None => None,
         };
-        if known == Some(snapshot.term) {
+        if known == Some(snapshot.term) || held_out!(H23) && self.shape.end().index < snapshot.index {
             return Ok(());
         }
         if gap {
