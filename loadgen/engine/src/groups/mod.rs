@@ -6,7 +6,8 @@
 //!
 //! - Each group has a pool of clients, and a group at each node has one for each node. No pool waits for another.
 //! - The rate of a pool is an upper limit. While all its clients are busy, nothing starts and nothing queues up.
-//! - While its writes time out, a pool sends fewer at a time, so that a store that is only overloaded recovers.
+//! - While its writes time out, a pool sends fewer at a time, and while a node answers no read, all pools write less often. So a store
+//!   that is only overloaded recovers.
 //! - A pool that is pinned to a node follows no redirect. It backs off while the node refuses it.
 //! - A node that does not answer keeps getting new reads, so that recent ones wait there when it resumes.
 
@@ -131,6 +132,8 @@ pub struct Groups {
     next_number: u64,
     /// When a write was acknowledged last, by any node.
     acknowledged: Nanos,
+    /// The longest timeout of a read.
+    patience: Nanos,
     seed: u64,
 }
 
@@ -138,6 +141,7 @@ impl Groups {
     /// Groups that begin at `now`, in a cluster of so many `nodes`. The `workload` has their shared keys, and all their operations in
     /// its mix.
     pub fn new(groups: &[Group], workload: &Workload, nodes: usize, seed: u64, now: Nanos) -> Groups {
+        let readers = groups.iter().filter(|group| group.mix.has(Operation::Get));
         let mut all = Groups {
             groups: groups.to_vec(),
             pools: Vec::new(),
@@ -149,6 +153,7 @@ impl Groups {
             recent: VecDeque::new(),
             next_number: 0,
             acknowledged: now,
+            patience: readers.map(|group| nanos(group.timeout)).max().unwrap_or(0),
             seed,
         };
         for (number, group) in groups.iter().enumerate() {
@@ -236,8 +241,13 @@ impl Groups {
     }
 
     fn start_in(&mut self, index: usize, workload: &Workload, now: Nanos) -> Option<(Started, Call)> {
+        self.pools[index]
+            .due(self.acknowledged)
+            .filter(|due| *due <= now)?;
+        let relief = self.pools.iter().map(|pool| pool.relief(now, self.patience));
+        let relief = relief.max().unwrap_or(0);
         let pool = &mut self.pools[index];
-        let operation = pool.arrive(now, self.acknowledged)?;
+        let operation = pool.arrive(now, self.acknowledged, relief)?;
         let key = match pool.group.keys {
             Keys::Shared(count) => pool.below(count),
             Keys::Fresh if operation.is_write() => {

@@ -10,6 +10,10 @@ use crate::workload::{below, mix_bits};
 pub(super) const EXTRA_READS: u64 = 16;
 /// So many clients of a pool go on writing however many writes have timed out.
 const WINDOW_MIN: usize = 4;
+/// A node whose reads have timed out for so many further timeouts may be lagging behind a store at its limit.
+const LAGGING_TIMEOUTS: u64 = 2;
+/// Writes per second of a pool that gives such a node time to catch up.
+const RELIEF_RATE_MIN: f64 = 10.0;
 /// The least time after an arrival that has started nothing. At a high rate, these would take all the time of the caller.
 const SKIP_PAUSE: Nanos = 1_000_000;
 /// Pauses are fractions of the timeout, which follows the speed of the store, as long as it is within these limits.
@@ -35,6 +39,8 @@ pub(super) struct Pool {
     window: usize,
     /// When the window was last halved.
     halved: Nanos,
+    /// Since when all its reads have timed out.
+    silent_since: Option<Nanos>,
     next_arrival: Nanos,
     last_read: Nanos,
     /// Of reads and of writes, since a replica may serve the first and refuse the second. `None` if the mix has none.
@@ -62,13 +68,14 @@ impl Pool {
             busy: 0,
             window: group.clients,
             halved: now,
+            silent_since: None,
             group,
             next_arrival: now,
             last_read: now,
             backoffs: backoffs.map(|is_in_mix| is_in_mix.then(Backoff::default)),
             random: seed,
         };
-        pool.draw_arrival(now);
+        pool.draw_arrival(now, 0);
         pool
     }
 
@@ -121,9 +128,9 @@ impl Pool {
         longest / 2 + self.below(longest / 2)
     }
 
-    /// The operation that is to start now, if any. Without one, the pool is not due any more.
-    pub(super) fn arrive(&mut self, now: Nanos, acknowledged: Nanos) -> Option<Operation> {
-        self.due(acknowledged).filter(|due| *due <= now)?;
+    /// The operation that is to start now that it is due, if any. Without one, it is not due any more. A pool that writes halves its rate
+    /// `relief` times.
+    pub(super) fn arrive(&mut self, now: Nanos, acknowledged: Nanos, relief: u32) -> Option<Operation> {
         let total = self.group.mix.weights().values().copied().map(u64::from).sum();
         let (point, mut sum) = (self.below(total), 0);
         let (&operation, _) = self.group.mix.weights().iter().find(|(_, weight)| {
@@ -131,7 +138,7 @@ impl Pool {
             point < sum
         })?;
         let due = self.due_of(operation.is_write(), acknowledged);
-        self.draw_arrival(now);
+        self.draw_arrival(now, relief);
         if due.is_none_or(|due| due > now) {
             self.skip(now);
             return None;
@@ -145,10 +152,14 @@ impl Pool {
     }
 
     /// The gaps are those of a Poisson process.
-    fn draw_arrival(&mut self, now: Nanos) {
+    fn draw_arrival(&mut self, now: Nanos, relief: u32) {
         const STEPS: u64 = 1 << 53;
         let uniform = (self.below(STEPS) + 1) as f64 / STEPS as f64;
-        let gap = (-uniform.ln() / self.group.rate * 1e9) as Nanos;
+        let mut rate = self.group.rate;
+        if relief > 0 && self.group.mix.writes() {
+            rate = rate.min((rate / f64::from(relief).exp2()).max(RELIEF_RATE_MIN));
+        }
+        let gap = (-uniform.ln() / rate * 1e9) as Nanos;
         self.next_arrival = now.saturating_add(gap.clamp(1, Nanos::MAX / 4));
     }
 
@@ -181,6 +192,7 @@ impl Pool {
 
     /// An operation of this kind has failed.
     pub(super) fn back_off(&mut self, operation: Operation, is_follower: bool, now: Nanos) {
+        self.silent_since.take_if(|_| !operation.is_write());
         if let Some(backoff) = self.backoff(operation) {
             *backoff = Backoff {
                 failures: backoff.failures.saturating_add(1),
@@ -193,7 +205,9 @@ impl Pool {
     /// An operation has timed out. A store may still be working on such writes, and would never catch up if as many new ones followed.
     /// So the window is halved once for each timeout, and grows by one with each answer, like that of TCP.
     pub(super) fn timed_out(&mut self, started: &Started, now: Nanos) {
-        if started.operation.is_write() && started.deadline >= self.halved + nanos(self.group.timeout) {
+        if !started.operation.is_write() {
+            self.silent_since.get_or_insert(now);
+        } else if started.deadline >= self.halved + nanos(self.group.timeout) {
             self.window = (self.window / 2).max(WINDOW_MIN).min(self.group.clients);
             self.halved = now;
         }
@@ -203,10 +217,22 @@ impl Pool {
     pub(super) fn served(&mut self, operation: Operation) {
         if operation.is_write() {
             self.window = self.group.clients.min(self.window + 1);
+        } else {
+            self.silent_since = None;
         }
         if let Some(backoff) = self.backoff(operation) {
             backoff.failures = 0;
         }
+    }
+
+    /// How often writers are to halve their rate for the sake of its node, where readers wait for up to `patience`. A follower that lags
+    /// behind a store at its limit would never catch up, and look like one that is stuck.
+    pub(super) fn relief(&self, now: Nanos, patience: Nanos) -> u32 {
+        let since = self.silent_since.filter(|_| self.is_pinned() && !self.is_retired);
+        let timeouts = since.map_or(0, |since| now.saturating_sub(since) / patience.max(1));
+        timeouts
+            .saturating_sub(LAGGING_TIMEOUTS - 1)
+            .min(u64::from(u32::BITS)) as u32
     }
 
     /// Its node has acknowledged a write, so it is no follower that refuses.

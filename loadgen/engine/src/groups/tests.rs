@@ -129,6 +129,31 @@ fn writes_that_time_out_are_followed_by_fewer_until_some_are_answered() {
 }
 
 #[test]
+fn writers_slow_down_while_a_node_answers_no_read() {
+    let readers = Group {
+        timeout: Duration::from_millis(100),
+        ..group(At::Node(0), Operation::Get, Keys::Shared(2))
+    };
+    let writers = group(At::Node(1), Operation::Put, Keys::Fresh);
+    let sent = attempts(&[readers, writers], |node, now| {
+        if node == 0 && now < 2 * SECOND {
+            Node::Hangs
+        } else {
+            Node::Serves
+        }
+    });
+    let writes = times(&sent, 1, Operation::Put);
+    let within = |from, until| {
+        writes
+            .iter()
+            .filter(|at| (from * MS..until * MS).contains(at))
+            .count()
+    };
+    assert!(within(0, 300) > 40 && within(2500, 3000) > 70);
+    assert!((3..25).contains(&within(1000, 2000)));
+}
+
+#[test]
 fn a_follower_is_asked_seldom_until_the_leader_falls_silent() {
     let sent = attempts(
         &[group(At::EachNode, Operation::Put, Keys::Fresh)],
