@@ -30,6 +30,7 @@ mod network;
 mod node;
 mod node_selector;
 mod oracle;
+mod panics;
 mod peer_messages;
 mod processes;
 mod removal;

@@ -1,8 +1,5 @@
 //! The life cycle of simulated processes: start, tick, disk writes, and every way to end.
 
-use std::cell::Cell;
-use std::panic::{AssertUnwindSafe, catch_unwind};
-use std::sync::Once;
 use std::time::Duration;
 
 use rand::RngExt;
@@ -15,6 +12,7 @@ use server::replica::Clocks;
 
 use super::node::{Actions, Node};
 use super::oracle::{self, CheckFailure};
+use super::panics::in_node;
 use super::watch::Sight;
 use super::world::{ProcessEvent, SimEvent, World};
 
@@ -28,24 +26,6 @@ const SNAPSHOT_SYNCS_MAX: u64 = 200;
 const FAILED_SNAPSHOT_SYNCS_MAX: u64 = 20;
 /// The power goes off after this time at the latest, even if the node writes nothing.
 const POWER_OFF_DELAY_MAX: Nanos = 200_000_000;
-
-thread_local! {
-    /// Whether this thread is running code of a node.
-    static IN_NODE: Cell<bool> = const { Cell::new(false) };
-}
-
-/// Suppresses the output of nodes that panic. The verdict reports them, and thousands of runs would flood the terminal.
-pub(super) fn silence_node_panics() {
-    static ONCE: Once = Once::new();
-    ONCE.call_once(|| {
-        let before = std::panic::take_hook();
-        std::panic::set_hook(Box::new(move |panic| {
-            if !IN_NODE.get() {
-                before(panic);
-            }
-        }));
-    });
-}
 
 impl World {
     /// Calls `act` on a running node and performs the actions that result. A panic ends the process.
@@ -61,21 +41,15 @@ impl World {
             clock_ms: machine.read_clock(self.now) / 1_000_000,
         };
         let process = machine.node.as_mut().filter(|process| !process.has_stopped());
-        IN_NODE.set(true);
         let done = process.map(|process| {
-            catch_unwind(AssertUnwindSafe(|| {
+            in_node(|| {
                 process.set_clocks(now);
                 act(process, &mut actions)
-            }))
+            })
         });
-        IN_NODE.set(false);
         if let Some(Err(panic)) = &done {
             actions.discard();
-            let text = panic.downcast_ref::<String>().map(String::as_str);
-            let text = text.or_else(|| panic.downcast_ref::<&str>().copied());
-            let name = self.machines[node].name.clone();
-            self.crashes
-                .push(format!("{name} panicked: {}", text.unwrap_or("no message")));
+            self.note_panic(node, panic);
             self.end(node);
         }
         if self.machines[node].disk.is_powered_off() {
@@ -86,6 +60,19 @@ impl World {
         self.perform(node, &mut actions);
         self.actions = actions;
         done?.ok()
+    }
+
+    fn note_panic(&mut self, node: usize, message: &str) {
+        let name = &self.machines[node].name;
+        self.crashes.push(format!("{name} panicked: {message}"));
+    }
+
+    /// Lets a process that is about to end write what it has queued.
+    fn flush(&mut self, node: usize) {
+        let process = self.machines[node].node.as_mut();
+        if let Some(Err(panic)) = process.map(|process| in_node(|| process.flush())) {
+            self.note_panic(node, &panic);
+        }
     }
 
     fn perform(&mut self, node: usize, actions: &mut Actions) {
@@ -322,7 +309,7 @@ impl World {
                 self.with(node, Node::take_turn);
             }
             ProcessEvent::Stopped => {
-                let _ = self.machines[node].node.as_mut().map(Node::flush);
+                self.flush(node);
                 self.end(node);
             }
             ProcessEvent::PowerOff => self.lose_power(node),
@@ -417,10 +404,8 @@ impl World {
     /// SIGKILL. What the process has written may still be in the page cache, without a sync.
     pub(super) fn kill(&mut self, node: usize) {
         let disk = self.machines[node].disk.clone();
-        if self.rng.random()
-            && let Some(process) = &mut self.machines[node].node
-        {
-            let _ = disk.unsynced(|| process.flush());
+        if self.rng.random() && self.machines[node].node.is_some() {
+            disk.unsynced(|| self.flush(node));
         }
         self.end(node);
     }
@@ -470,9 +455,8 @@ impl World {
             return;
         };
         machine.disk.power_off();
-        if let Some(process) = &mut machine.node {
-            let _ = process.flush();
-        }
+        self.flush(node);
+        let machine = &mut self.machines[node];
         machine.power_loss = machine.disk.lose_power(survives, &mut self.rng);
         self.end(node);
     }
@@ -488,8 +472,8 @@ impl World {
         machine.ended_by_disk = false;
         machine.incarnation += 1;
         machine.known_incarnations.push(machine.incarnation);
-        match Node::start(&machine.disk, machine.config.clone(), batches) {
-            Ok((process, recovery)) => {
+        match in_node(|| Node::start(&machine.disk, machine.config.clone(), batches)) {
+            Ok(Ok((process, recovery))) => {
                 machine.node = Some(process);
                 machine.next_tick_at = Duration::from_nanos(machine.clock.read(now));
                 machine.noticed_damage = recovery.damaged || recovery.truncated || recovery.repaired;
@@ -511,7 +495,8 @@ impl World {
                     ));
                 }
             }
-            Err(error) => self
+            Err(panic) => self.note_panic(node, &panic),
+            Ok(Err(error)) => self
                 .crashes
                 .push(format!("{} failed to start: {error}", machine.name)),
         }

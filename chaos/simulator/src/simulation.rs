@@ -17,7 +17,7 @@ use super::clients::Clients;
 use super::coverage::Coverage;
 use super::faults::ActiveFaults;
 use super::message_log::MessageLog;
-use super::processes::silence_node_panics;
+use super::panics::silence_node_panics;
 use super::settings::Settings;
 use super::world::{SimEvent, World};
 
