@@ -193,6 +193,28 @@
     - kill: { target: old, with: cut, offset: 0.1T, for: 0.04T }
     - partition: { target: source, mode: refuse, with: cut, on: election, for: 2T, hold: true }
 
+# A voter has all its entries in a snapshot when a node that lacks some asks for its vote.
+- name: election-after-snapshot
+  weight: 2
+  roles: { old: leader, a: half, b: half }
+  steps:
+    - partition: { id: cut, target: b, for: 2T }
+    - partition: { id: quiet, shape: clients-only, mode: refuse, target: all, with: cut, offset: 0.6T, for: 2.6T }
+    - snapshot: { id: take, target: all, with: quiet, offset: 0.4T }
+    - one-of: [~, kill|power-loss: { target: a, after: cut, for: 0.02T..0.3T }]
+    - kill|partition: { target: old, after: cut, for: 1.5T, hold: true }
+
+# A follower is still writing for one leader when it hears of the next.
+- name: overtaken-write
+  weight: 2
+  roles: { old: leader, a: follower }
+  steps:
+    - one-of:
+        - disk: { id: slow, target: a, effect: stall, for: 1.5T..3T }
+        - disk: { id: slow, target: a, effect: slow, delay: 0.8T..2T, for: 3T }
+    - partition: { between: [old, rest], with: slow, for: 3.2T }
+    - one-of: [~, kill|power-loss: { target: successor|old, after: slow, offset: -|0.01T..0.3T, within: 1T, for: 0.5T..2T }]
+
 # What was acknowledged is not on enough disks.
 
 - name: blackout
@@ -237,7 +259,7 @@
   roles: { old: leader, a: half }
   steps:
     - disk: { id: bad, target: old|old|a|all, effect: full|full|io-error|io-error|stall, for: 1T..3T, hold: -|true }
-    - one-of: [~, snapshot: { target: old, during: bad }]
+    - one-of: [~, snapshot: { target: old, during: bad }, snapshot: { target: all, after: bad, offset: 0.2T }]
     - one-of: [~, power-loss|kill: { target: old|a|all, after: bad, offset: -|0.02T..1T, for: 0.05T..1T }]
 
 # A node catches up.
@@ -392,6 +414,15 @@
         - kill|partition|power-loss: { target: old|old|a|all, with: change, offset: 0.02T..1T, for: 0.2T..3T }
         - kill|partition|power-loss: { target: old|old|a|all, after: change, offset: -|0.02T..0.5T, for: 0.2T..3T }
         - kill|partition: { target: old|old|a, with: change, on: membership, within: 3T, for: 0.2T..3T }
+
+# The only node that a leader still reaches is one that is joining.
+- name: minority-with-a-learner
+  weight: 2
+  roles: { old: leader }
+  steps:
+    - one-of: [~, latency: { target: all, delay: 0.03T..0.1T }]
+    - membership: { id: change, for: 3T }
+    - partition: { between: [old, rest], mode: drop|jam|refuse, with: change, on: membership, within: 3T, for: 2T..3T, hold: -|true }
 
 # A member is replaced, and then needed or deposed.
 - name: replacement

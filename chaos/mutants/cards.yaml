@@ -3,7 +3,7 @@
 # `server/src/mutants.rs` describes each bug, and `grep -rn 'mutant!(M07)' server/src` finds its code.
 # `scenario` is aimed at the bug, and there at least one of `checks` must notice it. `needs` says what has to happen first.
 # `held_out` marks a bug that was planted after the generator of episodes was frozen, and without a look at it: never tune for one.
-# Its condition in the code is `held_out!(H07)`.
+# Its condition in the code is `held_out!(H07)`. `studied` marks those that the suite has been changed for since, or with a look at.
 # `out_of_reach` says why no client is likely to see a bug, and `also_on_processes` selects those that are tried on real processes too.
 
 - id: M01
@@ -403,151 +403,181 @@
 
 - id: H01
   held_out: true
+  studied: true
   class: safety
   source: ScyllaDB issue 10578
   needs: a follower with uncommitted entries of an earlier leader, and a heartbeat that arrives before they are replaced
 - id: H02
   held_out: true
+  studied: true
   class: safety
   source: little-raft issue 44
   needs: a vote that arrives during the next election of its candidate
 - id: H03
   held_out: true
+  studied: true
   class: safety
   source: jgroups-raft issue 301
   needs: a key that is deleted while a follower lags, and a snapshot for that follower
 - id: H04
   held_out: true
+  studied: true
   class: safety
   source: RedisLabs/raft pull request 125; orion-server issue 392
   needs: a change of the membership after a snapshot, and a restart before the next one
 - id: H05
   held_out: true
+  studied: true
   class: durability
   source: ClickHouse issue 116316, on Keeper; braft issue 254
   needs: a new segment, and a power cut before anything else syncs the directory
 - id: H06
   held_out: true
+  studied: true
   class: durability
   source: ArcadeDB issue 4830
   needs: a power cut after a follower has installed a snapshot
 - id: H07
   held_out: true
+  studied: true
   class: durability
   source: rostam issue 94; WiredTiger pull request 4072
   needs: a sync that fails once and drops its pages, and a restart that reads them from the disk
 - id: H08
   held_out: true
+  studied: true
   class: reads
   source: TiKV issue 15035
   needs: reads by lease, a follower that is cut off from the leader, and a restart of another one within the lease
 - id: H09
   held_out: true
+  studied: true
   class: reads
   source: TiKV pull request 7995
   needs: a write that is committed during the round of one read, and then a read by way of a follower in the same round
 - id: H10
   held_out: true
+  studied: true
   class: reads
   source: etcd issue 8411
   needs: a watch on a node that installs a snapshot or restarts from one
 - id: H11
   held_out: true
+  studied: true
   class: liveness
   source: hashicorp/raft issue 696, found by Antithesis
   needs: a transfer to a follower that lags, a leader that steps down meanwhile, and its reelection without a restart
 - id: H12
   held_out: true
+  studied: true
   class: liveness
   source: openraft issue 1796
   needs: a majority that needs both a node with the longer log and one with a later term
 - id: H13
   held_out: true
+  studied: true
   class: liveness
   source: etcd issue 12136
   needs: a change of leaders in the middle of a change of the membership, and then another such change
 - id: H14
   held_out: true
+  studied: true
   class: liveness
   source: raft-rs issue 57 and pull request 58
   needs: a learner that has missed its promotion, and an election that needs its vote
 - id: H15
   held_out: true
+  studied: true
   class: liveness
   source: etcd pull request 10199; CockroachDB pull request 31689
   needs: so many writes in one term that 32 bytes of each add up to the limit on pending bytes
 - id: H16
   held_out: true
+  studied: true
   class: safety
   source: NuRaft pull request 668
   needs: a follower that has just installed a snapshot, and a candidate that lacks committed entries
 - id: H17
   held_out: true
+  studied: true
   class: safety
   source: nebula pull request 1303
   needs: a leader that is deposed before it learns that inherited entries are committed, and an election among nodes that lack them
 - id: H18
   held_out: true
+  studied: true
   class: safety
   source: canonical/raft pull request 367
   needs: a follower with a slow disk, and a change of leaders while it writes entries that the new leader lacks
 - id: H19
   held_out: true
+  studied: true
   class: safety
   source: Redpanda pull request 3003
   needs: a leader that is deposed with writes in its log, whose clients still wait when these are replaced
 - id: H20
   held_out: true
+  studied: true
   class: safety
   source: canonical/raft issue 250 and pull request 354
   needs: a snapshot during a change of the membership that is then truncated, and a restart from that snapshot or its transfer
 - id: H21
   held_out: true
+  studied: true
   class: reads
   source: etcd issue 21986
   needs: a key that is written during a snapshot, and again between its end and the merge of the buffer
 - id: H22
   held_out: true
+  studied: true
   class: durability
   source: ArcadeDB pull request 5356
   needs: a snapshot while entries of a later term wait to be applied, and a restart from that snapshot or its transfer
 - id: H23
   held_out: true
+  studied: true
   class: durability
   source: canonical/raft issue 199
   needs: a crash after a snapshot is on disk and before the log has reached it
 - id: H24
   held_out: true
+  studied: true
   class: reads
   source: hashicorp/raft pull request 308
   needs: a leader that is cut off together with a learner, and still reached by clients
 - id: H25
   held_out: true
+  studied: true
   class: reads
   source: sofa-jraft issue 25 and pull request 26
   needs: reads by lease, and one follower that is cut off from the leader but has the whole log
 - id: H26
   held_out: true
+  studied: true
   class: liveness
   source: willemt/raft pull request 85, in its review
   needs: a disk that is full or fails during a snapshot, and a later request for one without a restart
 - id: H27
   held_out: true
+  studied: true
   class: liveness
   source: Redpanda pull request 31547; TemporalStore pull request 116
   needs: a node that enters a later term and is cut off before the others hear of it, while they keep their leader
 - id: H28
   held_out: true
+  studied: true
   class: liveness
   source: TemporalStore pull request 114
   needs: connections that break with a window's worth of appends in flight, under one leader
 - id: H29
   held_out: true
+  studied: true
   class: liveness
   source: nebula pull request 4019
   needs: an interrupted transfer of a snapshot, and a newer snapshot or another leader before the next attempt
 - id: H30
   held_out: true
+  studied: true
   class: liveness
   source: mysticeti issue 219; timeplus-io/proton pull request 1229
   needs: a power cut that leaves a part of a frame on the disk

@@ -14,7 +14,7 @@ use crate::testbed::{Injection, Result, Testbed};
 
 /// A deadline is waited out by this much, so that the history shows that it was missed.
 const MARGIN: Duration = Duration::from_secs(2);
-/// A transfer is requested so many times within the deadline.
+/// A request is repeated so many times within the deadline.
 const ATTEMPTS_PER_DEADLINE: u32 = 20;
 
 /// The terms on which a run waits for its store.
@@ -117,48 +117,65 @@ impl Obligations {
         })
     }
 
-    /// Repeats the transfer of leadership to `node` that the fault with this number has requested in vain. A single one may fail in any
+    /// What a fault has asked for, if the store has to do that in the end. Other stores may take snapshots only when they see fit.
+    pub(super) fn owed(&self, fault: &Fault) -> Option<Act> {
+        match fault {
+            Fault::Transfer(_) => Some(Act::Transfer),
+            Fault::Snapshot(_) if self.tolerance.is_reference => Some(Act::Snapshot),
+            _ => None,
+        }
+    }
+
+    /// Repeats the transfer or snapshot that the fault with this number has requested for `node` in vain. A single one may fail in any
     /// store, for example if the node is behind.
-    pub(super) async fn repeat_transfer(
+    pub(super) async fn repeat(
         &self,
         testbed: &mut impl Testbed,
         number: usize,
-        node: usize,
+        (act, node): (Act, usize),
     ) -> Result {
-        if testbed.monitor().leader() == Some(node) || !testbed.running()[node] {
+        if leads_already(testbed, (act, node)) || !testbed.running()[node] {
             return Ok(());
         }
         let (requests, name) = (testbed.monitor().log().requests().clone(), testbed.name(node));
-        requests.begin(Act::Transfer, &name, testbed.now());
-        let done = self.transfer_until_done(testbed, number, node).await;
+        requests.begin(act, &name, testbed.now());
+        let done = self.request_until_done(testbed, number, (act, node)).await;
         requests.end(&name, testbed.now(), matches!(done, Ok(true)));
         done.map(drop)
     }
 
-    async fn transfer_until_done(
+    async fn request_until_done(
         &self,
         testbed: &mut impl Testbed,
         number: usize,
-        node: usize,
+        (act, node): (Act, usize),
     ) -> Result<bool> {
         let (end, nodes) = (self.patience_ends(testbed.now()), [node]);
         let pause = (self.deadline / ATTEMPTS_PER_DEADLINE).as_nanos() as Nanos;
-        // A transfer makes no random choice.
+        // A request makes no random choice.
         let mut rng = ChaCha8Rng::seed_from_u64(0);
         testbed.act_at_once(false);
         while testbed.now() < end {
             let mut injection = Injection::new(number, &nodes, Duration::ZERO, &mut rng);
-            testbed.transfer_leadership(&mut injection).await?;
+            if act == Act::Snapshot {
+                testbed.take_snapshots(&mut injection).await?;
+            } else {
+                testbed.transfer_leadership(&mut injection).await?;
+            }
             if injection.evidence.iter().any(|evidence| evidence.effective) {
                 return Ok(true);
             }
             if !testbed.wait_until(testbed.now() + pause).await {
                 break;
             }
-            if testbed.monitor().leader() == Some(node) {
+            if leads_already(testbed, (act, node)) {
                 return Ok(true);
             }
         }
         Ok(false)
     }
+}
+
+fn leads_already(testbed: &impl Testbed, (act, node): (Act, usize)) -> bool {
+    act == Act::Transfer && testbed.monitor().leader() == Some(node)
 }

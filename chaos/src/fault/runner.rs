@@ -24,7 +24,7 @@ pub(crate) struct FaultRunner {
     /// Without them, nothing waits for the store, and there are no episodes.
     obligations: Option<Obligations>,
     /// The transfers with lower numbers have succeeded, or were repeated.
-    transfers_settled: usize,
+    requests_settled: usize,
     /// The faults by their numbers: those of the plan, and then the steps that became due.
     pub(crate) faults: Vec<PlannedFault>,
     /// The numbers of those that an error has left in force.
@@ -75,7 +75,7 @@ impl FaultRunner {
             pacer: None,
             episodes: None,
             obligations: None,
-            transfers_settled: 0,
+            requests_settled: 0,
             faults: Vec::new(),
             unhealed: BTreeSet::new(),
         }
@@ -121,7 +121,7 @@ impl FaultRunner {
             match schedule.next(now, |condition| monitor.holds(condition)) {
                 next @ (Next::Over | Next::Wait(_)) => {
                     let (mut wakeup, end) = (Wakeup::NEVER, begin() + length.as_nanos() as Nanos);
-                    self.repeat_transfer_after_episode(testbed).await;
+                    self.repeat_request_after_episode(testbed).await;
                     if let Some(order) = self.next_step(testbed, end, &mut wakeup) {
                         self.obey(testbed, order, &report).await;
                         continue;
@@ -209,15 +209,15 @@ impl FaultRunner {
         episodes.next(testbed, &faults, end, wakeup)
     }
 
-    /// Once the cluster serves after an episode, repeats the last transfer that has failed.
-    async fn repeat_transfer_after_episode(&mut self, testbed: &mut impl Testbed) {
+    /// Once the cluster serves after an episode, repeats the last transfer or snapshot that has failed.
+    async fn repeat_request_after_episode(&mut self, testbed: &mut impl Testbed) {
         let since = self.episodes.as_ref().and_then(Series::waits_since);
-        if self.transfers_settled == self.faults.len() || !since.is_some_and(|since| testbed.all_serve(since))
+        if self.requests_settled == self.faults.len() || !since.is_some_and(|since| testbed.all_serve(since))
         {
             return;
         }
-        let first = std::mem::replace(&mut self.transfers_settled, self.faults.len());
-        if self.repeat_transfer(testbed, first..self.faults.len()).await
+        let first = std::mem::replace(&mut self.requests_settled, self.faults.len());
+        if self.repeat_request(testbed, first..self.faults.len()).await
             && let Some(episodes) = &mut self.episodes
         {
             episodes.wait_again(testbed.now());
@@ -227,7 +227,7 @@ impl FaultRunner {
     /// Repeats a transfer of the plan if it has failed without a reason. That delays the rest of the plan.
     async fn repeat_listed_transfer(&self, testbed: &mut impl Testbed, number: usize) {
         if matches!(self.faults[number].action, Fault::Transfer(_)) && self.is_calm(testbed.now()) {
-            self.repeat_transfer(testbed, number..number + 1).await;
+            self.repeat_request(testbed, number..number + 1).await;
         }
     }
 
@@ -238,37 +238,30 @@ impl FaultRunner {
             .is_some_and(|obligations| obligations.is_calm(hits, now))
     }
 
-    /// Repeats the last transfer that has failed among the faults with these numbers. Returns whether there was one.
-    async fn repeat_transfer(&self, testbed: &mut impl Testbed, numbers: Range<usize>) -> bool {
-        let (Some((number, node)), Some(obligations)) =
-            (self.failed_transfer(testbed, numbers), &self.obligations)
-        else {
+    /// Repeats the last request that has failed among the faults with these numbers, for each of its nodes. Returns whether there was one.
+    async fn repeat_request(&self, testbed: &mut impl Testbed, numbers: Range<usize>) -> bool {
+        let Some(obligations) = &self.obligations else {
             return false;
         };
-        if let Err(error) = obligations.repeat_transfer(testbed, number, node).await {
-            testbed
-                .errors()
-                .add_tool_error(&error, "a transfer could not be repeated");
+        let failed = self.injector.hits(&self.faults).filter_map(|(number, hit)| {
+            let mut evidence = hit.window.evidence.iter();
+            let has_failed = numbers.contains(&number) && evidence.any(|one| !one.effective && !one.neutral);
+            let act = obligations.owed(hit.fault).filter(|_| has_failed)?;
+            (!hit.window.targets.is_empty()).then_some((number, act, &hit.window.targets))
+        });
+        let Some((number, act, targets)) = failed.last() else {
+            return false;
+        };
+        for node in 0..testbed.running().len() {
+            if targets.contains(&testbed.name(node))
+                && let Err(error) = obligations.repeat(testbed, number, (act, node)).await
+            {
+                testbed
+                    .errors()
+                    .add_tool_error(&error, "a request could not be repeated");
+            }
         }
         true
-    }
-
-    /// Its number and its target.
-    fn failed_transfer(&self, testbed: &impl Testbed, numbers: Range<usize>) -> Option<(usize, usize)> {
-        let failed = self.injector.hits(&self.faults).filter_map(|(number, hit)| {
-            let has_failed = hit
-                .window
-                .evidence
-                .iter()
-                .any(|evidence| !evidence.effective && !evidence.neutral);
-            if !(has_failed && numbers.contains(&number) && matches!(hit.fault, Fault::Transfer(_))) {
-                return None;
-            }
-            let node =
-                (0..testbed.running().len()).find(|node| hit.window.targets.contains(&testbed.name(*node)));
-            Some((number, node?))
-        });
-        failed.last()
     }
 
     async fn obey(&mut self, testbed: &mut impl Testbed, order: Order, report: &impl Fn(FaultProgress)) {

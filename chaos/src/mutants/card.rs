@@ -115,6 +115,8 @@ pub fn cards() -> Vec<Card> {
 pub(crate) struct Marks {
     /// It was planted after the generator of episodes was frozen, and without a look at it. Its score is kept apart.
     pub(crate) held_out: bool,
+    /// The suite was improved after it had been scored on this held-out bug, so its score is no longer blind.
+    pub(crate) studied: bool,
     /// Why no client is likely ever to see it. It counts in the total all the same.
     pub(crate) out_of_reach: Option<String>,
     /// `chaos mutants` tries it on real processes too.
@@ -122,7 +124,7 @@ pub(crate) struct Marks {
 }
 
 impl Marks {
-    const FIELDS: [&str; 3] = ["held_out", "out_of_reach", "also_on_processes"];
+    const FIELDS: [&str; 4] = ["held_out", "studied", "out_of_reach", "also_on_processes"];
 
     /// Those of a card; none, if it is not from `cards.yaml`.
     pub(crate) fn of(card: &Card) -> Marks {

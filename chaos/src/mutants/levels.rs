@@ -39,6 +39,8 @@ fn by_name<S: serde::Serializer>(level: &EvidenceLevel, serializer: S) -> Result
 pub(crate) enum Set {
     /// The patterns were written with these in view.
     Known,
+    /// See [`Marks::studied`].
+    Studied,
     /// See [`Marks::held_out`].
     HeldOut,
 }
@@ -129,6 +131,7 @@ impl LevelBench {
                         Class::Equivalent => {
                             return subject(card.bug(), None, limits.first_runs.min(limits.controls));
                         }
+                        _ if Marks::of(card).studied => Set::Studied,
                         _ if Marks::of(card).held_out => Set::HeldOut,
                         _ => Set::Known,
                     };

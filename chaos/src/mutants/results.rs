@@ -71,7 +71,12 @@ impl Results {
 impl LevelScore {
     fn summary(&self) -> String {
         let (mut text, limits) = (String::new(), self.limits);
-        for (set, which) in [(Set::Known, ""), (Set::HeldOut, " of the held-out bugs")] {
+        let sets = [
+            (Set::Known, ""),
+            (Set::HeldOut, " of the held-out bugs"),
+            (Set::Studied, " of the bugs that are no longer held out"),
+        ];
+        for (set, which) in sets {
             let bugs: Vec<&BugRuns> = self.bugs.iter().filter(|bug| bug.set == set).collect();
             for level in limits.levels().filter(|_| !bugs.is_empty()) {
                 let within = |runs| {

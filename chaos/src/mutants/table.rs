@@ -18,6 +18,7 @@ Bugs from real systems are planted in the store, one at a time, and the suite ha
 * **Episodes** are drawn from the seed, and scored at each [level of evidence](docs/checks.md#levels-of-evidence). The headline is the
   level *service*, which every store gives. The patterns were written with these bugs in view, so the score for unknown bugs
   is likely to be lower. Bugs whose cards say `held_out` were chosen without a look at the generator, and are scored apart.
+  Those that also say `studied` have led to changes of the suite since. Only the others tell how it does on bugs that it has never met.
 * **The random mix** and **a scenario designed for the bug** run with all checks, among them those of the internal state of simulated
   nodes. The random mix also runs as a black box, without these, but with indexes and samples. A bug that the first runs missed gets more
   while the budget lasts, and its rate is then only an order of magnitude.
@@ -69,7 +70,7 @@ fn by_level(score: &LevelScore) -> String {
     );
     for bug in &score.bugs {
         let note = match bug.set {
-            Set::Known => "",
+            Set::Known | Set::Studied => "",
             Set::HeldOut => " (held out)",
         };
         let _ = writeln!(

@@ -69,10 +69,15 @@ fn a_short_fault_that_is_held_shows_an_outage_that_its_healing_would_end() {
 }
 
 #[test]
-fn a_transfer_that_has_failed_is_repeated_after_its_episode() {
-    let verdict = episode(
+fn a_transfer_or_snapshot_that_has_failed_is_repeated_after_its_episode() {
+    is_repeated(
         "partition: { id: cut, target: a, mode: refuse, for: 1T }, transfer: { target: a, during: cut }",
     );
+    is_repeated("snapshot: { id: ask, target: a }, kill: { target: a, with: ask, for: 0.1T }");
+}
+
+fn is_repeated(steps: &str) {
+    let verdict = episode(steps);
     let requests = verdict
         .checks
         .iter()

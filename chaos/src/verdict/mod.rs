@@ -62,7 +62,7 @@ pub(crate) struct RunRecord {
     pub(crate) plan: Vec<PlannedFault>,
     pub(crate) episodes: record::Episodes,
     pub(crate) samples: Vec<NodeSample>,
-    /// The leadership transfers and membership changes that were repeated until they were done or given up.
+    /// The leadership transfers, snapshots and membership changes that were repeated until they were done or given up.
     pub(crate) requests: Vec<Request>,
     /// Start of the final reads; absent if the run was interrupted before.
     pub(crate) final_reads_from: Option<Nanos>,

@@ -9,6 +9,8 @@ use crate::Nanos;
 pub enum Act {
     /// It is to become the leader.
     Transfer,
+    /// It is to take a snapshot.
+    Snapshot,
     /// It is to become a member.
     Join,
     /// It is to become a voter.

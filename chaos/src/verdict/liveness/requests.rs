@@ -1,4 +1,4 @@
-//! The check `requests_finish`: leadership transfers and membership changes finish.
+//! The check `requests_finish`: leadership transfers, snapshots and membership changes finish.
 
 use analysis::{Period, seconds};
 use record::format::count;
@@ -28,7 +28,7 @@ fn overdue(facts: &Facts<'_>, request: &Request) -> Option<Check> {
     let node = request.node.as_str();
     let is_reference = facts.scenario.tolerance().is_reference;
     let (needs, limit) = match request.act {
-        Act::Transfer => (Needs::Node(node), facts.copy_limit),
+        Act::Transfer | Act::Snapshot => (Needs::Node(node), facts.copy_limit),
         // etcd, for one, refuses to change its members until all of them have been connected for a while.
         _ if !is_reference => (Needs::AllBut(node), facts.limit + facts.copy_limit),
         Act::Promotion => (Needs::Node(node), facts.copy_limit),
@@ -44,6 +44,7 @@ fn overdue(facts: &Facts<'_>, request: &Request) -> Option<Check> {
     let wait = waits.find(|wait| wait.length() >= limit)?;
     let what = match request.act {
         Act::Transfer => format!("leadership was not transferred to {node}"),
+        Act::Snapshot => format!("{node} took no snapshot"),
         Act::Join => format!("{node} was not added"),
         Act::Promotion => format!("{node} was not made a voter"),
         Act::Removal => format!("{node} was not removed"),
