@@ -23,7 +23,7 @@ pub(crate) struct FaultRunner {
     pub(crate) episodes: Option<Series>,
     /// Without them, nothing waits for the store, and there are no episodes.
     obligations: Option<Obligations>,
-    /// The transfers with lower numbers have succeeded, or were repeated.
+    /// The requests with lower numbers have succeeded, or were repeated.
     requests_settled: usize,
     /// The faults by their numbers: those of the plan, and then the steps that became due.
     pub(crate) faults: Vec<PlannedFault>,
