@@ -581,3 +581,33 @@
   class: liveness
   source: mysticeti issue 219; timeplus-io/proton pull request 1229
   needs: a power cut that leaves a part of a frame on the disk
+- {id: H31, held_out: true, class: safety, source: "canonical/raft issue 196",
+    needs: "two nodes that ask for pre-votes at the same time, and grants that arrive after their elections have begun"}
+- {id: H32, held_out: true, class: safety, source: "rabbitmq/ra pull request 427; octo-im pull request 43",
+    needs: "a leader that is cut off together with a learner, and still reached by clients"}
+- {id: H33, held_out: true, class: durability, source: "rabbitmq/ra pull request 637",
+    needs: "a follower with a longer log of an earlier leader, a commit that rests on it, and a power cut before it has written the new entries"}
+- {id: H34, held_out: true, class: durability, source: "hashicorp/raft issue 229; Consul issue 3362",
+    needs: "a power cut after a node has taken a snapshot and removed segments"}
+- {id: H35, held_out: true, class: durability, source: "etcd pull request 1241; NATS issue 8425",
+    needs: "a segment that fills up while a snapshot is written, and a restart before the next snapshot"}
+- {id: H36, held_out: true, class: safety, source: "hashicorp/raft issue 248",
+    needs: "a follower that installs a snapshot while it still writes one of its own"}
+- {id: H37, held_out: true, class: liveness, source: "atomix pull requests 1027 and 1069; Curvine issue 1718",
+    needs: "a follower that returns without entries that it has acknowledged, under the same leader"}
+- {id: H38, held_out: true, class: reads, source: "nebula pull request 1756; TiKV pull request 6340",
+    needs: "reads by lease right after an election, at a leader that has not heard of the last commits"}
+- {id: H39, held_out: true, class: reads, source: "etcd-io/raft issue 166",
+    needs: "reads by lease, and responses that reach a leader late, by a delay or a pause, while the others elect a new one"}
+- {id: H40, held_out: true, class: safety, source: "Curvine issue 676",
+    needs: "a write in a session that is committed without an answer, and sent again to the next leader"}
+- {id: H41, held_out: true, class: liveness, source: "openraft issue 2088",
+    needs: "a transfer whose target crashes, is cut off or cannot campaign when it is asked, while the leader keeps its majority"}
+- {id: H42, held_out: true, class: liveness, source: "akka-raft issue 31",
+    needs: "a split vote or lost votes, and no majority for any node that is not a candidate yet"}
+- {id: H43, held_out: true, class: liveness, source: "ScyllaDB issue 2464; braft issue 200",
+    needs: "a disk that is full when the log needs a segment, and no restart after there is space again"}
+- {id: H44, held_out: true, class: liveness, source: "camunda issue 57387",
+    needs: "an election while the cluster has a learner and a voter is down"}
+- {id: H45, held_out: true, class: safety, source: "Curvine pull request 1554",
+    needs: "a change of the membership, a snapshot after it, and a restart from that snapshot"}

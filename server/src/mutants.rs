@@ -450,6 +450,36 @@ pub(crate) mod bug {
         H29,
         /// A node cannot start if the last write to its log is torn.
         H30,
+        /// A candidate counts a late pre-vote as a vote.
+        H31,
+        /// Acknowledgements of learners count as those of voters when a leader commits.
+        H32,
+        /// A follower acknowledges entries at once if they replace ones that were on its disk.
+        H33,
+        /// A node's own snapshot replaces the log without being synced.
+        H34,
+        /// After a snapshot, the log on disk is removed up to the last applied entry, not only to the end of the snapshot.
+        H35,
+        /// A snapshot that is finished after a later one was installed counts as the newest.
+        H36,
+        /// A leader keeps the matching index of a follower that reconnects, and never sends it earlier entries again.
+        H37,
+        /// A new leader serves reads by lease before it has committed an entry.
+        H38,
+        /// A lease starts when the responses arrive, not when the heartbeats were sent.
+        H39,
+        /// Sessions forget their replies when the leader changes.
+        H40,
+        /// A leadership transfer is never abandoned once its target was asked to take over.
+        H41,
+        /// A candidate whose election fails never starts another.
+        H42,
+        /// A log that has found its disk full never writes again, even when there is space.
+        H43,
+        /// A candidate needs the votes of a majority of all members, although learners have none.
+        H44,
+        /// A restarted node ignores the membership in its snapshot.
+        H45,
     }
 
     impl HeldOut {

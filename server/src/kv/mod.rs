@@ -184,6 +184,9 @@ impl Store {
             "entries are applied in order, each exactly once"
         );
         self.applied = entry.index;
+        if held_out!(H40) && entry.payload.is_empty() {
+            self.sessions.forget_replies();
+        }
         let applied = match entry.kind {
             EntryKind::Command if !entry.payload.is_empty() => Some(self.apply_command(entry)),
             _ => None,

@@ -132,6 +132,15 @@ impl Sessions {
         }
     }
 
+    /// Drops the replies of all sessions. Only a planted bug does that.
+    pub(super) fn forget_replies(&mut self) {
+        for (id, session) in &mut self.by_id {
+            self.digest = self.digest.wrapping_sub(fingerprint(*id, session));
+            session.replies.clear();
+            self.digest = self.digest.wrapping_add(fingerprint(*id, session));
+        }
+    }
+
     /// Adds a session from a snapshot.
     pub(super) fn restore(&mut self, id: u64, session: Session) {
         self.digest = self.digest.wrapping_add(fingerprint(id, &session));

@@ -133,13 +133,16 @@ pub struct Core {
 impl Core {
     /// A node that starts as a follower with the state from its disk. It never resumes leadership: it may have sent entries that
     /// it did not store, and must not send different ones in the same term.
-    pub fn new(config: Config, recovered: Recovered) -> Core {
+    pub fn new(config: Config, mut recovered: Recovered) -> Core {
         assert!(
             config.heartbeat_ticks < config.election_ticks.start,
             "a heartbeat interval of {} ticks is not shorter than the election timeout of {}",
             config.heartbeat_ticks,
             config.election_ticks.start
         );
+        if held_out!(H45) {
+            recovered.snapshot.configuration = None;
+        }
         let hard_state = recovered.hard_state;
         let recovering_until = recovered.suspect.filter(|_| !mutant!(M36));
         let snapshot_term = recovered.snapshot.last.term;

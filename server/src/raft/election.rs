@@ -16,6 +16,9 @@ impl Core {
             };
             return self.become_leader();
         }
+        if held_out!(H42) && matches!(self.role, Role::Candidate { .. }) {
+            return;
+        }
         // A node that should not lead waits twice as long, so that others are elected first.
         let timeouts = 1 + u32::from(self.unfit);
         if self.election_elapsed_ticks >= timeouts * self.election_timeout_ticks && self.may_campaign() {
@@ -172,6 +175,7 @@ impl Core {
         }
         let is_current = match self.role {
             Role::PreCandidate { .. } => response.pre_vote && response.term == own_term + 1,
+            Role::Candidate { .. } if held_out!(H31) => response.term == own_term,
             Role::Candidate { .. } if held_out!(H02) => !response.pre_vote && response.term <= own_term,
             Role::Candidate { .. } => !response.pre_vote && response.term == own_term,
             _ => false,
@@ -193,6 +197,13 @@ impl Core {
             return;
         };
         if self.quorum_reached(|id| u64::from(granted.contains(&id))) == 0 {
+            return;
+        }
+        if held_out!(H44)
+            && let Some((_, configuration)) = self.log.configuration()
+            && 2 * granted.iter().filter(|id| configuration.is_voter(**id)).count()
+                <= configuration.members.len()
+        {
             return;
         }
         match self.role {

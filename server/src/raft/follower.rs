@@ -42,6 +42,7 @@ impl Core {
                 found,
             });
         }
+        let durable_before = self.log.durable();
         self.log.merge(&request.entries);
         // Only entries that this message proves to match. Later ones in this log may come from another leader.
         let verified = prev.index + request.entries.len() as u64;
@@ -50,6 +51,8 @@ impl Core {
         self.finish_recovery(verified, request.commit);
         let when = if mutant!(M32) {
             SendWhen::Now
+        } else if held_out!(H33) && verified <= durable_before {
+            SendWhen::HardStateDurable
         } else {
             SendWhen::LogDurable
         };

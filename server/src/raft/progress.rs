@@ -97,6 +97,7 @@ impl Progress {
         };
         Progress {
             leaked_appends: self.leaked_appends + lost,
+            matched: if held_out!(H37) { self.matched } else { 0 },
             read_seq: self.read_seq,
             ticks_since_response: self.ticks_since_response,
             fit: self.fit,

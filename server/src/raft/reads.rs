@@ -90,7 +90,7 @@ impl Core {
         } else {
             is_exclusive && self.now_ms < from + self.config.lease_ms
         };
-        let has_committed_in_term = self.log.commit() >= leadership.term_start_index;
+        let has_committed_in_term = self.log.commit() >= leadership.term_start_index || held_out!(H38);
         (holds && has_committed_in_term).then_some(self.log.commit())
     }
 
@@ -241,6 +241,9 @@ impl Core {
         {
             let round = leadership.lease_rounds.pop_front();
             leadership.lease_start_ms = round.map(|round| round.sent_ms).max(leadership.lease_start_ms);
+            if held_out!(H39) {
+                leadership.lease_start_ms = Some(self.now_ms);
+            }
         }
         let mut for_followers = BTreeSet::new();
         while leadership.reads.front().is_some_and(|read| read.seq <= confirmed) {

@@ -255,6 +255,11 @@ impl Core {
             None if id == self.config.id => self.log.durable(),
             None => 0,
         });
+        let index = if held_out!(H32) {
+            index.max(self.matched_with_learners())
+        } else {
+            index
+        };
         let index = if mutant!(M45) { self.log.durable() } else { index };
         if mutant!(P3) {
             let (first, last) = (self.log.base().index + 1, self.log.last().index);
@@ -267,6 +272,26 @@ impl Core {
         self.log.commit_to(index);
         self.update_pending_bytes();
         self.after_commit();
+    }
+
+    /// The last index that as many members have on disk as make a majority of the voters. Only a planted bug asks.
+    fn matched_with_learners(&self) -> u64 {
+        let Some((_, configuration)) = self.log.configuration().filter(|(_, known)| !known.joint) else {
+            return 0;
+        };
+        let on_disk = |id: &NodeId| {
+            if *id == self.config.id {
+                self.log.durable()
+            } else {
+                self.matched(*id)
+            }
+        };
+        let mut values: Vec<u64> = configuration.members.keys().map(on_disk).collect();
+        values.sort_unstable_by(|a, b| b.cmp(a));
+        values
+            .get(configuration.voters().count() / 2)
+            .copied()
+            .unwrap_or(0)
     }
 
     /// Subtracts the entries that are now both committed and on this node's own disk. Other disks may be faster.

@@ -177,10 +177,13 @@ impl<W: RequestIds> Replica<W> {
                 snapshots.retry_at = None;
                 snapshots.bytes_at_newest = snapshots.bytes_at_taking;
                 // The leader may have sent a later snapshot meanwhile. If the end is the same, the old one was damaged.
-                if last.index >= snapshots.newest.index {
+                if last.index >= snapshots.newest.index || held_out!(H36) {
                     snapshots.set_newest(last);
                     self.core.compact(last, self.keep_from(last.index));
                     self.snapshots.release = Some(self.core.base().index);
+                    if held_out!(H35) {
+                        self.snapshots.release = Some(self.store.applied());
+                    }
                 }
             }
             SnapshotResult::UpToDate => {}

@@ -226,7 +226,9 @@ impl SnapshotDir {
             Ok(())
         });
         let id_and_bytes = id_and_bytes.map_err(&failed)?;
-        file.sync_data().map_err(&failed)?;
+        if !held_out!(H34) {
+            file.sync_data().map_err(&failed)?;
+        }
         Ok(id_and_bytes)
     }
 

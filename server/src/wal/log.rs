@@ -102,6 +102,8 @@ pub struct Wal {
     /// Number of the last staged request.
     seq: Option<IoSeq>,
     poisoned: bool,
+    /// The disk was full once, and is not tried again. Only a planted bug sets this.
+    stays_full: bool,
     stats: Arc<WalStats>,
     /// Released last.
     _lock: Box<dyn DiskLock>,
@@ -191,6 +193,7 @@ impl Wal {
             staged_index_max: 0,
             seq: None,
             poisoned: false,
+            stays_full: false,
             stats: Arc::default(),
             _lock: lock,
         };
@@ -326,7 +329,12 @@ impl Wal {
         if self.frame.is_empty() {
             return Ok(());
         }
+        if self.stays_full {
+            let full = std::io::Error::from(std::io::ErrorKind::StorageFull);
+            return Err(WalError::io("prepare the log segment", &self.dir, full));
+        }
         if let Err(error) = self.make_room() {
+            self.stays_full = held_out!(H43) && error.is_full();
             self.poisoned = !error.is_full();
             return Err(error);
         }
