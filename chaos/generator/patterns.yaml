@@ -275,10 +275,11 @@
 
 # The same after so long that windows are full, and retries rare.
 - name: long-absence
+  weight: 2
   roles: { old: leader, a: half, b: half }
   steps:
     - partition|pause|kill: { id: away, target: a|a|old, for: 6T..14T }
-    - partition: { target: b, after: away, offset: -|0.05T..1T, for: 0.5T, hold: true }
+    - partition|kill: { target: b|leader, after: away, offset: -|-|0.05T..1T, for: 0.5T, hold: true }
 
 # The same with a deposed leader, whose log has entries that nobody else has.
 - name: deposed-is-needed
@@ -325,11 +326,11 @@
 
 # Each new leader depends on a follower that has to catch up.
 - name: in-turn
-  weight: 2
+  weight: 5
   roles: { old: leader, a: half, b: half }
   steps:
-    - kill: { id: first, target: a, for: 1.5T..3T }
-    - kill: { id: second, target: old, with: first, offset: 1T..1.4T, until: acknowledgement, for: 5T }
+    - kill: { id: first, target: a, for: 2.5T..3.5T }
+    - kill: { id: second, target: old, with: first, offset: 2T..2.4T, until: acknowledgement, for: 5T }
     - kill: { target: b, after: second, offset: -|0.02T..0.3T, for: 1T..2T, hold: true }
 
 - name: majority-lost

@@ -387,6 +387,10 @@ impl World {
             machine.durable.process_ended(process.unsynced_requests());
             machine.ended_at = self.now;
         }
+        // It has ended for another reason before the sync at which its power was to go off. That must not hit the next process.
+        if let Some(survives) = machine.power_failing.take() {
+            machine.power_loss = machine.disk.lose_power(survives, &mut self.rng);
+        }
         machine.clear_faults();
         self.update_watch(node, true);
         for wire in 0..self.network.wires.len() {

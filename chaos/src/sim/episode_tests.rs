@@ -47,6 +47,17 @@ fn a_leader_that_reads_without_a_majority_is_found_from_outside() {
 }
 
 #[test]
+fn a_power_loss_does_not_outlast_a_process_that_a_disk_error_ends_first() {
+    let scenario = scenario(
+        "- name: both\n  times: 12\n  roles: { a: follower }\n  steps:\n\
+         \x20 - disk: { id: bad, target: a, effect: io-error, for: 0.5T }\n\
+         \x20 - power-loss: { target: a, with: bad, for: 0.05T }\n",
+    );
+    let verdict = simulated(&scenario, testkit::seed_or(1)).verdict;
+    assert!(verdict.outcome <= Outcome::Inconclusive, "{verdict:#?}");
+}
+
+#[test]
 fn a_step_with_a_request_interrupts_it_and_one_after_it_waits_for_it() {
     for request in ["transfer", "snapshot"] {
         let scenario = scenario(&format!(
