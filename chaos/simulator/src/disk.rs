@@ -7,6 +7,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::path::{Path, PathBuf};
+use std::sync::atomic::AtomicBool;
+use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Arc, Mutex, MutexGuard};
 
 use nix::errno::Errno;
@@ -44,8 +46,6 @@ struct DiskState {
 struct File {
     bytes: Vec<u8>,
     unsynced: Unsynced,
-    /// Its last sync has failed, and nothing was written since.
-    has_failed: bool,
 }
 
 /// The readable contents of a disk at one moment.
@@ -73,7 +73,6 @@ impl SimDisk {
             state.files.push(File {
                 unsynced: Unsynced::fully_synced(bytes.len() as u64),
                 bytes,
-                has_failed: false,
             });
         }
     }
@@ -159,7 +158,6 @@ impl SimDisk {
 
 impl File {
     fn write(&mut self, bytes: &[u8], at: usize) {
-        self.has_failed = false;
         let sectors = whole_sectors(at as u64, bytes.len());
         let known = sectors.start as usize..self.bytes.len().min(sectors.end as usize);
         let old = self.bytes.get(known).unwrap_or_default().to_vec();
@@ -229,10 +227,7 @@ impl Disk for SimDisk {
 
     fn open(&self, path: &Path) -> io::Result<Box<dyn DiskFile>> {
         let file = self.state().find(path)?;
-        Ok(Box::new(SimFile {
-            disk: self.clone(),
-            file,
-        }))
+        Ok(self.handle(file))
     }
 
     fn create(&self, path: &Path) -> io::Result<Box<dyn DiskFile>> {
@@ -244,10 +239,7 @@ impl Disk for SimDisk {
         });
         let file = state.files.len() - 1;
         state.names.change([(path, Some(file))]);
-        Ok(Box::new(SimFile {
-            disk: self.clone(),
-            file,
-        }))
+        Ok(self.handle(file))
     }
 
     fn rename(&self, from: &Path, to: &Path) -> io::Result<()> {
@@ -299,6 +291,18 @@ impl DiskLock for SimLock {}
 struct SimFile {
     disk: SimDisk,
     file: usize,
+    /// Its last sync has failed, and nothing was written since.
+    has_failed: AtomicBool,
+}
+
+impl SimDisk {
+    fn handle(&self, file: usize) -> Box<dyn DiskFile> {
+        Box::new(SimFile {
+            disk: self.clone(),
+            file,
+            has_failed: AtomicBool::new(false),
+        })
+    }
 }
 
 impl DiskFile for SimFile {
@@ -313,6 +317,7 @@ impl DiskFile for SimFile {
 
     fn write_all_at(&self, buf: &[u8], offset: u64) -> io::Result<()> {
         let mut state = self.disk.state();
+        self.has_failed.store(false, Relaxed);
         let end = offset as usize + buf.len();
         if end > state.files[self.file].bytes.len() {
             state.grow()?;
@@ -324,7 +329,7 @@ impl DiskFile for SimFile {
     fn sync_data(&self) -> io::Result<()> {
         let mut state = self.disk.state();
         // As on Linux: the pages are gone, so another sync has nothing to write, and succeeds.
-        if std::mem::take(&mut state.files[self.file].has_failed) && !state.powered_off {
+        if self.has_failed.swap(false, Relaxed) && !state.powered_off {
             return Ok(());
         }
         let outcome = state.sync();
@@ -339,7 +344,7 @@ impl DiskFile for SimFile {
                     .unsynced
                     .lose_writes(holds, &mut Survival::default(), &mut Loss::default());
                 file.restore(&lost);
-                file.has_failed = true;
+                self.has_failed.store(true, Relaxed);
             }
             Err(_) => {}
         }

@@ -307,19 +307,6 @@ pub(super) fn check_commit(
     }
 }
 
-/// Checks that an earlier leader has lost its lease by the time that the leader of `term` commits. A read there would be stale.
-pub(super) fn check_lease_ended(number: usize, core: &Core, term: Term) -> Result<(), CheckFailure> {
-    if core.term() >= term || core.lease_read().is_none() {
-        return Ok(());
-    }
-    let sentence = format!(
-        "n{} still holds a lease of term {} while the leader of term {term} commits",
-        number + 1,
-        core.term()
-    );
-    Err((CheckName::FreshReads, sentence))
-}
-
 /// Whether the nodes that count are a majority of each set of voters that this node knows. `all` lists all nodes.
 fn is_quorum(core: &Core, counts: impl Fn(NodeId) -> bool, all: impl Iterator<Item = NodeId>) -> bool {
     let is_majority = |voters: Vec<NodeId>, total: usize| {

@@ -7,7 +7,7 @@ use rand::seq::SliceRandom;
 use record::{CheckName, Nanos};
 use server::clock::{TICK, next_tick};
 use server::faults::{DiskFaults, Loss};
-use server::raft::{HardState, Message, NodeId, Position, RoleKind};
+use server::raft::{HardState, Message, NodeId, Position, RoleKind, Term};
 use server::replica::Clocks;
 
 use super::node::{Actions, Node};
@@ -231,16 +231,33 @@ impl World {
             .core();
         oracle::check_commit(node, core, commit, holds, all)?;
         self.oracle.note_commit(now.term, commit);
-        // A paused process has not read its clock.
-        let mut machines = self
-            .machines
-            .iter()
-            .enumerate()
-            .filter(|(_, machine)| !machine.paused);
-        machines.try_for_each(|(number, machine)| match &machine.node {
-            Some(other) => oracle::check_lease_ended(number, other.core(), now.term),
-            None => Ok(()),
-        })
+        (0..self.machines.len()).try_for_each(|other| self.check_lease_ended(other, now.term))
+    }
+
+    /// Checks that an earlier leader has lost its lease by the time that the leader of `term` commits. A read there would be stale.
+    fn check_lease_ended(&mut self, node: usize, term: Term) -> Result<(), CheckFailure> {
+        let machine = &mut self.machines[node];
+        let has_lease =
+            |process: &Node| process.core().term() < term && process.core().lease_read().is_some();
+        let process = machine.node.as_mut().filter(|process| has_lease(process));
+        // One that is paused or has stopped answers nothing now.
+        let Some(process) = process.filter(|process| !machine.paused && !process.has_stopped()) else {
+            return Ok(());
+        };
+        // It would look at its clock before a read.
+        process.set_clocks(Clocks {
+            monotonic: Duration::from_nanos(self.now),
+            clock_ms: machine.clock.read(self.now) / 1_000_000,
+        });
+        if !has_lease(process) {
+            return Ok(());
+        }
+        let sentence = format!(
+            "{} still holds a lease of term {} while the leader of term {term} commits",
+            machine.name,
+            process.core().term()
+        );
+        Err((CheckName::FreshReads, sentence))
     }
 
     /// Records the first violation, which ends the run.

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::ops::Range;
 use std::time::Duration;
 
+use record::requests::Act;
 use reports::record::Nanos;
 
 use super::episode::{EpisodePlan, Faults, Order, Series, Wakeup};
@@ -238,7 +239,7 @@ impl FaultRunner {
             .is_some_and(|obligations| obligations.is_calm(hits, now))
     }
 
-    /// Repeats the last request that has failed among the faults with these numbers, for each of its nodes. Returns whether there was one.
+    /// Repeats the last transfer and the last snapshot that have failed among the faults with these numbers. Returns whether there was one.
     async fn repeat_request(&self, testbed: &mut impl Testbed, numbers: Range<usize>) -> bool {
         let Some(obligations) = &self.obligations else {
             return false;
@@ -249,19 +250,21 @@ impl FaultRunner {
             let act = obligations.owed(hit.fault).filter(|_| has_failed)?;
             (!hit.window.targets.is_empty()).then_some((number, act, &hit.window.targets))
         });
-        let Some((number, act, targets)) = failed.last() else {
-            return false;
-        };
-        for node in 0..testbed.running().len() {
-            if targets.contains(&testbed.name(node))
-                && let Err(error) = obligations.repeat(testbed, number, (act, node)).await
-            {
-                testbed
-                    .errors()
-                    .add_tool_error(&error, "a request could not be repeated");
+        let failed: Vec<_> = failed.collect();
+        let last =
+            [Act::Transfer, Act::Snapshot].map(|act| failed.iter().rfind(|(_, other, _)| *other == act));
+        for &(number, act, targets) in last.into_iter().flatten() {
+            for node in 0..testbed.running().len() {
+                if targets.contains(&testbed.name(node))
+                    && let Err(error) = obligations.repeat(testbed, number, (act, node)).await
+                {
+                    testbed
+                        .errors()
+                        .add_tool_error(&error, "a request could not be repeated");
+                }
             }
         }
-        true
+        !failed.is_empty()
     }
 
     async fn obey(&mut self, testbed: &mut impl Testbed, order: Order, report: &impl Fn(FaultProgress)) {

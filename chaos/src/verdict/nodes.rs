@@ -56,8 +56,15 @@ pub(super) fn node_checks(
         // The nodes need not get back to an index that they were allowed to lose.
         let last_loss = history::unsynced_losses(terms).into_iter().max().unwrap_or(0);
         let since = record.samples.partition_point(|sample| sample.time < last_loss);
+        // Damage may have changed the index that a node reports.
+        let is_damaged = |sample: &&NodeSample| {
+            terms.events.replicas.contains(&sample.node) && !replicas.contains(&sample.node)
+        };
+        let samples = record.samples[since..]
+            .iter()
+            .filter(|sample| !is_damaged(sample));
         checks.push(converges(
-            &record.samples[since..],
+            &samples.cloned().collect::<Vec<_>>(),
             &replicas,
             from,
             within.as_nanos() as Nanos,

@@ -26,6 +26,8 @@ pub(super) struct DamagedNode {
     copy: Option<DataCopy>,
     /// Whether it was started on the damaged data.
     was_started: bool,
+    /// Whether it has gone on with this damage or an earlier one, and may have spread it.
+    is_tainted: bool,
 }
 
 impl<C: DerefMut<Target = Cluster>> Processes<C> {
@@ -79,13 +81,15 @@ impl<C: DerefMut<Target = Cluster>> Processes<C> {
                 format!("{name} was killed; {what}"),
             );
             process.excuse.set(true);
-            let damage = Some(damage);
+            let (damage, earlier) = (Some(damage), self.damaged.get(&node));
+            let is_tainted = earlier.is_some_and(|earlier| earlier.is_tainted);
             self.damaged.insert(
                 node,
                 DamagedNode {
                     damage,
                     copy,
                     was_started: false,
+                    is_tainted,
                 },
             );
         }
@@ -109,10 +113,8 @@ impl<C: DerefMut<Target = Cluster>> Processes<C> {
             let mut repairs = self.repair(node).await?;
             if let Some(damaged) = self.damaged.get_mut(&node) {
                 damaged.copy = None;
-                // It has failed, and runs on the original bytes now.
-                if damaged.damage.is_none() {
-                    self.forget_damage(node);
-                }
+                damaged.is_tainted |= damaged.damage.is_some();
+                self.forget_damage(node);
             }
             if repairs.is_empty() {
                 repairs.push(format!(
@@ -171,8 +173,11 @@ impl<C: DerefMut<Target = Cluster>> Processes<C> {
         Ok(repairs)
     }
 
-    /// Nothing is left of the damage, so that the next failure of the node is a crash.
+    /// If nothing can be left of any damage, the next failure of the node is a crash.
     fn forget_damage(&mut self, node: usize) {
+        if self.damaged.get(&node).is_some_and(|damaged| damaged.is_tainted) {
+            return;
+        }
         self.damaged.remove(&node);
         self.cluster.node_mut(node).excuse.set(false);
     }

@@ -35,7 +35,9 @@ pub(super) struct Pool {
     /// Its node is gone.
     pub(super) is_retired: bool,
     busy: usize,
-    /// A write starts only while fewer clients are busy.
+    /// Those of them that write.
+    writing: usize,
+    /// A write starts only while fewer are writing.
     window: usize,
     /// When the window was last halved.
     halved: Nanos,
@@ -66,6 +68,7 @@ impl Pool {
             node,
             is_retired: false,
             busy: 0,
+            writing: 0,
             window: group.clients,
             halved: now,
             silent_since: None,
@@ -92,7 +95,7 @@ impl Pool {
     fn due_of(&self, is_write: bool, acknowledged: Nanos) -> Option<Nanos> {
         let backoff = self.backoffs[usize::from(is_write)].filter(|_| !self.is_retired)?;
         let due = self.next_arrival.max(self.end_of(backoff, acknowledged));
-        if self.busy < if is_write { self.window } else { self.group.clients } {
+        if self.busy < self.group.clients && !(is_write && self.writing >= self.window) {
             return Some(due);
         }
         let extra = self.last_read + nanos(self.group.timeout) / EXTRA_READS;
@@ -179,11 +182,13 @@ impl Pool {
         }
         let is_extra = self.busy >= self.group.clients;
         self.busy += usize::from(!is_extra);
+        self.writing += usize::from(operation.is_write());
         is_extra
     }
 
     pub(super) fn release(&mut self, started: &Started) {
         self.busy -= usize::from(!started.is_extra);
+        self.writing -= usize::from(started.operation.is_write());
     }
 
     fn backoff(&mut self, operation: Operation) -> Option<&mut Backoff> {
