@@ -240,8 +240,10 @@ impl World {
         let has_lease =
             |process: &Node| process.core().term() < term && process.core().lease_read().is_some();
         let process = machine.node.as_mut().filter(|process| has_lease(process));
-        // One that is paused or has stopped answers nothing now.
-        let Some(process) = process.filter(|process| !machine.paused && !process.has_stopped()) else {
+        // One that is paused or has stopped answers nothing now, and one in the middle of a turn cannot look at its clock.
+        let may_answer =
+            |process: &&mut Node| !(machine.paused || process.has_stopped() || process.is_in_turn());
+        let Some(process) = process.filter(may_answer) else {
             return Ok(());
         };
         // It would look at its clock before a read.

@@ -119,7 +119,7 @@ fn writes_that_time_out_are_followed_by_fewer_until_some_are_answered() {
         }
     });
     let writes = times(&sent, 0, Operation::Put);
-    let within_one_timeout = |from| {
+    let within_one_timeout = |from: Nanos| {
         writes
             .iter()
             .filter(|at| (from..from + 250 * MS).contains(at))
@@ -143,7 +143,7 @@ fn writers_slow_down_while_a_node_answers_no_read() {
         }
     });
     let writes = times(&sent, 1, Operation::Put);
-    let within = |from, until| {
+    let within = |from: Nanos, until: Nanos| {
         writes
             .iter()
             .filter(|at| (from * MS..until * MS).contains(at))

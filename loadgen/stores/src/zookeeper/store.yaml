@@ -63,7 +63,7 @@ guarantees_of: zookeeper
 
 episodes:
   settings:
-    timeouts: [{ tickTime: 200, syncLimit: 5 }, { tickTime: 300, syncLimit: 5 }]
+    timeouts: [{ tickTime: 150, syncLimit: 3 }, { tickTime: 200, syncLimit: 5 }]
     # A follower that lags gets the missing writes from the leader's memory, from its log, or in a snapshot.
     snapshots:
       - { preAllocSize: 1024, snapCount: 100, commitLogCount: 500 }
