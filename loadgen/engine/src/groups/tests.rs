@@ -122,7 +122,7 @@ fn writes_that_time_out_are_followed_by_fewer_until_some_are_answered() {
     let within_one_timeout = |from: Nanos| {
         writes
             .iter()
-            .filter(|at| (from..from + 250 * MS).contains(at))
+            .filter(|at| (from..from + 250 * MS).contains(*at))
             .count()
     };
     assert_eq!([0, 1500 * MS, 2500 * MS].map(within_one_timeout), [32, 4, 32]);
@@ -146,7 +146,7 @@ fn writers_slow_down_while_a_node_answers_no_read() {
     let within = |from: Nanos, until: Nanos| {
         writes
             .iter()
-            .filter(|at| (from * MS..until * MS).contains(at))
+            .filter(|at| (from * MS..until * MS).contains(*at))
             .count()
     };
     assert!(within(0, 300) > 40 && within(2500, 3000) > 70);
