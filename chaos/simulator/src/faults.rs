@@ -232,10 +232,11 @@ impl Simulation {
         }
     }
 
-    /// Starts a node on its damaged log. Returns whether it has noticed the damage.
-    pub fn restart_damaged(&mut self, node: usize) -> bool {
+    /// Starts a node on its damaged log. Returns whether it has noticed the damage; `None` if it has crashed instead.
+    pub fn restart_damaged(&mut self, node: usize) -> Option<bool> {
         self.world.boot(node);
-        self.world.machines[node].noticed_damage
+        let machine = &self.world.machines[node];
+        machine.node.is_some().then_some(machine.noticed_damage)
     }
 
     /// Injects disk faults, in addition to those of other faults.

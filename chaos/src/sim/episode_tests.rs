@@ -3,6 +3,7 @@
 #![allow(clippy::unwrap_used)]
 
 use server::mutants::{Mutant, plant_here};
+use server::simulation::Bug;
 
 use super::*;
 
@@ -44,6 +45,23 @@ fn a_leader_that_reads_without_a_majority_is_found_from_outside() {
         .take(5)
         .map(|seed| simulated(&scenario, seed));
     assert!(runs.any(|run| run.verdict.outcome == Outcome::Violation));
+}
+
+#[test]
+fn a_node_that_panics_at_its_start_has_crashed() {
+    Bug::plant_here(Bug::all().find(|bug| bug.id() == "H23").as_slice());
+    let scenario = scenario(
+        "- name: short-log\n  times: 4\n  steps:\n\
+         \x20 - snapshot: { id: take, target: n1, offset: 1T }\n\
+         \x20 - disk: { target: n1, effect: misdirected-write, after: take, for: 0.1T }\n",
+    );
+    let verdict = simulated(&scenario, 1).verdict;
+    assert_eq!(verdict.outcome, Outcome::Liveness, "{verdict:#?}");
+    let mut checks = verdict.checks.iter();
+    assert!(
+        checks.any(|check| check.detail.starts_with("n1 panicked: ")),
+        "{verdict:#?}"
+    );
 }
 
 #[test]

@@ -166,11 +166,13 @@ impl Testbed for SimulatedCluster {
     async fn restart_damaged(&mut self, injection: &mut Injection<'_>) -> Result {
         for &node in injection.nodes {
             let name = self.name(node);
-            if self.simulation.restart_damaged(node) {
-                injection.notes(format!("{name} noticed the damage"));
-            } else {
-                injection.overlooked.push(unreported_damage(&name));
-                injection.notes(unreported_damage(&name));
+            match self.simulation.restart_damaged(node) {
+                None => injection.notes(format!("{name} did not restart")),
+                Some(true) => injection.notes(format!("{name} noticed the damage")),
+                Some(false) => {
+                    injection.overlooked.push(unreported_damage(&name));
+                    injection.notes(unreported_damage(&name));
+                }
             }
         }
         Ok(())
