@@ -67,9 +67,9 @@ fn a_node_that_panics_at_its_start_has_crashed() {
 #[test]
 fn a_power_loss_does_not_outlast_a_process_that_a_disk_error_ends_first() {
     let scenario = scenario(
-        "- name: both\n  times: 12\n  roles: { a: follower }\n  steps:\n\
-         \x20 - disk: { id: bad, target: a, effect: io-error, for: 0.5T }\n\
-         \x20 - power-loss: { target: a, with: bad, for: 0.05T }\n",
+        "- name: both\n  times: 12\n  roles: { old: leader }\n  steps:\n\
+         \x20 - disk: { id: bad, target: leader, effect: io-error, for: 0.5T }\n\
+         \x20 - power-loss: { target: old, with: bad, for: 0.05T }\n",
     );
     let verdict = simulated(&scenario, testkit::seed_or(1)).verdict;
     assert!(verdict.outcome <= Outcome::Inconclusive, "{verdict:#?}");

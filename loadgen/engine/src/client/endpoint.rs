@@ -159,9 +159,15 @@ impl Endpoint {
         known.clone()
     }
 
-    pub(super) fn is_node(&self, id: &str) -> bool {
+    fn is_node(&self, id: &str) -> bool {
         let known = self.node_id.read().unwrap_or_else(PoisonError::into_inner);
         known.as_deref() == Some(id)
+    }
+
+    /// Whether it leads to this node, which may have replaced the member that answered last.
+    pub(super) fn leads_to(&self, id: &str) -> bool {
+        let has_its_place = |place| self.given_name.as_deref() == Some(place);
+        self.is_node(id) || record::place_of_member(id).is_some_and(has_its_place)
     }
 
     /// Records any answer, errors included, at time `at`. `node_id` may be empty.
@@ -296,6 +302,15 @@ mod tests {
         ] {
             assert!(endpoint(bad).is_err(), "{bad:?}");
         }
+    }
+
+    #[tokio::test]
+    async fn an_endpoint_leads_to_the_member_that_has_taken_the_place_of_its_node() {
+        let mut endpoint = endpoint("127.0.0.1:1").unwrap();
+        endpoint.answered("n2", Instant::now());
+        assert!(endpoint.leads_to("n2") && !endpoint.leads_to("n2-2"));
+        endpoint.given_name = Some("n2".into());
+        assert!(endpoint.leads_to("n2-2") && !endpoint.leads_to("n3-2"));
     }
 
     #[tokio::test]
