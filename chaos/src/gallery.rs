@@ -89,6 +89,7 @@ const RARE: &[Included] = &[
     included!("postgres-lock-etcd2"),
     included!("zookeeper-interrupted-sync"),
     included!("zookeeper-old-reads-sync"),
+    included!("zookeeper-stalled-sync"),
     included!("etcd-random-mix"),
     included!("nats-random-mix"),
     included!("postgres-random-mix"),

@@ -85,6 +85,17 @@ impl RunErrors {
         self.check_disk(disk, free, "free some space or choose another disk with --out");
     }
 
+    /// The same for the file system that a node has got for power losses, which is mounted at `root`.
+    pub(crate) fn check_free_space_of_node(&mut self, root: &Path) {
+        let Some(free) = free_bytes(root) else { return };
+        let disk = format!("the file system that the run has made at {}", root.display());
+        self.check_disk(
+            disk,
+            free,
+            "shorten the run, or let the store keep fewer snapshots and logs",
+        );
+    }
+
     /// The same for the disk with the data of a node on another host, where so many bytes are free.
     pub(crate) fn check_free_space_on(&mut self, host: &str, free: u64) {
         let advice = "free some space there, or name another disk for the data in the file given with --on";

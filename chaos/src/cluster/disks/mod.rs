@@ -185,6 +185,11 @@ impl Disk {
         }
     }
 
+    /// Where it is mounted.
+    pub(crate) fn root(&self) -> &Path {
+        &self.root
+    }
+
     fn create(&self) -> Result<(), DiskError> {
         fs::create_dir_all(&self.root).map_err(|source| error_at(&self.root, source))?;
         let image = File::create(&self.image).and_then(|image| image.set_len(IMAGE_BYTES));

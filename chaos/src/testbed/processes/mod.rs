@@ -162,6 +162,9 @@ impl<C: DerefMut<Target = Cluster>> Processes<C> {
     /// Records full disks that hold data of nodes.
     fn check_free_space(&mut self) {
         if self.cluster.hosts().is_none() {
+            for disk in self.cluster.disks() {
+                self.errors.check_free_space_of_node(disk.root());
+            }
             return self.errors.check_free_space(self.cluster.folder());
         }
         for node in self.cluster.nodes() {
