@@ -2,7 +2,6 @@
 
 use std::time::Duration;
 
-use futures_util::future::join_all;
 use proto::raft::admin_service_client::AdminServiceClient;
 use proto::raft::key_value_service_client::KeyValueServiceClient;
 use proto::raft::{GetClusterStatusRequest, TakeSnapshotRequest, TransferLeadershipRequest};
@@ -10,93 +9,63 @@ use reports::record::Evidence;
 use tonic::Request;
 use tonic::transport::Channel;
 
-use super::proofs::Observed;
 use crate::cluster::Cluster;
 use crate::monitor::Monitor;
 use crate::store::channel;
-use crate::testbed::{Occurrence, evidence_of};
+use crate::testbed::evidence_of;
 
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// The nodes of the reference store as a request needs them, so that it can run beside the schedule.
-pub(super) struct Admin {
-    /// The name of each in the run, its name in the cluster, and its address.
-    nodes: Vec<(String, String, String)>,
-    monitor: Monitor,
+/// A node as a request names and reaches it.
+pub(super) struct Member {
+    /// In the run.
+    pub(super) name: String,
+    /// In its cluster.
+    own_name: String,
+    address: String,
 }
 
-impl Admin {
-    pub(super) fn of(cluster: &Cluster, monitor: &Monitor) -> Admin {
-        let nodes = cluster.nodes().iter().enumerate();
-        let nodes =
-            nodes.map(|(number, node)| (node.name().to_owned(), cluster.own_name(number), node.address()));
-        Admin {
-            nodes: nodes.collect(),
-            monitor: monitor.clone(),
+impl Member {
+    pub(super) fn of(cluster: &Cluster, node: usize) -> Member {
+        let process = &cluster.nodes()[node];
+        Member {
+            name: process.name().to_owned(),
+            own_name: cluster.own_name(node),
+            address: process.address(),
         }
     }
+}
 
-    /// Asks the leader to transfer leadership to each of these nodes in turn.
-    pub(super) async fn transfers(self, nodes: Vec<usize>) -> Observed {
-        let mut evidence = Vec::new();
-        for node in nodes {
-            evidence.push(self.transfer(node).await);
+/// Asks the leader to transfer leadership to `successor`.
+pub(super) async fn transfer(leader: &Member, successor: &Member, monitor: &Monitor) -> Evidence {
+    let request = with_timeout(TransferLeadershipRequest {
+        node_id: successor.own_name.clone(),
+    });
+    let answer = client(&leader.address).transfer_leadership(request).await;
+    let (leader, name) = (&leader.name, &successor.name);
+    match answer.map(tonic::Response::into_inner) {
+        Ok(answer) => {
+            let term = answer.header.map_or(0, |header| header.term);
+            // The next fault that targets the leader must hit the new one.
+            monitor.sample_now().await;
+            let what = format!(
+                "{leader} transferred leadership; {} leads in term {term}",
+                answer.leader_id
+            );
+            evidence_of(answer.leader_id == successor.own_name, what)
         }
-        (evidence, Ok(()))
-    }
-
-    /// Asks these nodes to take a snapshot, all at once.
-    pub(super) async fn snapshots(self, nodes: Vec<usize>) -> Observed {
-        let snapshots = Vec::from_iter(nodes.into_iter().map(|node| self.snapshot(node)));
-        (join_all(snapshots).await, Ok(()))
-    }
-
-    async fn snapshot(&self, node: usize) -> Evidence {
-        let (name, _, address) = &self.nodes[node];
-        let evidence = snapshot(name, address).await;
-        if evidence.effective {
-            self.monitor.note_now(Occurrence::Snapshot, node);
-        }
-        evidence
-    }
-
-    async fn transfer(&self, successor: usize) -> Evidence {
-        let (name, own_name, _) = &self.nodes[successor];
-        let (leader, _, address) = match self.monitor.leader() {
-            None => return evidence_of(false, "there was no leader to transfer from".to_owned()),
-            Some(leader) if leader == successor => {
-                return evidence_of(false, format!("{name} led already; nothing was done"));
-            }
-            Some(leader) => &self.nodes[leader],
-        };
-        let request = with_timeout(TransferLeadershipRequest {
-            node_id: own_name.clone(),
-        });
-        let answer = client(address).transfer_leadership(request).await;
-        match answer.map(tonic::Response::into_inner) {
-            Ok(answer) => {
-                let term = answer.header.map_or(0, |header| header.term);
-                // The next fault that targets the leader must hit the new one.
-                self.monitor.sample_now().await;
-                let what = format!(
-                    "{leader} transferred leadership; {} leads in term {term}",
-                    answer.leader_id
-                );
-                evidence_of(answer.leader_id == *own_name, what)
-            }
-            Err(status) => {
-                let why = status.message();
-                evidence_of(
-                    false,
-                    format!("{leader} did not transfer leadership to {name}: {why}"),
-                )
-            }
+        Err(status) => {
+            let why = status.message();
+            evidence_of(
+                false,
+                format!("{leader} did not transfer leadership to {name}: {why}"),
+            )
         }
     }
 }
 
 /// Asks a node to take a snapshot.
-pub(super) async fn snapshot(name: &str, address: &str) -> Evidence {
+pub(super) async fn snapshot(Member { name, address, .. }: &Member) -> Evidence {
     let request = with_timeout(TakeSnapshotRequest {});
     let answer = client(address).take_snapshot(request).await;
     match answer.map(tonic::Response::into_inner) {

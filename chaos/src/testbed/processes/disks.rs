@@ -57,8 +57,8 @@ impl DiskFault {
         if self.trouble.full {
             // The log may not need more space for minutes, because it is preallocated. A snapshot needs it at once.
             for reply in &self.before {
-                let node = &cluster.nodes()[reply.node];
-                let asked = admin::snapshot(node.name(), &node.address()).await;
+                let node = admin::Member::of(cluster, reply.node);
+                let asked = admin::snapshot(&node).await;
                 evidence.push(neutral_evidence(format!("requested a snapshot: {}", asked.what)));
             }
         }

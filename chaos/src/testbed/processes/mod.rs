@@ -21,6 +21,7 @@ mod process;
 mod proofs;
 mod relocation;
 mod removal;
+mod requests;
 mod syncs;
 
 use std::collections::BTreeMap;
@@ -38,7 +39,6 @@ use super::{Awaited, Injection, LinkFault, Occurrence, Proof, Result, RunErrors,
 use crate::cluster::Cluster;
 use crate::monitor::{Monitor, MonitorGuard};
 use crate::syntax::{Drift, Jump};
-use admin::Admin;
 use backup::Backup;
 use clocks::ClockFault;
 use damage::DamagedNode;
@@ -46,9 +46,9 @@ use disks::DiskFault;
 use host_monitor::HostMonitor;
 use link_faults::ActiveLinkFault;
 use membership::JoiningNode;
-use operators::Operator;
 use proofs::{Ending, Proofs, record};
 use removal::Removal;
+use requests::Requester;
 use syncs::SyncDelay;
 
 const CRASH_CHECK_INTERVAL: Duration = Duration::from_millis(100);
@@ -441,20 +441,12 @@ impl<C: DerefMut<Target = Cluster>> Testbed for Processes<C> {
     }
 
     async fn transfer_leadership(&mut self, injection: &mut Injection<'_>) -> Result {
-        if let Some(operator) = Operator::of(&self.cluster, &self.monitor) {
-            let proven = operator.transfers(injection.nodes.to_vec());
-            return self.proofs.conclude(self.clock, injection, proven).await;
-        }
-        let proven = Admin::of(&self.cluster, &self.monitor).transfers(injection.nodes.to_vec());
+        let proven = Requester::of(&self.cluster, &self.monitor).transfers(injection.nodes.to_vec());
         self.proofs.conclude(self.clock, injection, proven).await
     }
 
     async fn take_snapshots(&mut self, injection: &mut Injection<'_>) -> Result {
-        if let Some(operator) = Operator::of(&self.cluster, &self.monitor) {
-            let proven = operator.snapshots(injection.nodes.to_vec());
-            return self.proofs.conclude(self.clock, injection, proven).await;
-        }
-        let proven = Admin::of(&self.cluster, &self.monitor).snapshots(injection.nodes.to_vec());
+        let proven = Requester::of(&self.cluster, &self.monitor).snapshots(injection.nodes.to_vec());
         self.proofs.conclude(self.clock, injection, proven).await
     }
 

@@ -5,17 +5,15 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
-use futures_util::future::join_all;
 use loadgen::target::Plan;
 use reports::record::Evidence;
 use tokio::time::{Instant, sleep};
 
-use super::proofs::Observed;
 use crate::cluster::Cluster;
 use crate::cluster::disks::damage::files_in;
 use crate::monitor::{Monitor, SAMPLE_INTERVAL};
 use crate::store::{Operators, Order, StoreKind};
-use crate::testbed::{Occurrence, evidence_of};
+use crate::testbed::evidence_of;
 
 /// For the effect of a request that the store has accepted.
 const EFFECT_TIMEOUT: Duration = Duration::from_secs(10);
@@ -44,30 +42,8 @@ impl Operator {
             .expect("it was made for a store that has them")
     }
 
-    /// Asks the leader to transfer leadership to each of these nodes in turn.
-    pub(super) async fn transfers(self, nodes: Vec<usize>) -> Observed {
-        let mut evidence = Vec::new();
-        for node in nodes {
-            evidence.push(self.transfer(node).await);
-        }
-        (evidence, Ok(()))
-    }
-
-    /// Asks these nodes to take a snapshot, all at once.
-    pub(super) async fn snapshots(self, nodes: Vec<usize>) -> Observed {
-        let snapshots = Vec::from_iter(nodes.into_iter().map(|node| self.snapshot(node)));
-        (join_all(snapshots).await, Ok(()))
-    }
-
-    async fn transfer(&self, successor: usize) -> Evidence {
+    pub(super) async fn transfer(&self, leader: usize, successor: usize) -> Evidence {
         let name = &self.plan.seats[successor].name;
-        let leader = match self.monitor.leader() {
-            None => return evidence_of(false, "there was no leader to transfer from".to_owned()),
-            Some(leader) if leader == successor => {
-                return evidence_of(false, format!("{name} led already; nothing was done"));
-            }
-            Some(leader) => leader,
-        };
         let asked = self
             .requests()
             .ask(&self.plan, Order::Transfer, leader, successor)
@@ -83,7 +59,7 @@ impl Operator {
         }
     }
 
-    async fn snapshot(&self, node: usize) -> Evidence {
+    pub(super) async fn snapshot(&self, node: usize) -> Evidence {
         let (name, before) = (&self.plan.seats[node].name, self.snapshot_files(node));
         let asked = self.requests().ask(&self.plan, Order::Snapshot, node, node).await;
         let new = || {
@@ -92,10 +68,7 @@ impl Operator {
                 .find(|file| !before.contains(file))
         };
         match observed(asked, new).await {
-            Ok((path, _)) => {
-                self.monitor.note_now(Occurrence::Snapshot, node);
-                evidence_of(true, format!("{name} wrote the snapshot {}", path.display()))
-            }
+            Ok((path, _)) => evidence_of(true, format!("{name} wrote the snapshot {}", path.display())),
             Err(why) => evidence_of(
                 false,
                 format!("{name} wrote no file that matches `snapshot_file`: {why}"),
