@@ -132,10 +132,14 @@ pub(crate) struct Run<'a> {
     abort_notice: OnceLock<String>,
 }
 
+/// Whether the cluster in this place is external: it was running before the run, and keeps running afterwards.
+pub(crate) fn is_external(place: Option<&Inventory>) -> bool {
+    place.is_some_and(|place| place.running().is_some())
+}
+
 impl Run<'_> {
-    /// Whether the cluster is external: it was running before the run, and keeps running afterwards.
     fn is_external(&self) -> bool {
-        self.place.is_some_and(|place| place.running().is_some())
+        is_external(self.place)
     }
 
     /// The run with the scenario that has the measured failover time, if there is one.

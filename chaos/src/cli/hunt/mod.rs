@@ -30,7 +30,7 @@ use super::run::{RunArgs, non_empty_folder_error};
 use super::selection::{Conditions, SelectedScenario};
 use super::store_args::StoreArgs;
 use super::{print_stdout, usage_error};
-use crate::runner::Engine;
+use crate::runner::{Engine, is_external};
 use crate::scenario::{Generator, Span};
 
 const EXAMPLES: &str = "\
@@ -260,10 +260,6 @@ fn hunt(
             record.outcome.max(Outcome::Error)
         }
     })
-}
-
-fn is_external(place: Option<&Inventory>) -> bool {
-    place.is_some_and(|place| place.running().is_some())
 }
 
 fn new_record(arguments: &HuntArgs, selected: &SelectedScenario, place: Option<&Inventory>) -> Hunt {
