@@ -1,5 +1,6 @@
 //! The checks of the nodes themselves: their invariants, their convergence, their crashes, and the damage that they have read.
 
+use std::borrow::Cow;
 use std::time::Duration;
 
 use analysis::history::{self, Terms, is_violation};
@@ -56,19 +57,17 @@ pub(super) fn node_checks(
         // The nodes need not get back to an index that they were allowed to lose.
         let last_loss = history::unsynced_losses(terms).into_iter().max().unwrap_or(0);
         let since = record.samples.partition_point(|sample| sample.time < last_loss);
+        let mut samples = Cow::Borrowed(&record.samples[since..]);
         // Damage may have changed the index that a node reports.
-        let is_damaged = |sample: &&NodeSample| {
-            terms.events.replicas.contains(&sample.node) && !replicas.contains(&sample.node)
-        };
-        let samples = record.samples[since..]
+        for damaged in terms
+            .events
+            .replicas
             .iter()
-            .filter(|sample| !is_damaged(sample));
-        checks.push(converges(
-            &samples.cloned().collect::<Vec<_>>(),
-            &replicas,
-            from,
-            within.as_nanos() as Nanos,
-        ));
+            .filter(|node| !replicas.contains(node))
+        {
+            samples.to_mut().retain(|sample| sample.node != *damaged);
+        }
+        checks.push(converges(&samples, &replicas, from, within.as_nanos() as Nanos));
     }
     checks.push(crash_check(&record.errors, &record.stalls));
     // Only the reference store says so in a known way.
