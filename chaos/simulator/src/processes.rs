@@ -406,7 +406,7 @@ impl World {
             machine.durable.process_ended(process.unsynced_requests());
             machine.ended_at = self.now;
         }
-        // It has ended for another reason before the sync at which its power was to go off. That must not hit the next process.
+        // Also if it ends for another reason before the sync at which its power was to go off: that must not hit the next process.
         if let Some(survives) = machine.power_failing.take() {
             machine.power_loss = machine.disk.lose_power(survives, &mut self.rng);
         }
@@ -473,14 +473,12 @@ impl World {
     }
 
     fn lose_power(&mut self, node: usize) {
-        let machine = &mut self.machines[node];
-        let Some(survives) = machine.power_failing.take() else {
+        let machine = &self.machines[node];
+        if machine.power_failing.is_none() {
             return;
-        };
+        }
         machine.disk.power_off();
         self.flush(node);
-        let machine = &mut self.machines[node];
-        machine.power_loss = machine.disk.lose_power(survives, &mut self.rng);
         self.end(node);
     }
 
