@@ -187,8 +187,8 @@ impl Core {
         }
     }
 
-    /// If the newest configuration is committed, leaves a joint one, or steps down if this node was removed. Calling it again has
-    /// no effect.
+    /// If the newest configuration is committed, leaves a joint one, or steps down if this node has no vote in it. Calling it again
+    /// has no effect.
     pub(super) fn after_commit(&mut self) {
         let Some((index, configuration)) = self.log.configuration() else {
             return;
@@ -202,7 +202,7 @@ impl Core {
             }
             let next = configuration.after_joint();
             self.append_configuration(&next);
-        } else if !configuration.members.contains_key(&self.config.id) {
+        } else if !configuration.is_voter(self.config.id) && self.has_committed_in_its_term() {
             // Tell the others the commit index first. No other node may know yet that the change is committed.
             self.broadcast_heartbeats();
             self.step_down();

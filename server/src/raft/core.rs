@@ -89,6 +89,8 @@ pub struct Core {
     pub(super) uptime_ticks: u32,
     /// For this many ticks the node rejects other candidates, even if it hears of a later term: its last leader may hold a lease.
     pub(super) sticky_ticks_left: u32,
+    /// Since its election timer was last restarted, this node has rejected a candidate whose log is behind its own.
+    pub(super) is_ahead_of_candidate: bool,
     /// The caller's clock: see [`Core::set_clock`].
     pub(super) now_ms: u64,
     /// Peers that this node has dialled, with the current connection.
@@ -158,6 +160,7 @@ impl Core {
             election_timeout_ticks: 0,
             uptime_ticks: 0,
             sticky_ticks_left: 0,
+            is_ahead_of_candidate: false,
             now_ms: 0,
             connected: BTreeMap::new(),
             peers_seen: BTreeSet::new(),
@@ -541,6 +544,7 @@ impl Core {
 
     pub(super) fn restart_election_timer(&mut self) {
         self.election_elapsed_ticks = 0;
+        self.is_ahead_of_candidate = false;
         self.draw_election_timeout();
     }
 

@@ -7,6 +7,9 @@ use super::message::{Message, VoteRequest, VoteResponse};
 use super::progress::Progress;
 use super::types::{Entry, NodeId, Term};
 
+/// A node without a vote starts an election only after so many timeouts without a leader, so that voters are elected first.
+const TIMEOUTS_OF_NON_VOTER: u32 = 3;
+
 impl Core {
     pub(super) fn tick_election(&mut self) {
         self.election_elapsed_ticks = self.election_elapsed_ticks.saturating_add(1);
@@ -20,16 +23,29 @@ impl Core {
             return;
         }
         // A node that should not lead waits twice as long, so that others are elected first.
-        let timeouts = 1 + u32::from(self.unfit);
+        let timeouts = if self.is_voter() {
+            1 + u32::from(self.unfit)
+        } else {
+            TIMEOUTS_OF_NON_VOTER
+        };
         if self.election_elapsed_ticks >= timeouts * self.election_timeout_ticks && self.may_campaign() {
             self.start_pre_vote();
         }
     }
 
+    /// Whether this node has no vote by its own log, and yet may keep the others from electing a leader: a candidate with another
+    /// configuration may need its vote, and cannot get it. Then it has to lead itself until its log is committed (§4.2.2 of the thesis).
+    fn may_block_elections(&self) -> bool {
+        let is_still_member = self.log.configuration().is_some_and(|(index, configuration)| {
+            configuration.members.contains_key(&self.config.id) || index > self.log.commit()
+        });
+        self.is_ahead_of_candidate && is_still_member
+    }
+
     /// Whether this node may start an election. Candidates are compared by the end of their logs, so it must be on disk. A node
     /// with a stalled disk would be a bad leader, and one that has lost acknowledged entries must recover first.
     pub(super) fn may_campaign(&self) -> bool {
-        self.is_voter()
+        (self.is_voter() || self.may_block_elections())
             && !self.is_quarantined
             && self.recovering_until.is_none()
             && self.log.durable() >= self.log.last().index
@@ -98,6 +114,7 @@ impl Core {
         let up_to_date = request.last >= required
             || mutant!(M02) && request.term > own_term
             || mutant!(M07) && request.last.index >= required.index;
+        self.is_ahead_of_candidate |= !up_to_date;
         if request.pre_vote {
             // A pre-vote changes no term, vote or timer here.
             let granted = request.term > own_term && up_to_date && !self.in_leader_lease();

@@ -22,6 +22,8 @@
 //! * **A configuration takes effect when it is appended**, and loses effect when it is truncated (§6 of the paper). Changes of
 //!   voters go through a joint configuration. Until the log has its first configuration, the number of voters comes from
 //!   [`Config::voters`].
+//! * **A node without a vote** campaigns only if it has rejected a candidate, which may need it, and no leader follows. It does
+//!   not count itself, and steps down once its log is committed (§4.2.2 of the thesis).
 //! * **A node whose disk lost acknowledged entries** does not campaign, and votes only for candidates that have everything it may
 //!   have acknowledged, until a leader has restored its log.
 //!

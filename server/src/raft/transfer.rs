@@ -109,7 +109,7 @@ impl Core {
         }
     }
 
-    /// Stops leading, because the disk has stalled or this node was removed. If the best successor has every committed entry, it
+    /// Stops leading, because the disk has stalled or this node has no vote. If the best successor has every committed entry, it
     /// is asked to start an election at once.
     pub(super) fn step_down(&mut self) {
         let (term, last) = (self.hard_state.term, self.log.last().index);
