@@ -48,9 +48,13 @@ fn summary(operations: &Operations) -> String {
         true if operations.cut => format!("{all}; later ones are unreadable."),
         true => format!("{all} of {}.", format::plural(operations.rows.into(), "client")),
         false => format!(
-            "{} of {all}: one in {} of the successful ones, and all others.",
+            "{} of {all}: one in {} of the successful ones, and {} others.",
             format::grouped(shown),
-            operations.one_in
+            operations.one_in,
+            operations.failures_at_limit().map_or_else(
+                || "all".to_owned(),
+                |count| format!("the first {} of the", format::grouped(count as u64))
+            )
         ),
     }
 }

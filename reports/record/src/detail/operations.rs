@@ -10,6 +10,9 @@ use crate::{Event, EventKind, Function, Nanos};
 /// Maximum number of operations in a page.
 pub const OPERATIONS_MAX: usize = 100_000;
 
+/// Maximum number of failed and unknown operations among them. The rest of the page is left to successful ones.
+const FAILURES_MAX: usize = OPERATIONS_MAX / 10 * 9;
+
 /// Resolution of times in a page, in nanoseconds.
 const TIME_RESOLUTION: Nanos = 10_000;
 
@@ -68,6 +71,8 @@ pub struct OperationCollector {
     keys: Names,
     nodes: Names,
     rows: Rows,
+    /// How many of them have not succeeded.
+    kept_failures: usize,
     total: u64,
     one_in: u64,
 }
@@ -79,6 +84,7 @@ impl Default for OperationCollector {
         OperationCollector {
             clients: Clients::default(),
             kept: Vec::new(),
+            kept_failures: 0,
             keys: Names::default(),
             nodes,
             rows: Rows::default(),
@@ -127,8 +133,11 @@ impl OperationCollector {
 
     fn keep(&mut self, drawn: Drawn) {
         self.total += 1;
-        if drawn.kind == EventKind::Ok && !self.total.is_multiple_of(self.one_in) {
-            return;
+        match drawn.kind {
+            EventKind::Ok if self.total.is_multiple_of(self.one_in) => {}
+            EventKind::Ok => return,
+            _ if self.kept_failures == FAILURES_MAX => return,
+            _ => self.kept_failures += 1,
         }
         self.kept.push(drawn);
         if self.kept.len() > 2 * OPERATIONS_MAX {
@@ -151,12 +160,9 @@ impl OperationCollector {
         let mut open = self.clients.take_open();
         open.sort_by_key(|drawn| (drawn.start, drawn.process));
         open.into_iter().for_each(|drawn| self.keep(drawn));
-        let any_ok = |all: &[Drawn]| all.iter().any(|drawn| drawn.kind == EventKind::Ok);
-        while self.kept.len() > OPERATIONS_MAX && any_ok(&self.kept) {
+        while self.kept.len() > OPERATIONS_MAX {
             self.drop_half_of_ok();
         }
-        // Only reached with more failures than a page can hold.
-        self.kept.truncate(OPERATIONS_MAX);
         self.kept.sort_by_key(|drawn| (drawn.start, drawn.process));
         (self.total > 0).then(|| Operations {
             all: self.kept,
@@ -174,6 +180,12 @@ impl Operations {
     /// Whether every operation of the run was kept.
     pub fn is_complete(&self) -> bool {
         self.all.len() as u64 == self.total && !self.cut
+    }
+
+    /// The number of failed and unknown operations, if it has reached the limit, so that later ones may be missing.
+    pub fn failures_at_limit(&self) -> Option<usize> {
+        let failures = self.all.iter().filter(|drawn| drawn.kind != EventKind::Ok);
+        Some(failures.count()).filter(|count| *count >= FAILURES_MAX)
     }
 
     /// The packed operations, column by column: start (difference to the previous one), duration + 1 (0 if it never
@@ -375,6 +387,18 @@ mod tests {
             operations.all.len()
         );
         assert_eq!((operations.total, operations.one_in), (total, 8));
+    }
+
+    #[test]
+    fn more_failures_than_a_page_holds_leave_room_for_successful_operations() {
+        let total = 5 * OPERATIONS_MAX as u64;
+        let events = (0..total).flat_map(|n| {
+            let kind = [EventKind::Ok, EventKind::Fail][n as usize % 2];
+            [event(0, EventKind::Invoke, n * 100), event(0, kind, n * 100 + 50)]
+        });
+        let operations = collected(events);
+        assert_eq!(operations.failures_at_limit(), Some(FAILURES_MAX));
+        assert!((FAILURES_MAX + 1000..=OPERATIONS_MAX).contains(&operations.all.len()));
     }
 
     #[test]
