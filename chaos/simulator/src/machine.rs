@@ -32,6 +32,8 @@ pub(super) struct Machine {
     pub(super) clock: SimClock,
     /// A sync waits for a stalled disk.
     pub(super) sync_waiting: bool,
+    /// Snapshots that have reached it only in part, since the last whole one.
+    pub(super) snapshots_lost_in_a_row: u8,
     /// Syncs that a stalled disk has delayed.
     pub(super) syncs_held: u64,
     /// Time that slow disks have added to its writes.

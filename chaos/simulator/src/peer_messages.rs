@@ -18,6 +18,8 @@ const SNAPSHOT_SYNCS_MAX: u64 = 50;
 
 /// Share of snapshots that arrive only in part and have to be sent again.
 const SNAPSHOT_LOSS: f64 = 0.25;
+/// No fault records these losses, so more in a row would make a correct store miss a deadline.
+const SNAPSHOTS_LOST_IN_A_ROW_MAX: u8 = 2;
 
 impl World {
     /// The nodes at the ends of a link.
@@ -231,9 +233,12 @@ impl World {
         if self.network.wires[wire].epoch == Some(epoch) {
             // A snapshot has its own connection, which may break alone.
             let total = sent.1.len();
-            let arrived = if self.rng.random_bool(SNAPSHOT_LOSS) {
+            let lost = &mut self.machines[to].snapshots_lost_in_a_row;
+            let arrived = if self.rng.random_bool(SNAPSHOT_LOSS) && *lost < SNAPSHOTS_LOST_IN_A_ROW_MAX {
+                *lost += 1;
                 self.rng.random_range(0..total)
             } else {
+                *lost = 0;
                 total
             };
             let result = self.with(to, |node, actions| {

@@ -246,6 +246,7 @@ impl World {
             backlog: Vec::new(),
             clock: SimClock::default(),
             sync_waiting: false,
+            snapshots_lost_in_a_row: 0,
             syncs_held: 0,
             write_delay_total: 0,
             clock_error: (0, 0.0),
