@@ -56,6 +56,7 @@ impl Inspector for Ensemble {
     fn observers(&self, nodes: &[(String, String)], _: &Security) -> Vec<Box<dyn Observer>> {
         observe_each(nodes, |_, address| NodeObserver {
             address: address.to_owned(),
+            serving_since: None,
         })
     }
 

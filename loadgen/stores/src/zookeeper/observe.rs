@@ -8,14 +8,19 @@ use crate::store::{Answer, Observer};
 /// Samples the role, the last change and the digest of one node.
 pub(super) struct NodeObserver {
     pub(super) address: String,
+    /// Its last change in the first sample since it did not serve, or served in another epoch.
+    pub(super) serving_since: Option<u64>,
 }
 
 impl Observer for NodeObserver {
     fn sample(&mut self) -> Answer<'_, NodeSample> {
         Box::pin(async {
+            let before = self.serving_since.take();
             let status = Status::read(&four_letter_words::ask(&self.address, "srvr").await.ok()?)?;
+            let since = before.filter(|since| since >> 32 == status.zxid >> 32);
+            let since = *self.serving_since.insert(since.unwrap_or(status.zxid));
             let digests = four_letter_words::ask(&self.address, "hash").await.ok()?;
-            Some(status.to_sample(&digests))
+            Some(status.to_sample(&digests, since))
         })
     }
 }
@@ -42,11 +47,14 @@ impl Status {
     /// `digests` is the answer to `hash`: the latest digests, each after the zxid of its change. The newest one before the last change
     /// covers everything up to there, and is the same on all nodes with the same last change. That of the last change itself may
     /// still be missing.
-    fn to_sample(self, digests: &str) -> NodeSample {
+    ///
+    /// Digests up to `serving_since` do not count. The node may have computed them while it replayed changes onto a fuzzy snapshot, which
+    /// already contains some of the later ones.
+    fn to_sample(self, digests: &str, serving_since: u64) -> NodeSample {
         let digest = digests.lines().rev().find_map(|line| {
             let (zxid, digest) = line.split_once(": ")?;
             let zxid = u64::from_str_radix(zxid, 16).ok()?;
-            (zxid < self.zxid).then(|| digest.to_owned())
+            (serving_since < zxid && zxid < self.zxid).then(|| digest.to_owned())
         });
         NodeSample {
             term: self.zxid >> 32,
@@ -88,15 +96,15 @@ mod tests {
             Status::read("This ZooKeeper instance is not currently serving requests\n"),
             None
         );
-        let digest = |zxid: u64| {
-            let digests = "200000080: 51\n200000100: 62\n200000180: 73\n";
-            node(false, zxid).to_sample(digests).digest
-        };
+        let digests = "200000080: 51\n200000100: 62\n200000180: 73\n";
+        let digest = |zxid: u64| node(false, zxid).to_sample(digests, 0).digest;
         assert_eq!(digest(0x2_0000_0101).as_deref(), Some("62"));
         // The digest of the last change may or may not be there yet.
         assert_eq!(digest(0x2_0000_0100).as_deref(), Some("51"));
         assert_eq!(digest(0x2_0000_0080), None);
-        let sample = node(true, 0x2_0000_0101).to_sample("");
+        let replayed = node(false, 0x2_0000_0101).to_sample(digests, 0x2_0000_0100);
+        assert_eq!(replayed.digest, None);
+        let sample = node(true, 0x2_0000_0101).to_sample("", 0);
         assert_eq!((sample.role, sample.term), (Role::Leader, 2));
     }
 
