@@ -189,7 +189,12 @@ async fn search(
     } else {
         FINAL_RUNS
     };
+    let last_accepted = accepted.last().map(|candidate| candidate.scenario.clone());
     let (smallest, rate) = confirm(trials, accepted, (tries, final_runs), rule, end).await?;
+    // The search went on from that scenario, so it has not tried everything that is smaller than this one.
+    let was_misled = last_accepted.is_some_and(|scenario| scenario != smallest.scenario);
+    let stopped_because =
+        stopped_because.or(was_misled.then_some("a smaller scenario reproduced the failure only by chance"));
     Ok(Some(Searched {
         smallest,
         rates: (trials.recorded_rate, rate),
