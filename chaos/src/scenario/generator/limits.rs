@@ -28,7 +28,6 @@ impl Limits<'_> {
             && scenario.steps().all(|step| self.is_survivable(step))
             && self.has_nodes_for(episode)
             && can_begin(episode)
-            && (self.nodes() > 1 || !restarts_while_growing(episode))
             && (self.store.survives_total_outages || self.leaves_a_majority(episode))
     }
 
@@ -91,10 +90,4 @@ fn can_begin(episode: &Episode) -> bool {
     !first
         .flat_map(|nodes| &nodes.0)
         .any(|who| matches!(who, Who::Successor))
-}
-
-/// A single node is started with other arguments than one of two voters, and refuses the wrong ones.
-fn restarts_while_growing(episode: &Episode) -> bool {
-    let effects = || episode.steps.iter().map(|step| step.action.kind().node_effects());
-    effects().any(|effects| effects.adds_member) && effects().any(|effects| effects.process == Process::Ends)
 }

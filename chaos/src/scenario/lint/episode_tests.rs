@@ -96,6 +96,14 @@ fn mistakes_around_steps_are_marked() {
             "episodes: [{ name: e, steps: [kill: { target: n1 }] }]".to_owned(),
             "no step says how long",
         ),
+        (
+            "episodes: [{ name: e, steps: [membership: { for: 2s }, kill: { target: n1, for: 1s }] }]\ncluster: { nodes: 1 }".to_owned(),
+            "may restart a single node",
+        ),
+        (
+            "faults: [membership: { at: 2s, for: 5s }, kill: { target: n1, at: 3s, for: 1s }]\ncluster: { nodes: 1 }".to_owned(),
+            "may restart a single node",
+        ),
         (with_steps("kill: { for: 1T }"), "`kill` needs a target"),
         (with_steps("kill: { target: a, for: 2 }"), "such as 1.5T"),
     ] {

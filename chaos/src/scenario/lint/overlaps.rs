@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::super::{Fault, Location, PlannedFault, Problem, ScenarioSpec, Target};
-use crate::fault::Data;
 use crate::fault::episode::{Nodes, Who};
+use crate::fault::{Data, Process};
 
 /// Checks faults that are active at the same time: some exclude each other, and some leave no majority.
 pub(super) fn check_overlaps(scenario: &ScenarioSpec, plan: &[PlannedFault], problems: &mut Vec<Problem>) {
@@ -134,6 +134,12 @@ fn conflict(
     nodes: usize,
     place: Option<Location>,
 ) -> Option<Problem> {
+    let mut orders = [(earlier, later), (later, earlier)].into_iter();
+    if let Some(problem) =
+        orders.find_map(|(one, other)| restart_while_growing((&one.action, &other.action), nodes, place))
+    {
+        return Some(problem);
+    }
     let intersect = always_intersect(earlier.target, later.target, nodes);
     let restored = [(earlier, later), (later, earlier)].into_iter();
     let mut restored = restored.filter(|(restored, other)| intersect && ends_within(restored, other));
@@ -172,6 +178,22 @@ fn conflict(
     (each_leaves_majority && nodes - down <= nodes / 2).then(|| {
         let message = format!("`{later}` while `{earlier}` may leave no majority");
         Problem::warning(place, message).note("no write can be acknowledged during that time")
+    })
+}
+
+/// A single node is started with other arguments than one of two voters, and refuses the wrong ones.
+pub(super) fn restart_while_growing(
+    (joins, ends): (&Fault, &Fault),
+    nodes: usize,
+    place: Option<Location>,
+) -> Option<Problem> {
+    let restarts = joins.node_effects().adds_member && ends.node_effects().process == Process::Ends;
+    (nodes == 1 && restarts).then(|| {
+        let message = format!(
+            "`{}` may restart a single node while a second one has joined it",
+            ends.name()
+        );
+        Problem::error(place, message).note("start with more nodes, or keep it apart from `membership`")
     })
 }
 
