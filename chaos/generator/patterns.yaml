@@ -32,7 +32,7 @@
     - partition: { id: unasked, shape: clients-only, mode: refuse, target: old, for: 1.8T }
     - latency: { target: old, delay: 0.06T, with: unasked, for: 0.6T }
     - partition: { id: deaf, shape: deaf, mode: jam, target: old, with: unasked, offset: 0.5T, for: 1.3T }
-    - pause: { id: pause, target: old, with: deaf, offset: 0.7T..1.15T, for: 2.4T }
+    - pause: { id: pause, target: old, with: deaf, offset: 0.55T..0.7T|0.55T..0.7T|0.7T..1.15T, for: 2.4T }
     - partition: { shape: clients-only, mode: refuse, target: old, with: pause, for: 2T }
     - partition: { shape: deaf, mode: jam, target: old, with: pause, for: 2.7T }
     - partition: { shape: one-way, mode: jam, target: old, with: pause, for: 3.1T }
