@@ -8,17 +8,21 @@ use std::time::Duration;
 use analysis::{Period, lag};
 use record::{FaultWindow, Nanos, NodeSample, Role};
 
+use super::failover::Failover;
 use super::injector::REMOVE;
 use super::{Data, Fault, Impact};
+use crate::syntax::Shape;
 use crate::testbed::Route;
 
 /// Maximum age of a node's last sample before a fault: two samples that both took until their timeout.
 const SAMPLE_AGE_MAX: Nanos = 2_000_000_000;
 /// Delays are harmless while they add up to this part of the failover time. A write meets each of them up to four times.
 const DELAYS_PER_FAILOVER: u32 = 4;
+/// What is harmless for a store with timeouts that are much shorter than its failover time.
+const SHORT_DELAY: Duration = Duration::from_millis(50);
 
 /// The nodes that a fault keeps from serving. `None` if that is unknown.
-type Impaired<'a> = Option<BTreeSet<&'a str>>;
+pub(super) type Impaired<'a> = Option<BTreeSet<&'a str>>;
 
 /// Which faults a store has to withstand.
 #[derive(Debug, Clone, Copy)]
@@ -28,6 +32,10 @@ pub(crate) struct Tolerance {
     /// Whether it is the reference store, whose leader steps down if its disk stalls.
     pub(crate) is_reference: bool,
     pub(crate) failover_time: Option<Duration>,
+    /// Whether its failover time tells which delays are harmless.
+    pub(crate) survives_delays: bool,
+    /// How long all nodes have to be available before it has to withstand the loss of one; absent if any majority serves.
+    pub(crate) settle_time: Option<Duration>,
 }
 
 /// What a service needs, beside the same majority.
@@ -113,7 +121,8 @@ impl Availability {
             if impact == Impact::None {
                 delays.extend(fault.delay().map(|delay| (delay, healed)));
             }
-            let side = hit.smaller_side();
+            let half = || hit.smaller_half().filter(|_| tolerance.failover_time.is_some());
+            let side = hit.smaller_side().or_else(half);
             let impaired = side
                 .clone()
                 .or_else(|| impaired((nodes, &all_nodes), window, impact, samples));
@@ -134,7 +143,7 @@ impl Availability {
             });
         }
         Availability {
-            spans: spans(nodes, tolerance.fails_over, &active),
+            spans: spans(nodes, tolerance, &active),
         }
     }
 
@@ -202,6 +211,14 @@ impl<'a> Hit<'a> {
         let side = if one.len() <= other.len() { one } else { other };
         Some(side.iter().map(String::as_str).collect())
     }
+
+    /// Of a bridge, whose first node connects the halves. The other nodes are connected without it.
+    fn smaller_half(self) -> Option<BTreeSet<&'a str>> {
+        let is_bridge = self.fault.on_links()?.route == Route::Cut(Shape::Bridge);
+        let order = &self.window.targets;
+        let half = order.get(order.len() / 2 + 1..).filter(|_| is_bridge)?;
+        Some(half.iter().map(String::as_str).collect())
+    }
 }
 
 impl Tolerance {
@@ -210,8 +227,14 @@ impl Tolerance {
         let Some(failover_time) = self.failover_time else {
             return fault.impact();
         };
+        let harmless = failover_time / DELAYS_PER_FAILOVER;
+        let harmless = if self.survives_delays {
+            harmless
+        } else {
+            harmless.min(SHORT_DELAY)
+        };
         match (fault.delay(), fault.impact()) {
-            (Some(delay), _) if delayed + delay <= failover_time / DELAYS_PER_FAILOVER => Impact::None,
+            (Some(delay), _) if delayed + delay <= harmless => Impact::None,
             (Some(_), Impact::None | Impact::Targets) => Impact::TargetsOrLeader,
             (None, Impact::Targets) if !self.is_reference && !takes_away(fault) => Impact::TargetsOrLeader,
             (_, impact) => impact,
@@ -237,7 +260,7 @@ fn joins<'a>(window: &'a FaultWindow, fault: &Fault) -> &'a [String] {
 }
 
 /// Divides the run at each start and end of `faults`, which are ordered by their starts.
-fn spans(nodes: &[String], fails_over: bool, faults: &[ActiveFault<'_>]) -> Vec<Span> {
+fn spans(nodes: &[String], tolerance: Tolerance, faults: &[ActiveFault<'_>]) -> Vec<Span> {
     let edges = faults
         .iter()
         .flat_map(|fault| [fault.begins, fault.healed, fault.ends]);
@@ -246,13 +269,15 @@ fn spans(nodes: &[String], fails_over: bool, faults: &[ActiveFault<'_>]) -> Vec<
     // For each node: since when it has been in a majority.
     let mut available_since = vec![0; nodes.len()];
     let mut spans = Vec::new();
+    let mut failover = Failover::new(tolerance);
     for (&from, &until) in edges.iter().zip(edges.iter().skip(1)) {
         while let Some(fault) = pending.next_if(|fault| fault.begins == from) {
             in_force.push(fault);
         }
         in_force.retain(|fault: &&ActiveFault<'_>| fault.ends > from);
-        let is_harmless = |fault: &&ActiveFault<'_>| fault.impaired.as_ref().is_some_and(BTreeSet::is_empty);
-        let is_available = has_quorum(nodes, &in_force) && (fails_over || in_force.iter().all(is_harmless));
+        let out = out_of_service(&in_force);
+        let is_available =
+            failover.covers(from, &out) && out.is_some_and(|out| has_quorum(nodes, &in_force, &out));
         for (node, since) in nodes.iter().zip(&mut available_since) {
             let mut impaired = in_force.iter().filter_map(|fault| fault.impaired.as_ref());
             if !is_available || impaired.any(|impaired| impaired.contains(node.as_str())) {
@@ -300,16 +325,18 @@ fn ends(
     }
 }
 
+/// The nodes that these faults keep from serving.
+fn out_of_service<'a>(faults: &[&ActiveFault<'a>]) -> Impaired<'a> {
+    let mut out = BTreeSet::new();
+    for fault in faults {
+        out.extend(fault.impaired.as_ref()?);
+    }
+    Some(out)
+}
+
 /// Whether a quorum is available with all these faults in force. A joining node may or may not have its vote yet, so
 /// the permanent nodes have to suffice in both cases.
-fn has_quorum(nodes: &[String], faults: &[&ActiveFault<'_>]) -> bool {
-    let mut out: BTreeSet<&str> = BTreeSet::new();
-    for fault in faults {
-        match &fault.impaired {
-            Some(nodes) => out.extend(nodes),
-            None => return false,
-        }
-    }
+fn has_quorum(nodes: &[String], faults: &[&ActiveFault<'_>], out: &BTreeSet<&str>) -> bool {
     let is_out = |node: &&String| out.contains(node.as_str());
     let joined = faults.iter().flat_map(|fault| fault.joins);
     let voters = nodes.len() + joined.filter(is_out).count();

@@ -29,6 +29,7 @@ mod effects;
 pub(crate) mod episode;
 #[cfg(test)]
 pub mod example;
+mod failover;
 mod fields;
 pub(crate) mod injector;
 mod limits;

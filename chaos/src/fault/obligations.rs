@@ -41,6 +41,11 @@ impl Obligations {
         }
     }
 
+    /// How long all nodes have to serve before the store can lose one again.
+    pub(super) fn settle_time(&self) -> Nanos {
+        self.tolerance.settle_time.unwrap_or_default().as_nanos() as Nanos
+    }
+
     /// When the run stops waiting for something that has been due since then.
     pub(super) fn patience_ends(&self, since: Nanos) -> Nanos {
         since + (self.deadline + MARGIN).as_nanos() as Nanos
@@ -82,9 +87,10 @@ impl Obligations {
     /// The nodes that have to serve once the faults that are being healed are over; `None` if no majority is available.
     fn due_nodes(&self, testbed: &impl Testbed, faults: &[Hit<'_>]) -> Option<Vec<usize>> {
         let damages = |hit: &Hit<'_>| hit.fault.node_effects().data != Data::Kept;
+        let unsettles = |hit: &Hit<'_>| self.tolerance.settle_time.is_some() && hit.window.healed.is_some();
         let relevant = faults
             .iter()
-            .filter(|hit| hit.window.healing.is_none() || damages(hit));
+            .filter(|hit| hit.window.healing.is_none() || damages(hit) || unsettles(hit));
         let relevant: Vec<Hit<'_>> = relevant.copied().collect();
         let names: Vec<String> = (0..testbed.running().len())
             .map(|node| testbed.name(node))

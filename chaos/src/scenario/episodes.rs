@@ -28,10 +28,17 @@ impl ScenarioSpec {
     /// Which faults its store has to withstand.
     pub(crate) fn tolerance(&self) -> Tolerance {
         let store = &self.cluster.target.value;
+        let episodes = store
+            .info()
+            .file
+            .map(|file| (file.episodes.survives_delays, file.settle_time()));
+        let (survives_delays, settle_time) = episodes.unwrap_or((true, None));
         Tolerance {
             fails_over: store.file().and_then(|file| file.failover).unwrap_or(true),
             is_reference: *store == Store::Raft,
             failover_time: self.failover_time.map(|time| time.0),
+            survives_delays,
+            settle_time,
         }
     }
 

@@ -87,3 +87,21 @@ fn is_repeated(steps: &str) {
         "{verdict:#?}"
     );
 }
+
+#[test]
+fn a_bridge_leaves_a_majority_that_has_to_serve() {
+    let bridge = || episode("partition: { shape: bridge, target: [a, old], for: 2T, hold: true }");
+    assert_eq!(bridge().outcome, Outcome::Pass);
+    let detail = |verdict: Verdict| {
+        let mut checks = verdict.checks.into_iter();
+        checks
+            .find(|check| check.name == CheckName::RecoversWithin)
+            .unwrap()
+            .detail
+    };
+    let detail = detail(bridge());
+    assert!(
+        detail.contains("progress was required during 1 of them"),
+        "{detail}"
+    );
+}

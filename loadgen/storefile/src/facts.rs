@@ -93,6 +93,11 @@ impl Definition {
         duration(self.recovers_within.as_ref())
     }
 
+    /// The value of `episodes.settle_time`.
+    pub fn settle_time(&self) -> Option<Duration> {
+        duration(self.episodes.settle_time.as_ref())
+    }
+
     /// Whether nodes are told of each other by `{PORT.advertised}`.
     pub fn advertises(&self) -> bool {
         self.uses(|name| !name.starts_with("with.") && name.contains(".advertised"))

@@ -45,6 +45,8 @@ enum Stage {
     New,
     /// Until every node has served since this time.
     Wait(Nanos, Then),
+    /// Until this time, at which the store can fail over again.
+    Settle(Nanos),
     /// Until enough writes were acknowledged since this time.
     Quiet(Nanos, Then),
     /// The next episode is chosen. The last one has ended at this time, unless the nodes were waited for since.
@@ -123,6 +125,11 @@ impl Series {
                 &mut Stage::Quiet(since, then) => {
                     self.be_quiet((since, then), (testbed, faults.obligations), wakeup)?
                 }
+                &mut Stage::Settle(until) if now < until => {
+                    wakeup.by(until);
+                    return None;
+                }
+                Stage::Settle(_) => Stage::Choose(None),
                 &mut Stage::Choose(ended) => self.choose(ended, end, testbed),
                 Stage::Episode(index, steps) => {
                     let order = steps.next(testbed, faults, wakeup);
@@ -174,7 +181,7 @@ impl Series {
         });
         Some(match then {
             _ if !has_ended => self.close(),
-            Then::Episode => Stage::Choose(None),
+            Then::Episode => Stage::Settle(now + obligations.settle_time()),
             Then::Background | Then::End => Stage::Quiet(now, then),
         })
     }

@@ -79,6 +79,8 @@ pub(super) async fn measure(
     ));
     let has_roles = scenario.cluster.target.offers(Capability::Leader);
     let (mut times, mut is_sure) = (Vec::new(), true);
+    let settle_time = scenario.tolerance().settle_time.unwrap_or_default();
+    sleep(settle_time).await;
     for _ in 0..FAILOVERS {
         let reported = if has_roles {
             reported_leader(testbed).await
@@ -120,6 +122,7 @@ pub(super) async fn measure(
             .await
             .map_err(unsettled)?;
         writer.finish().await;
+        sleep(settle_time).await;
     }
     let failover_time = typical(&times, is_sure);
     let times: Vec<String> = times

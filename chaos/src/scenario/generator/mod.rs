@@ -129,7 +129,8 @@ impl Generator {
         };
         let swarm = Swarm::deal(library, limits, seed);
         let episodes = swarm.episodes();
-        let background = episodes.first().map(|first| swarm.background(first));
+        let first = episodes.first().filter(|_| store.survives_delays);
+        let background = first.map(|first| swarm.background(first));
         (scenario.episodes, scenario.background) = (episodes, background.unwrap_or_default());
         scenario
     }

@@ -33,6 +33,7 @@ pub(crate) fn problems(file: &Definition, text: &str) -> Vec<Problem> {
     check.operators();
     check.guarantees();
     check.duration(file.recovers_within.as_ref());
+    check.duration(file.episodes.settle_time.as_ref());
     for command in file.version.iter().chain(&file.client.command) {
         check.command(command, command.location(), Scope::Machine);
     }

@@ -5,6 +5,8 @@ use std::collections::BTreeMap;
 use schemars::JsonSchema;
 use serde::Deserialize;
 
+use super::Text;
+
 /// What `faults: { episodes: 1 }` and `chaos hunt` may draw for the store.
 #[derive(Debug, Clone, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, default)]
@@ -18,6 +20,13 @@ pub struct Episodes {
     pub survives_total_outages: bool,
     /// `true` if the cluster gives no wrong answer and loses no write when a file of one node is damaged. Only then is damage drawn.
     pub survives_damage: bool,
+    /// `false` if it has timeouts that are much shorter than its failover time `T`. No slow links or disks are then drawn as a background, and
+    /// only delays of up to 50 ms have to be harmless, instead of `T`/4.
+    pub survives_delays: bool,
+    /// For a store that cannot serve with just any majority, such as one that promotes only its synchronous standby: how long all nodes have
+    /// to be available before it can lose one again. Episodes and the measurement of `T` wait that long, and after a shorter time, no
+    /// failover is due.
+    pub settle_time: Option<Text>,
 }
 
 impl Default for Episodes {
@@ -27,6 +36,8 @@ impl Default for Episodes {
             settings: BTreeMap::new(),
             survives_total_outages: true,
             survives_damage: false,
+            survives_delays: true,
+            settle_time: None,
         }
     }
 }

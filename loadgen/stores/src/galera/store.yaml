@@ -86,3 +86,5 @@ episodes:
   nodes: [3]
   # An operator has to say which node starts first.
   survives_total_outages: false
+  # Its quorum is a majority of the last primary component, which a node that returns has to join first.
+  settle_time: 2s

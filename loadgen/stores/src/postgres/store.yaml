@@ -107,6 +107,10 @@ guarantees_of: postgres
 
 episodes:
   nodes: [3]
+  # Patroni gives up a request to etcd after a third of `retry_timeout`.
+  survives_delays: false
+  # It promotes only a standby that it has found to be up to date, or has made synchronous.
+  settle_time: 8s
   settings:
     checkpoints: [{ postgresql.checkpoint_timeout: 30s }, {}]
 

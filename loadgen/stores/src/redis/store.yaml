@@ -67,6 +67,8 @@ observer: redis
 guarantees_of: redis
 
 episodes:
+  # A Sentinel asks the primary for its replicas every ten seconds, and promotes only one that it knows.
+  settle_time: 10s
   settings:
     # A replica that lags gets the missing writes, or all data.
     backlog: [{ repl-backlog-size: 16kb }, {}]
