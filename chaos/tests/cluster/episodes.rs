@@ -1,6 +1,7 @@
 //! Episodes on real processes.
 
-use std::fs;
+use std::fs::{self, Permissions};
+use std::os::unix::fs::PermissionsExt;
 
 use reports::record::RunFolder;
 
@@ -68,4 +69,32 @@ episodes:
         let times = [Some(fault.injecting), fault.injected, fault.healing, fault.healed];
         assert!(fault.doubt().is_none() && times.is_sorted(), "{fault:#?}");
     }
+}
+
+/// Galera acknowledges a write that changes nothing without asking the other nodes.
+#[test]
+#[ignore = "needs MariaDB Galera Cluster (Debian: mariadb-server, galera-4 and rsync)"]
+fn the_failover_time_of_galera_includes_its_suspect_timeout() {
+    let scenario = "
+name: measured
+cluster: { target: galera, with: { wsrep_sync_wait: 1 } }
+duration: 120s
+workload: { rate: 50/s, mix: { put: 1, get: 1 } }
+episodes: [{ name: blink, steps: [pause: { target: n2, for: 0.1T }] }]
+";
+    let scratch = Scratch::new();
+    // The nodes run as another user.
+    fs::set_permissions(scratch.folder.path(), Permissions::from_mode(0o755)).unwrap();
+    let output = scratch.run(&scratch.write(&without_deadlines(scenario)), &[]);
+    printed(&output, if output.status.code() == Some(4) { 4 } else { 0 });
+    scratch.wait_until_gone();
+    let stored = fs::read_to_string(scratch.out().join("scenario.yaml")).unwrap();
+    let time = stored
+        .lines()
+        .find_map(|line| line.strip_prefix("failover_time: "));
+    let time = humantime::parse_duration(time.unwrap()).unwrap();
+    assert!(
+        time.as_secs() >= 4,
+        "`evs.suspect_timeout` is 5 s, and T is {time:?}"
+    );
 }

@@ -11,7 +11,7 @@ use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, timeout};
 
 use super::connections::node_client;
-use super::{Failure, Run, RunEvent, attempt_timeout, wait_until_ready};
+use super::{Failure, Run, RunEvent, attempt_timeout, probe_value, wait_until_ready};
 use crate::fault::Process;
 use crate::monitor::SAMPLE_INTERVAL;
 use crate::runner::store_scenario;
@@ -221,7 +221,7 @@ impl Writer {
                 let (client, key) = (self.clients[node].clone(), self.key.clone());
                 let until = Instant::now() + self.attempt_timeout;
                 self.attempts.spawn(async move {
-                    let result = client.put(&key, "probe", until.into()).await;
+                    let result = client.put(&key, &probe_value(), until.into()).await;
                     matches!(result.outcome, Outcome::Ok(_)).then_some(node)
                 });
             }

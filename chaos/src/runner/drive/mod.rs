@@ -11,6 +11,7 @@ mod strong_reads;
 use std::net::SocketAddr;
 use std::ops::ControlFlow;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use engine::run::{GroupLoad, run_groups};
@@ -540,7 +541,13 @@ fn attempt_timeout(scenario: &ScenarioSpec) -> Duration {
 
 /// Writes a key until a write is acknowledged. Returns its index, or nothing after `limit`.
 async fn write_once(scenario: &ScenarioSpec, client: &Client, key: &str, limit: Duration) -> Option<u64> {
-    write_value(scenario, client, (key, "probe"), limit).await
+    write_value(scenario, client, (key, &probe_value()), limit).await
+}
+
+/// Another value each time. Some stores, such as Galera, do not replicate a write that changes nothing, so it would show no quorum.
+fn probe_value() -> String {
+    static PROBES: AtomicU64 = AtomicU64::new(0);
+    format!("probe-{}", PROBES.fetch_add(1, Ordering::Relaxed))
 }
 
 async fn write_value(
