@@ -100,10 +100,6 @@ fn mistakes_around_steps_are_marked() {
             "episodes: [{ name: e, steps: [membership: { for: 2s }, kill: { target: n1, for: 1s }] }]\ncluster: { nodes: 1 }".to_owned(),
             "may restart a single node",
         ),
-        (
-            "faults: [membership: { at: 2s, for: 5s }, kill: { target: n1, at: 3s, for: 1s }]\ncluster: { nodes: 1 }".to_owned(),
-            "may restart a single node",
-        ),
         (with_steps("kill: { for: 1T }"), "`kill` needs a target"),
         (with_steps("kill: { target: a, for: 2 }"), "such as 1.5T"),
     ] {
@@ -138,4 +134,15 @@ fn a_store_has_to_offer_what_a_step_needs() {
             .is_some()
     );
     assert!(parse("power-loss: { target: a, for: 1T }").unwrap().needs_disks());
+}
+
+#[test]
+fn a_listed_restart_of_a_single_node_during_a_change_of_members_gets_a_warning() {
+    let text = "name: a\nduration: 20s\ncluster: { nodes: 1 }\n\
+                faults: [membership: { at: 2s, for: 5s }, kill: { target: n1, at: 3s, for: 1s }]";
+    let warnings = ScenarioSpec::parse("a.yaml", text).unwrap().warnings();
+    assert!(
+        format!("{warnings:?}").contains("may restart a single node"),
+        "{warnings:?}"
+    );
 }

@@ -7,7 +7,7 @@ use hosts::yaml::nearest;
 
 use super::super::{Links, Location, Problem, ScenarioSpec, Shape, Span, Spanned, Target};
 use super::faults::check_target;
-use super::overlaps::restart_while_growing;
+use super::overlaps::{RESTART_NOTE, restart_while_growing};
 use super::positive;
 use crate::fault::episode::{Action, Episode, Nodes, Relation, Step, Trigger, Who};
 use crate::fault::{ClusterContext, Fault, INJECTIONS_MAX, Impact};
@@ -158,14 +158,11 @@ impl Scope<'_> {
             self.check_start(step, &self.steps[..index]);
             self.check_end(step);
             self.check_fault(step);
-            let (nodes, mut others) = (self.nodes(), self.steps.iter());
-            self.problems.extend(others.find_map(|other| {
-                restart_while_growing(
-                    (&other.action.kind(), &step.action.kind()),
-                    nodes,
-                    step.location(),
-                )
-            }));
+            let (nodes, fault) = (self.nodes(), step.action.kind());
+            let mut others = self.steps.iter().map(|other| other.action.kind());
+            if let Some(message) = others.find_map(|other| restart_while_growing(&other, &fault, nodes)) {
+                self.error(step.location(), message, RESTART_NOTE);
+            }
         }
     }
 

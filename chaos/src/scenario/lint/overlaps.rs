@@ -18,12 +18,14 @@ pub(super) fn check_overlaps(scenario: &ScenarioSpec, plan: &[PlannedFault], pro
             if reported.contains(&pair) {
                 continue;
             }
-            if let Some(problem) = conflict(
-                earlier,
-                later,
-                nodes,
-                scenario.faults[later.fault].timing().at.location(),
-            ) {
+            let place = scenario.faults[later.fault].timing().at.location();
+            // Only a warning, because `faults: random` draws it, and a simulated node has no arguments.
+            let restart = |one: &PlannedFault, other: &PlannedFault| {
+                let message = restart_while_growing(&one.action, &other.action, nodes)?;
+                Some(Problem::warning(place, message).note(RESTART_NOTE))
+            };
+            let problem = conflict(earlier, later, nodes, place);
+            if let Some(problem) = problem.or_else(|| restart(earlier, later).or(restart(later, earlier))) {
                 reported.push(pair);
                 problems.push(problem);
             }
@@ -134,12 +136,6 @@ fn conflict(
     nodes: usize,
     place: Option<Location>,
 ) -> Option<Problem> {
-    let mut orders = [(earlier, later), (later, earlier)].into_iter();
-    if let Some(problem) =
-        orders.find_map(|(one, other)| restart_while_growing((&one.action, &other.action), nodes, place))
-    {
-        return Some(problem);
-    }
     let intersect = always_intersect(earlier.target, later.target, nodes);
     let restored = [(earlier, later), (later, earlier)].into_iter();
     let mut restored = restored.filter(|(restored, other)| intersect && ends_within(restored, other));
@@ -181,20 +177,14 @@ fn conflict(
     })
 }
 
-/// A single node is started with other arguments than one of two voters, and refuses the wrong ones.
-pub(super) fn restart_while_growing(
-    (joins, ends): (&Fault, &Fault),
-    nodes: usize,
-    place: Option<Location>,
-) -> Option<Problem> {
+pub(super) const RESTART_NOTE: &str = "its process would refuse to start with --single-node; start with more nodes, or keep the two faults apart";
+
+/// The message if `ends` restarts the only node of a cluster that `joins` enlarges.
+pub(super) fn restart_while_growing(joins: &Fault, ends: &Fault, nodes: usize) -> Option<String> {
     let restarts = joins.node_effects().adds_member && ends.node_effects().process == Process::Ends;
-    (nodes == 1 && restarts).then(|| {
-        let message = format!(
-            "`{}` may restart a single node while a second one has joined it",
-            ends.name()
-        );
-        Problem::error(place, message).note("start with more nodes, or keep it apart from `membership`")
-    })
+    let name = ends.name();
+    (nodes == 1 && restarts)
+        .then(|| format!("`{name}` may restart a single node while `membership` has added a second one"))
 }
 
 /// Whether data is restored while another fault acts on the node's process.
