@@ -7,7 +7,7 @@ use reports::record::RunFolder;
 
 use crate::runs::{Scratch, chaos, printed, without_deadlines};
 
-/// Runs a scenario in a directory with a blank in its name, which is returned with what was printed.
+/// Runs a scenario in a directory with a blank and brackets in its name, which is returned with what was printed.
 fn run(scratch: &Scratch, (cluster, rest): (&str, &str), more: &[&str], code: i32) -> (String, String) {
     // A store may run as another user.
     fs::set_permissions(scratch.folder.path(), Permissions::from_mode(0o755)).unwrap();
@@ -15,7 +15,7 @@ fn run(scratch: &Scratch, (cluster, rest): (&str, &str), more: &[&str], code: i3
         "name: a\ncluster: {{ {cluster} }}\nduration: 4s\nworkload: {{ rate: 60/s, keys: 500 }}\n{rest}\n"
     );
     let file = scratch.write(&without_deadlines(&scenario));
-    let out = format!("{}/my runs/a", scratch.folder.path().display());
+    let out = format!("{}/my runs [1]/a", scratch.folder.path().display());
     let arguments = [&["run", &file, "--out", &out, "--keep-data"], more].concat();
     let said = printed(&chaos(&arguments).output().unwrap(), code);
     scratch.wait_until_gone();

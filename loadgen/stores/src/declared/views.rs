@@ -118,7 +118,7 @@ impl Redis {
     /// The program of the server, and what contains it.
     pub fn program(&self) -> (&'static str, Package) {
         let file = self.file();
-        (&file.node.commands[0][0], programs::package(file))
+        (&file.node.needs[0], programs::package(file))
     }
 }
 

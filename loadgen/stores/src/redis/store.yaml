@@ -46,9 +46,16 @@ node:
       sentinel down-after-milliseconds whitewater 3000
       sentinel failover-timeout whitewater 10000
       sentinel parallel-syncs whitewater {nodes}
+    start.sh: |
+      # The server takes a path with `*`, `?` or `[` for a pattern. If that matches nothing, it starts with its defaults, on all addresses.
+      exec 9<"$1"
+      configuration=/proc/self/fd/9/$2
+      shift 2
+      exec redis-server "$configuration" "$@"
   commands:
-    - [redis-server, '{folder}/server.conf']
-    - [redis-server, '{folder}/sentinel.conf', --sentinel]
+    - [sh, '{folder}/start.sh', '{folder}', server.conf]
+    - [sh, '{folder}/start.sh', '{folder}', sentinel.conf, --sentinel]
+  needs: [redis-server]
   directory: .
   starts_within: 20s
   network: host
