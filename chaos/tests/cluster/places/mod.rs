@@ -10,6 +10,7 @@
 //! and Podman runs the store. The tests in `kubernetes` start a real cluster instead.
 
 mod agents;
+mod episodes;
 mod kubernetes;
 mod lab;
 mod matrix;

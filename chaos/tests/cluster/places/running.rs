@@ -18,7 +18,7 @@ use super::{run_until_injected, with_light_load};
 use crate::runs::{Scratch, chaos, printed};
 
 /// The hosts or containers with the cluster.
-const RUNNING: &str = "running.yaml";
+pub(super) const RUNNING: &str = "running.yaml";
 pub(super) const ON_ETCD: [&str; 2] = ["--target", "etcd"];
 pub(super) const ISOLATED_LEADER: &str =
     "partition: { shape: isolate, mode: drop, target: leader, at: 1s, for: 50s }";
