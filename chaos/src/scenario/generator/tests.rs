@@ -57,7 +57,7 @@ fn a_hundred_seeds_keep_drawing_the_same_runs() {
         .iter()
         .map(|byte| format!("{byte:02x}"))
         .collect();
-    assert_eq!(hash, "67d585db23f8143b");
+    assert_eq!(hash, "69e5e89bdb4fafcb");
 }
 
 #[test]

@@ -65,6 +65,8 @@ episodes:
     timeouts:
       - { heartbeat-interval: 30, election-timeout: 300 }
       - { heartbeat-interval: 50, election-timeout: 500 }
+      # More often, because some paths begin only after a fixed time, such as the retry of a ReadIndex request after 500 ms.
+      - {}
       - {}
     snapshots: [{ snapshot-count: 50 }, { snapshot-count: 1000 }, {}]
     batches: [{ backend-batch-limit: 1 }, { backend-batch-interval: 10ms }, {}, {}]
