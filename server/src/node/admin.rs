@@ -210,7 +210,9 @@ impl Driver {
         let configuration = self.replica.core().configuration().map(|(_, known)| &**known);
         let own_name = self.parts.members.own_name.as_str();
         if configuration.is_some_and(|known| known.removed.contains(own_name)) {
-            tracing::warn!("this node was removed from this cluster; it can be stopped");
+            tracing::warn!(
+                "this node was removed from this cluster; stop it once the others no longer list it as a member"
+            );
         }
         self.parts.members.update(configuration);
         self.parts.members.save_soon();

@@ -218,6 +218,8 @@ fn check_membership(
     };
     let was_alone = match configuration {
         Some(known) if known.removed.is_empty() => known.members.len() == 1,
+        // The last member may need this node to commit its removal.
+        Some(known) if known.removed.contains(args.node_id.0.as_str()) => false,
         Some(known) => known.members.len() == 1 && !args.peers.iter().all(|peer| is_removed(known, peer)),
         None => has_data && !has_others,
     };
