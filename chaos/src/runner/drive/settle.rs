@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use engine::{ReadBack, Unread};
 use loadgen::{Client, FinalReads, Workload};
-use reports::record::{CheckStatus, Nanos};
+use reports::record::{CheckStatus, Nanos, NodeSample};
 use stores::store::Allows;
 use tokio::time::{Instant, sleep};
 
@@ -23,6 +23,10 @@ pub(super) const CONVERGE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The value of the write after the load. A node that has it has all writes of the load.
 const LAST_VALUE: &str = "last";
+/// ZooKeeper computes a digest at every 128th write, and it counts from the next one on.
+const WRITES_PER_DIGEST: usize = 130;
+/// A digest that an idle node has not reported after this time needs further writes.
+const DIGEST_PATIENCE: Nanos = 1_000_000_000;
 
 /// How the keys are read after the load.
 pub(super) struct FinalReadPlan {
@@ -139,12 +143,63 @@ impl Driver<'_> {
         let deadline = self.clock.instant_of(from) + within + 2 * SAMPLE_INTERVAL;
         let names = replicas(&self.service.names(), &self.guarantees, &self.monitor.samples());
         let converges = convergence_check(self.run.is_external());
+        let mut writes_left = WRITES_PER_DIGEST;
         loop {
-            let check = converges(&self.monitor.samples(), &names, from, within.as_nanos() as Nanos);
+            let samples = self.monitor.samples();
+            let check = converges(&samples, &names, from, within.as_nanos() as Nanos);
             if check.status == CheckStatus::Pass || std::time::Instant::now() > deadline {
                 return;
             }
+            if only_a_digest_is_missing(&samples, &names, from + DIGEST_PATIENCE) {
+                for _ in 0..std::mem::take(&mut writes_left) {
+                    let left = deadline.saturating_duration_since(std::time::Instant::now());
+                    self.write_last(&self.client, left).await;
+                }
+            }
             sleep(SAMPLE_INTERVAL).await;
         }
+    }
+}
+
+/// Whether all nodes have reported the same index from `since` on, but not all a digest, although the store has digests.
+fn only_a_digest_is_missing(samples: &[NodeSample], nodes: &[String], since: Nanos) -> bool {
+    let latest = |node: &String| {
+        let sample = samples.iter().rfind(|sample| sample.node == *node)?;
+        (sample.time >= since && sample.is_answer()).then_some(sample)
+    };
+    nodes
+        .iter()
+        .map(latest)
+        .collect::<Option<Vec<_>>>()
+        .is_some_and(|latest| {
+            latest.iter().all(|sample| sample.applied == latest[0].applied)
+                && latest.iter().any(|sample| sample.digest.is_none())
+                && samples.iter().any(|sample| sample.digest.is_some())
+        })
+}
+
+#[cfg(test)]
+mod tests {
+    use reports::record::Role;
+
+    use super::*;
+
+    #[test]
+    fn further_writes_are_only_for_idle_nodes_of_a_store_with_digests() {
+        let sample = |node, applied, digest: Option<&str>| NodeSample {
+            applied,
+            digest: digest.map(str::to_owned),
+            ..NodeSample::bare(node, 10, Role::Follower)
+        };
+        let nodes = ["n1", "n2"].map(str::to_owned);
+        let is_missing = |first, second, since| only_a_digest_is_missing(&[first, second], &nodes, since);
+        let whole = || sample("n1", 5, Some("a"));
+        assert!(is_missing(whole(), sample("n2", 5, None), 10));
+        assert!(!is_missing(whole(), sample("n2", 5, None), 11), "it is too early");
+        assert!(
+            !is_missing(whole(), sample("n2", 4, None), 10),
+            "n2 still catches up"
+        );
+        assert!(!is_missing(sample("n1", 5, None), sample("n2", 5, None), 10));
     }
 }
