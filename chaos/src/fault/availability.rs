@@ -216,7 +216,9 @@ impl<'a> Hit<'a> {
     fn smaller_half(self) -> Option<BTreeSet<&'a str>> {
         let is_bridge = self.fault.on_links()?.route == Route::Cut(Shape::Bridge);
         let order = &self.window.targets;
-        let half = order.get(order.len() / 2 + 1..).filter(|_| is_bridge)?;
+        let half = order.get(order.len() / 2 + 1..)?;
+        // A cut between two nodes is recorded as a bridge too.
+        let half = (is_bridge && !half.is_empty()).then_some(half)?;
         Some(half.iter().map(String::as_str).collect())
     }
 }
@@ -227,6 +229,9 @@ impl Tolerance {
         let Some(failover_time) = self.failover_time else {
             return fault.impact();
         };
+        if self.settle_time.is_some() && matches!(fault, Fault::Transfer(_)) {
+            return Impact::Cluster;
+        }
         let harmless = failover_time / DELAYS_PER_FAILOVER;
         let harmless = if self.survives_delays {
             harmless

@@ -123,10 +123,11 @@ impl Obligations {
         })
     }
 
-    /// What a fault has asked for, if the store has to do that in the end. Other stores may take snapshots only when they see fit.
+    /// What a fault has asked for, if the store has to do that in the end. Other stores may take snapshots only when they see fit, and
+    /// one that has to settle cannot make just any node its leader.
     pub(super) fn owed(&self, fault: &Fault) -> Option<Act> {
         match fault {
-            Fault::Transfer(_) => Some(Act::Transfer),
+            Fault::Transfer(_) if self.tolerance.settle_time.is_none() => Some(Act::Transfer),
             Fault::Snapshot(_) if self.tolerance.is_reference => Some(Act::Snapshot),
             _ => None,
         }

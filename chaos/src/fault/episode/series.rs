@@ -232,7 +232,7 @@ impl Series {
         );
         steps.holds = true;
         self.background = Some(steps);
-        Some(Stage::Choose(None))
+        Some(Stage::Settle(since + obligations.settle_time()))
     }
 
     /// Begins the next episode that fits, or the wait before it.
