@@ -28,8 +28,11 @@ use crate::KnownKeys;
 use crate::clock::nanos;
 use crate::workload::{Mix, Workload, mix_bits};
 
-/// A read of a write-once key chooses among so many of those that were acknowledged last.
+/// Most reads of write-once keys choose among so many of those that were acknowledged last.
 const RECENT_KEYS_MAX: usize = 4;
+/// One in so many chooses among [`EARLIER_KEYS_MAX`] instead. A node may lose writes and get them back with a snapshot before the final reads.
+const READS_PER_EARLIER_KEY: u64 = 4;
+const EARLIER_KEYS_MAX: usize = 8192;
 /// Shortest time to the deadline for another attempt. With less, it would probably turn a definite failure into an unknown outcome.
 const ATTEMPT_TIME_MIN: Nanos = 10_000_000;
 
@@ -51,7 +54,7 @@ pub enum At {
 pub enum Keys {
     /// The first so many keys of the workload.
     Shared(u64),
-    /// Each write has a new key, beyond those of the workload. Reads ask for those that were acknowledged last.
+    /// Each write has a new key, beyond those of the workload. Most reads ask for those that were acknowledged last.
     Fresh,
 }
 
@@ -258,7 +261,13 @@ impl Groups {
                 pool.skip(now);
                 return None;
             }
-            Keys::Fresh => self.recent[pool.below(self.recent.len() as u64) as usize],
+            Keys::Fresh => {
+                let among = match pool.below(READS_PER_EARLIER_KEY) {
+                    0 => self.recent.len(),
+                    _ => self.recent.len().min(RECENT_KEYS_MAX),
+                };
+                self.recent[pool.below(among as u64) as usize]
+            }
         };
         let operation = self.known.possible(operation, key);
         if pool.group.at == At::Any || !self.nodes.contains(&pool.node) && !pool.is_pinned() {
@@ -296,7 +305,7 @@ impl Groups {
         match keys {
             Keys::Shared(_) => self.known.update(started.key, call, answer),
             Keys::Fresh if answer.is_acknowledged_write() => {
-                self.recent.truncate(RECENT_KEYS_MAX - 1);
+                self.recent.truncate(EARLIER_KEYS_MAX - 1);
                 self.recent.push_front(started.key);
             }
             Keys::Fresh => {}

@@ -185,15 +185,23 @@ fn without_retries_each_attempt_has_its_own_key_and_the_leader_is_still_found() 
 }
 
 #[test]
-fn reads_of_fresh_keys_ask_for_recent_writes() {
+fn reads_of_fresh_keys_ask_mostly_for_recent_writes_and_sometimes_for_earlier_ones() {
     let groups = [Operation::Get, Operation::Put].map(|one| group(At::Any, one, Keys::Fresh));
     let (sent, mut newest) = (attempts(&groups, |_, _| Node::Serves), 0);
+    let mut ages = Vec::new();
     for (_, one) in &sent {
         match one.operation {
             Operation::Put => newest = one.key,
-            _ => assert!(newest - one.key <= RECENT_KEYS_MAX as u64),
+            _ => ages.push(newest - one.key),
         }
     }
+    let earlier = ages.iter().filter(|age| **age > RECENT_KEYS_MAX as u64).count();
+    assert!(
+        (ages.len() / 6..ages.len() / 3).contains(&earlier),
+        "{earlier} of {}",
+        ages.len()
+    );
+    assert!(ages.iter().any(|age| *age > newest / 2));
     assert!((0..3).all(|node| times(&sent, node, Operation::Get).len() > 150));
 }
 
