@@ -4,7 +4,7 @@ use storefile::model::Episodes;
 
 use super::Generator;
 use crate::fault::episode::{Episode, Step, Who};
-use crate::fault::{Data, Process};
+use crate::fault::{Data, Impact, Process};
 use crate::scenario::{ScenarioSpec, Spanned, Target, lint};
 use crate::store::Capability;
 
@@ -74,12 +74,27 @@ impl Limits<'_> {
         followers.count() < self.nodes() && (!needs_third || self.nodes() > 2)
     }
 
+    /// Whether no process ends, or else a majority is neither ended nor otherwise disturbed.
     fn leaves_a_majority(&self, episode: &Episode) -> bool {
-        let ends = |step: &&Spanned<Step>| step.action.kind().node_effects().process == Process::Ends;
-        let targets = episode.steps.iter().filter(ends).flat_map(|step| step.sides());
-        let down: usize = targets
-            .map(|nodes| nodes.count_max(&episode.roles, self.nodes()))
-            .sum();
+        let ends = |step: &Spanned<Step>| step.action.kind().node_effects().process == Process::Ends;
+        let disturbs =
+            |step: &&Spanned<Step>| !matches!(step.action.kind().impact(), Impact::None | Impact::Leader);
+        if !episode.steps.iter().any(ends) {
+            return true;
+        }
+        let (mut roles, mut down) = (Vec::new(), 0);
+        for step in episode.steps.iter().filter(disturbs) {
+            if step.sides().next().is_none() {
+                return false;
+            }
+            for nodes in step.sides() {
+                // Only a role is the same node each time.
+                if !roles.contains(&nodes) {
+                    down += nodes.count_max(&episode.roles, self.nodes());
+                    roles.extend(matches!(nodes.0[..], [Who::Role(_)]).then_some(nodes));
+                }
+            }
+        }
         down <= Target::Minority.count(self.nodes())
     }
 }

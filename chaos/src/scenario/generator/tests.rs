@@ -134,6 +134,33 @@ fn damage_is_drawn_only_for_a_store_that_says_that_it_survives_it() {
 }
 
 #[test]
+fn a_store_that_needs_an_operator_after_an_outage_loses_no_process_beside_another_node() {
+    let allows = |steps: &str| {
+        let text = format!(
+            "name: a\nduration: 60s\nepisodes: [{{ name: e, roles: {{ a: follower, b: follower }}, steps: [{steps}] }}]"
+        );
+        let scenario = ScenarioSpec::parse("a.yaml", &text).unwrap();
+        let limits = Limits {
+            scenario: &scenario,
+            generator: &Generator::new(1.into()),
+            store: &Episodes {
+                survives_total_outages: false,
+                ..Episodes::default()
+            },
+            removes: false,
+        };
+        limits.allow(&scenario.episodes[0], &[])
+    };
+    let cut = "partition: { target: a, for: 1T }";
+    assert!(allows(&format!("{cut}, partition: {{ target: b, for: 1T }}")));
+    assert!(allows(&format!("{cut}, kill: {{ target: a, for: 1T }}")));
+    assert!(!allows(&format!("{cut}, kill: {{ target: b, for: 1T }}")));
+    assert!(!allows(
+        "partition: { shape: bridge, for: 1T }, kill: { target: b, for: 1T }"
+    ));
+}
+
+#[test]
 fn settings_that_weaken_a_guarantee_are_refused() {
     let scenario = parse("cluster: { target: etcd }").unwrap();
     let entry = [("unsafe-no-fsync".to_owned(), "true".to_owned())].into();

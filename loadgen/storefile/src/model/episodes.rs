@@ -16,7 +16,8 @@ pub struct Episodes {
     /// Named lists of values for `with`. A run takes one entry of each list, unless the user has given one of its settings. They should make
     /// rare paths common, as short timeouts and frequent snapshots do, and must not weaken a guarantee.
     pub settings: BTreeMap<String, Vec<BTreeMap<String, String>>>,
-    /// `false` if the cluster does not form again by itself after a majority of its processes has ended.
+    /// `false` if the cluster does not form again by itself after a process has ended and no majority was left. An episode that
+    /// ends a process then disturbs only a minority.
     pub survives_total_outages: bool,
     /// `true` if the cluster gives no wrong answer and loses no write when a file of one node is damaged. Only then is damage drawn.
     pub survives_damage: bool,

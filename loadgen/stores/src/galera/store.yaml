@@ -84,7 +84,7 @@ guarantees_of: galera
 
 episodes:
   nodes: [3]
-  # An operator has to say which node starts first.
+  # After a crash that leaves no primary component, an operator has to bootstrap one.
   survives_total_outages: false
   # Its quorum is a majority of the last primary component, which a node that returns has to join first.
   settle_time: 2s
