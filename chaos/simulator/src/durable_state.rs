@@ -111,7 +111,9 @@ impl DurableState {
             term: self.term_at(certain)?,
             index: certain,
         };
-        (!found.holds(end)).then(|| format!("entry {} of term {}", end.index, end.term))
+        // A received snapshot of a later term is on disk before the request that discards the log, which conflicts with it.
+        let is_replaced = found.runs.first().is_some_and(|base| base.term > self.end().term);
+        (!found.holds(end) && !is_replaced).then(|| format!("entry {} of term {}", end.index, end.term))
     }
 
     /// A fault has damaged the disk: remembers in `found` where the log ended before.
@@ -184,6 +186,22 @@ mod tests {
                 .missing_in(&after)
                 .is_some_and(|what| what.contains("term 7"))
         );
+    }
+
+    #[test]
+    fn a_snapshot_of_a_later_term_replaces_a_longer_log() {
+        let mut before = DurableState::default();
+        before.synced(&appended(&[1, 2, 2], 1));
+        let missing_after = |snapshot| {
+            let mut after = DurableState::default();
+            after.synced(&Io {
+                reset: Some(snapshot),
+                ..Io::default()
+            });
+            before.missing_in(&after)
+        };
+        assert_eq!(missing_after(at(3, 2)), None);
+        assert!(missing_after(at(2, 2)).is_some());
     }
 
     #[test]
