@@ -115,7 +115,8 @@ impl Availability {
         let (mut active, mut delays) = (Vec::new(), Vec::new());
         for (begins, hit) in timed {
             let Hit { window, fault, .. } = hit;
-            let healed = window.healed.unwrap_or(Nanos::MAX);
+            // A simulated node may be killed and restarted at the same instant, and has been away all the same.
+            let healed = window.healed.unwrap_or(Nanos::MAX).max(begins + 1);
             delays.retain(|(_, until)| *until > begins);
             let impact = tolerance.impact(fault, delays.iter().map(|(delay, _)| *delay).sum());
             if impact == Impact::None {
@@ -133,7 +134,7 @@ impl Availability {
             };
             active.push(ActiveFault {
                 begins,
-                ends: ends(window, fault, samples, first_ack),
+                ends: ends(window, fault, samples, first_ack).max(begins + 1),
                 healed,
                 impaired,
                 disturbed,

@@ -352,6 +352,21 @@ fn a_node_has_to_catch_up_under_load() {
 }
 
 #[test]
+fn a_node_that_is_restarted_in_no_time_may_apply_its_log_again() {
+    let at = 10 * SECOND;
+    let (mut window, planned) = kill(&["n3"], at, at + SECOND);
+    (window.injecting, window.injected) = (at, Some(at));
+    (window.healing, window.healed) = (Some(at), Some(at));
+    let mut record = busy(&[(window, planned)], |_, _, _| EventKind::Ok);
+    for sample in record.samples.iter_mut().filter(|sample| sample.node == "n3") {
+        if (at + 1..at + SECOND / 2).contains(&sample.time) {
+            sample.applied = 1;
+        }
+    }
+    assert_eq!(violated(&scenario(""), record), NONE);
+}
+
+#[test]
 fn a_request_has_to_finish_while_its_node_and_a_majority_are_there() {
     let unfinished = |act, away: &[&str]| {
         let mut record = busy(&[kill(away, 5 * SECOND, 9 * SECOND)], |_, _, _| EventKind::Ok);
