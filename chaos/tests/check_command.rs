@@ -380,6 +380,38 @@ fn histories_of_other_tools_are_interpreted_correctly() {
 }
 
 #[test]
+fn the_folder_of_a_jepsen_run_is_checked_by_its_history() {
+    let saved = edn(&[("write", "1", "1"), ("read", "nil", "2")]);
+    let run = saved.folder.path();
+    let (code, text) = check(run, &[]);
+    let reading = format!("reading {}", saved.file.display());
+    assert!(code == 1 && text.contains(&reading), "{code}: {text}");
+    let (code, text) = check(run, &["--export", saved.file.to_str().unwrap()]);
+    assert!(code == 2 && text.contains("would overwrite"), "{code}: {text}");
+    std::fs::remove_file(&saved.file).unwrap();
+    let (code, text) = check(run, &[]);
+    assert!(
+        code == 2 && text.contains("has none of history.jsonl, history.edn"),
+        "{code}: {text}"
+    );
+}
+
+#[test]
+fn a_collection_may_be_the_initial_value() {
+    let event =
+        |kind: &str, value: &str| format!(r#"{{"process":0,"type":"{kind}","f":"read","value":{value}}}"#);
+    let map = r#"{"a": [1, null]}"#;
+    let history = saved(
+        "history.jsonl",
+        &[event("invoke", "null"), event("ok", map)].join("\n"),
+    );
+    expect(&history, &[], 1, r#"use --initial '{"a" [1 nil]}'"#);
+    for initial in [map, r#"{"a" [1 nil]}"#] {
+        expect(&history, &["--initial", initial], 0, "pass");
+    }
+}
+
+#[test]
 fn exports_have_the_format_of_knossos() {
     let history = r#"{"process":0,"type":"invoke","f":"write","key":"k","value":"5","time":1}
 {"process":0,"type":"ok","f":"write","key":"k","value":"5","time":2}

@@ -67,6 +67,9 @@ struct Usage {
     adds: bool,
     /// Writes, swaps or deletes.
     others: bool,
+    swaps: bool,
+    /// Reads that returned the empty text.
+    empty: bool,
     /// Reads that returned a list.
     lists: bool,
     /// Reads that returned a single value.
@@ -82,17 +85,20 @@ fn infer(history: &History) -> &'static str {
             Function::Acquire | Function::Release => return "mutex",
             Function::Append => usage.appends = true,
             Function::Add => usage.adds = true,
-            Function::Write | Function::Cas | Function::Delete => usage.others = true,
+            Function::Write | Function::Delete => usage.others = true,
+            Function::Cas => (usage.others, usage.swaps) = (true, true),
             Function::Read if operation.outcome != EventKind::Ok => {}
             Function::Read if operation.is_list => usage.lists = true,
             Function::Read => {
                 let result = history.value(operation.result);
                 usage.values |= result.is_some();
+                usage.empty |= result == Some("");
                 usage.not_zero |= result.is_some_and(|result| result != "0");
             }
         }
     }
-    let is_porcupine = history.format == Some(Format::Porcupine);
+    let is_porcupine =
+        history.format == Some(Format::Porcupine) || (history.is_like_porcupine && usage.empty);
     let only_reads = !usage.appends && !usage.adds && !usage.others;
     match usage {
         // An absent set reads as absent, but a counter always has a value after an add.
@@ -104,8 +110,8 @@ fn infer(history: &History) -> &'static str {
         } => "counter",
         Usage { adds: true, .. } => "set",
         Usage { lists: true, .. } => "list",
-        // In porcupine's model, keys start as an empty text.
-        _ if is_porcupine => "text",
+        // In porcupine's model, keys start as an empty text. It has no compare-and-swap.
+        _ if is_porcupine && !usage.swaps => "text",
         Usage {
             appends: true,
             values,

@@ -113,8 +113,12 @@ impl<'a> Explainer<'a> {
             Some("") => String::from("; if keys are texts, which are initially empty, use --model text"),
             value => {
                 let value = display_value(value);
-                // A shell would remove the quotes of a text.
-                let quote = if value.starts_with('"') { "'" } else { "" };
+                // A shell would remove the quotes of a text, and split a collection.
+                let quote = if value.starts_with(['"', '[', '{', '#']) {
+                    "'"
+                } else {
+                    ""
+                };
                 format!("; if it is the initial value, use --initial {quote}{value}{quote}")
             }
         }

@@ -19,7 +19,7 @@ use reports::{JudgedRun, with_causes};
 use super::evidence::EvidenceArgs;
 use super::{EXIT_FAILED, EXIT_USAGE, print_stdout, usage_error};
 use crate::checker::{self, Options};
-use crate::history::read::{Format, ReadError};
+use crate::history::read::{Format, ReadError, locate};
 use crate::history::{History, LoadError, export, is_same_file, load};
 use crate::runner::SCENARIO_FILE;
 use crate::scenario::{Demands, ScenarioSpec};
@@ -31,6 +31,8 @@ use crate::verdict::{
 #[derive(Debug, Args)]
 pub(super) struct CheckArgs {
     /// History file, or - for standard input; or a run: its directory, its name in target/runs, or `latest`.
+    ///
+    /// The directory may also be that of a run of Jepsen or Maelstrom, such as store/latest.
     ///
     /// A file may be compressed with gzip or zstd.
     history: PathBuf,
@@ -89,11 +91,14 @@ fn parse_steps(text: &str) -> Result<usize, String> {
 pub(super) fn main(arguments: CheckArgs) -> ExitCode {
     let history = run_path(&arguments.history);
     let arguments = &CheckArgs { history, ..arguments };
-    let path = if arguments.history.is_dir() {
-        arguments.history.join("history.jsonl")
-    } else {
-        arguments.history.clone()
+    let path = match locate(&arguments.history) {
+        Ok(path) => path,
+        Err(error) => return load_failed(&error.into()),
     };
+    // The folder of another tool has several histories.
+    if path != arguments.history && !path.ends_with("history.jsonl") {
+        eprintln!("reading {}", path.display());
+    }
     if let Some(file) = &arguments.export
         && is_same_file(&path, file).unwrap_or(false)
     {
@@ -248,7 +253,10 @@ fn recorded_verdict(path: &Path) -> Result<Option<Verdict>, RecordError> {
     if !path.is_dir() {
         return Ok(None);
     }
-    let folder = RunFolder::open(path)?;
+    let folder = match RunFolder::open(path) {
+        Err(RecordError::NotARun { .. }) => return Ok(None),
+        folder => folder?,
+    };
     let is_run = folder
         .read_manifest()?
         .is_some_and(|run| run.kind == RunKind::Chaos);

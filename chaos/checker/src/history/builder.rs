@@ -5,7 +5,7 @@ use std::collections::HashMap;
 use hashbrown::DefaultHashBuilder;
 use record::{EventKind, Function, Nanos};
 
-use super::{ABSENT, Event, History, HistoryError, NONE, NOT_REPORTED, Operation, Value, ValueId};
+use super::{ABSENT, Event, History, HistoryError, NONE, NOT_REPORTED, Operation, Value, ValueId, scalar};
 
 /// A margin for estimates, because an estimate that is too low causes a copy of everything.
 const ESTIMATE_MARGIN: f64 = 1.03;
@@ -72,6 +72,41 @@ impl Builder {
         match event.kind {
             EventKind::Invoke => self.begin(event, time),
             EventKind::Ok | EventKind::Fail | EventKind::Info => self.end(event, time),
+        }
+    }
+
+    /// Adds the next event of a file, whose values are marked. As for Knossos, a sequence can be written like any value, a write of `nil`
+    /// makes the key absent, and a completion need not repeat the value of its invocation.
+    #[inline]
+    pub(super) fn take_marked(&mut self, event: &Event<'_>) -> Result<(), HistoryError> {
+        use Function::{Add, Append, Cas, Delete, Write};
+        let (f, value) = match (event.f, &event.value) {
+            (Write | Append | Add | Delete, Value::List(all)) => {
+                (event.f, Value::One(scalar::sequence(all).into()))
+            }
+            (Write, Value::Absent) if event.kind == EventKind::Invoke => (Delete, Value::Absent),
+            (Write | Cas, Value::Absent) => self.as_invoked(event),
+            _ => return self.take(event),
+        };
+        self.take(&Event { f, value, ..*event })
+    }
+
+    /// The function and value of an event without a value, if it completes an open operation.
+    fn as_invoked(&mut self, event: &Event<'_>) -> (Function, Value<'static>) {
+        let Some(Process::Open { operation, .. }) = *self.processes.get(event.process) else {
+            return (event.f, Value::Absent);
+        };
+        let began = &self.history.operations[operation as usize];
+        let text = |value| self.history.value(value).map(|text| text.to_owned().into());
+        match (began.f, event.f, event.kind) {
+            (Function::Delete, Function::Write, _) => (Function::Delete, Value::Absent),
+            (Function::Write, Function::Write, EventKind::Ok) => {
+                (event.f, text(began.argument).map_or(Value::Absent, Value::One))
+            }
+            (Function::Cas, Function::Cas, EventKind::Ok) => {
+                (event.f, Value::Pair(text(began.argument), text(began.new_value)))
+            }
+            _ => (event.f, Value::Absent),
         }
     }
 

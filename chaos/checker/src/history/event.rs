@@ -41,7 +41,7 @@ pub enum Value<'a> {
     One(Cow<'a, str>),
     /// The expected and the new value of a compare-and-swap; `None` stands for an absent key.
     Pair(Option<Cow<'a, str>>, Option<Cow<'a, str>>),
-    /// All elements of a list or set, in the order of the file.
+    /// All elements of a list or set, in the order of the file. Those of a set of EDN are sorted.
     List(Vec<Cow<'a, str>>),
 }
 

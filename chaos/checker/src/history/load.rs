@@ -3,9 +3,11 @@
 use std::cell::Cell;
 use std::path::{Path, PathBuf};
 
+use record::Nanos;
+
 use super::read::{self, Format, ReadError, Summary};
 use super::types::Types;
-use super::{Builder, History, HistoryError};
+use super::{Builder, Function, History, HistoryError, NONE, NOT_REPORTED, ValueId, scalar};
 
 /// The line at which the length of the history is estimated from the size of the file.
 const ESTIMATE_AT_LINE: u64 = 200_000;
@@ -28,7 +30,8 @@ pub enum LoadError {
     },
 }
 
-/// Reads a history. Without `format`, the format is detected. Keys and values keep their types: the number `4` is not the text `"4"`.
+/// Reads a history from a file, or from the directory of a run. Without `format`, the format is detected. Keys and values keep their
+/// types: the number `4` is not the text `"4"`.
 ///
 /// `progress` gets the number of bytes read so far and the total, before decompression. A pipe has no total.
 pub fn load(
@@ -45,25 +48,73 @@ fn load_file(
     format: Option<Format>,
     progress: &mut dyn FnMut(u64, Option<u64>),
 ) -> Result<(History, Summary), LoadError> {
+    let path = &read::locate(path)?;
     let mut builder = Builder::default();
     let read = Cell::new((0, None));
     let note = |now, total| {
         read.set((now, total));
         progress(now, total);
     };
-    let summary = read::open(path, format)?.for_each_marked(note, |line, event| {
+    let (summary, conventions) = read::open(path, format)?.for_each_marked(note, |line, event| {
         if let (ESTIMATE_AT_LINE, (now, Some(total))) = (line, read.get()) {
             builder.expect(now, total);
         }
-        builder.take(&event).map_err(|problem| LoadError::NoHistory {
-            file: path.to_owned(),
-            line,
-            problem,
-        })
+        builder
+            .take_marked(&event)
+            .map_err(|problem| LoadError::NoHistory {
+                file: path.to_owned(),
+                line,
+                problem,
+            })
     })?;
     let mut history = builder.finish();
+    history.set_times(&conventions.times);
+    history.join_lists();
     history.key_types = Types::take_from(&mut history.keys);
     history.value_types = Types::take_from(&mut history.values);
-    history.set_format(summary.format);
+    history.set_format(summary.format, &conventions);
     Ok((history, summary))
+}
+
+impl History {
+    /// Replaces the start and end of the first operations.
+    fn set_times(&mut self, times: &[(Nanos, Nanos)]) {
+        for (operation, (start, end)) in self.operations.iter_mut().zip(times) {
+            operation.start = *start;
+            if operation.end != NONE {
+                operation.end = *end;
+            }
+        }
+    }
+
+    /// Where registers hold sequences, makes one value of every list that a read returned. Values must still be marked.
+    fn join_lists(&mut self) {
+        if self.lists.is_empty() {
+            return;
+        }
+        let is_sequence =
+            |value: ValueId| value != NOT_REPORTED && self.value(value).is_some_and(scalar::is_sequence);
+        let mut holds_sequences = false;
+        for operation in &self.operations {
+            match operation.f {
+                Function::Append | Function::Add => return,
+                Function::Write | Function::Cas => {
+                    holds_sequences |= is_sequence(operation.argument) || is_sequence(operation.new_value);
+                }
+                _ => {}
+            }
+        }
+        if !holds_sequences {
+            return;
+        }
+        for number in 0..self.operations.len() {
+            let operation = self.operations[number];
+            if operation.is_list {
+                let joined = scalar::sequence(&self.list(&operation).collect::<Vec<_>>());
+                let operation = &mut self.operations[number];
+                (operation.result, operation.is_list) = (self.values.number(&joined) + 1, false);
+            }
+        }
+        self.lists = Vec::new();
+    }
 }

@@ -64,6 +64,10 @@ pub struct History {
     has_clock: bool,
     /// The format of the file it was read from.
     pub(crate) format: Option<read::Format>,
+    /// Whether it follows Jepsen's conventions, in any format: its events have no field for the key.
+    is_by_jepsen: bool,
+    /// Whether it has the keys and functions of porcupine's key-value text, in any format.
+    pub(crate) is_like_porcupine: bool,
     /// Whether every failure except those of compare-and-swaps has an error. Then a compare-and-swap that failed without an error found
     /// another value than expected.
     all_failures_have_errors: bool,
@@ -170,9 +174,11 @@ impl History {
             .map(|reason| self.error_texts.get(*reason))
     }
 
-    /// Sets the format of the file, and determines whether all failures in it have errors.
-    fn set_format(&mut self, format: Option<read::Format>) {
+    /// Sets the format and conventions of the file, and determines whether all failures in it have errors.
+    fn set_format(&mut self, format: Option<read::Format>, conventions: &read::Conventions) {
         self.format = format;
+        self.is_by_jepsen = !conventions.has_key_field;
+        self.is_like_porcupine = conventions.is_like_porcupine;
         let mut numbered = (0..).zip(&self.operations);
         let has_unexplained_failure = numbered.any(|(number, operation)| {
             let failed = operation.outcome == EventKind::Fail && operation.f != Function::Cas;
@@ -185,12 +191,11 @@ impl History {
     /// report an error for every other failure, and none or only `did-not-succeed` for this one. In a history without errors, a missing
     /// error means nothing.
     pub(crate) fn is_mismatch(&self, number: u32) -> bool {
-        let by_jepsen = matches!(self.format, Some(read::Format::Edn | read::Format::Log));
         let is_named = match self.error(number) {
             None => self.all_failures_have_errors,
-            Some(error) => error == "did-not-succeed",
+            Some(error) => error.trim_start_matches(':') == "did-not-succeed",
         };
-        (by_jepsen && is_named) || self.is_bare_mismatch(number)
+        (self.is_by_jepsen && is_named) || self.is_bare_mismatch(number)
     }
 
     /// Whether an operation has ended with [`MISMATCH`] and without a value.

@@ -21,7 +21,7 @@ const ZEROS_MAX: i64 = 40;
 pub(super) enum Scalar<'a> {
     /// The characters of a text.
     Text(&'a str),
-    /// The spelling of a number, boolean, keyword, symbol, character or tagged value.
+    /// The spelling of a number, boolean, keyword, symbol, character, tagged value or collection, in EDN.
     Literal(&'a str),
 }
 
@@ -63,7 +63,12 @@ pub(super) fn json_literal(spelling: &str) -> String {
     match Decimal::parse(spelling) {
         Some(_) if spelling.len() as i64 <= ZEROS_MAX && is_plain_integer(spelling) => literal(spelling),
         Some(number) => literal(&number.canonical()),
-        None => literal(spelling),
+        None => literal(match spelling {
+            "NaN" => "##NaN",
+            "Infinity" => "##Inf",
+            "-Infinity" => "##-Inf",
+            boolean => boolean,
+        }),
     }
 }
 
@@ -81,11 +86,42 @@ pub(super) fn edn_literal(spelling: &str) -> String {
 /// Marks a marked value of EDN that has a tag, as in `#uuid "…"`.
 pub(super) fn tagged(tag: &str, marked: &str) -> String {
     let value = match Scalar::of(marked) {
-        Scalar::Text(text) if tag == "uuid" => quoted(&text.to_ascii_lowercase()),
-        Scalar::Text(text) => quoted(text),
-        Scalar::Literal(spelling) => spelling.to_owned(),
+        Scalar::Text(text) if tag == "uuid" => quoted(&text.to_ascii_lowercase()).into(),
+        _ => spelling(marked),
     };
     literal(&format!("#{tag} {value}"))
+}
+
+/// Marks `nil` within a collection.
+pub(super) fn nil() -> String {
+    literal("nil")
+}
+
+/// Marks a sequence of marked elements.
+pub(super) fn sequence(elements: &[impl AsRef<str>]) -> String {
+    let elements: Vec<_> = elements.iter().map(|one| spelling(one.as_ref())).collect();
+    literal(&format!("[{}]", elements.join(" ")))
+}
+
+/// Whether [`sequence`] has marked this.
+pub(super) fn is_sequence(marked: &str) -> bool {
+    matches!(Scalar::of(marked), Scalar::Literal(spelling) if spelling.starts_with('['))
+}
+
+/// Marks a map, from its marked keys and values in turn. Their order does not count.
+pub(super) fn map(entries: &[Cow<'_, str>]) -> String {
+    let entry = |entry: &[Cow<'_, str>]| format!("{} {}", spelling(&entry[0]), spelling(&entry[1]));
+    let mut entries: Vec<String> = entries.chunks_exact(2).map(entry).collect();
+    entries.sort_unstable();
+    literal(&format!("{{{}}}", entries.join(", ")))
+}
+
+/// A marked value in EDN.
+fn spelling(marked: &str) -> Cow<'_, str> {
+    match Scalar::of(marked) {
+        Scalar::Text(text) => quoted(text).into(),
+        Scalar::Literal(spelling) => spelling.into(),
+    }
 }
 
 /// A text in quotes, as both EDN and JSON read it.
@@ -96,11 +132,6 @@ pub(super) fn quoted(text: &str) -> String {
 /// Whether this is how a number is written.
 pub(super) fn is_number(spelling: &str) -> bool {
     edn_number(spelling).is_some()
-}
-
-/// Whether this is how a number or boolean is written in JSON.
-pub(super) fn is_json_literal(spelling: &str) -> bool {
-    matches!(spelling, "true" | "false") || Decimal::parse(spelling).is_some()
 }
 
 /// Replaces the key and every value of an event.

@@ -8,7 +8,7 @@ use std::borrow::Cow;
 
 use record::Witness;
 
-use super::read::{self, Format};
+use super::read::{self, Format, Syntax};
 use super::scalar::{self, MARK, Scalar};
 use super::{ABSENT, Function, History, Interner, NOT_REPORTED, ValueId};
 
@@ -136,12 +136,11 @@ impl History {
         let Some(format) = self.format.filter(|_| !is_known_text) else {
             return Some(given.to_owned());
         };
-        let marked = match format {
-            Format::Jsonl if given == "null" => return None,
-            Format::Jsonl if scalar::is_json_literal(given) => scalar::json_literal(given).into(),
-            Format::Jsonl => scalar::text(serde_json::from_str(given).map_or(given.into(), Cow::Owned)),
-            Format::Edn | Format::Log | Format::Porcupine => read::edn_value(given)?,
+        let syntax = match format {
+            Format::Jsonl => Syntax::Json,
+            Format::Edn | Format::Log | Format::Porcupine => Syntax::Edn,
         };
+        let marked = read::given_value(syntax, given)?;
         Some(match Scalar::of(&marked) {
             Scalar::Literal(_) if !types.has_literals => given.to_owned(),
             one => types.name(one).into_owned(),

@@ -3,9 +3,10 @@
 //! Jepsen writes one map per line, but pretty-printed files and single vectors are about as common. Only the text of one event and the
 //! line in which it ends are in memory.
 
-use super::edn::{BracketMatcher, Form, Kind, space_length};
 use super::error::ParseError;
+use super::form::Form;
 use super::input::TEXT_BYTES_MAX;
+use super::syntax::{BracketMatcher, Syntax, space_length};
 
 /// Collects lines until they contain a complete event.
 #[derive(Debug, Default)]
@@ -15,6 +16,7 @@ pub(super) struct Collector {
     at: usize,
     /// The number of the first line of the text.
     pub(super) line: u64,
+    lines: LineCounter,
     matcher: BracketMatcher,
     /// The number of open brackets around the events.
     outer_brackets: u32,
@@ -23,6 +25,7 @@ pub(super) struct Collector {
 impl Collector {
     /// Adds a line.
     pub(super) fn push(&mut self, number: u64, line: &str) -> Result<(), ParseError> {
+        self.lines = LineCounter::default();
         if self.at == self.text.len() {
             self.text.clear();
             (self.at, self.line) = (0, number);
@@ -34,7 +37,7 @@ impl Collector {
             self.at -= done;
             self.text.push('\n');
         }
-        if self.text.len() + line.len() > TEXT_BYTES_MAX {
+        if self.text.len() - self.at > TEXT_BYTES_MAX {
             return Err(self.unclosed());
         }
         self.text.push_str(line);
@@ -79,17 +82,12 @@ impl Collector {
 
     /// The map at a range that [`Collector::next`] returned.
     pub(super) fn map(&self, (begin, end): (usize, usize)) -> Form<'_> {
-        Form {
-            kind: Kind::Map,
-            text: &self.text[begin + 1..end - 1],
-            at: begin + 1,
-            tag: "",
-        }
+        Form::map(Syntax::Edn, &self.text[begin..end], begin)
     }
 
-    /// The number of the line in which a map begins.
-    pub(super) fn line_of(&self, (begin, _): (usize, usize)) -> u64 {
-        self.line + self.text[..begin].matches('\n').count() as u64
+    /// The number of the line in which the latest map begins.
+    pub(super) fn line_of(&mut self, (begin, _): (usize, usize)) -> u64 {
+        self.line + self.lines.before(&self.text, begin)
     }
 
     /// Checks the end of the file, and returns whether it was truncated in its last line or in its list of events. An event that is still
@@ -104,6 +102,21 @@ impl Collector {
 
     fn unclosed(&self) -> ParseError {
         ParseError::new(self.at, "this event is not closed")
+    }
+}
+
+/// Counts the line ends before increasing offsets of one text. All events may be in one line, so no byte is searched twice.
+#[derive(Debug, Default)]
+pub(super) struct LineCounter {
+    at: usize,
+    count: u64,
+}
+
+impl LineCounter {
+    pub(super) fn before(&mut self, text: &str, at: usize) -> u64 {
+        self.count += memchr::memchr_iter(b'\n', &text.as_bytes()[self.at..at]).count() as u64;
+        self.at = at;
+        self.count
     }
 }
 

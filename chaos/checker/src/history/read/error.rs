@@ -54,8 +54,8 @@ impl ParseError {
         ParseError { at, problem }
     }
 
-    /// An error of `serde_json` in `text`, which should have been a valid `what`.
-    pub(super) fn json(text: &str, what: &str, error: &serde_json::Error) -> ParseError {
+    /// An error of `serde_json` in `text`.
+    pub(super) fn json(text: &str, error: &serde_json::Error) -> ParseError {
         let lines_before = text.split_inclusive('\n').take(error.line().saturating_sub(1));
         let begin: usize = lines_before.map(str::len).sum();
         // Columns are counted in bytes, from one.
@@ -66,7 +66,7 @@ impl ParseError {
         }
         let message = error.to_string();
         let problem = message.split(" at line ").next().unwrap_or_default();
-        ParseError::new(at, format!("invalid {what}: {problem}"))
+        ParseError::new(at, format!("invalid JSON: {problem}"))
     }
 }
 

@@ -16,8 +16,11 @@ const CHUNK_BYTES: usize = 256 * 1024;
 /// The maximum length of a line, and of an event over several lines.
 pub(super) const TEXT_BYTES_MAX: usize = 64 * 1024 * 1024;
 
+/// The maximum length of a line that starts with a bracket. It may be the list of all events, as elle-cli's are.
+const LIST_BYTES_MAX: usize = 2 * 1024 * 1024 * 1024;
+
 // Offsets in a chunk are stored in 32 bits.
-const _: () = assert!(TEXT_BYTES_MAX + CHUNK_BYTES < u32::MAX as usize);
+const _: () = assert!(LIST_BYTES_MAX + CHUNK_BYTES < u32::MAX as usize);
 
 /// The input of one history.
 pub(super) struct Input {
@@ -51,9 +54,6 @@ impl Input {
         }
         let file = File::open(path)?;
         let metadata = file.metadata()?;
-        if metadata.is_dir() {
-            return Err(io::Error::from(io::ErrorKind::IsADirectory));
-        }
         // Pipes and devices have no meaningful size.
         let bytes_total = metadata.is_file().then_some(metadata.len());
         Input::new(file, bytes_total)
@@ -98,8 +98,12 @@ impl Input {
             if chunk.len() == searched && self.failed.is_none() {
                 return Ok(chunk);
             }
-            if chunk.len() >= TEXT_BYTES_MAX {
-                let problem = format!("line {number} is longer than {TEXT_BYTES_MAX} bytes");
+            let bytes_max = match chunk.first() {
+                Some(b'[' | b'(') => LIST_BYTES_MAX,
+                _ => TEXT_BYTES_MAX,
+            };
+            if chunk.len() >= bytes_max {
+                let problem = format!("line {number} is longer than {bytes_max} bytes");
                 return Err(io::Error::new(io::ErrorKind::InvalidData, problem));
             }
         }

@@ -10,20 +10,19 @@
 //! Columns are separated by tabs or spaces. An error or a `:hint` may follow the value. The hint is the etcd revision of the write, or
 //! of the write that a read observed, and becomes the index of the event. The order of lines is the clock.
 
-use record::EventKind;
-
-use super::edn::{Forms, Kind};
 use super::error::ParseError;
-use super::jepsen::{JepsenParser, function, is_nemesis, kind};
-use super::{Parsed, ParsedEvent};
+use super::fields::Fields;
+use super::form::Form;
+use super::operation::is_nemesis;
+use super::syntax::{Forms, Syntax};
 use crate::history::Function;
 use crate::history::event::kind_named;
 
 /// The loggers that write operations: the second one since Jepsen 0.3.12.
 const LOGGERS: [&str; 2] = ["jepsen.util", "jepsen.print"];
 
-/// Parses a line; `None` if it has no operation.
-pub(super) fn event<'a>(jepsen: &mut JepsenParser, line: &'a str) -> Result<Option<Parsed<'a>>, ParseError> {
+/// The fields in a line; `None` if it has no operation.
+pub(super) fn fields(line: &str) -> Result<Option<Fields<'_>>, ParseError> {
     let begin = operation_at(line);
     if !is_operation(&line[begin..]) {
         return match malformed_operation_at(line) {
@@ -34,56 +33,69 @@ pub(super) fn event<'a>(jepsen: &mut JepsenParser, line: &'a str) -> Result<Opti
             }
         };
     }
-    let mut forms = Forms::new(&line[begin..], begin);
+    let mut forms = Forms::new(Syntax::Edn, &line[begin..], begin);
     let mut column = |name: &str| {
         let form = forms.next()?;
         form.ok_or_else(|| forms.error_here(format!("the line ends before its {name}")))
     };
-    let process = column("process")?;
-    if is_nemesis(&process) {
-        return Ok(Some(Parsed::Nemesis));
-    }
-    let process = process.number()?;
-    let kind = kind(&column("type")?)?;
-    let f = function(&column("function")?)?;
-    let value = column("value")?;
-    let (key, value, inline_error) = jepsen.subject(process, kind, f, Some(value))?;
-    let rest = forms.rest().trim_end();
-    let (index, error) = match rest {
-        "" => (None, inline_error),
-        _ if rest.starts_with(":hint") => (hint(forms)?, inline_error),
-        _ => (None, Some(rest.trim_start_matches(':').into())),
+    let mut fields = Fields {
+        at: begin,
+        process: Some(column("process")?),
+        ..Fields::default()
     };
-    Ok(Some(Parsed::Event(ParsedEvent {
-        process,
-        kind,
-        f,
-        key,
-        value,
-        time: None,
-        index: index.filter(|_| kind == EventKind::Ok),
-        term: None,
-        node: None,
-        error,
-    })))
+    // The rest of a line of the nemesis need not be EDN.
+    if !is_nemesis(&fields) {
+        (fields.kind, fields.f) = (Some(column("type")?), Some(column("function")?));
+    }
+    if is_nemesis(&fields) {
+        return Ok(Some(fields));
+    }
+    fields.value = Some(column("value")?);
+    match forms.clone().rest() {
+        Some(rest) if rest.source.starts_with(":hint") => {
+            let is_ok = fields
+                .kind
+                .is_some_and(|kind| kind.name().eq_ignore_ascii_case("ok"));
+            fields.raft_index = hint(forms)?.filter(|_| is_ok);
+        }
+        rest => fields.error = rest,
+    }
+    Ok(Some(fields))
 }
 
-/// The offset at which an operation would start: after the name of the logger, or at the start of the line.
+/// The offset at which an operation would start: at the start of the line, or after the name of the logger. An error may name one too.
 fn operation_at(line: &str) -> usize {
-    let behind = |logger: &&str| line.find(*logger).map(|at| at + logger.len());
-    let behind = LOGGERS.iter().find_map(behind).unwrap_or(0);
     // This also removes the colon of `:nemesis`, which is recognised without it.
-    let operation = line[behind..].trim_start_matches([':', '-', ' ', '\t', '\u{a0}']);
-    line.len() - operation.len()
+    let skipped = |at: usize| {
+        line.len()
+            - line[at..]
+                .trim_start_matches([':', '-', ' ', '\t', '\u{a0}'])
+                .len()
+    };
+    let behind = |logger: &&str| line.find(*logger).map(|at| at + logger.len());
+    match LOGGERS.iter().filter_map(behind).min() {
+        Some(behind) if !is_operation(&line[skipped(0)..]) => skipped(behind),
+        _ => skipped(0),
+    }
 }
 
-/// Whether the text starts with a process and a keyword. The loggers also write other lines.
+/// Whether the text starts with a process and a keyword; with a type and a function, if the process has a name. The loggers also
+/// write other lines.
 fn is_operation(text: &str) -> bool {
     let mut columns = text.split_whitespace();
     let process = columns.next().unwrap_or_default();
-    let number = !process.is_empty() && process.bytes().all(|byte| byte.is_ascii_digit());
-    let keyword = columns.next().is_some_and(|column| column.starts_with(':'));
-    keyword && (number || process == "nemesis")
+    let mut keyword = || columns.next()?.strip_prefix(':');
+    let Some(kind) = keyword() else { return false };
+    if process == "nemesis" || process.bytes().all(|byte| byte.is_ascii_digit()) {
+        return true;
+    }
+    let name = process.trim_matches('"');
+    let is_name = name.starts_with(char::is_alphabetic)
+        && name
+            .chars()
+            .all(|c| c.is_alphanumeric() || matches!(c, '-' | '_'));
+    let is_function = |f| kind == "info" || Function::from_name(f).is_some();
+    is_name && kind_named(kind).is_some() && keyword().is_some_and(is_function)
 }
 
 /// The offset of an operation without a process or with a missing colon: two adjacent columns are a type and a function, and at least
@@ -122,12 +134,10 @@ pub(super) fn may_be_truncated(line: &str) -> bool {
 }
 
 /// The number after `:hint`; zero means no hint.
-fn hint(mut forms: Forms<'_>) -> Result<Option<u64>, ParseError> {
+fn hint(mut forms: Forms<'_>) -> Result<Option<Form<'_>>, ParseError> {
     forms.next()?;
     match forms.next()? {
-        Some(number) if number.kind == Kind::Atom => {
-            number.number().map(|number| (number > 0).then_some(number))
-        }
+        Some(hint) if hint.number().is_some() => Ok((hint.number() != Some(0)).then_some(hint)),
         _ => Err(forms.error_here("expected a number after :hint")),
     }
 }

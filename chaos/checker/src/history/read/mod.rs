@@ -1,50 +1,60 @@
 //! Reads histories in several formats, event by event.
 //!
 //! ```text
-//!  file ──► input     plain, gzip or zstd, detected by content
-//!             └─► lines, scan          on another thread
-//!                   ├─► jsonl                history.jsonl
-//!                   ├─► collect ──► jepsen   history.edn, porcupine's key-value text
-//!                   └─► log ──────► jepsen   Jepsen's logs, history.txt
+//!  folder ──► input     plain, gzip or zstd, detected by content
+//!               └─► lines, scan     on another thread; scan has the events of our own writer
+//!                     ├─► json ─────┐
+//!                     ├─► collect ──┼─► fields of forms ──► operation, with subject and clock
+//!                     └─► log ──────┘
 //! ```
 //!
-//! Memory does not grow with the file, except for JSON that is not one event per line. Anything that is not an event is either an error
+//! A format only finds the fields of its events. What they mean is decided in `operation`, for all formats.
+//!
+//! Memory does not grow with the file, except for JSON that is not one event per line or has no keys. Anything that is not an event is either an error
 //! with its line and column, or counted in the [`Summary`]. UTF-16, a byte order mark, empty lines and every kind of line end are
 //! accepted. A truncated last line is skipped and reported.
 
+mod clock;
 mod collect;
-mod edn;
 mod error;
+mod fields;
+mod folder;
+mod form;
 mod input;
-mod jepsen;
-mod jsonl;
+mod json;
 mod lines;
 mod log;
+mod operation;
 mod scan;
+mod subject;
 mod summary;
-mod values;
+mod syntax;
 mod zstd;
 
 #[cfg(test)]
+mod same_verdict;
+#[cfg(test)]
 mod tests;
 
-use std::borrow::Cow;
 use std::io::ErrorKind;
 use std::path::Path;
 
 use record::text_file::INVALID_TEXT;
-use record::{EventKind, Nanos};
 
-use super::{Event, Function, Value, scalar};
-use collect::Collector;
-pub(super) use edn::edn_value;
+use super::{Event, scalar};
+use collect::{Collector, LineCounter};
 pub use error::ReadError;
 use error::{ParseError, text_before};
+use fields::Fields;
+pub use folder::locate;
+pub(super) use form::given_value;
 use input::Input;
-use jepsen::JepsenParser;
+use json::JsonValues;
 use lines::Lines;
+pub(super) use operation::Conventions;
+use operation::Interpreter;
 pub use summary::Summary;
-use values::JsonValues;
+pub(super) use syntax::Syntax;
 
 /// The format of a history.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
@@ -60,8 +70,10 @@ pub enum Format {
     Porcupine,
 }
 
-/// Opens a history, or standard input for `-`. Without `format`, the format is detected from the first line that is not empty.
+/// Opens a history: a file, the one in a directory ([`locate`]), or standard input for `-`. Without `format`, the format is detected from
+/// the first line that is not empty.
 pub fn open(path: &Path, format: Option<Format>) -> Result<Reader, ReadError> {
+    let path = &locate(path)?;
     let file = if path == Path::new("-") {
         String::from("standard input")
     } else {
@@ -78,14 +90,13 @@ pub struct Reader {
     file: String,
     lines: Lines,
     format: Option<Format>,
-    jepsen: JepsenParser,
+    interpreter: Interpreter,
     collector: Collector,
     summary: Summary,
-    has_times: Option<bool>,
     /// The first lines as long as they only have opening brackets, which may start both JSON and EDN.
     leading_brackets: String,
-    /// The text so far of JSON that is not one event per line.
-    json: Option<String>,
+    /// The text so far of JSON that is not one event per line, and the number of its first line.
+    json: Option<(String, u64)>,
     /// Whether the compressed data is incomplete.
     is_truncated: bool,
 }
@@ -96,19 +107,18 @@ impl Reader {
             file,
             lines,
             format,
-            jepsen: JepsenParser::default(),
+            interpreter: Interpreter::default(),
             collector: Collector::default(),
             summary: Summary::default(),
-            has_times: None,
             leading_brackets: String::new(),
             json: None,
             is_truncated: false,
         }
     }
 
-    /// Sets whether values in a Jepsen history are `[key value]`. By default, this is detected from the first operation.
+    /// Sets whether values in a Jepsen history are `[key value]`. By default, this is detected from the first operations.
     pub fn keyed(mut self, keyed: bool) -> Reader {
-        self.jepsen.keyed = Some(keyed);
+        self.interpreter.subjects.keyed = Some(keyed);
         self
     }
 
@@ -123,15 +133,29 @@ impl Reader {
         progress: impl FnMut(u64, Option<u64>),
         mut take: impl FnMut(u64, Event<'_>) -> Result<(), E>,
     ) -> Result<Summary, E> {
-        self.for_each_marked(progress, |line, event| take(line, scalar::unmarked(event)))
+        let read = self.for_each_marked(progress, |line, event| take(line, scalar::unmarked(event)));
+        read.map(|(summary, _)| summary)
     }
 
     /// Like [`Reader::for_each`], but keys and values are marked with their types.
     pub(super) fn for_each_marked<E: From<ReadError>>(
         mut self,
-        mut progress: impl FnMut(u64, Option<u64>),
+        progress: impl FnMut(u64, Option<u64>),
         mut take: impl FnMut(u64, Event<'_>) -> Result<(), E>,
-    ) -> Result<Summary, E> {
+    ) -> Result<(Summary, Conventions), E> {
+        let read = self.all_lines(progress, &mut take);
+        // An error follows all events before it.
+        self.interpreter.release(&mut take)?;
+        read?;
+        self.end()?;
+        Ok((self.summary, self.interpreter.finish()))
+    }
+
+    fn all_lines<E: From<ReadError>>(
+        &mut self,
+        mut progress: impl FnMut(u64, Option<u64>),
+        take: &mut impl FnMut(u64, Event<'_>) -> Result<(), E>,
+    ) -> Result<(), E> {
         let mut reported = None;
         loop {
             let more = match self.lines.advance() {
@@ -142,7 +166,7 @@ impl Reader {
                 more => more.map_err(|source| self.unreadable(source))?,
             };
             if more {
-                self.line(&mut take)?;
+                self.line(take)?;
             }
             let now = self.lines.progress();
             if reported != Some(now) {
@@ -153,9 +177,7 @@ impl Reader {
                 break;
             }
         }
-        self.values(&mut take)?;
-        self.end()?;
-        Ok(self.summary)
+        self.values(take)
     }
 
     fn line<E: From<ReadError>>(
@@ -163,14 +185,10 @@ impl Reader {
         take: &mut impl FnMut(u64, Event<'_>) -> Result<(), E>,
     ) -> Result<(), E> {
         let number = self.lines.number();
-        if self.format == Some(Format::Jsonl)
-            && self.json.is_none()
+        if self.interpreter.takes_scanned()
             && let Some((event, text)) = self.lines.scanned()
         {
             self.summary.lines += 1;
-            if !*self.has_times.get_or_insert(true) {
-                return Err(self.malformed(ParseError::new(0, MIXED_TIMES)).into());
-            }
             self.summary.events += 1;
             return event.with_event(text, |event| take(number, event));
         }
@@ -197,39 +215,38 @@ impl Reader {
         if matches!(format, Format::Edn | Format::Porcupine) {
             return self.maps(take);
         }
-        if empty {
-            return Ok(());
-        }
-        if let Some(json) = &mut self.json {
+        if let Some((json, _)) = &mut self.json {
             json.push('\n');
             json.push_str(text);
+            return Ok(());
+        }
+        if empty {
             return Ok(());
         }
         let is_first = format == Format::Jsonl && self.summary.events == 0;
         let is_one_a_line =
             self.leading_brackets.is_empty() && !text.trim_start().starts_with('[') && text.trim() != "{";
         if is_first && !is_one_a_line {
-            self.json = Some(std::mem::take(&mut self.leading_brackets) + text);
+            let first = number - self.leading_brackets.lines().count() as u64;
+            self.json = Some((std::mem::take(&mut self.leading_brackets) + text, first));
             return Ok(());
         }
-        let event = match format {
+        let fields = match format {
             Format::Log if !self.lines.terminated() && log::may_be_truncated(text) => {
                 self.summary.cut_short = Some(number);
                 return Ok(());
             }
-            Format::Log => log::event(&mut self.jepsen, text),
-            _ => jsonl::parse(text).map(Some),
+            Format::Log => log::fields(text).transpose(),
+            _ => Some(json::line(text)),
         };
-        match event {
-            Ok(None) => self.summary.other_lines += 1,
-            Ok(Some(Parsed::Nemesis)) => self.summary.nemesis += 1,
-            Ok(Some(Parsed::Event(parsed))) => {
-                if *self.has_times.get_or_insert(parsed.time.is_some()) != parsed.time.is_some() {
-                    return Err(self.malformed(ParseError::new(0, MIXED_TIMES)).into());
-                }
-                self.summary.events += 1;
-                parsed.with_event(|event| take(number, event))?;
-            }
+        let Some(fields) = fields else {
+            self.summary.other_lines += 1;
+            return Ok(());
+        };
+        match fields.and_then(|fields| self.interpreter.event(&fields)) {
+            Ok(parsed) => self
+                .interpreter
+                .pass_on(number, parsed, &mut self.summary, take)?,
             // A JSON event with its closing brace is complete.
             Err(_) if self.is_cut_short() && !(format == Format::Jsonl && text.trim_end().ends_with('}')) => {
                 self.summary.cut_short = Some(number);
@@ -244,30 +261,20 @@ impl Reader {
         &mut self,
         take: &mut impl FnMut(u64, Event<'_>) -> Result<(), E>,
     ) -> Result<(), E> {
-        let Some(text) = self.json.take() else {
+        let Some((text, first)) = self.json.take() else {
             return Ok(());
         };
-        let mut values = JsonValues::of(&text);
-        while let Some((at, event)) = values
+        let standard = json::standard(&text);
+        let (mut values, mut lines) = (JsonValues::of(&standard), LineCounter::default());
+        while let Some((begin, end)) = values
             .next()
-            .map_err(|error| self.malformed_in(1, &text, error))?
+            .map_err(|error| self.malformed_in(first, &text, error))?
         {
-            match jsonl::parse(event.get()) {
-                Ok(Parsed::Nemesis) => self.summary.nemesis += 1,
-                Ok(Parsed::Event(parsed)) => {
-                    if *self.has_times.get_or_insert(parsed.time.is_some()) != parsed.time.is_some() {
-                        return Err(self
-                            .malformed_in(1, &text, ParseError::new(at, MIXED_TIMES))
-                            .into());
-                    }
-                    self.summary.events += 1;
-                    parsed.with_event(|event| take(self.summary.events, event))?;
-                }
-                Err(error) => {
-                    let error = ParseError::new(at + error.at, error.problem);
-                    return Err(self.malformed_in(1, &text, error).into());
-                }
-            }
+            let parsed = json::fields(&text[begin..end], begin)
+                .and_then(|fields| self.interpreter.event(&fields))
+                .map_err(|error| self.malformed_in(first, &text, error))?;
+            let line = first + lines.before(&text, begin);
+            self.interpreter.pass_on(line, parsed, &mut self.summary, take)?;
         }
         if values.is_cut_short {
             self.summary.cut_short = Some(self.lines.number());
@@ -292,18 +299,11 @@ impl Reader {
                 Ok(None) => return Ok(()),
                 Err(error) => return Err(self.malformed_map(error).into()),
             };
-            match self.jepsen.event(&self.collector.map(place)) {
-                Ok(Parsed::Nemesis) => self.summary.nemesis += 1,
-                Ok(Parsed::Event(parsed)) => {
-                    if *self.has_times.get_or_insert(parsed.time.is_some()) != parsed.time.is_some() {
-                        return Err(self.malformed_map(ParseError::new(place.0, MIXED_TIMES)).into());
-                    }
-                    self.summary.events += 1;
-                    let line = self.collector.line_of(place);
-                    parsed.with_event(|event| take(line, event))?;
-                }
-                Err(error) => return Err(self.malformed_map(error).into()),
-            }
+            let line = self.collector.line_of(place);
+            let parsed = Fields::of(&self.collector.map(place))
+                .and_then(|fields| self.interpreter.event(&fields))
+                .map_err(|error| self.malformed_map(error))?;
+            self.interpreter.pass_on(line, parsed, &mut self.summary, take)?;
         }
     }
 
@@ -315,7 +315,7 @@ impl Reader {
             Ok(false) => {}
             Err(error) => return Err(self.malformed_map(error)),
         }
-        if self.format == Some(Format::Edn) && self.jepsen.key_field == Some(true) {
+        if self.format == Some(Format::Edn) && self.interpreter.subjects.has_key_field {
             self.format = Some(Format::Porcupine);
         }
         self.summary.format = self.format;
@@ -356,9 +356,6 @@ impl Reader {
     }
 }
 
-const MIXED_TIMES: &str =
-    "either all events or none must have a time, but this one differs from those before";
-
 /// Detects the format from the first line that is not empty, with the following ones as long as they only have opening brackets.
 fn detect(line: &str) -> Format {
     let line = line.trim_start();
@@ -374,69 +371,5 @@ fn detect(line: &str) -> Format {
         }
         Some(b'{' | b'[' | b'(' | b'#' | b';') => Format::Edn,
         _ => Format::Log,
-    }
-}
-
-/// The error for transactions.
-const TRANSACTIONS: &str = "transactions are not supported, since every operation must be on a single object; use a transaction checker \
-such as Elle";
-
-/// What a name stands for in any letter case. Names are rarely written in another one, so that is tried last.
-fn in_any_case<T>(name: &str, named: impl Fn(&str) -> Option<T>) -> Option<T> {
-    named(name).or_else(|| named(&name.to_ascii_lowercase()))
-}
-
-/// The function with this name, or an error message.
-fn function(name: &str) -> Result<Function, String> {
-    if let Some(function) = in_any_case(name, Function::from_name) {
-        return Ok(function);
-    }
-    if name == "txn" {
-        return Err(TRANSACTIONS.to_owned());
-    }
-    let known = Function::ALL.map(Function::as_str).join(", ");
-    Err(format!(
-        "unknown function {}; expected one of {known}",
-        error::excerpt(name)
-    ))
-}
-
-/// The content of a line or map.
-#[derive(Debug, Clone, PartialEq, Eq)]
-enum Parsed<'a> {
-    Event(ParsedEvent<'a>),
-    /// An event of the nemesis: an injected fault.
-    Nemesis,
-}
-
-/// An event with a marked key and marked values. It owns the strings that are not in the text as they are.
-#[derive(Debug, Clone, PartialEq, Eq)]
-struct ParsedEvent<'a> {
-    process: u64,
-    kind: EventKind,
-    f: Function,
-    key: Cow<'a, str>,
-    value: Value<'a>,
-    time: Option<Nanos>,
-    index: Option<u64>,
-    term: Option<u64>,
-    node: Option<Cow<'a, str>>,
-    error: Option<Cow<'a, str>>,
-}
-
-impl ParsedEvent<'_> {
-    fn with_event<T>(self, take: impl FnOnce(Event<'_>) -> T) -> T {
-        take(Event {
-            process: self.process,
-            kind: self.kind,
-            f: self.f,
-            key: &self.key,
-            value: self.value,
-            time: self.time,
-            index: self.index,
-            term: self.term,
-            node: self.node.as_deref(),
-            error: self.error.as_deref(),
-        })
     }
 }

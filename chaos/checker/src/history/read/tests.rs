@@ -2,9 +2,12 @@
 
 #![allow(clippy::unwrap_used)]
 
+use std::borrow::Cow;
 use std::io::{Cursor, Write};
 
+use super::operation::Parsed;
 use super::*;
+use crate::history::Value;
 
 /// A reader of `content`, as if it came from a file called `history`.
 fn reader(content: impl AsRef<[u8]>, format: Option<Format>) -> Reader {
@@ -102,7 +105,7 @@ fn json_with_capitalised_names() {
     );
     assert_rejected(
         "{\"Process\":3,\"Type\":\"invoke\",\"Key\":\"k7\"}",
-        "history:1:40: invalid event: missing field `f`",
+        "history:1:1: this event has no field `f`",
     );
     // Structs may name only some of their fields. Names are no names within texts.
     for (line, event) in [
@@ -131,8 +134,8 @@ fn json_with_capitalised_names() {
         check(&format!("{{{line}}}"), &[event.as_str()]);
     }
     assert_rejected(
-        r#"{"Process":3,"Type":"ok","F":"read","Time":"noon"}"#,
-        "history:1:44: expected a non-negative integer, found \"noon\"",
+        r#"{"Process":3,"Type":"ok","F":"read","Key":1,"Time":"noon"}"#,
+        "history:1:52: expected a non-negative integer, found \"noon\"",
     );
 }
 
@@ -180,7 +183,7 @@ fn the_first_operation_decides_whether_values_have_keys() {
         &[
             "1: 0 Invoke cas \"1\" 2->3",
             "2: 1 Invoke read \"a b\" nil",
-            "3: 0 Fail cas \"1\" nil error=:code 5",
+            "3: 0 Fail cas \"1\" nil error=[:code 5]",
             "4: 1 Ok read \"a b\" [\"1\", \"2\"]",
         ],
     );
@@ -400,12 +403,12 @@ fn json_may_be_an_array_or_pretty_printed() {
 fn errors_have_a_location() {
     let json = "{\"process\":0,\"type\":\"invoke\",\"f\":\"read\",\"key\":\"ä\",\"value\":null,\"time\":1}\n";
     assert_rejected(
-        &format!("{json}\n{}", json.replace("null", "{}")),
-        "history:3:59: expected a value, a list of values or null, found {}",
+        &format!("{json}\n{}", json.replace(":1}", ":{}}")),
+        "history:3:71: expected a non-negative integer, found {}",
     );
     assert_rejected(
         &json.replace("invoke", "begin"),
-        "history:1:21: expected \"invoke\", \"ok\", \"fail\" or \"info\", found \"begin\"",
+        "history:1:21: expected invoke, ok, fail or info, found \"begin\"",
     );
     assert_rejected(
         &(json.replace(",\"time\":1", "") + json),
@@ -413,7 +416,7 @@ fn errors_have_a_location() {
     );
     assert_rejected(
         "[{:type :invoke, :f :read,\n  :process -1}]",
-        "history:2:12: expected a non-negative integer, found -1",
+        "history:2:12: expected a non-negative integer or a name, found -1",
     );
     assert_rejected(
         "{:type :invoke, :f :read, :value nil, :process 0}\n{:type :ok, :f :read, :value [1 2, :process 0}\n\n{}\n",
@@ -425,11 +428,11 @@ fn errors_have_a_location() {
     );
     assert_rejected(
         "[\n{\"process\": 0}]",
-        "history:2:14: invalid event: missing field `type`",
+        "history:2:1: this event has no field `type`",
     );
     assert_rejected(
         "[{\"process\": 0}]",
-        "history:1:15: invalid event: missing field `type`",
+        "history:1:2: this event has no field `type`",
     );
     assert_rejected(
         "Dear diary,\ntoday I wrote 3.\n",
@@ -500,11 +503,15 @@ fn many_lines() -> Vec<String> {
     (0..15_000).map(line).collect()
 }
 
+fn parse(line: &str) -> Parsed<'_> {
+    Interpreter::default().event(&json::line(line).unwrap()).unwrap()
+}
+
 #[test]
 fn reading_ahead_changes_nothing() {
     let lines = many_lines();
     let parsed = lines.iter().zip(1..).filter(|(line, _)| !line.is_empty());
-    let expected = parsed.map(|(line, number)| match jsonl::parse(line.trim_end()).unwrap() {
+    let expected = parsed.map(|(line, number)| match parse(line) {
         Parsed::Event(parsed) => parsed.with_event(|event| describe(number, &event)),
         Parsed::Nemesis => unreachable!("there is none"),
     });
@@ -572,17 +579,17 @@ fn a_read_error_follows_all_events_before_it() {
 fn transactions_and_unknown_functions_are_rejected() {
     assert_rejected(
         "{:type :invoke, :f :txn, :value [[:r 1 nil]], :process 0}",
-        "history:1:20: transactions are not supported, since every operation must be on a single object; use a transaction \
+        "history:1:33: transactions are not supported, since every operation must be on a single object; use a transaction \
         checker such as Elle",
     );
     assert_rejected(
         "{:type :invoke, :f :read, :value [[:r 1 nil] [:r 2 nil]], :process 0}",
-        "history:1:35: transactions are not supported, since every operation must be on a single object; use a transaction \
+        "history:1:34: transactions are not supported, since every operation must be on a single object; use a transaction \
         checker such as Elle",
     );
     assert_rejected(
         "{:type :invoke, :f :cas, :value [3 1 2], :process 0}",
-        "history:1:34: expected [expected new], or [key [expected new]] where there are several keys, found [3 1 2]",
+        "history:1:33: expected [expected new], or [key [expected new]] where there are several keys, found [3 1 2]",
     );
     assert_rejected(
         "0\t:invoke\t:echo\t\"hello\"\n",

@@ -1,57 +1,43 @@
-//! A parser for the part of EDN that histories use. It copies nothing: forms are slices of the text.
+//! Splits EDN or JSON into [`Form`]s. It copies nothing: forms are slices of the text.
 //!
 //! See <https://github.com/edn-format/edn>: commas are whitespace, `;` starts a comment, `#_` discards the next form, and a tag such as
 //! `#jepsen.history.Op` belongs to the next form. A no-break space, which comes with text from web pages, is whitespace as well: as a part
 //! of a value it would be invisible.
+//!
+//! JSON must have been validated. Then it differs only in its `null`, and in colons that are whitespace.
 
-use std::borrow::Cow;
-
-use super::error::{ParseError, excerpt};
-use crate::history::scalar;
+use super::error::ParseError;
+use super::form::{Form, Kind};
 
 /// A no-break space in UTF-8.
 const NO_BREAK_SPACE: [u8; 2] = [0xC2, 0xA0];
 
+/// The notation of values.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(in crate::history) enum Syntax {
+    Edn,
+    Json,
+}
+
 /// An iterator over the forms of a text.
 #[derive(Debug, Clone)]
 pub(super) struct Forms<'a> {
+    syntax: Syntax,
     text: &'a str,
     at: usize,
     /// The offset of the text in the outer text, for the location of errors.
     base: usize,
 }
 
-/// A form: an EDN value.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct Form<'a> {
-    pub(super) kind: Kind,
-    /// The text between quotes or brackets, or the whole text of other forms.
-    pub(super) text: &'a str,
-    /// The offset of that text.
-    pub(super) at: usize,
-    /// The tag, or an empty string.
-    pub(super) tag: &'a str,
-}
-
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Kind {
-    Nil,
-    /// Including the colon.
-    Keyword,
-    /// A number, symbol, character or boolean.
-    Atom,
-    /// A string, with escapes.
-    Text,
-    Vector,
-    /// A list or set.
-    Collection,
-    Map,
-}
-
 impl<'a> Forms<'a> {
     /// `base` is the offset of the text in the outer text, for the location of errors.
-    pub(super) fn new(text: &'a str, base: usize) -> Forms<'a> {
-        Forms { text, at: 0, base }
+    pub(super) fn new(syntax: Syntax, text: &'a str, base: usize) -> Forms<'a> {
+        Forms {
+            syntax,
+            text,
+            at: 0,
+            base,
+        }
     }
 
     /// The next form, if there is one.
@@ -71,7 +57,7 @@ impl<'a> Forms<'a> {
                     self.at += 2;
                     dropped += 1;
                 }
-                Some(b'#') if !rest.starts_with("#{") => {
+                Some(b'#') if !rest[1..].starts_with(['{', '#', '\'', '<']) => {
                     tag = &rest[1..atom_end(rest, 1)];
                     self.at += 1 + tag.len();
                 }
@@ -87,10 +73,16 @@ impl<'a> Forms<'a> {
         }
     }
 
-    /// The rest of the text, without leading whitespace.
-    pub(super) fn rest(&mut self) -> &'a str {
+    /// The rest of the text as one form, if there is any. A log has errors without quotes.
+    pub(super) fn rest(&mut self) -> Option<Form<'a>> {
         self.skip_space();
-        &self.text[self.at..]
+        let source = self.text[self.at..].trim_end();
+        let kind = match source.bytes().next()? {
+            b':' => Kind::Keyword,
+            _ if source == "nil" => Kind::Nil,
+            _ => Kind::Atom,
+        };
+        Some(self.take(kind, source.len(), ""))
     }
 
     /// An error at the current position.
@@ -100,69 +92,61 @@ impl<'a> Forms<'a> {
 
     fn form(&mut self, first: u8, tag: &'a str) -> Result<Form<'a>, ParseError> {
         let rest = &self.text[self.at..];
-        let (kind, open) = match first {
-            b'"' => (Kind::Text, 1),
-            b'[' => (Kind::Vector, 1),
-            b'(' => (Kind::Collection, 1),
-            b'#' => (Kind::Collection, 2),
-            b'{' => (Kind::Map, 1),
+        let kind = match first {
+            b'"' => Kind::Text,
+            b'[' | b'(' => Kind::Sequence,
+            b'#' if rest.starts_with("#{") => Kind::Set,
+            b'{' => Kind::Map,
             b')' | b']' | b'}' => {
                 return Err(self.error_here(format!("unmatched `{}`", char::from(first))));
             }
             _ => return Ok(self.atom(first, tag)),
         };
-        let mut matcher = BracketMatcher::default();
-        let Some(end) = matcher.end(rest) else {
-            return Err(self.error_here(format!("`{}` is not closed", char::from(first))));
-        };
-        let form = Form {
-            kind,
-            text: &rest[open..end - 1],
-            at: self.base + self.at + open,
-            tag,
-        };
-        self.at += end;
-        Ok(form)
+        match BracketMatcher::default().end(rest) {
+            Some(end) => Ok(self.take(kind, end, tag)),
+            None => Err(self.error_here(format!("`{}` is not closed", char::from(first)))),
+        }
     }
 
     fn atom(&mut self, first: u8, tag: &'a str) -> Form<'a> {
         let rest = &self.text[self.at..];
-        // A character such as `\(` may look like a bracket.
         let skipped = match first {
+            // A character such as `\(` may look like a bracket.
             b'\\' => 1 + rest[1..].chars().next().map_or(0, char::len_utf8),
+            // Older versions of Clojure print an object as `#<Class description>`.
+            b'#' if rest.starts_with("#<") => rest.find('>').unwrap_or(0),
             _ => 0,
         };
         let text = &rest[..atom_end(rest, skipped)];
-        let form = Form {
-            kind: match first {
-                b':' => Kind::Keyword,
-                // Lisps print it in capitals.
-                _ if text.eq_ignore_ascii_case("nil") => Kind::Nil,
-                _ => Kind::Atom,
-            },
-            text,
-            at: self.base + self.at,
-            tag,
+        let kind = match self.syntax {
+            Syntax::Edn if first == b':' => Kind::Keyword,
+            // Lisps print it in capitals.
+            Syntax::Edn if text.eq_ignore_ascii_case("nil") => Kind::Nil,
+            Syntax::Json if text == "null" => Kind::Nil,
+            _ => Kind::Atom,
         };
-        self.at += text.len();
-        form
+        self.take(kind, text.len(), tag)
+    }
+
+    /// The next bytes as a form.
+    fn take(&mut self, kind: Kind, length: usize, tag: &'a str) -> Form<'a> {
+        let begin = self.at;
+        self.at += length;
+        Form {
+            kind,
+            syntax: self.syntax,
+            source: &self.text[begin..self.at],
+            at: self.base + begin,
+            tag,
+        }
     }
 
     fn skip_space(&mut self) {
-        self.at += space_length(&self.text.as_bytes()[self.at..]);
-    }
-}
-
-/// Marks a value that a user gave; `None` for `nil`. What is not one value of EDN is a text.
-pub(in crate::history) fn edn_value(given: &str) -> Option<Cow<'_, str>> {
-    let mut forms = Forms::new(given, 0);
-    let form = forms.next().ok().flatten();
-    let is_whole = forms.at == given.len() && space_length(given.as_bytes()) == 0;
-    match form.filter(|_| is_whole) {
-        Some(form) if form.kind == Kind::Nil => None,
-        form => form
-            .and_then(|form| form.marked().ok())
-            .or_else(|| Some(scalar::text(given.into()))),
+        let bytes = self.text.as_bytes();
+        self.at += space_length(&bytes[self.at..]);
+        if self.syntax == Syntax::Json && bytes.get(self.at) == Some(&b':') {
+            self.at += 1 + space_length(&bytes[self.at + 1..]);
+        }
     }
 }
 
@@ -180,87 +164,8 @@ pub(super) fn space_length(text: &[u8]) -> usize {
     length
 }
 
-impl<'a> Form<'a> {
-    /// The forms between the brackets.
-    pub(super) fn forms(&self) -> Forms<'a> {
-        Forms::new(self.text, self.at)
-    }
-
-    /// The forms of a vector of two; `None` for any other form.
-    pub(super) fn pair(&self) -> Result<Option<(Form<'a>, Form<'a>)>, ParseError> {
-        if self.kind != Kind::Vector {
-            return Ok(None);
-        }
-        let mut forms = self.forms();
-        let two = (forms.next()?, forms.next()?);
-        Ok(match (two, forms.next()?) {
-            ((Some(first), Some(second)), None) => Some((first, second)),
-            _ => None,
-        })
-    }
-
-    /// A key or value with its type.
-    pub(super) fn marked(&self) -> Result<Cow<'a, str>, ParseError> {
-        let text = self.untyped()?;
-        let marked = match self.kind {
-            Kind::Text => scalar::text(text),
-            _ => scalar::edn_literal(&text).into(),
-        };
-        Ok(match self.tag {
-            "" => marked,
-            tag => scalar::tagged(tag, &marked).into(),
-        })
-    }
-
-    /// A number, string or keyword as text.
-    pub(super) fn untyped(&self) -> Result<Cow<'a, str>, ParseError> {
-        match self.kind {
-            Kind::Keyword | Kind::Atom => Ok(Cow::Borrowed(self.text)),
-            Kind::Text if !self.text.contains('\\') => Ok(Cow::Borrowed(self.text)),
-            Kind::Text => self.unescaped().map(Cow::Owned),
-            _ => Err(self.unexpected("a number, string or keyword")),
-        }
-    }
-
-    /// A non-negative integer.
-    pub(super) fn number(&self) -> Result<u64, ParseError> {
-        let number = match self.kind {
-            Kind::Atom => self.text.parse().ok(),
-            _ => None,
-        };
-        number.ok_or_else(|| self.unexpected("a non-negative integer"))
-    }
-
-    /// An error at this form: `expected …, found …`.
-    pub(super) fn unexpected(&self, expected: &str) -> ParseError {
-        let problem = match self.kind {
-            Kind::Text => format!("expected {expected}, found \"{}\"", excerpt(self.text)),
-            Kind::Vector => format!("expected {expected}, found [{}]", excerpt(self.text)),
-            Kind::Collection => format!("expected {expected}, found ({})", excerpt(self.text)),
-            Kind::Map => format!("expected {expected}, found {{{}}}", excerpt(self.text)),
-            _ => format!("expected {expected}, found {}", excerpt(self.text)),
-        };
-        ParseError::new(self.at, problem)
-    }
-
-    fn unescaped(&self) -> Result<String, ParseError> {
-        let mut whole = String::with_capacity(self.text.len());
-        let mut rest = self.text;
-        while let Some(at) = rest.find('\\') {
-            whole.push_str(&rest[..at]);
-            let place = self.at + self.text.len() - rest.len() + at;
-            let (character, length) =
-                escape(&rest[at + 1..]).ok_or_else(|| ParseError::new(place, "unknown escape"))?;
-            whole.push(character);
-            rest = &rest[at + 1 + length..];
-        }
-        whole.push_str(rest);
-        Ok(whole)
-    }
-}
-
 /// The character of an escape, and the length of the escape without its backslash.
-fn escape(text: &str) -> Option<(char, usize)> {
+pub(super) fn escape(text: &str) -> Option<(char, usize)> {
     let character = match text.bytes().next()? {
         b'n' => '\n',
         b't' => '\t',
@@ -269,6 +174,7 @@ fn escape(text: &str) -> Option<(char, usize)> {
         b'f' => '\u{c}',
         b'"' => '"',
         b'\\' => '\\',
+        b'/' => '/',
         b'u' => return unicode(text),
         _ => return None,
     };
