@@ -8,12 +8,13 @@ use record::{EventKind, OutputFile};
 
 use super::write::{Format, WriteError, Writer};
 use super::{Event, Function, History, read, scalar};
+use crate::data_type::needs_porcupine;
 
 /// The exported error of a compare-and-swap that failed without an error. In Jepsen's histories, a missing error means that it found
 /// another value than expected.
 const NO_REASON: &str = "no-reason-told";
 
-/// Writes Jepsen's `history.edn`, or porcupine's key-value text if the history was read from one.
+/// Writes Jepsen's `history.edn`, or porcupine's key-value text if the history was read from one or has its keys and functions.
 ///
 /// Keys and values keep the types that they had in their file, with two exceptions. If a history of JSON has only texts, as that of a run,
 /// integers become numbers. Porcupine reads only texts, so everything becomes one unless that could make different values equal.
@@ -32,13 +33,14 @@ pub fn export(history: &History, path: &Path) -> Result<(), WriteError> {
 }
 
 fn write<W: Write>(history: &History, out: W) -> Result<W, WriteError> {
-    let format = match history.format {
-        Some(read::Format::Porcupine) => Format::Porcupine,
-        _ => Format::Edn,
+    let format = if needs_porcupine(history) {
+        Format::Porcupine
+    } else {
+        Format::Edn
     };
     let keeps_types = match history.format {
-        Some(read::Format::Edn | read::Format::Log) => true,
-        Some(read::Format::Porcupine) => history.needs_types(),
+        _ if format == Format::Porcupine => history.needs_types(),
+        Some(read::Format::Edn | read::Format::Log | read::Format::Porcupine) => true,
         Some(read::Format::Jsonl) | None => history.has_literals(),
     };
     let mut writer = Writer::new(out, format);
