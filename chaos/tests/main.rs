@@ -18,6 +18,7 @@ mod proxy_embedded;
 mod proxy_remote;
 #[allow(dead_code, reason = "shared with the tests in `cluster`")]
 mod runs;
+mod scale;
 mod scenario_errors;
 mod scenario_files;
 mod scenario_reference;

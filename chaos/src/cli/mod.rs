@@ -18,6 +18,7 @@ mod recorded_run;
 mod replay;
 mod results;
 mod run;
+mod scale_args;
 mod selection;
 mod session;
 mod shrink;

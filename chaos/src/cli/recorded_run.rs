@@ -119,8 +119,9 @@ fn arguments(manifest: &Manifest, folder: &RunFolder, on: Option<&Path>) -> Opti
         // Other hosts do not reach it.
         toxiproxy: arguments.toxiproxy.filter(|_| on.is_none()),
         on,
-        // The scenario in the run folder has both, and a store file may have changed since.
+        // The scenario in the run folder has these, and a store file may have changed since.
         store: plain.store,
+        scale: plain.scale,
         // No run records these. A directory from elsewhere must not choose files to write, or a port to open.
         out: plain.out,
         results: plain.results,

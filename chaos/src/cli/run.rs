@@ -12,6 +12,7 @@ use super::evidence::EvidenceArgs;
 use super::gallery;
 use super::place::load_place;
 use super::results::ResultArgs;
+use super::scale_args::ScaleArgs;
 use super::selection::{Conditions, SelectedScenario, select_scenarios, suite_name};
 use super::session::{self, PlannedRuns};
 use super::store_args::StoreArgs;
@@ -24,6 +25,7 @@ Examples:
   chaos run --target etcd leader-isolated           three nodes of the installed etcd
   chaos run leader-isolated --target my-store.yaml  three nodes of the store that this file describes
   chaos run leader-isolated --on lab.yaml           three nodes on the machines that lab.yaml names
+  chaos run random-mix --nodes 5 --duration 10m     the same scenario, larger and longer
   chaos run --engine sim random-mix --seeds 100     a hundred simulated runs, each with other faults";
 
 #[derive(Debug, Args)]
@@ -35,6 +37,9 @@ pub(super) struct RunArgs {
 
     #[command(flatten, next_help_heading = "Runs")]
     pub(super) store: StoreArgs,
+
+    #[command(flatten, next_help_heading = "Runs")]
+    pub(super) scale: ScaleArgs,
 
     /// Real processes, or a simulator.
     ///
@@ -70,6 +75,7 @@ pub(super) struct RunArgs {
     ///
     /// It also shows the settings with which it is gone. `--target` selects one of the stores.
     #[arg(long, conflicts_with_all = ["scenarios", "engine", "toxiproxy", "with", "evidence"], help_heading = "Runs")]
+    #[arg(conflicts_with_all = ["duration", "nodes", "rate"])]
     pub(super) gallery: bool,
 
     /// Demand every check: an anomaly fails the run even if the manual of the store allows it.
@@ -225,6 +231,7 @@ pub(super) fn options(
         command.extend(["--engine".to_owned(), arguments.engine.to_string()]);
     }
     command.extend(arguments.store.words());
+    command.extend(arguments.scale.scale().words());
     if let Some(file) = &arguments.on {
         command.extend(["--on".to_owned(), file.display().to_string()]);
     }

@@ -18,8 +18,8 @@ use crate::cluster::disks::check_rights;
 use crate::gallery;
 use crate::runner::Engine;
 use crate::scenario::{
-    Demands, INCLUDED, Included, Overrides, Refusal, ScenarioError, ScenarioSpec, Store, admit_here,
-    admit_machine,
+    Demands, INCLUDED, Included, Overrides, Refusal, Scale, ScenarioError, ScenarioSpec, Severity, Store,
+    admit_here, admit_machine,
 };
 
 /// A scenario to run.
@@ -45,6 +45,7 @@ pub(super) struct Conditions<'a> {
     pub(super) store: Option<&'a Store>,
     /// Settings of the store, by name, which take precedence over theirs.
     pub(super) settings: &'a [(String, String)],
+    pub(super) scale: Scale,
     pub(super) engine: Engine,
     /// Where the nodes run, if not on this machine.
     pub(super) place: Option<&'a Inventory>,
@@ -54,7 +55,7 @@ pub(super) struct Conditions<'a> {
 }
 
 /// Loads scenario files, all scenarios in directories, and built-in scenarios by their names. Those in directories that are not
-/// possible with this store or in this place are skipped with a note. Returns the scenarios and all error messages.
+/// possible with this store, at this scale or in this place are skipped with a note. Returns the scenarios and all error messages.
 pub(super) fn select_scenarios(
     paths: &[PathBuf],
     conditions: &Conditions<'_>,
@@ -79,7 +80,8 @@ pub(super) fn select_scenarios(
             }
         }
     }
-    if conditions.place.is_some() && selected.is_empty() && errors.is_empty() {
+    let is_limited = conditions.place.is_some() || conditions.scale != Scale::default();
+    if is_limited && selected.is_empty() && errors.is_empty() {
         errors.push("error: no scenario is left to run; the notes above say why".to_owned());
     }
     (selected, errors)
@@ -87,7 +89,7 @@ pub(super) fn select_scenarios(
 
 /// Why a scenario does not run.
 enum Obstacle {
-    /// It is one of a directory, and not possible with the chosen store or place.
+    /// It is one of a directory, and not possible with the chosen store, scale or place.
     Skip(String),
     /// It is wrong, or it was named although it is not possible.
     Error(String),
@@ -103,6 +105,7 @@ impl<'a> Conditions<'a> {
         Conditions {
             store,
             settings: &arguments.store.with,
+            scale: arguments.scale.scale(),
             engine: arguments.engine,
             place,
             is_strict: arguments.strict,
@@ -134,10 +137,14 @@ impl<'a> Conditions<'a> {
         let overrides = Overrides {
             store: self.store,
             settings: self.settings,
+            scale: self.scale,
         };
         let scenario = source.load(overrides).map_err(|error| match error.lack() {
             Some(unsupported) if in_folder && self.store.is_some() => Obstacle::Skip(unsupported.to_owned()),
-            _ => Obstacle::Error(error.to_string()),
+            _ => match misfit(source, overrides, &error).filter(|_| in_folder) {
+                Some(why) => Obstacle::Skip(why),
+                None => Obstacle::Error(error.to_string()),
+            },
         })?;
         let refusals = admit_here(&scenario, self.place, self.engine, &super::executable());
         if in_folder && refusals.iter().any(|refusal| !refusal.is_of_engine()) {
@@ -157,6 +164,24 @@ impl<'a> Conditions<'a> {
             Err(Obstacle::Error(refusal_errors(source, &refusals)))
         }
     }
+}
+
+/// The first error of a scenario that would have none at its own scale.
+fn misfit(source: &ScenarioSource, overrides: Overrides<'_>, error: &ScenarioError) -> Option<String> {
+    let (scale, flags) = (Scale::default(), overrides.scale.words());
+    let ScenarioError::Wrong { problems, .. } = error else {
+        return None;
+    };
+    let first = problems
+        .iter()
+        .find(|problem| problem.severity == Severity::Error)?;
+    let is_valid = || {
+        let loaded = source.load(Overrides { scale, ..overrides });
+        loaded
+            .err()
+            .is_none_or(|error| error.lack().is_some() && overrides.store.is_some())
+    };
+    (!flags.is_empty() && is_valid()).then(|| format!("with {}, {}", flags.join(" "), first.message))
 }
 
 /// An error message for each reason why a scenario cannot run.

@@ -11,6 +11,7 @@ use reports::record::{Outcome, drawn_seed};
 use reports::{count, printable};
 use serde::Serialize;
 
+use super::scale_args::ScaleArgs;
 use super::selection::{Conditions, SelectedScenario, select_scenarios};
 use super::session::print_warnings;
 use super::store_args::StoreArgs;
@@ -32,6 +33,9 @@ pub(super) struct ValidateArgs {
 
     #[command(flatten)]
     store: StoreArgs,
+
+    #[command(flatten)]
+    scale: ScaleArgs,
 
     /// Seed of random faults [default: the scenario's, or a random one].
     #[arg(long, value_name = "N")]
@@ -86,6 +90,7 @@ pub(super) fn main(arguments: &ValidateArgs) -> ExitCode {
     let conditions = Conditions {
         store: store.as_ref(),
         settings: &arguments.store.with,
+        scale: arguments.scale.scale(),
         place: place.as_ref(),
         ..Conditions::default()
     };

@@ -210,6 +210,7 @@ impl From<Workload> for WorkloadSpec {
             keys: old.keys,
             clients: old.clients,
             rate: old.rate,
+            rate_when_drawn: None,
             closed: old.closed,
             groups: Vec::new(),
             value_size: old.value_size,
@@ -231,6 +232,8 @@ impl TryFrom<WorkloadSpec> for Workload {
             keys,
             clients,
             rate,
+            // Only a command line sets it.
+            rate_when_drawn: _,
             closed,
             groups,
             value_size,

@@ -72,6 +72,7 @@ mod model;
 mod parse;
 mod plan;
 mod random;
+mod scale;
 
 #[doc(hidden)]
 pub use crate::compat::scenario::*;
@@ -91,6 +92,7 @@ pub(crate) use included::{INCLUDED, Included};
 pub use loadgen::Reads;
 pub use model::{Checks, Cluster, LostWrites, Mix, Pace, ScenarioSpec, Setting, WorkloadSpec};
 pub(crate) use parse::Overrides;
+pub(crate) use scale::Scale;
 
 /// File in a run folder: the scenario with all defaults and random choices written out.
 pub(crate) const SCENARIO_FILE: &str = "scenario.yaml";

@@ -92,6 +92,9 @@ pub struct WorkloadSpec {
     /// Open loop: operations per second of all clients together. The default is 400/s, unless the loop is `closed`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub rate: Option<Spanned<Rate>>,
+    /// From the command line, for the load that the generator of episodes draws.
+    #[serde(skip)]
+    pub(crate) rate_when_drawn: Option<Rate>,
     /// Closed loop: each client waits for a response before it starts its next operation.
     pub closed: Spanned<bool>,
     /// Groups of clients, which may be pinned to nodes. They replace `mix`, `keys`, `clients`, `rate` and `closed`.
@@ -332,6 +335,7 @@ impl Default for WorkloadSpec {
             keys: 16.into(),
             clients: 8.into(),
             rate: None,
+            rate_when_drawn: None,
             closed: false.into(),
             groups: Vec::new(),
             value_size: 64.into(),

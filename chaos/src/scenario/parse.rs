@@ -14,8 +14,8 @@ use serde_json::Value;
 use storefile::FileError;
 
 use super::{
-    Checks, Demands, INCLUDED, LostWrites, Problem, SCENARIO_FILE, STORE_FILE, ScenarioError, ScenarioSpec,
-    Setting, Severity, Spanned, Store, Within, WorkloadSpec, lint,
+    Checks, Demands, INCLUDED, LostWrites, Problem, SCENARIO_FILE, STORE_FILE, Scale, ScenarioError,
+    ScenarioSpec, Setting, Severity, Spanned, Store, Within, WorkloadSpec, lint,
 };
 
 /// What a command line changes in a scenario.
@@ -25,6 +25,7 @@ pub(crate) struct Overrides<'a> {
     pub(crate) store: Option<&'a Store>,
     /// Settings by name, which take precedence over its own.
     pub(crate) settings: &'a [(String, String)],
+    pub(crate) scale: Scale,
 }
 
 impl ScenarioSpec {
@@ -35,7 +36,13 @@ impl ScenarioSpec {
 
     /// Like [`ScenarioSpec::load`], but replaces the store if one is given.
     pub fn load_for(path: &Path, store: Option<&Store>) -> Result<ScenarioSpec, ScenarioError> {
-        Self::load_with(path, Overrides { store, settings: &[] })
+        Self::load_with(
+            path,
+            Overrides {
+                store,
+                ..Overrides::default()
+            },
+        )
     }
 
     pub(crate) fn load_with(path: &Path, overrides: Overrides<'_>) -> Result<ScenarioSpec, ScenarioError> {
@@ -53,7 +60,14 @@ impl ScenarioSpec {
 
     /// Like [`ScenarioSpec::parse`], but replaces the store if one is given.
     pub fn parse_for(file: &str, text: &str, store: Option<&Store>) -> Result<ScenarioSpec, ScenarioError> {
-        Self::parse_with(Path::new(file), text, Overrides { store, settings: &[] })
+        Self::parse_with(
+            Path::new(file),
+            text,
+            Overrides {
+                store,
+                ..Overrides::default()
+            },
+        )
     }
 
     pub(crate) fn parse_with(
@@ -99,8 +113,11 @@ impl ScenarioSpec {
                 .with
                 .insert(name.clone(), Setting::written(value.clone()).into());
         }
-        let problems = lint::problems(&scenario);
+        let written = scenario;
+        let mut scenario = overrides.scale.applied_to(&written);
+        let mut problems = lint::problems(&scenario);
         if problems.iter().any(|problem| problem.severity == Severity::Error) {
+            overrides.scale.blame(&written, &mut problems);
             return Err(invalid(problems));
         }
         if scenario.cluster.target.file().is_some() {

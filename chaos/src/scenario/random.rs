@@ -24,7 +24,7 @@ impl ScenarioSpec {
         scenario.seed = Some(seed);
         let named: Option<Vec<RandomKind>> = match &self.faults {
             FaultsSpec::Listed(_) => return scenario,
-            FaultsSpec::Episodes(generator) => return generator.draw(scenario, seed).fitted(),
+            FaultsSpec::Episodes(generator) => return scenario.drawn_by(generator, seed),
             FaultsSpec::Random => None,
             FaultsSpec::RandomOf(kinds) => Some(kinds.iter().map(|kind| kind.value).collect()),
         };

@@ -18,6 +18,13 @@ pub struct Location {
 }
 
 impl Location {
+    /// Of a value that a command line has put in the place of the file's.
+    pub(crate) const COMMAND_LINE: Location = Location {
+        line: 0,
+        column: 0,
+        length: 0,
+    };
+
     /// Converts the YAML parser's location; `None` if it is unknown.
     pub(crate) fn of(location: serde_saphyr::Location) -> Option<Location> {
         let number = |n: u64| usize::try_from(n).unwrap_or(usize::MAX);
@@ -40,6 +47,15 @@ pub struct Spanned<T> {
 }
 
 impl<T> Spanned<T> {
+    /// A value from a command line. It is no default, so it has a location, which is on no line of the file.
+    #[doc(hidden)]
+    pub fn from_command_line(value: T) -> Self {
+        Self {
+            value,
+            location: Some(Location::COMMAND_LINE),
+        }
+    }
+
     /// Its location; `None` for a default.
     pub fn location(&self) -> Option<Location> {
         self.location

@@ -76,7 +76,7 @@ impl Problem {
     pub fn describe(&self, file: &str, source: &str) -> String {
         let mut text = format!("{}\n", self.message);
         let mut margin = 0;
-        if let Some(place) = self.place {
+        if let Some(place) = self.place.filter(|place| *place != Location::COMMAND_LINE) {
             let number = place.line.to_string();
             margin = number.len();
             text += &format!("{:margin$} ┌ {file}:{}:{}\n", "", place.line, place.column);
@@ -94,7 +94,8 @@ impl Problem {
                 text += &format!("{:margin$} │ {:before$}{carets}{hint}\n", "", "");
             }
         } else {
-            text += &format!("{:margin$} ┌ {file}\n", "");
+            let changed = self.place.map_or("", |_| ", as the command line changes it");
+            text += &format!("{:margin$} ┌ {file}{changed}\n", "");
             if let Some(hint) = &self.hint {
                 text += &format!("{:margin$} = {hint}\n", "");
             }
