@@ -11,6 +11,7 @@ mod compare;
 mod export;
 mod export_commands;
 mod limits;
+mod operations;
 mod plans;
 mod run;
 mod run_outputs;

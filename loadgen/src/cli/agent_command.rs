@@ -118,6 +118,11 @@ pub(super) fn shared_run(args: &RunArgs, name: &str, seed: u64) -> Result<Shared
             "--node-arg needs a local cluster, and agents do not start one",
         ));
     }
+    if args.load.operations.is_some() {
+        return Err(CommandError::usage(
+            "--operations needs a single generator, because agents end together at a fixed time: use --duration",
+        ));
+    }
     let endpoints = args.target.endpoints().map_err(CommandError::usage)?;
     let client = args.target.client_options(&endpoints, args.load.timeout);
     Ok(SharedRun {

@@ -86,7 +86,7 @@ pub(super) fn run(args: &CoordinateArgs) -> Result<u8, CommandError> {
     let seed = run.load.seed.unwrap_or_else(drawn_seed);
     let shared = shared_run(&run, &base36(now_ms), seed)?;
     check_intervals(&shared.load)?;
-    check_thresholds(&args.output, &shared.load)?;
+    check_thresholds(&args.output, &shared.load, None)?;
     let hosts = match &args.on {
         Some(file) => {
             check_target(&shared)?;

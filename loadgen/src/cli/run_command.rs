@@ -2,6 +2,7 @@
 
 use std::fs;
 use std::io::{self, Write};
+use std::num::NonZeroU64;
 use std::path::PathBuf;
 
 use engine::clock::{RunClock, nanos};
@@ -34,7 +35,7 @@ use crate::workload::Workload;
 pub(super) fn run(args: &RunArgs) -> Result<u8, CommandError> {
     let now_ms = unix_time_ms();
     let config = config(args, now_ms)?;
-    if let Some(warning) = too_thin(&config) {
+    if let Some(warning) = too_thin(&config, args.load.operations) {
         // Ignore write errors on standard error.
         let _ = writeln!(io::stderr(), "warning: {warning}");
     }
@@ -49,12 +50,16 @@ pub(super) fn run(args: &RunArgs) -> Result<u8, CommandError> {
 pub(super) fn config(args: &RunArgs, now_ms: u64) -> Result<LoadConfig, CommandError> {
     let seed = args.load.seed.unwrap_or_else(drawn_seed);
     let config = load_config(args, &base36(now_ms), seed)?;
-    check_thresholds(&args.output, &config)?;
+    check_thresholds(&args.output, &config, args.load.operations)?;
     Ok(config)
 }
 
 /// Rejects thresholds that can never be evaluated, or never abort, with this configuration.
-pub(super) fn check_thresholds(output: &OutputArgs, config: &LoadConfig) -> Result<(), CommandError> {
+pub(super) fn check_thresholds(
+    output: &OutputArgs,
+    config: &LoadConfig,
+    operations: Option<NonZeroU64>,
+) -> Result<(), CommandError> {
     let phases = config
         .arrivals
         .phases(config.warmup + config.duration)
@@ -68,7 +73,7 @@ pub(super) fn check_thresholds(output: &OutputArgs, config: &LoadConfig) -> Resu
         planned: None,
     };
     let objection = output.threshold.iter().find_map(|threshold| {
-        let planned = planned_operations(config, Some(threshold));
+        let planned = at_most(planned_operations(config, Some(threshold)), operations);
         let plan_check = PlanCheck {
             planned,
             ..plan_check.clone()
@@ -93,8 +98,20 @@ fn planned_operations(config: &LoadConfig, threshold: Option<&Threshold>) -> Opt
     Some(planned / windows.max(1) as f64)
 }
 
+/// The planned operations, within the limit of `--operations`.
+fn at_most(planned: Option<f64>, operations: Option<NonZeroU64>) -> Option<f64> {
+    let limit = operations.map(|operations| operations.get() as f64);
+    planned.into_iter().chain(limit).reduce(f64::min)
+}
+
 /// The warning if the plan has too few operations for a valid result.
-fn too_thin(config: &LoadConfig) -> Option<String> {
+fn too_thin(config: &LoadConfig, operations: Option<NonZeroU64>) -> Option<String> {
+    if let Some(operations) = operations.filter(|operations| operations.get() < verdict::OK_MIN) {
+        return Some(format!(
+            "--operations {operations} is too few for a valid result, which needs {}",
+            verdict::OK_MIN
+        ));
+    }
     let planned = planned_operations(config, None)?;
     // Allows for the random variation of the number of operations.
     (planned + 4.0 * planned.sqrt() < verdict::OK_MIN as f64).then(|| {
@@ -108,7 +125,7 @@ fn too_thin(config: &LoadConfig) -> Option<String> {
 /// `name` is unique to the run and becomes part of its keys and values.
 pub(super) fn load_config(args: &RunArgs, name: &str, seed: u64) -> Result<LoadConfig, CommandError> {
     let arrivals = args.pace.arrivals().map_err(CommandError::usage)?;
-    let duration = args.load.duration(arrivals.length());
+    let duration = args.load.duration(&arrivals).map_err(CommandError::usage)?;
     let config = LoadConfig {
         workload: args.work.workload(name),
         preload: args.work.preload(),
@@ -176,7 +193,10 @@ async fn record(
     let (nodes_then, target) = (nodes(&session.client), session.description());
     let name = &args.output.name;
     let (history, unreachable) = (!args.output.no_history, Some(session.unreachable));
-    let configuration = configuration(&args.target, &target, &config, history, unreachable);
+    let mut configuration = configuration(&args.target, &target, &config, history, unreachable);
+    if let Some(operations) = args.load.operations {
+        configuration["operations"] = operations.get().into();
+    }
     let mut manifest = manifest(name, &config, configuration, nodes_then, disk, now_ms);
     folder.write_manifest(&manifest)?;
     reports::cli::mark_latest_in_default_root(folder.path());
@@ -255,10 +275,22 @@ async fn load(
     };
     let (client, stopped) = (session.client.clone(), Box::pin(monitor.stopped(stop)));
     let sampled = sampler.as_ref();
-    let measured = run::measure(config, client, clock, outputs, sampled, &mut on_progress, stopped).await;
+    let load = (config, args.load.operations);
+    let measured = run::measure_up_to(load, client, clock, outputs, sampled, &mut on_progress, stopped).await;
     display.finish();
     let mut data = measured.map_err(load_error)?;
     data.aborted = data.aborted.or_else(|| monitor.reason());
+    let planned = data.load.planned;
+    if let Some(operations) = args
+        .load
+        .operations
+        .filter(|wanted| planned < wanted.get() && !data.stopped)
+    {
+        let _ = writeln!(
+            io::stderr(),
+            "warning: the time of the run was over after {planned} of {operations} operations: use a longer --duration or plan"
+        );
+    }
     Ok((data, sampler))
 }
 

@@ -80,6 +80,7 @@ impl Display {
                 }
             }
             Kind::Bar(bar) => {
+                bar.set_length(progress.total.as_millis() as u64);
                 bar.set_position(progress.elapsed.min(progress.total).as_millis() as u64);
                 bar.set_message(line(progress));
             }

@@ -17,7 +17,7 @@ const FSYNC_FACTOR: f64 = 2.0;
 
 /// Last parts of configuration paths that may differ: derived from seed and time, locations, and the length of the
 /// measurement, which changes the precision of a number but not its value.
-const IRRELEVANT: [&str; 11] = [
+const IRRELEVANT: [&str; 12] = [
     "seed",
     "key_prefix",
     "tag",
@@ -26,6 +26,7 @@ const IRRELEVANT: [&str; 11] = [
     "out",
     "history",
     "duration",
+    "operations",
     "warmup",
     "drain",
     "interval",

@@ -54,6 +54,8 @@ pub(super) struct Driver {
     pub(super) history: Arc<HistoryLog>,
     pub(super) clock: RunClock,
     pub(super) source: Source,
+    /// The run ends with so many operations after the warm-up, if not earlier.
+    pub(super) operations_max: Option<u64>,
     /// If there are groups, they start the operations of the closed loop.
     pub(super) grouped: Option<Grouped>,
     pub(super) writer: Writer,
@@ -161,6 +163,7 @@ impl Driver {
         let begins = clock.nanos_of(origin);
         Ok(Driver {
             source,
+            operations_max: None,
             grouped: None,
             writer,
             recorder: Recorder::new(open_loop, begins + nanos(config.warmup), nanos(config.interval)),
@@ -232,6 +235,7 @@ impl Driver {
             }
             self.resend_due();
             let more = self.start_due();
+            self.end_if_counted();
             if self.is_over() {
                 break None;
             }
@@ -307,19 +311,23 @@ impl Driver {
         let now = self.clock.now();
         let mut until = now.min(self.plan_end());
         let mut reached = None;
+        let mut left = self.operations_left();
         let recorder = &mut self.recorder;
         if let Source::Planned(plan) = &mut self.source {
             reached = plan.notice(until - begins, now, |at| {
                 let planned = begins + at;
                 if planned >= measured_from {
                     recorder.planned(planned, now - planned);
+                    left -= 1;
                 }
+                left > 0
             });
+            self.end_if_counted();
         }
         if let Some(reached) = reached {
             until = begins + reached;
         }
-        self.noticed_until = until;
+        self.noticed_until = until.min(self.plan_end());
         if reached.is_none() && now >= self.plan_end() {
             self.drain();
         }
@@ -376,7 +384,7 @@ impl Driver {
         let in_flight = self.in_flight.len();
         let (measured_from, begins) = (self.measured_from(), self.begins);
         let running = matches!(self.phase, Phase::Running);
-        let plan_end = self.plan_end();
+        let (plan_end, is_counted) = (self.plan_end(), self.operations_left() == 0);
         if self.grouped.is_some() {
             return running && self.start_of_groups(plan_end);
         }
@@ -400,7 +408,7 @@ impl Driver {
                 next,
                 stride,
             } => {
-                if !running || in_flight >= *clients {
+                if !running || is_counted || in_flight >= *clients {
                     return false;
                 }
                 let number = *next;
@@ -518,7 +526,7 @@ impl Driver {
         self.reported_intervals += closed.len();
         Progress {
             elapsed: now.saturating_duration_since(begins),
-            total: self.config.warmup + self.config.duration,
+            total: self.expected_length(),
             planned: self.recorder.planned_so_far(),
             counts,
             in_flight: self.in_flight.len(),

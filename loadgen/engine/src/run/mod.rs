@@ -5,6 +5,7 @@
 //! is left in the background.
 
 mod attempts;
+mod counted;
 mod driver;
 mod finish;
 mod grouped;
@@ -14,6 +15,7 @@ mod source;
 
 use std::future::Future;
 use std::io;
+use std::num::NonZeroU64;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -35,6 +37,7 @@ use crate::workload::{Workload, WorkloadConfig, WorkloadError};
 use crate::writer::Outputs;
 use driver::Driver;
 
+pub use counted::duration_for;
 pub use grouped::GroupLoad;
 
 /// Shortest interval: each one keeps its histograms in memory while one of its operations is open.
@@ -291,7 +294,21 @@ pub fn measure<'a>(
     progress: &'a mut OnProgress<'a>,
     stop: BoxFuture<'a, ()>,
 ) -> BoxFuture<'a, Result<RunData, LoadError>> {
-    Box::pin(execute(config, client, clock, outputs, sampler, progress, stop))
+    measure_up_to((config, None), client, clock, outputs, sampler, progress, stop)
+}
+
+/// Like [`measure`]. With a number of operations, the plan ends when so many were planned after the warm-up, unless its duration is
+/// over first: see [`duration_for`].
+pub fn measure_up_to<'a>(
+    load: (LoadConfig, Option<NonZeroU64>),
+    client: Client,
+    clock: RunClock,
+    outputs: Outputs,
+    sampler: Option<&'a Sampler>,
+    progress: &'a mut OnProgress<'a>,
+    stop: BoxFuture<'a, ()>,
+) -> BoxFuture<'a, Result<RunData, LoadError>> {
+    Box::pin(execute(load, client, clock, outputs, sampler, progress, stop))
 }
 
 /// Like [`run()`], with groups as the clients of a closed loop without a warm-up. The workload has their shared keys, and all their
@@ -316,7 +333,7 @@ pub fn run_groups<'a>(
 pub type OnProgress<'a> = dyn FnMut(&Progress) + Send + 'a;
 
 async fn execute(
-    config: LoadConfig,
+    (config, operations): (LoadConfig, Option<NonZeroU64>),
     client: Client,
     clock: RunClock,
     outputs: Outputs,
@@ -330,7 +347,8 @@ async fn execute(
         // The CPU time of a process that does other work too says nothing about the generator.
         _ => None,
     };
-    let driver = Driver::start(config, workload, client, clock, outputs, &mut stop).await?;
+    let mut driver = Driver::start(config, workload, client, clock, outputs, &mut stop).await?;
+    driver.operations_max = operations.map(NonZeroU64::get);
     if let Some(sampler) = sampler.or(usage.as_ref()) {
         // Exclude the preload.
         sampler.restart();

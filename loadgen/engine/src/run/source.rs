@@ -38,6 +38,8 @@ pub(super) struct Plan {
     /// Position of the first arrival noticed at a time, and that time.
     notices: VecDeque<(u64, Nanos)>,
     catch_up: CatchUp,
+    /// If arrivals were dropped from its end: when the next ones would have been due.
+    pub(super) ends_early: Option<Nanos>,
 }
 
 /// An arrival that is due.
@@ -72,6 +74,7 @@ impl Source {
                 noticed: plan.clone(),
                 started: plan,
                 notices: VecDeque::new(),
+                ends_early: None,
                 catch_up: CatchUp {
                     factor: config.catch_up,
                     since: None,
@@ -116,19 +119,27 @@ impl Plan {
     }
 
     /// Notices the arrivals due at `elapsed`, and calls `each` with their planned times. `now` is recorded as the time
-    /// of noticing. After [`ARRIVALS_PER_ROUND_MAX`] arrivals it stops early and returns the time reached.
+    /// of noticing. After [`ARRIVALS_PER_ROUND_MAX`] arrivals it stops early and returns the time reached. If `each` returns false, that was
+    /// the last arrival of the plan.
     pub(super) fn notice(
         &mut self,
         elapsed: Nanos,
         now: Nanos,
-        mut each: impl FnMut(Nanos),
+        mut each: impl FnMut(Nanos) -> bool,
     ) -> Option<Nanos> {
         let first = self.noticed.taken();
         let mut reached = None;
         for _ in 0..ARRIVALS_PER_ROUND_MAX {
             reached = self.noticed.pop_due(elapsed).map(|arrival| arrival.at);
             let Some(at) = reached else { break };
-            each(at);
+            if !each(at) {
+                // The rest of a burst is due at the same moment.
+                let later = self.noticed.clone().find(|next| next.at > at);
+                self.ends_early = later.map(|next| next.at);
+                self.noticed.cut(0);
+                reached = None;
+                break;
+            }
         }
         if self.noticed.taken() > first && self.notices.len() < NOTICE_TIMES_MAX {
             self.notices.push_back((first, now));
@@ -228,8 +239,14 @@ mod tests {
     fn each_arrival_has_its_time_of_noticing() {
         let mut plan = plan(f64::INFINITY);
         let mut planned = Vec::new();
-        plan.notice(3 * MS, 100, |at| planned.push(at));
-        plan.notice(5 * MS, 200, |at| planned.push(at));
+        plan.notice(3 * MS, 100, |at| {
+            planned.push(at);
+            true
+        });
+        plan.notice(5 * MS, 200, |at| {
+            planned.push(at);
+            true
+        });
         plan.notice(5 * MS, 300, |_| panic!("nothing is due"));
         assert_eq!(planned, [0, MS, 2 * MS, 3 * MS, 4 * MS, 5 * MS]);
         let noticed_at: Vec<_> = std::iter::from_fn(|| plan.take_paced())
@@ -242,16 +259,16 @@ mod tests {
     #[test]
     fn a_backlog_is_drained_at_the_configured_pace() {
         let mut plan = plan(2.0);
-        plan.notice(99 * MS, 0, |_| {});
+        plan.notice(99 * MS, 0, |_| true);
         plan.limit_reached();
         assert!(plan.take_paced().is_none(), "no new arrival");
-        plan.notice(109 * MS, 0, |_| {});
+        plan.notice(109 * MS, 0, |_| true);
         let started = std::iter::from_fn(|| plan.take_paced()).count();
         assert_eq!(started, 20, "two for each of ten new arrivals");
-        plan.notice(2 * 99 * MS + MS, 0, |_| {});
+        plan.notice(2 * 99 * MS + MS, 0, |_| true);
         while plan.take_paced().is_some() {}
         assert_eq!(plan.backlog(), 0);
-        plan.notice(300 * MS, 0, |_| {});
+        plan.notice(300 * MS, 0, |_| true);
         assert_eq!(
             std::iter::from_fn(|| plan.take_paced()).count(),
             101,
@@ -262,7 +279,7 @@ mod tests {
     #[test]
     fn without_a_pace_the_whole_backlog_starts_at_once() {
         let mut plan = plan(f64::INFINITY);
-        plan.notice(99 * MS, 0, |_| {});
+        plan.notice(99 * MS, 0, |_| true);
         plan.limit_reached();
         assert_eq!(std::iter::from_fn(|| plan.take_paced()).count(), 100);
     }

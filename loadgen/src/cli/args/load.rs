@@ -1,12 +1,14 @@
 //! `--duration` and the limits of a run.
 
+use std::num::NonZeroU64;
 use std::time::Duration;
 
 use clap::{Args, ValueEnum};
-use engine::run::Overflow;
+use engine::run::{Overflow, duration_for};
 
 use super::super::units;
 use super::pace::check_limit;
+use crate::schedule::Arrivals;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub(in super::super) enum OverflowArg {
@@ -26,6 +28,11 @@ pub(in super::super) struct LoadArgs {
     /// With --stages or a replayed file, the default is its length.
     #[arg(short, long, value_parser = units::duration, value_name = "DURATION")]
     duration: Option<Duration>,
+    /// Measure this many operations, such as 100k, instead of a duration.
+    ///
+    /// Failed ones count too, and those of the warm-up do not. If --duration, the stages or a replayed file end earlier, so does the run.
+    #[arg(short = 'n', long, value_parser = operations, value_name = "N", alias = "requests")]
+    pub(in super::super) operations: Option<NonZeroU64>,
     /// Time before the measurement, in which operations are not counted.
     #[arg(long, value_parser = units::duration, default_value = "0s", value_name = "DURATION")]
     pub(in super::super) warmup: Duration,
@@ -56,12 +63,15 @@ pub(in super::super) struct LoadArgs {
 const DURATION_DEFAULT: Duration = Duration::from_secs(30);
 
 impl LoadArgs {
-    /// `plan` is the length that the plan itself defines, if any.
-    pub(in super::super) fn duration(&self, plan: Option<Duration>) -> Duration {
-        let warmup = self.warmup;
-        self.duration
-            .or(plan.map(|plan| plan.saturating_sub(warmup)))
-            .unwrap_or(DURATION_DEFAULT)
+    /// The measured time; with `--operations`, its upper limit.
+    pub(in super::super) fn duration(&self, arrivals: &Arrivals) -> Result<Duration, String> {
+        let own_length = arrivals.length().map(|length| length.saturating_sub(self.warmup));
+        match (self.duration, self.operations) {
+            (Some(duration), _) => Ok(duration),
+            (None, None) => Ok(own_length.unwrap_or(DURATION_DEFAULT)),
+            (None, Some(operations)) => duration_for(operations, arrivals, self.warmup, self.interval)
+                .ok_or_else(|| format!("--operations {operations} may take more than a year at this rate: use fewer, or a higher rate")),
+        }
     }
 
     pub(in super::super) fn in_flight(&self) -> Result<usize, String> {
@@ -75,6 +85,10 @@ impl LoadArgs {
             OverflowArg::Abort => Overflow::Abort,
         }
     }
+}
+
+fn operations(text: &str) -> Result<NonZeroU64, String> {
+    NonZeroU64::new(units::count(text)?).ok_or_else(|| "a run needs at least one operation".to_owned())
 }
 
 fn catch_up(text: &str) -> Result<f64, String> {
