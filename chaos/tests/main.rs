@@ -9,6 +9,7 @@ mod check_command;
 mod exit_codes;
 mod hunt;
 mod kubernetes_answers;
+mod latency;
 mod mutants;
 mod place_refusals;
 mod previews;

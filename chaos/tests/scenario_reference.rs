@@ -12,7 +12,15 @@ Every field of a [scenario](scenarios.md). [Faults](faults.md) explains targets 
 ";
 
 /// The definitions that are parts of a scenario, in the order of the page.
-const PARTS: [&str; 6] = ["Cluster", "Workload", "Group", "Mix", "Checks", "Episode"];
+const PARTS: [&str; 7] = [
+    "Cluster",
+    "Workload",
+    "Group",
+    "Mix",
+    "Checks",
+    "LatencyLimits",
+    "Episode",
+];
 
 /// The fields that faults share. They are described once.
 const TIMING: [&str; 6] = ["at", "for", "every", "times", "when", "until"];
@@ -237,7 +245,7 @@ fn reference(schema: &Value) -> String {
     };
     page.object("Scenario", schema);
     for part in PARTS {
-        page.object(part, page.defined(part));
+        page.object(&heading(part), page.defined(part));
     }
     page.steps();
     let mut faults = page.faults();

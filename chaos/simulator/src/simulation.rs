@@ -8,6 +8,7 @@ use checker::IndexOrder;
 use engine::auxiliary::AuxiliaryConfig;
 use engine::groups::Group;
 use engine::run::LoadConfig;
+use record::percentiles::Latencies;
 use record::sample_log::SampleLog;
 use record::{Event, Halt, Load, Messages, Nanos, Observation};
 use server::clock::TICK;
@@ -84,6 +85,8 @@ pub struct Observed {
     pub observations: Vec<Observation>,
     /// The counts of the load.
     pub load: Load,
+    /// The response times of its successful operations.
+    pub response_times: Latencies,
     /// When the last operation of the load ended.
     pub ended: Nanos,
     /// Start of the final reads; absent if the run ended before.
@@ -263,6 +266,7 @@ impl Simulation {
                 integrity_errors: world.clients.corrupt_values,
                 ..Load::default()
             },
+            response_times: world.clients.response_times,
             ended: self.ended,
             final_reads_from: self.final_reads_from,
             final_write_acknowledged: self.final_write_acknowledged,

@@ -11,7 +11,7 @@ use crate::fault::{Fault, Process};
 use crate::store::Feature;
 use crate::symptom::Symptom;
 
-pub use released_scenario::{Faults, NeedsSpec, Scenario, Workload};
+pub use released_scenario::{Checks, Faults, NeedsSpec, Scenario, Workload};
 
 pub(crate) mod root {
     #[deprecated(since = "0.2.0", note = "use `monitor`")]

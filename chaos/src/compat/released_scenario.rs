@@ -9,11 +9,11 @@ use schemars::{JsonSchema, Schema, SchemaGenerator};
 use serde::{Deserialize, Serialize};
 
 use crate::scenario::{
-    Checks, Cluster, Fault, FaultsSpec, Mix, Pace, PlannedFault, Problem, RandomKind, Rate, ScenarioError,
-    ScenarioSpec, Span, Spanned, Store, WorkloadSpec,
+    ChecksSpec, Cluster, Fault, FaultsSpec, LostWrites, Mix, Pace, PlannedFault, Problem, RandomKind, Rate,
+    ScenarioError, ScenarioSpec, Share, Span, Spanned, Store, Within, WorkloadSpec,
 };
 
-/// A scenario without groups of clients and without episodes. [`ScenarioSpec`] holds any scenario, and explains the fields.
+/// A scenario without groups of clients, episodes and limits on latency. [`ScenarioSpec`] holds any scenario, and explains the fields.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(into = "ScenarioSpec", try_from = "ScenarioSpec")]
 #[expect(missing_docs, reason = "documented at the successor")]
@@ -54,6 +54,20 @@ pub enum Faults {
     Listed(Vec<Spanned<Fault>>),
     Random,
     RandomOf(Vec<Spanned<RandomKind>>),
+}
+
+/// The checks of a [`Scenario`]. [`ChecksSpec`] explains the fields.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[serde(into = "ChecksSpec", try_from = "ChecksSpec")]
+#[expect(missing_docs, reason = "documented at the successor")]
+pub struct Checks {
+    pub linearizable: bool,
+    pub lost_writes: LostWrites,
+    pub one_leader_per_term: bool,
+    pub converges: Within,
+    pub recovers_within: Within,
+    pub min_acknowledged: Option<u64>,
+    pub effective_faults: Option<Share>,
 }
 
 /// A scenario uses this key, for which the released types have no field.
@@ -145,7 +159,7 @@ impl From<Scenario> for ScenarioSpec {
             faults: old.faults.into(),
             background: Vec::new(),
             episodes: Vec::new(),
-            checks: old.checks,
+            checks: old.checks.into(),
         }
     }
 }
@@ -184,7 +198,7 @@ impl TryFrom<ScenarioSpec> for Scenario {
             duration,
             seed,
             faults: faults.try_into()?,
-            checks,
+            checks: checks.try_into()?,
         })
     }
 }
@@ -302,6 +316,57 @@ impl TryFrom<FaultsSpec> for Faults {
     }
 }
 
+impl Default for Checks {
+    fn default() -> Checks {
+        let default = ChecksSpec::default().try_into();
+        default.expect("by default, latency has no limit")
+    }
+}
+
+impl From<Checks> for ChecksSpec {
+    fn from(old: Checks) -> ChecksSpec {
+        ChecksSpec {
+            linearizable: old.linearizable,
+            lost_writes: old.lost_writes,
+            one_leader_per_term: old.one_leader_per_term,
+            converges: old.converges,
+            recovers_within: old.recovers_within,
+            min_acknowledged: old.min_acknowledged,
+            effective_faults: old.effective_faults,
+            latency: None,
+        }
+    }
+}
+
+impl TryFrom<ChecksSpec> for Checks {
+    type Error = NeedsSpec;
+
+    fn try_from(spec: ChecksSpec) -> Result<Checks, NeedsSpec> {
+        let ChecksSpec {
+            linearizable,
+            lost_writes,
+            one_leader_per_term,
+            converges,
+            recovers_within,
+            min_acknowledged,
+            effective_faults,
+            latency,
+        } = spec;
+        if latency.is_some() {
+            return Err(NeedsSpec("checks.latency"));
+        }
+        Ok(Checks {
+            linearizable,
+            lost_writes,
+            one_leader_per_term,
+            converges,
+            recovers_within,
+            min_acknowledged,
+            effective_faults,
+        })
+    }
+}
+
 macro_rules! schema_of_successor {
     ($($old:ident: $successor:ident),*) => {$(
         impl JsonSchema for $old {
@@ -316,4 +381,4 @@ macro_rules! schema_of_successor {
     )*};
 }
 
-schema_of_successor!(Scenario: ScenarioSpec, Workload: WorkloadSpec, Faults: FaultsSpec);
+schema_of_successor!(Scenario: ScenarioSpec, Workload: WorkloadSpec, Faults: FaultsSpec, Checks: ChecksSpec);

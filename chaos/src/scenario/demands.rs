@@ -9,7 +9,7 @@ use reports::record::{Manifest, RunFolder};
 use serde_json::json;
 
 use super::parse::Written;
-use super::{Checks, LostWrites, ScenarioSpec};
+use super::{ChecksSpec, LostWrites, ScenarioSpec};
 
 /// The checks that a manual may excuse, each with its line in a scenario that demands it.
 const CHECKS: [(CheckName, &str); 3] = [
@@ -116,7 +116,7 @@ impl Demands {
     }
 
     /// The checks that are on without being demanded. A file must not name them.
-    pub(super) fn implied_in(&self, checks: &Checks) -> Vec<CheckName> {
+    pub(super) fn implied_in(&self, checks: &ChecksSpec) -> Vec<CheckName> {
         let all = [
             (CheckName::Linearizable, checks.linearizable),
             (CheckName::LostWrites, checks.lost_writes == LostWrites::None),

@@ -48,6 +48,7 @@
 //!   one_leader_per_term: true
 //!   converges: 10s                           # or true (ten seconds), false
 //!   recovers_within: 3s                      # the same
+//!   latency: { p50: 50ms, p90: 2s }          # of response times; off by default
 //!   min_acknowledged: 1000
 //!   effective_faults: 100%                   # with fewer, the run is inconclusive
 //! ```
@@ -66,6 +67,7 @@ mod fitting;
 mod generator;
 mod groups;
 mod included;
+mod latency;
 mod lint;
 mod load;
 mod model;
@@ -76,7 +78,7 @@ mod scale;
 
 #[doc(hidden)]
 pub use crate::compat::scenario::*;
-pub use crate::compat::{Faults, NeedsSpec, Scenario, Workload};
+pub use crate::compat::{Checks, Faults, NeedsSpec, Scenario, Workload};
 pub use crate::fault::*;
 pub use crate::store::{Feature, Placeholder, Store};
 pub use crate::syntax::{
@@ -89,8 +91,9 @@ pub use faults::FaultsSpec;
 pub use generator::Generator;
 pub(crate) use groups::{At, Group};
 pub(crate) use included::{INCLUDED, Included};
+pub(crate) use latency::{LatencyLimit, LatencyLimits};
 pub use loadgen::Reads;
-pub use model::{Checks, Cluster, LostWrites, Mix, Pace, ScenarioSpec, Setting, WorkloadSpec};
+pub use model::{ChecksSpec, Cluster, LostWrites, Mix, Pace, ScenarioSpec, Setting, WorkloadSpec};
 pub(crate) use parse::Overrides;
 pub(crate) use scale::Scale;
 

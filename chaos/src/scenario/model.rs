@@ -8,7 +8,7 @@ use loadgen::Reads;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::{FaultsSpec, Group, Rate, Share, Span, Spanned, Store, Within};
+use super::{FaultsSpec, Group, LatencyLimits, Rate, Share, Span, Spanned, Store, Within};
 use crate::fault::episode::{Episode, Step};
 use crate::store::{Capability, Guarantees, Settings, Setup};
 
@@ -47,7 +47,7 @@ pub struct ScenarioSpec {
     pub(crate) episodes: Vec<Episode>,
     /// What the run must satisfy.
     #[serde(default)]
-    pub checks: Checks,
+    pub checks: ChecksSpec,
 }
 
 /// The cluster to start.
@@ -131,8 +131,9 @@ pub struct Mix {
 
 /// What the run must satisfy.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
-#[serde(deny_unknown_fields, default)]
-pub struct Checks {
+#[serde(rename = "Checks", deny_unknown_fields, default)]
+#[non_exhaustive]
+pub struct ChecksSpec {
     /// The history is linearizable: one order of all operations explains every response and respects real time. Writing `true`
     /// demands it, whatever the store's documentation allows.
     pub linearizable: bool,
@@ -145,6 +146,9 @@ pub struct Checks {
     pub converges: Within,
     /// After each fault is healed, a write succeeds within this time.
     pub recovers_within: Within,
+    /// Limits on response times. By default there are none.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) latency: Option<Spanned<LatencyLimits>>,
     /// With fewer acknowledged operations, the run is inconclusive. The default is 100.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub min_acknowledged: Option<u64>,
@@ -348,7 +352,7 @@ impl Default for WorkloadSpec {
     }
 }
 
-impl Default for Checks {
+impl Default for ChecksSpec {
     fn default() -> Self {
         Self {
             linearizable: true,
@@ -356,6 +360,7 @@ impl Default for Checks {
             one_leader_per_term: true,
             converges: Within::DEFAULT,
             recovers_within: Within::DEFAULT,
+            latency: None,
             min_acknowledged: None,
             effective_faults: None,
         }

@@ -14,7 +14,7 @@ use serde_json::Value;
 use storefile::FileError;
 
 use super::{
-    Checks, Demands, INCLUDED, LostWrites, Problem, SCENARIO_FILE, STORE_FILE, Scale, ScenarioError,
+    ChecksSpec, Demands, INCLUDED, LostWrites, Problem, SCENARIO_FILE, STORE_FILE, Scale, ScenarioError,
     ScenarioSpec, Setting, Severity, Spanned, Store, Within, WorkloadSpec, lint,
 };
 
@@ -220,7 +220,7 @@ pub(super) struct NamedChecks {
     recovers_within: Option<Within>,
 }
 
-impl Checks {
+impl ChecksSpec {
     /// For a scenario with episodes: marks the deadlines that its text does not name.
     fn leave_to_the_failover_time(&mut self, text: &str) {
         let named = Written::parse(text).unwrap_or_default().checks;

@@ -319,6 +319,7 @@ impl Run {
         let observed = self.testbed.simulation.finish();
         let load = LoadPeriod {
             load: observed.load,
+            response_times: observed.response_times,
             started: 0,
             ended: observed.ended,
         };

@@ -2,6 +2,7 @@
 
 mod evidence;
 mod exploration;
+mod latency;
 mod liveness;
 mod nodes;
 mod own_store;
@@ -22,6 +23,7 @@ use analysis::history::{self, Events, Guarded, Judged, Terms};
 use analysis::recovery::{self, Leaders};
 use analysis::writes::Writes;
 use record::hlog::IntervalLog;
+use record::percentiles::Latencies;
 use record::requests::Request;
 use record::{
     Check, CheckName, CheckStatus, Event, EvidenceLevel, FaultWindow, Halt, Load, Manifest, Messages, Nanos,
@@ -48,6 +50,8 @@ const SCANS_MIN: usize = 10;
 /// The load of a run, with its period.
 pub(crate) struct LoadPeriod {
     pub(crate) load: Load,
+    /// Of its successful operations: from the scheduled start, or without a schedule from the first attempt.
+    pub(crate) response_times: Latencies,
     pub(crate) started: Nanos,
     pub(crate) ended: Nanos,
 }
@@ -259,6 +263,10 @@ pub(crate) fn verdict(
         checks.extend(liveness::checks(scenario, nodes, record, measured));
     }
     checks.extend(final_write(record));
+    // An outage is the better reason, and makes operations slow too.
+    if whole_load && !record.interrupted {
+        checks.extend(latency::check(scenario, record));
+    }
     if let Some(store) = own_store {
         store.revise(&mut checks, record, writes);
     }

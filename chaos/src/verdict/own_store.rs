@@ -127,11 +127,10 @@ impl OwnStore {
                 {
                     "the client program did not work all that time"
                 }
-                (Some(CheckName::ServesClients | CheckName::NodesServe), CheckStatus::Liveness)
-                    if !self.breaks.is_empty() =>
-                {
-                    "the client program did not work all the time"
-                }
+                (
+                    Some(CheckName::ServesClients | CheckName::NodesServe | CheckName::Latency),
+                    CheckStatus::Liveness,
+                ) if !self.breaks.is_empty() => "the client program did not work all the time",
                 (Some(CheckName::OneLeaderPerTerm), CheckStatus::Violation) => {
                     match doubt_of_status(record) {
                         Some(doubt) => doubt,

@@ -23,6 +23,7 @@ pub(super) fn empty_record(scenario: &ScenarioSpec) -> RunRecord {
         observations: Vec::new(),
         load: LoadPeriod {
             load: Load::default(),
+            response_times: Latencies::default(),
             started: 0,
             ended: 0,
         },

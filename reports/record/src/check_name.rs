@@ -98,6 +98,8 @@ check_names! {
     CatchesUp = "catches_up",
     /// A leader stays while nothing changes.
     ElectionsEnd = "elections_end",
+    /// Response times stay within the limits of the scenario.
+    Latency = "latency",
     /// The faults took effect.
     FaultsEffective = "faults_effective",
     /// Clients sent enough to notice a failure.

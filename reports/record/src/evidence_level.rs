@@ -48,7 +48,7 @@ impl EvidenceLevel {
             // They find no violation, but tell whether a run counts.
             C::History | C::Complete | C::Adapter | C::FaultsEffective | C::Traffic => Self::History,
             C::NoCrashes | C::RecoversWithin | C::ServesAgain => Self::Service,
-            C::ServesClients | C::NodesServe | C::RequestsFinish => Self::Service,
+            C::ServesClients | C::NodesServe | C::RequestsFinish | C::Latency => Self::Service,
             // These order changes by the indexes in the responses.
             C::IndexOrder | C::Watches | C::Scans | C::ExactlyOnce => Self::All,
             C::OneLeaderPerTerm

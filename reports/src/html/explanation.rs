@@ -96,6 +96,9 @@ fn property_of(check: &Check) -> Option<&'static str> {
         CheckName::ElectionsEnd => {
             "While nothing changes, a cluster keeps its leader instead of electing one after another."
         }
+        CheckName::Latency => {
+            "Response times stay within the limits of the scenario. An operation that fails counts as infinitely slow."
+        }
         CheckName::NoCrashes => "No node exits by itself.",
         CheckName::OneLeaderPerTerm => "An election has at most one winner.",
         CheckName::LeaderCompleteness => {

@@ -37,7 +37,7 @@ impl Clients {
             && let Some((started, call)) = groups.start(&self.workload, now)
         {
             self.planned += 1;
-            actions.push(self.execute((started.key, call), Route::Group(started), true, now));
+            actions.push(self.execute((started.key, call), Route::Group(started), Some(now), now));
         }
     }
 
@@ -63,7 +63,7 @@ impl Clients {
         if next == Next::Refused
             && let Some(recorded) = &mut op.recorded
         {
-            recorded.is_load = false;
+            recorded.planned = None;
             self.planned -= 1;
         }
         let failure = Failure {

@@ -56,8 +56,8 @@ pub(super) struct Recorded {
     pub(super) key: u64,
     pub(super) call: Call,
     pub(super) template: EventTemplate,
-    /// It is a part of the load, and not a read after it.
-    pub(super) is_load: bool,
+    /// When it was due, if it is a part of the load, and not a read after it.
+    pub(super) planned: Option<Nanos>,
 }
 
 /// All operations in flight. The lower half of a ticket is the slot of its operation.

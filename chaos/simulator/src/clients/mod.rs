@@ -19,10 +19,11 @@ use engine::KnownKeys;
 use engine::groups::{Group, Groups};
 use engine::history::{EventTemplate, Processes};
 use engine::run::LoadConfig;
-use engine::schedule::Schedule;
+use engine::schedule::{Arrival, Schedule};
 use engine::workload::Workload;
 use proto::storage::command::Kind;
 use proto::storage::{OpenSession, Put, Stamp};
+use record::percentiles::Latencies;
 use record::{Counts, Event, Nanos, OutcomeKind};
 use stores::call::Call;
 use stores::outcome::{Disposition, Failure, Outcome};
@@ -65,7 +66,7 @@ pub(super) struct Clients {
     in_flight: InFlight,
     attempts: u32,
     /// Operations that wait for a free client.
-    backlog: VecDeque<u64>,
+    backlog: VecDeque<Arrival>,
     /// The next operation of a closed loop.
     next_number: u64,
     /// The load reads the local state of any node, which may be stale.
@@ -77,6 +78,8 @@ pub(super) struct Clients {
     node_names: Vec<String>,
     pub(super) events: Vec<Event>,
     pub(super) counts: Counts,
+    /// Of the operations of the load that have succeeded.
+    pub(super) response_times: Latencies,
     pub(super) planned: u64,
     pub(super) corrupt_values: u64,
     /// Acknowledged writes that are not in the history.
@@ -117,6 +120,7 @@ impl Clients {
             node_names,
             events: Vec::new(),
             counts: Counts::default(),
+            response_times: Latencies::default(),
             planned: 0,
             corrupt_values: 0,
             probes: 0,
@@ -136,7 +140,7 @@ impl Clients {
     pub(super) fn arrive(&mut self, now: Nanos, actions: &mut Vec<ClientAction>) {
         while let Some(arrival) = self.schedule.as_mut().and_then(|schedule| schedule.pop_due(now)) {
             self.planned += 1;
-            self.backlog.push_back(arrival.number);
+            self.backlog.push_back(arrival);
         }
         self.start_operations(now, actions);
     }
@@ -148,18 +152,18 @@ impl Clients {
             return self.start_final_reads(now, actions);
         }
         while !self.has_ended && self.in_flight.len() < self.max_in_flight {
-            let number = match (&self.schedule, self.backlog.pop_front()) {
-                (_, Some(number)) => number,
+            let (number, planned) = match (&self.schedule, self.backlog.pop_front()) {
+                (_, Some(arrival)) => (arrival.number, arrival.at),
                 (Some(_), None) => return,
                 (None, None) => {
                     self.next_number += 1;
                     self.planned += 1;
-                    self.next_number - 1
+                    (self.next_number - 1, now)
                 }
             };
             let (operation, key) = self.known_keys.operation(&self.workload, number);
             let call = self.known_keys.call(&self.workload, operation, number, key);
-            actions.push(self.execute((key, call), Route::Leader, true, now));
+            actions.push(self.execute((key, call), Route::Leader, Some(planned), now));
         }
     }
 
@@ -184,7 +188,7 @@ impl Clients {
     /// Reads a key after the run.
     pub(super) fn read_key(&mut self, key: u64, route: Route, now: Nanos) -> ClientAction {
         let name = self.workload.key(key);
-        self.execute((key, Call::Get { key: name }), route, false, now)
+        self.execute((key, Call::Get { key: name }), route, None, now)
     }
 
     /// Writes a key that is not in the history.
@@ -208,18 +212,24 @@ impl Clients {
         )
     }
 
-    /// Starts an operation of the history.
-    fn execute(&mut self, (key, call): (u64, Call), route: Route, is_load: bool, now: Nanos) -> ClientAction {
+    /// Starts an operation of the history. Those of the load have a time for which they were `planned`.
+    fn execute(
+        &mut self,
+        (key, call): (u64, Call),
+        route: Route,
+        planned: Option<Nanos>,
+        now: Nanos,
+    ) -> ClientAction {
         let process = self.processes.take();
         let template = EventTemplate::of(process, &call, &self.workload).expect("the load has no scans");
         self.record(template.invocation(), now);
         let stamp = call.is_write().then(|| self.sessions.stamp()).flatten();
-        let request = Request::of(&call, stamp, is_load && self.stale_reads);
+        let request = Request::of(&call, stamp, planned.is_some() && self.stale_reads);
         let recorded = Recorded {
             key,
             call,
             template,
-            is_load,
+            planned,
         };
         self.submit((process, route), Some(recorded), (request, stamp), now)
     }
@@ -412,12 +422,15 @@ impl Clients {
                     (Some(_), _) => {}
                     (None, _) => self.known_keys.update(recorded.key, recorded.call, answer),
                 }
+                if let Some(planned) = recorded.planned {
+                    self.response_times.record(now.saturating_sub(planned));
+                }
                 &mut self.counts.ok
             }
             Outcome::Failed(_) => &mut self.counts.failed,
             Outcome::Unknown(_) => &mut self.counts.unknown,
         };
-        *count += u64::from(recorded.is_load);
+        *count += u64::from(recorded.planned.is_some());
         ClientAction::Done
     }
 

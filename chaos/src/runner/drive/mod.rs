@@ -409,6 +409,7 @@ impl Driver<'_> {
         };
         let period = LoadPeriod {
             load: load.load,
+            response_times: load.latency_totals.headline_latencies().clone(),
             started: load.plan_start,
             ended: load.last_operation_end,
         };

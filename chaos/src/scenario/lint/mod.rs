@@ -24,6 +24,9 @@ pub(super) fn problems(scenario: &ScenarioSpec) -> Vec<Problem> {
     check_basics(scenario, &mut problems);
     problems.extend(admit::by_store(scenario).iter().map(Refusal::problem));
     check_workload(scenario, &mut problems);
+    if let Some(limits) = &scenario.checks.latency {
+        super::latency::check_limits(limits, &mut problems);
+    }
     check_random(scenario, &mut problems);
     for fault in scenario.faults.iter() {
         faults::check_fault(scenario, fault, &mut problems);

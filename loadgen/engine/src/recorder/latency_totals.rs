@@ -102,6 +102,12 @@ impl LatencyTotals {
             .percentiles_with_intervals(self.ess_ratios.total)
     }
 
+    /// The values behind [`LatencyTotals::headline`].
+    #[doc(hidden)]
+    pub fn headline_latencies(&self) -> &Latencies {
+        self.aggregates.headline()
+    }
+
     /// Successful operations that ended before the end of the load.
     pub(super) fn ok_in_time(&self) -> u64 {
         self.aggregates.ok_in_time()
