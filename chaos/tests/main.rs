@@ -26,3 +26,4 @@ mod scenario_reference;
 mod scenario_schema;
 mod short_run;
 mod simulator;
+mod wrong_files;

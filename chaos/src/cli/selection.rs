@@ -8,7 +8,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use hosts::place::Inventory;
-use hosts::yaml::{nearest, parse_yaml};
+use hosts::yaml::{PROBLEMS_SHOWN_MAX, nearest, parse_yaml};
 use record::EvidenceLevel;
 use serde::de::IgnoredAny;
 
@@ -55,7 +55,7 @@ pub(super) struct Conditions<'a> {
 }
 
 /// Loads scenario files, all scenarios in directories, and built-in scenarios by their names. Those in directories that are not
-/// possible with this store, at this scale or in this place are skipped with a note. Returns the scenarios and all error messages.
+/// possible with this store, at this scale or in this place are skipped with a note. Returns the scenarios and the first error messages.
 pub(super) fn select_scenarios(
     paths: &[PathBuf],
     conditions: &Conditions<'_>,
@@ -79,6 +79,13 @@ pub(super) fn select_scenarios(
                 Err(Obstacle::Error(error)) => errors.push(error),
             }
         }
+    }
+    if errors.len() > PROBLEMS_SHOWN_MAX {
+        let others = errors.split_off(PROBLEMS_SHOWN_MAX).len();
+        errors.push(format!(
+            "and errors in {}",
+            reports::count(others, "more scenario")
+        ));
     }
     let is_limited = conditions.place.is_some() || conditions.scale != Scale::default();
     if is_limited && selected.is_empty() && errors.is_empty() {

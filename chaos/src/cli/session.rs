@@ -9,6 +9,7 @@ use std::path::{Path, PathBuf};
 use std::time::Instant;
 
 use hosts::place::Inventory;
+use hosts::yaml::show_problems;
 use reports::record::{
     DEFAULT_RUNS_ROOT, Outcome, RunFolder, SUITE_FILE, Suite, Verdict, default_run_path, rfc3339,
     unix_time_ms,
@@ -363,9 +364,10 @@ impl<'a> Session<'a> {
 
 /// Prints warnings about a valid but suspicious scenario.
 pub(super) fn print_warnings(selected: &SelectedScenario) {
-    for warning in selected.scenario.warnings() {
-        let source = &selected.source;
-        print_stderr(&warning.render(&source.to_string(), &source.text()));
+    let warnings = selected.scenario.warnings();
+    if !warnings.is_empty() {
+        let (file, text) = (selected.source.to_string(), selected.source.text());
+        print_stderr(&(show_problems(&warnings, "\n", |warning| warning.render(&file, &text)) + "\n"));
     }
     if let Some(note) = selected.scenario.note_on_roles() {
         print_stderr(&format!("note: {}: {note}", selected.label));

@@ -1,10 +1,8 @@
 //! Why a scenario cannot be used.
 
-use std::fmt;
+use hosts::yaml::{Problem, Severity, show_problems};
 
-use hosts::yaml::{Problem, Severity};
-
-/// Why a scenario cannot be used. The message lists every problem with line, column and snippet.
+/// Why a scenario cannot be used. The message lists the first problems with line, column and snippet.
 #[derive(Debug, thiserror::Error)]
 pub enum ScenarioError {
     /// The file cannot be read.
@@ -16,7 +14,7 @@ pub enum ScenarioError {
         source: std::io::Error,
     },
     /// The scenario has errors.
-    #[error("{}", Rendered { file, text, problems })]
+    #[error("{}", show_problems(problems, "\n", |problem| problem.render(file, text)))]
     Wrong {
         /// The path as given.
         file: String,
@@ -42,27 +40,5 @@ impl ScenarioError {
             .filter(|_| all_unsupported)
             .map(|problem| &*problem.message)
             .next()
-    }
-}
-
-struct Rendered<'a> {
-    file: &'a str,
-    text: &'a str,
-    problems: &'a [Problem],
-}
-
-impl fmt::Display for Rendered<'_> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        for (n, problem) in self.problems.iter().enumerate() {
-            let separator = if n > 0 { "\n" } else { "" };
-            let rendered = problem.render(self.file, self.text);
-            let rendered = if n + 1 == self.problems.len() {
-                rendered.trim_end()
-            } else {
-                &rendered
-            };
-            write!(f, "{separator}{rendered}")?;
-        }
-        Ok(())
     }
 }

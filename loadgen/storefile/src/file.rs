@@ -5,7 +5,7 @@ use std::ops::Deref;
 use std::path::{Path, PathBuf};
 use std::sync::{Mutex, PoisonError};
 
-use hosts::yaml::{Location, Problem, parse_yaml, read_yaml};
+use hosts::yaml::{Location, Problem, parse_yaml, read_yaml, show_problems};
 
 use crate::check;
 use crate::model::Definition;
@@ -61,11 +61,7 @@ impl FileError {
 
 fn render(path: &Path, text: &str, problems: &[Problem]) -> String {
     let file = path.display().to_string();
-    let rendered: Vec<String> = problems
-        .iter()
-        .map(|problem| problem.describe(&file, text))
-        .collect();
-    rendered.join("\n").trim_end().to_owned()
+    show_problems(problems, "\n", |problem| problem.describe(&file, text))
 }
 
 impl StoreFile {

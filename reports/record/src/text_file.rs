@@ -11,6 +11,9 @@ use std::string::FromUtf8Error;
 /// What is wrong with text that cannot be decoded, and what to do.
 pub const INVALID_TEXT: &str = "neither UTF-8 nor UTF-16; save the file as UTF-8";
 
+/// The largest file that is read whole: far more than any scenario, store file or certificate has. A device may have no end.
+const FILE_BYTES_MAX: u64 = 16 << 20;
+
 /// The size of a read of UTF-16.
 const PIECE_BYTES: usize = 8192;
 
@@ -29,7 +32,15 @@ pub fn read(path: &Path) -> io::Result<String> {
 /// contents.
 pub fn read_bytes(path: &Path) -> io::Result<Vec<u8>> {
     let mut text = Vec::new();
-    reader(File::open(path)?).read_to_end(&mut text)?;
+    let mut file = File::open(path)?.take(FILE_BYTES_MAX + 1);
+    reader(&mut file).read_to_end(&mut text)?;
+    if file.limit() == 0 {
+        let message = format!(
+            "it has more than {} MiB; check that this is the right file",
+            FILE_BYTES_MAX >> 20
+        );
+        return Err(io::Error::new(io::ErrorKind::FileTooLarge, message));
+    }
     Ok(text)
 }
 

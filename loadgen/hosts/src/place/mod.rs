@@ -48,7 +48,7 @@ use std::pin::Pin;
 use serde::Deserialize;
 use tokio::process::Command;
 
-use crate::yaml::{Problem, parse_yaml, read_yaml};
+use crate::yaml::{Problem, parse_yaml, read_yaml, show_problems};
 
 pub use agent_error::AgentError;
 
@@ -374,11 +374,7 @@ fn unreadable(file: &str, source: &io::Error) -> String {
 
 /// Shows the problems with their lines. All but the first begin with `error: `.
 fn rendered(file: &str, text: &str, problems: &[Problem]) -> String {
-    let problems: Vec<String> = problems
-        .iter()
-        .map(|problem| problem.describe(file, text))
-        .collect();
-    problems.join("\nerror: ").trim_end().to_owned()
+    show_problems(problems, "\nerror: ", |problem| problem.describe(file, text))
 }
 
 /// Name of a node, counted from zero.

@@ -4,8 +4,10 @@ mod location;
 mod nearest;
 mod parse;
 mod problem;
+mod shape;
+mod unknown_word;
 
 pub use location::{Location, Spanned};
 pub use nearest::nearest;
 pub use parse::{parse_yaml, read_yaml};
-pub use problem::{Problem, Severity};
+pub use problem::{PROBLEMS_SHOWN_MAX, Problem, Severity, show_problems};

@@ -7,7 +7,9 @@ use record::text_file;
 use serde::de::DeserializeOwned;
 use serde_saphyr::Error as YamlError;
 
-use super::{Location, Problem, nearest};
+use super::shape::{ErrorOf, wrong_shape};
+use super::unknown_word::unknown_word;
+use super::{Location, Problem};
 
 const NO_BREAK_SPACE: char = '\u{a0}';
 
@@ -23,14 +25,28 @@ pub fn read_yaml<T, E>(path: &Path, parse: impl Fn(&str) -> Result<T, E>) -> io:
 
 /// Parses YAML of any type. Only its syntax and types are checked.
 pub fn parse_yaml<T: DeserializeOwned>(text: &str) -> Result<T, Problem> {
-    let options = serde_saphyr::options! { with_snippet: false };
-    serde_saphyr::from_str_with_options(text, options).map_err(|error| problem(&error, text))
+    let parse = |text: &str| {
+        let options = serde_saphyr::options! { with_snippet: false };
+        serde_saphyr::from_str_with_options::<T>(text, options).map_err(Box::new)
+    };
+    parse(text).map_err(|error| problem(&error, text, &|text| parse(text).err()))
 }
 
 /// Converts an error of the YAML library.
-fn problem(error: &YamlError, text: &str) -> Problem {
+fn problem(error: &YamlError, text: &str, error_of: ErrorOf<'_>) -> Problem {
     let location = error.location().and_then(Location::of);
-    match error.without_snippet() {
+    let error = error.without_snippet();
+    if let Some(problem) = wrong_shape(error, location, text, error_of) {
+        return problem;
+    }
+    match error {
+        YamlError::AliasError { error, .. } => {
+            let problem = problem(error, text, &|_| None);
+            Problem {
+                place: problem.place.or(location),
+                ..problem
+            }
+        }
         YamlError::SerdeUnknownField { field, expected, .. } => {
             unknown_word(location, format!("unknown field `{field}`"), field, expected)
         }
@@ -51,41 +67,24 @@ fn problem(error: &YamlError, text: &str) -> Problem {
             let key = key.clone().unwrap_or_else(|| text_at(location, text));
             Problem::error(location, format!("`{key}` is given twice"))
         }
-        YamlError::SerdeInvalidType {
-            unexpected, expected, ..
-        }
-        | YamlError::SerdeInvalidValue {
-            unexpected, expected, ..
-        } => Problem::error(location, format!("found {unexpected}, expected {expected}")),
-        YamlError::InvalidScalar { ty, .. } => {
-            let expected = match *ty {
-                "bool" => "true or false",
-                ty if ty.starts_with('u') => "a whole number, not negative and not too large",
-                ty => ty,
-            };
-            Problem::error(
-                location,
-                format!("found `{}`, expected {expected}", text_at(location, text)),
+        YamlError::ExpectedMappingEndAfterEnumVariantValue { .. } => {
+            Problem::error(location, "only one entry is possible here").note(
+                "indent the fields of an entry further than its name; in a list, begin each entry with `- `",
             )
         }
-        YamlError::Unexpected {
-            expected: "mapping start",
-            ..
-        } => Problem::error(location, "expected `field: value` pairs here")
-            .note("indent them further than the line they belong to, or write { field: value, … }"),
-        YamlError::Unexpected {
-            expected: "sequence start",
-            ..
-        } => Problem::error(location, "expected a list here")
-            .note("write [first, second, …], or each entry on a line of its own after `- `"),
-        YamlError::Unexpected {
-            expected: "string scalar",
-            ..
-        } => Problem::error(location, "expected a text here")
-            .note("put it in quotes if it has `: `, or begins with `[` or `{`"),
-        YamlError::ExpectedMappingEndAfterEnumVariantValue { .. } => {
-            Problem::error(location, "only one entry is possible here")
+        YamlError::MultipleDocuments { .. } => {
+            Problem::error(location, "the file has several YAML documents")
+                .note("remove the `---` between them, or give each a file of its own")
         }
+        YamlError::UnknownAnchor { .. } => Problem::error(location, "no anchor with this name precedes it")
+            .note("define it with `&name`, or put a text that begins with `*` in quotes"),
+        YamlError::Budget { .. }
+        | YamlError::AliasReplayLimitExceeded { .. }
+        | YamlError::AliasExpansionLimitExceeded { .. }
+        | YamlError::AliasReplayStackDepthExceeded { .. } => Problem::error(
+            location,
+            "the file has too many values or aliases, or nests them too deeply",
+        ),
         other => {
             let message = other.render_with_formatter(&serde_saphyr::UserMessageFormatter);
             // Cut off the position at the end: the next line shows it anyway.
@@ -95,19 +94,6 @@ fn problem(error: &YamlError, text: &str) -> Problem {
             };
             Problem::error(location, message)
         }
-    }
-}
-
-fn unknown_word(
-    location: Option<Location>,
-    message: String,
-    found: &str,
-    allowed: &[&'static str],
-) -> Problem {
-    let problem = Problem::error(location, message).note(format!("allowed: {}", allowed.join(", ")));
-    match nearest(found, allowed.iter().copied()) {
-        Some(meant) => problem.hint(format!("did you mean `{meant}`?")),
-        None => problem,
     }
 }
 

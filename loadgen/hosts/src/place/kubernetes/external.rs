@@ -172,7 +172,7 @@ mod tests {
             ("running: ''", "no labels"),
             ("running: ' '", "no labels"),
             // It must not start new pods instead.
-            ("running: null", "null is not allowed here"),
+            ("running: null", "found no value for `running`, expected a text"),
             (
                 "running: app=etcd, user: 101",
                 "`user` has no effect on the pods of an external cluster",

@@ -79,6 +79,6 @@ mod tests {
             );
         }
         let error = parse("").unwrap_err();
-        assert!(error.contains("expected `field: value` pairs here"), "{error}");
+        assert!(error.contains("allowed: restart, ports, tls"), "{error}");
     }
 }
