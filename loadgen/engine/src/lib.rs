@@ -6,6 +6,7 @@
 //! [`BoxFuture`]. For the same reason, they run their load with [`block_on`].
 
 pub mod auxiliary;
+pub mod cleanup;
 pub mod client;
 pub mod clock;
 mod compat;

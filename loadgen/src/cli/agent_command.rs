@@ -118,6 +118,11 @@ pub(super) fn shared_run(args: &RunArgs, name: &str, seed: u64) -> Result<Shared
             "--node-arg needs a local cluster, and agents do not start one",
         ));
     }
+    if args.cleanup {
+        return Err(CommandError::usage(
+            "agents do not clean up: leave out --cleanup, and run `loadgen cleanup latest --target …` afterwards",
+        ));
+    }
     if args.load.operations.is_some() {
         return Err(CommandError::usage(
             "--operations needs a single generator, because agents end together at a fixed time: use --duration",

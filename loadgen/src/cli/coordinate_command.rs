@@ -245,6 +245,7 @@ fn record(folder: RunFolder, data: RunData, with_history: bool) -> Recorded {
     let drawn = data.history.iter().filter(|_| with_history);
     drawn.for_each(|event| operations.event(event));
     Recorded {
+        has_left_keys: false,
         folder,
         data,
         operations: operations.finish(),

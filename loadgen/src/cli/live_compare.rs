@@ -160,6 +160,11 @@ impl Side for LiveSide {
         let config = config(&self.args, now_ms)?;
         let measured = measure(&self.args, config, now_ms, interrupts.stop()).await?;
         measured.write_errors.result(measured.folder.path())?;
+        if measured.has_left_keys {
+            return Err(CommandError::environment(
+                "a trial has left keys, which would burden the next ones",
+            ));
+        }
         if measured.data.stopped {
             return Err(interrupted(&self.root));
         }

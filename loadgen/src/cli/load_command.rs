@@ -20,6 +20,7 @@ use crate::workload::Workload;
 
 const AFTER_HELP: &str = "\
 To use the records in a run, pass --no-preload and the same --key-prefix (if any), --key-space, --key-size and --preset.
+`loadgen cleanup` deletes them.
 
 Exit codes:
   0    all records were written and read back

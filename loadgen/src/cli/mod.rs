@@ -7,6 +7,7 @@ mod agent_command;
 mod agent_hosts;
 mod args;
 mod base36;
+mod cleanup_command;
 mod compare_command;
 mod compared_checks;
 mod coordinate_command;
@@ -60,6 +61,7 @@ pub fn main() -> ExitCode {
     let result = match cli.command {
         Command::Run(args) => run_command::run(&args),
         Command::Load(args) => load_command::run(&args),
+        Command::Cleanup(args) => cleanup_command::run(&args),
         Command::Show(args) => show_command::show(&args),
         Command::List(args) => args.run().map(|()| 0).map_err(CommandError::from),
         Command::Export(args) => args.run().map(|()| 0).map_err(CommandError::from),

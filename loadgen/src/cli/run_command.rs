@@ -23,7 +23,10 @@ use super::monitor::Monitor;
 use super::probing::block_on;
 use super::recording::{configuration, create_folder, manifest, nodes, outputs, stream, write_documents};
 use super::write_errors::WriteErrors;
-use super::{ABORTED, CORRUPTION, CommandError, INTERRUPTED, INVALID, THRESHOLD, session, summary};
+use super::{
+    ABORTED, CORRUPTION, CommandError, ENVIRONMENT, INTERRUPTED, INVALID, THRESHOLD, USAGE, cleanup_command,
+    session, summary,
+};
 use crate::export::ndjson;
 use crate::sampling::{Sampler, bottleneck_of};
 use crate::screen::{Display, DisplayMode, DisplayPreferences, TerminalEnvironment};
@@ -51,6 +54,9 @@ pub(super) fn config(args: &RunArgs, now_ms: u64) -> Result<LoadConfig, CommandE
     let seed = args.load.seed.unwrap_or_else(drawn_seed);
     let config = load_config(args, &base36(now_ms), seed)?;
     check_thresholds(&args.output, &config, args.load.operations)?;
+    if args.cleanup {
+        cleanup_command::check_target(&args.target)?;
+    }
     Ok(config)
 }
 
@@ -155,6 +161,8 @@ pub(super) struct Recorded {
     pub(super) operations: Option<Operations>,
     /// Parts of the record that could not be written.
     pub(super) write_errors: WriteErrors,
+    /// Whether keys are left in spite of `--cleanup`. That has been reported.
+    pub(super) has_left_keys: bool,
 }
 
 /// Starts the cluster if necessary, measures, records, and stops the cluster.
@@ -173,9 +181,26 @@ pub(super) async fn measure(
             return Err(error);
         }
     };
+    // A managed cluster is removed with its keys.
+    let to_clean =
+        (args.cleanup && session.data_dir().is_none()).then(|| (config.clone(), folder.path().to_owned()));
     let recorded = record(args, config, now_ms, folder, &session, stop).await;
     let closed = session.close().await;
-    let recorded = recorded?;
+    let mut has_left_keys = false;
+    // A run that has failed may have written keys too, unless it was refused.
+    if let Some((config, folder)) =
+        to_clean.filter(|_| !recorded.as_ref().is_err_and(|error| error.code == USAGE))
+    {
+        let data = recorded.as_ref().ok().map(|recorded| &recorded.data);
+        if let Some(failure) = cleanup_command::after_run(args, config, data, &folder).await {
+            let _ = writeln!(io::stderr(), "error: {failure}");
+            has_left_keys = true;
+        }
+    }
+    let recorded = Recorded {
+        has_left_keys,
+        ..recorded?
+    };
     // A failure to stop the cluster must not lose the results either.
     recorded.write_errors.ok_or_note(closed);
     Ok(recorded)
@@ -227,6 +252,7 @@ async fn record(
         data,
         operations: operations.try_recv().ok(),
         write_errors,
+        has_left_keys: false,
     })
 }
 
@@ -319,6 +345,7 @@ pub(super) fn finish_run(output: &OutputArgs, recorded: &mut Recorded) -> Result
         data,
         operations,
         write_errors,
+        has_left_keys,
     } = recorded;
     let run = data.record(folder);
     let page: Option<PathBuf> = if output.no_report {
@@ -351,6 +378,7 @@ pub(super) fn finish_run(output: &OutputArgs, recorded: &mut Recorded) -> Result
         exit_code(&findings, &output.fail_on),
         write_errors.result(folder.path()),
     ) {
+        (0, Ok(())) if *has_left_keys => Ok(ENVIRONMENT),
         (code, Ok(())) => Ok(code),
         (0, Err(error)) => Err(error),
         (code, Err(error)) => {

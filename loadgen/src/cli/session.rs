@@ -4,20 +4,33 @@ use std::time::Duration;
 
 use super::CommandError;
 use super::args::TargetArgs;
+use crate::client::{Reads, Route};
 use crate::session::{Session, SessionError, SessionOptions};
 
 /// Starts the cluster if necessary, connects, and fails if no node answers. `timeout` is the time limit of each
 /// operation.
 pub(super) async fn open(args: &TargetArgs, timeout: Duration) -> Result<Session, CommandError> {
+    Ok(Session::open(options(args, timeout)?).await?)
+}
+
+/// The same with fresh reads, and without the limits on routes and retries that a measurement may have.
+pub(super) async fn open_for_cleanup(args: &TargetArgs, timeout: Duration) -> Result<Session, CommandError> {
+    let mut options = options(args, timeout)?;
+    let client = &mut options.client;
+    (client.reads, client.read_route) = (Reads::Linearizable, None);
+    (client.route, client.retries, client.follow_redirects) = (Route::Leader, None, true);
+    Ok(Session::open(options).await?)
+}
+
+fn options(args: &TargetArgs, timeout: Duration) -> Result<SessionOptions, CommandError> {
     let endpoints = args.endpoints().map_err(CommandError::usage)?;
     let client = args.client_options(&endpoints, timeout);
-    let options = SessionOptions {
+    Ok(SessionOptions {
         client: client.map_err(CommandError::usage)?,
         endpoints,
         node_arguments: args.node_arguments.clone(),
         allow_unreachable: args.allow_unreachable,
-    };
-    Ok(Session::open(options).await?)
+    })
 }
 
 impl From<SessionError> for CommandError {

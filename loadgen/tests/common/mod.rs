@@ -174,6 +174,15 @@ impl Stub {
             .and_then(|(value, _)| value.clone())
     }
 
+    /// The keys that have a value.
+    pub fn keys(&self) -> Vec<String> {
+        let map = self.cluster.map.lock().unwrap();
+        let present = map.values.iter().filter(|(_, (value, _))| value.is_some());
+        let mut keys: Vec<String> = present.map(|(key, _)| key.clone()).collect();
+        keys.sort();
+        keys
+    }
+
     pub fn executed(&self) -> u64 {
         self.cluster.executed.load(Ordering::SeqCst)
     }

@@ -10,6 +10,7 @@ use clap::{Args, Parser, Subcommand, ValueEnum};
 use reports::cli::{ExportArgs, ListArgs, ShowArgs};
 
 use super::agent_command::AgentArgs;
+use super::cleanup_command::CleanupArgs;
 use super::compare_command::CompareArgs;
 use super::coordinate_command::CoordinateArgs;
 use super::load_command::RecordsArgs;
@@ -69,6 +70,8 @@ pub(super) enum Command {
     Run(Box<RunArgs>),
     /// Write the records of a workload and read them back.
     Load(Box<RecordsArgs>),
+    /// Delete the keys that runs or `load` have written, and no others.
+    Cleanup(Box<CleanupArgs>),
     /// Print the summary of a recorded run.
     Show(ShowArgs),
     /// List recorded runs, newest first.
@@ -109,6 +112,7 @@ impl Command {
         match self {
             Command::Run(_) => "run",
             Command::Load(_) => "load",
+            Command::Cleanup(_) => "cleanup",
             Command::Show(_) => "show",
             Command::List(_) => "list",
             Command::Export(_) => "export",
@@ -154,6 +158,11 @@ pub(super) struct RunArgs {
     pub(super) load: LoadArgs,
     #[command(flatten)]
     pub(super) work: WorkArgs,
+    /// After the run, delete the keys that it has written.
+    ///
+    /// A key is deleted only if it holds a value of this run. `loadgen cleanup` does the same later.
+    #[arg(long, conflicts_with = "no_preload", help_heading = "Workload")]
+    pub(super) cleanup: bool,
     #[command(flatten)]
     pub(super) output: OutputArgs,
 }

@@ -1,0 +1,212 @@
+//! `loadgen cleanup` and `loadgen run --cleanup`.
+
+use std::time::Instant;
+
+use tempfile::TempDir;
+use tokio::time::timeout;
+
+use crate::common::*;
+
+const RUN: &str = "run -q --no-report --no-sampling --closed --clients 4";
+
+/// A store, and a directory for the runs on it.
+struct Desk {
+    stub: Stub,
+    folder: TempDir,
+}
+
+impl Desk {
+    async fn new() -> Desk {
+        Desk {
+            stub: Stub::start(3).await,
+            folder: tempfile::tempdir().unwrap(),
+        }
+    }
+
+    /// Runs `loadgen` on the store, and returns what it has printed.
+    async fn loadgen(&self, arguments: &str, code: i32) -> String {
+        self.elsewhere(
+            &format!("{arguments} --endpoints {}", self.stub.endpoints().join(",")),
+            code,
+        )
+        .await
+    }
+
+    async fn elsewhere(&self, arguments: &str, code: i32) -> String {
+        let mut command = loadgen(&words(arguments));
+        let output = timeout(TEST_TIMEOUT, command.current_dir(self.folder.path()).output())
+            .await
+            .unwrap()
+            .unwrap();
+        let printed = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
+        assert_eq!(output.status.code(), Some(code), "{arguments}: {printed}");
+        printed
+    }
+
+    async fn put(&self, key: &str, value: &str) {
+        let result = self
+            .stub
+            .client()
+            .put(key, value, Instant::now() + TEST_TIMEOUT)
+            .await;
+        assert!(result.is_ok(), "{result:?}");
+    }
+}
+
+#[tokio::test]
+async fn every_kind_of_run_is_cleaned_up_at_once_or_later() {
+    let desk = Desk::new().await;
+    for workload in [
+        "--key-space 20",
+        "--preset ycsb-c --key-space 300",
+        "--preset ycsb-d --key-space 30 --warmup 50ms",
+        "--mix insert=1 --key-space 1 --key-size 30",
+        "--mix put=1,cas=1,rmw=1,delete=1 --keys latest --key-space 500",
+        "--key-space 400 --warmup 50ms --reads serializable --route endpoint=0 --retries 0",
+        // Only the keys of its operations can be tried in time.
+        "--key-space 1000m",
+    ] {
+        let printed = desk
+            .loadgen(&format!("{RUN} -n 150 {workload} --cleanup"), 0)
+            .await;
+        assert!(
+            printed.contains("cleanup: deleted") && !printed.contains("deleted 0 "),
+            "{printed}"
+        );
+        assert_eq!(desk.stub.keys(), [""; 0], "{workload}");
+
+        desk.loadgen(&format!("{RUN} -n 150 {workload}"), 0).await;
+        let written = desk.stub.keys().len();
+        let printed = desk.loadgen("cleanup latest --json", 0).await;
+        let result: serde_json::Value = serde_json::from_str(&printed).unwrap();
+        assert!(
+            written > 0 && result["loads"][0]["deleted"] == written,
+            "{workload}: {printed}"
+        );
+        assert_eq!(desk.stub.keys(), [""; 0], "{workload}");
+    }
+}
+
+#[tokio::test]
+async fn a_key_that_no_load_has_written_stays_whatever_its_name() {
+    let desk = Desk::new().await;
+    desk.loadgen("load --key-space 1200", 0).await;
+    let (copied, damaged) = (
+        desk.stub.value("k1").unwrap(),
+        desk.stub.value("k3").unwrap() + "x",
+    );
+    let foreign = [
+        ("k0", "mine"),
+        ("k2", &copied),
+        ("k3", &damaged),
+        ("k4", ""),
+        ("keep", "mine"),
+    ];
+    for (key, value) in foreign {
+        desk.put(key, value).await;
+    }
+    // Neither has this run written the records.
+    let printed = desk
+        .loadgen(
+            &format!("{RUN} -n 100 --mix get=1 --key-prefix k --key-space 1 --cleanup"),
+            1,
+        )
+        .await;
+    assert!(printed.contains("deleted 0 keys"), "{printed}");
+    desk.loadgen(
+        &format!("{RUN} -n 3 --mix put=1 --keys sequential --key-prefix k10 --key-space 3 --out three"),
+        0,
+    )
+    .await;
+    desk.loadgen("load --key-prefix k10 --key-space 2", 0).await;
+    let printed = desk.loadgen("cleanup three", 0).await;
+    assert!(
+        printed.contains("deleted 1 key with the prefix `k10`; kept 2"),
+        "{printed}"
+    );
+
+    let printed = desk.loadgen("cleanup", 0).await;
+    assert!(
+        printed.contains("deleted 1,195 keys with the prefix `k`; kept 4"),
+        "{printed}"
+    );
+    assert_eq!(desk.stub.keys(), foreign.map(|(key, _)| key));
+    for (key, value) in foreign {
+        assert_eq!(desk.stub.value(key).unwrap(), value);
+    }
+}
+
+#[tokio::test]
+async fn a_killed_run_is_cleaned_up_in_spite_of_unknown_outcomes() {
+    let desk = Desk::new().await;
+    let arguments = format!(
+        "{RUN} -d 1h --mix insert=1 --key-space 1 --out killed --endpoints {}",
+        desk.stub.endpoints()[0]
+    );
+    let mut run = loadgen(&words(&arguments))
+        .current_dir(desk.folder.path())
+        .spawn()
+        .unwrap();
+    until(|| desk.stub.executed() > 5_200).await;
+    run.kill().await.unwrap();
+    desk.stub.set(Fault::UnknownEvery(501));
+    desk.loadgen("cleanup killed", 0).await;
+    assert_eq!(desk.stub.keys(), [""; 0]);
+}
+
+#[tokio::test]
+async fn a_store_that_refuses_is_an_error_with_its_words() {
+    let desk = Desk::new().await;
+    desk.stub.set(Fault::UnknownAfterExecuting);
+    let printed = desk
+        .loadgen(
+            &format!("{RUN} -n 5 --mix put=1 --timeout 100ms --cleanup --out left"),
+            5,
+        )
+        .await;
+    assert!(
+        printed.contains("`loadgen cleanup left`") && printed.contains("leadership was lost"),
+        "{printed}"
+    );
+    let printed = desk.loadgen("cleanup --timeout 100ms", 5).await;
+    assert!(printed.contains("could not be read or deleted"), "{printed}");
+    assert!(!desk.stub.keys().is_empty());
+    desk.stub.set(Fault::Fine);
+    desk.loadgen("cleanup left", 0).await;
+    assert_eq!(desk.stub.keys(), [""; 0]);
+}
+
+#[tokio::test]
+async fn what_cannot_work_is_refused() {
+    let desk = Desk::new().await;
+    let store = "name: a\nports: [api]\nnode: { command: [a, '{api}'] }\nclient: { command: [a] }\n";
+    std::fs::write(desk.folder.path().join("a.yaml"), store).unwrap();
+    let (_socket, address) = refusing_address();
+    for (arguments, advice) in [
+        ("cleanup --target raft://", "would start a new cluster"),
+        ("cleanup nowhere --target null://", "nowhere"),
+        (
+            "cleanup latest --key-prefix a --target null://",
+            "cannot be used with",
+        ),
+        (
+            "run --target null:// --rate 5 --no-preload --cleanup",
+            "cannot be used with",
+        ),
+        (
+            &format!("cleanup --target a.yaml@{address}"),
+            "a cleanup needs delete",
+        ),
+        (
+            &format!("run --rate 5 --cleanup --target a.yaml@{address}"),
+            "a cleanup needs delete",
+        ),
+        (
+            &format!("coordinate --agents {address} -- run --target null:// --rate 5 --cleanup"),
+            "agents do not clean up",
+        ),
+    ] {
+        let printed = desk.elsewhere(arguments, 2).await;
+        assert!(printed.contains(advice), "{printed}");
+    }
+}
