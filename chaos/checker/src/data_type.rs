@@ -78,11 +78,6 @@ struct Usage {
     not_zero: bool,
 }
 
-/// Whether only porcupine's key-value text keeps the meaning of a history, because its keys begin as empty texts there.
-pub(crate) fn needs_porcupine(history: &History) -> bool {
-    history.format == Some(Format::Porcupine) || history.is_like_porcupine && infer(history) == "text"
-}
-
 fn infer(history: &History) -> &'static str {
     let mut usage = Usage::default();
     for operation in history.operations() {

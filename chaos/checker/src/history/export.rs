@@ -8,7 +8,6 @@ use record::{EventKind, OutputFile};
 
 use super::write::{Format, WriteError, Writer};
 use super::{Event, Function, History, read, scalar};
-use crate::data_type::needs_porcupine;
 
 /// The exported error of a compare-and-swap that failed without an error. In Jepsen's histories, a missing error means that it found
 /// another value than expected.
@@ -64,6 +63,18 @@ fn write<W: Write>(history: &History, out: W) -> Result<W, WriteError> {
         }
     }
     writer.finish()
+}
+
+/// Whether only porcupine's key-value text keeps the meaning of a history, because its keys begin as empty texts there.
+fn needs_porcupine(history: &History) -> bool {
+    let operations = || history.operations().iter();
+    let mut reads = operations().filter(|one| one.f == Function::Read && one.outcome == EventKind::Ok);
+    let has_only_texts =
+        || operations().all(|one| matches!(one.f, Function::Read | Function::Write | Function::Append));
+    history.format == Some(read::Format::Porcupine)
+        || history.is_like_porcupine
+            && reads.any(|read| !read.is_list && history.value(read.result) == Some(""))
+            && has_only_texts()
 }
 
 /// Whether two paths refer to the same file.
