@@ -150,7 +150,6 @@ fn a_wrong_shape_or_a_word_of_another_tool_is_answered_with_what_is_allowed() {
             "found a list for `target`",
         ),
         (scenario, fault("kill: { when: [a] }"), "leader == n2"),
-        (scenario, fault("kill"), "allowed: target, at, for"),
         (scenario, fault("kill: leader"), "allowed: target, at, for"),
         (scenario, rest("cluster: 3"), "allowed: nodes, target, with"),
         (

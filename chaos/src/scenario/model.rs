@@ -66,7 +66,10 @@ pub struct Cluster {
 
 /// The value of a setting. The store gets it as it is written in the file: `no` and `0600` are strings.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
-#[serde(untagged)]
+#[serde(
+    untagged,
+    expecting = "a setting has a single value; put a list or an empty text in quotes"
+)]
 pub enum Setting {
     /// `true` or `false`.
     Switch(bool),
