@@ -138,7 +138,7 @@ fn no_shape_in_any_field_of_any_file_gets_the_words_of_the_parser() {
 fn a_wrong_shape_or_a_word_of_another_tool_is_answered_with_what_is_allowed() {
     let fault = |fault: &str| format!("name: a\nduration: 20s\nfaults: [{fault}]");
     let rest = |rest: &str| format!("name: a\nduration: 20s\n{rest}");
-    let cases: [(ErrorOf, String, &str); 17] = [
+    let cases: [(ErrorOf, String, &str); 16] = [
         (
             scenario,
             fault("kill: { target: [n1, n2] }"),
