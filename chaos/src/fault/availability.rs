@@ -10,6 +10,7 @@ use record::{FaultWindow, Nanos, NodeSample, Role};
 
 use super::failover::Failover;
 use super::injector::REMOVE;
+use super::latency::HARMLESS_DELAY_MAX;
 use super::{Data, Fault, Impact};
 use crate::syntax::Shape;
 use crate::testbed::Route;
@@ -18,8 +19,6 @@ use crate::testbed::Route;
 const SAMPLE_AGE_MAX: Nanos = 2_000_000_000;
 /// Delays are harmless while they add up to this part of the failover time. A write meets each of them up to four times.
 const DELAYS_PER_FAILOVER: u32 = 4;
-/// What is harmless for a store with timeouts that are much shorter than its failover time.
-const SHORT_DELAY: Duration = Duration::from_millis(50);
 
 /// The nodes that a fault keeps from serving. `None` if that is unknown.
 pub(super) type Impaired<'a> = Option<BTreeSet<&'a str>>;
@@ -225,19 +224,25 @@ impl<'a> Hit<'a> {
 }
 
 impl Tolerance {
+    /// Whether earlier faults can excuse the store. Without a failover time, the faults are those of the user's list, and were chosen
+    /// for it.
+    pub(super) fn needs_to_settle(self) -> bool {
+        self.settle_time.is_some() && self.failover_time.is_some()
+    }
+
     /// The impact of a fault while harmless ones already add this delay. Only the failover time tells what is slow for a store.
     fn impact(self, fault: &Fault, delayed: Duration) -> Impact {
         let Some(failover_time) = self.failover_time else {
             return fault.impact();
         };
-        if self.settle_time.is_some() && matches!(fault, Fault::Transfer(_)) {
+        if self.needs_to_settle() && matches!(fault, Fault::Transfer(_)) {
             return Impact::Cluster;
         }
         let harmless = failover_time / DELAYS_PER_FAILOVER;
         let harmless = if self.survives_delays {
             harmless
         } else {
-            harmless.min(SHORT_DELAY)
+            harmless.min(HARMLESS_DELAY_MAX)
         };
         match (fault.delay(), fault.impact()) {
             (Some(delay), _) if delayed + delay <= harmless => Impact::None,

@@ -42,9 +42,7 @@ impl<'a> Failover<'a> {
             (State::Lost(lost), Some(out)) if lost == *out => State::Lost(lost),
             _ => State::Unsettled,
         };
-        // Without a failover time, the faults are those of the user's list, and were chosen for this store.
-        let needs_to_settle = self.tolerance.settle_time.is_some() && self.tolerance.failover_time.is_some();
-        let is_able = !needs_to_settle || !matches!(self.state, State::Unsettled);
+        let is_able = !self.tolerance.needs_to_settle() || !matches!(self.state, State::Unsettled);
         is_whole || self.tolerance.fails_over && is_able
     }
 }

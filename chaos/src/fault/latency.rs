@@ -14,7 +14,7 @@ use crate::syntax::{Links, Problem, Span, Spanned, Target};
 use crate::testbed::{LinkFault, Route, Symptom};
 
 /// Every store must work with this much extra latency in each direction.
-const HARMLESS_DELAY_MAX: Duration = Duration::from_millis(50);
+pub(super) const HARMLESS_DELAY_MAX: Duration = Duration::from_millis(50);
 
 fields! {
     /// Adds latency to links.

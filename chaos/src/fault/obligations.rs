@@ -87,7 +87,7 @@ impl Obligations {
     /// The nodes that have to serve once the faults that are being healed are over; `None` if no majority is available.
     fn due_nodes(&self, testbed: &impl Testbed, faults: &[Hit<'_>]) -> Option<Vec<usize>> {
         let damages = |hit: &Hit<'_>| hit.fault.node_effects().data != Data::Kept;
-        let unsettles = |hit: &Hit<'_>| self.tolerance.settle_time.is_some() && hit.window.healed.is_some();
+        let unsettles = |hit: &Hit<'_>| self.tolerance.needs_to_settle() && hit.window.healed.is_some();
         let relevant = faults
             .iter()
             .filter(|hit| hit.window.healing.is_none() || damages(hit) || unsettles(hit));
