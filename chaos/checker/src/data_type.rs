@@ -7,7 +7,6 @@ use record::{EventKind, Function};
 
 use super::models;
 use super::witness::{display_result, display_time, display_value};
-use crate::history::read::Format;
 use crate::history::{ABSENT, History, Operation};
 
 /// Why a history does not fit a data type.
@@ -68,8 +67,6 @@ struct Usage {
     /// Writes, swaps or deletes.
     others: bool,
     swaps: bool,
-    /// Reads that returned the empty text.
-    empty: bool,
     /// Reads that returned a list.
     lists: bool,
     /// Reads that returned a single value.
@@ -92,13 +89,10 @@ fn infer(history: &History) -> &'static str {
             Function::Read => {
                 let result = history.value(operation.result);
                 usage.values |= result.is_some();
-                usage.empty |= result == Some("");
                 usage.not_zero |= result.is_some_and(|result| result != "0");
             }
         }
     }
-    let is_porcupine =
-        history.format == Some(Format::Porcupine) || (history.is_like_porcupine && usage.empty);
     let only_reads = !usage.appends && !usage.adds && !usage.others;
     match usage {
         // An absent set reads as absent, but a counter always has a value after an add.
@@ -111,7 +105,7 @@ fn infer(history: &History) -> &'static str {
         Usage { adds: true, .. } => "set",
         Usage { lists: true, .. } => "list",
         // In porcupine's model, keys start as an empty text. It has no compare-and-swap.
-        _ if is_porcupine && !usage.swaps => "text",
+        _ if !usage.swaps && history.begins_with_empty_texts() => "text",
         Usage {
             appends: true,
             values,

@@ -7,7 +7,7 @@ use std::path::Path;
 use record::{EventKind, OutputFile};
 
 use super::write::{Format, WriteError, Writer};
-use super::{Event, Function, History, read, scalar};
+use super::{Event, Function, History, Operation, read, scalar};
 
 /// The exported error of a compare-and-swap that failed without an error. In Jepsen's histories, a missing error means that it found
 /// another value than expected.
@@ -39,8 +39,8 @@ fn write<W: Write>(history: &History, out: W) -> Result<W, WriteError> {
     };
     let keeps_types = match history.format {
         _ if format == Format::Porcupine => history.needs_types(),
-        Some(read::Format::Edn | read::Format::Log | read::Format::Porcupine) => true,
         Some(read::Format::Jsonl) | None => history.has_literals(),
+        Some(_) => true,
     };
     let mut writer = Writer::new(out, format);
     if keeps_types {
@@ -65,16 +65,11 @@ fn write<W: Write>(history: &History, out: W) -> Result<W, WriteError> {
     writer.finish()
 }
 
-/// Whether only porcupine's key-value text keeps the meaning of a history, because its keys begin as empty texts there.
+/// Whether only porcupine's key-value text keeps the meaning of a history.
 fn needs_porcupine(history: &History) -> bool {
-    let operations = || history.operations().iter();
-    let mut reads = operations().filter(|one| one.f == Function::Read && one.outcome == EventKind::Ok);
-    let has_only_texts =
-        || operations().all(|one| matches!(one.f, Function::Read | Function::Write | Function::Append));
+    let is_on_text = |one: &Operation| matches!(one.f, Function::Read | Function::Write | Function::Append);
     history.format == Some(read::Format::Porcupine)
-        || history.is_like_porcupine
-            && reads.any(|read| !read.is_list && history.value(read.result) == Some(""))
-            && has_only_texts()
+        || (history.begins_with_empty_texts() && history.operations().iter().all(is_on_text))
 }
 
 /// Whether two paths refer to the same file.

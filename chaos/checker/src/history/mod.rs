@@ -67,7 +67,7 @@ pub struct History {
     /// Whether it follows Jepsen's conventions, in any format: its events have no field for the key.
     is_by_jepsen: bool,
     /// Whether it has the keys and functions of porcupine's key-value text, in any format.
-    pub(crate) is_like_porcupine: bool,
+    is_like_porcupine: bool,
     /// Whether every failure except those of compare-and-swaps has an error. Then a compare-and-swap that failed without an error found
     /// another value than expected.
     all_failures_have_errors: bool,
@@ -185,6 +185,17 @@ impl History {
             failed && self.error(number).is_none()
         });
         self.all_failures_have_errors = !self.errors.is_empty() && !has_unexplained_failure;
+    }
+
+    /// Whether its keys begin as empty texts, as in porcupine's model.
+    pub(crate) fn begins_with_empty_texts(&self) -> bool {
+        let reads_empty_text = |one: &Operation| {
+            (one.f, one.outcome) == (Function::Read, EventKind::Ok)
+                && !one.is_list
+                && self.value(one.result) == Some("")
+        };
+        self.format == Some(read::Format::Porcupine)
+            || (self.is_like_porcupine && self.operations().iter().any(reads_empty_text))
     }
 
     /// Whether a compare-and-swap failed because it found another value than expected, but did not report that value. Many Jepsen clients
