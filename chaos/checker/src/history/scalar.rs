@@ -92,6 +92,17 @@ pub(super) fn tagged(tag: &str, marked: &str) -> String {
     literal(&format!("#{tag} {value}"))
 }
 
+/// A marked key of a map that gives its keywords a namespace, such as `:a`.
+pub(super) fn in_namespace(namespace: &str, marked: &str) -> String {
+    match Scalar::of(marked) {
+        Scalar::Literal(key) if key.starts_with(":_/") => literal(&format!(":{}", &key[3..])),
+        Scalar::Literal(key) if key.starts_with(':') && !key.contains('/') => {
+            literal(&format!("{namespace}/{}", &key[1..]))
+        }
+        _ => marked.to_owned(),
+    }
+}
+
 /// Marks `nil` within a collection.
 pub(super) fn nil() -> String {
     literal("nil")

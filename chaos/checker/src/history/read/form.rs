@@ -137,9 +137,16 @@ impl<'a> Form<'a> {
                 return Ok(scalar::sequence(&self.elements_within(depth)?).into());
             }
             (Kind::Map, _) => {
-                let entries = self.elements_within(depth)?;
+                let mut entries = self.elements_within(depth)?;
                 if !entries.len().is_multiple_of(2) {
                     return Err(self.unexpected("a value for every key of the map"));
+                }
+                // `#:a{:b 1}` is Clojure's short form of `{:a/b 1}`.
+                if self.tag.starts_with(':') {
+                    for key in entries.iter_mut().step_by(2) {
+                        *key = scalar::in_namespace(self.tag, key).into();
+                    }
+                    return Ok(scalar::map(&entries).into());
                 }
                 scalar::map(&entries).into()
             }

@@ -3,6 +3,7 @@
 //! The thread reads, decompresses, splits the text into lines, and scans the events in the form of our own writer. It is at most a few
 //! chunks ahead, so memory does not grow with the file. A read error is returned after the lines before it.
 
+use std::char::REPLACEMENT_CHARACTER;
 use std::io;
 use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
 use std::thread;
@@ -31,7 +32,7 @@ struct Chunk {
     lines: Vec<Line>,
     /// Whether the last line has a line end.
     terminated: bool,
-    /// Whether the last line is incomplete, because invalid text follows.
+    /// Whether bytes that are not UTF-8 have been replaced by U+FFFD.
     has_invalid_text: bool,
 }
 
@@ -75,13 +76,9 @@ impl Lines {
         Ok(true)
     }
 
-    /// The current line without its line end, or the offset of the first byte that is not text.
-    pub(super) fn text(&self) -> Result<&str, usize> {
-        if self.is_last() && self.chunk.has_invalid_text {
-            Err(self.line().len())
-        } else {
-            Ok(self.line())
-        }
+    /// Whether U+FFFD in the current line may stand for bytes that are not UTF-8.
+    pub(super) fn has_invalid_text(&self) -> bool {
+        self.chunk.has_invalid_text && self.line().contains(REPLACEMENT_CHARACTER)
     }
 
     /// The event in the current line with the text that it refers to, if the line has the form of our own writer.
@@ -109,7 +106,7 @@ impl Lines {
         self.next == self.chunk.lines.len()
     }
 
-    /// The current line up to the first byte that is not text.
+    /// The current line without its line end.
     pub(super) fn line(&self) -> &str {
         let line = self.next.checked_sub(1).and_then(|at| self.chunk.lines.get(at));
         line.map_or("", |line| &self.chunk.text[line.begin..line.end])
@@ -128,8 +125,7 @@ fn read(mut input: Input, sender: &SyncSender<io::Result<Option<Chunk>>>) {
             }
         });
         let (lines, more) = match &chunk {
-            // Reading stops at invalid text.
-            Ok(Some(chunk)) => (chunk.lines.len(), !chunk.has_invalid_text),
+            Ok(Some(chunk)) => (chunk.lines.len(), true),
             Ok(None) | Err(_) => (0, false),
         };
         if sender.send(chunk).is_err() || !more {
@@ -144,12 +140,13 @@ impl Chunk {
         let (text, has_invalid_text) = match String::from_utf8(bytes) {
             Ok(text) => (text, false),
             Err(error) => {
-                let found = error.utf8_error();
-                let mut bytes = error.into_bytes();
-                bytes.truncate(found.valid_up_to());
-                let text = String::from_utf8(bytes).unwrap_or_default();
-                // Without a length, the file was truncated within a character. The line is then as incomplete as without that half.
-                (text, found.error_len().is_some())
+                let mut text = String::from_utf8_lossy(error.as_bytes()).into_owned();
+                // The file was truncated within a character. The line is then as incomplete as without that half.
+                let is_truncated = error.utf8_error().error_len().is_none();
+                if is_truncated {
+                    text.pop();
+                }
+                (text, !is_truncated)
             }
         };
         let mut lines = Vec::with_capacity(text.len() / 80);
@@ -161,13 +158,14 @@ impl Chunk {
             begin = end + 1;
         }
         let rest = &text[begin..];
-        let terminated = !has_invalid_text && (rest.is_empty() || rest.ends_with('\r'));
-        if has_invalid_text || !rest.is_empty() {
+        let terminated = rest.is_empty() || rest.ends_with('\r');
+        if !rest.is_empty() {
             lines.push(Line::at(&text, begin, text.len() - usize::from(terminated)));
             split_last(&mut lines, &text);
         }
-        if has_invalid_text && let Some(last) = lines.last_mut() {
-            last.event = None;
+        // Only the parser tells whether such bytes matter.
+        if has_invalid_text {
+            lines.iter_mut().for_each(|line| line.event = None);
         }
         Chunk {
             text,

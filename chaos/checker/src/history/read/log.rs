@@ -10,6 +10,8 @@
 //! Columns are separated by tabs or spaces. An error or a `:hint` may follow the value. The hint is the etcd revision of the write, or
 //! of the write that a read observed, and becomes the index of the event. The order of lines is the clock.
 
+use serde::Deserialize;
+
 use super::error::ParseError;
 use super::fields::Fields;
 use super::form::Form;
@@ -20,6 +22,21 @@ use crate::history::event::kind_named;
 
 /// The loggers that write operations: the second one since Jepsen 0.3.12.
 const LOGGERS: [&str; 2] = ["jepsen.util", "jepsen.print"];
+
+/// The logger and the message in a line of a log that Jepsen has written with `--logging-json`.
+pub(super) fn from_json(line: &str) -> Option<String> {
+    #[derive(Deserialize)]
+    struct Entry {
+        logger_name: String,
+        message: String,
+    }
+    if !line.starts_with('{') {
+        return None;
+    }
+    let entry: Entry = serde_json::from_str(line).ok()?;
+    let first_line = entry.message.lines().next().unwrap_or_default();
+    Some(format!("{}: {first_line}", entry.logger_name))
+}
 
 /// The fields in a line; `None` if it has no operation.
 pub(super) fn fields(line: &str) -> Result<Option<Fields<'_>>, ParseError> {

@@ -36,6 +36,7 @@ mod same_verdict;
 #[cfg(test)]
 mod tests;
 
+use std::char::REPLACEMENT_CHARACTER;
 use std::io::ErrorKind;
 use std::path::Path;
 
@@ -192,12 +193,17 @@ impl Reader {
             self.summary.events += 1;
             return event.with_event(text, |event| take(number, event));
         }
-        let text = match self.lines.text() {
-            Ok(text) => text,
-            Err(at) => {
-                return Err(self.malformed(ParseError::new(at, INVALID_TEXT)).into());
+        let text = self.lines.line();
+        if self.lines.has_invalid_text() {
+            self.interpreter.has_invalid_text = true;
+            // A binary file, which need not be read to its end.
+            if text.contains('\0') {
+                return Err(self.malformed(ParseError::new(0, INVALID_TEXT)).into());
             }
-        };
+        }
+        let message = self.format.is_none_or(|format| format == Format::Log);
+        let message = message.then(|| log::from_json(text)).flatten();
+        let text = message.as_deref().unwrap_or(text);
         let empty = text.trim_ascii().is_empty();
         self.summary.lines += u64::from(!empty);
         let format = match self.format {
@@ -251,7 +257,7 @@ impl Reader {
             Err(_) if self.is_cut_short() && !(format == Format::Jsonl && text.trim_end().ends_with('}')) => {
                 self.summary.cut_short = Some(number);
             }
-            Err(error) => return Err(self.malformed(error).into()),
+            Err(error) => return Err(self.malformed_in(number, text, error).into()),
         }
         Ok(())
     }
@@ -287,7 +293,7 @@ impl Reader {
         &mut self,
         take: &mut impl FnMut(u64, Event<'_>) -> Result<(), E>,
     ) -> Result<(), E> {
-        let text = self.lines.text().unwrap_or_default();
+        let text = self.lines.line();
         let leading_brackets = std::mem::take(&mut self.leading_brackets);
         let first = self.lines.number() - leading_brackets.lines().count() as u64;
         if let Err(error) = self.collector.push(first, &(leading_brackets + text)) {
@@ -344,8 +350,14 @@ impl Reader {
         self.malformed_in(self.collector.line, &self.collector.text, error)
     }
 
-    /// An error in a text that starts with line `first`.
+    /// An error in a text that starts with line `first`. If its line has bytes that are not UTF-8, they are the likely cause.
     fn malformed_in(&self, first: u64, text: &str, error: ParseError) -> ReadError {
+        let begin = text_before(text, error.at).rfind('\n').map_or(0, |end| end + 1);
+        let line = text[begin..].lines().next().unwrap_or_default();
+        let error = match line.find(REPLACEMENT_CHARACTER) {
+            Some(at) if self.interpreter.has_invalid_text => ParseError::new(begin + at, INVALID_TEXT),
+            _ => error,
+        };
         let before = text_before(text, error.at);
         ReadError::Malformed {
             file: self.file.clone(),

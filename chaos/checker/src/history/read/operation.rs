@@ -4,8 +4,10 @@
 //! the key and the value, and [`Clock`] the time.
 
 use std::borrow::Cow;
+use std::char::REPLACEMENT_CHARACTER;
 use std::collections::HashMap;
 
+use record::text_file::INVALID_TEXT;
 use record::{EventKind, Nanos};
 
 use super::Summary;
@@ -31,6 +33,8 @@ such as Elle";
 #[derive(Debug, Default)]
 pub(super) struct Interpreter {
     pub(super) subjects: Subjects,
+    /// Whether U+FFFD may stand for bytes that are not UTF-8. It would make different values equal.
+    pub(super) has_invalid_text: bool,
     clock: Clock,
     names: HashMap<String, u64>,
     /// Whether `index` is the number of the event; `None` before the first one.
@@ -80,6 +84,14 @@ impl Interpreter {
     pub(super) fn event<'a>(&mut self, fields: &Fields<'a>) -> Result<Parsed<'a>, ParseError> {
         if is_nemesis(fields) {
             return Ok(Parsed::Nemesis);
+        }
+        if self.has_invalid_text
+            && let Some(form) = [fields.process, fields.key, fields.value]
+                .iter()
+                .flatten()
+                .find(|form| form.source.contains(REPLACEMENT_CHARACTER))
+        {
+            return Err(ParseError::new(form.at, INVALID_TEXT));
         }
         if let Some(value) = fields.value.filter(is_transaction) {
             return Err(ParseError::new(value.at, TRANSACTIONS));

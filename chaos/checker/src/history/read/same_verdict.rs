@@ -298,7 +298,11 @@ fn texts(format: Format, events: &[Event]) -> Vec<String> {
         }
         Format::Log => {
             let logged = |event: &Event| format!("INFO [jepsen worker 0] jepsen.print: {}", columns(event));
-            vec![lines(&columns), lines(&logged)]
+            let as_json = |event: &Event| {
+                json!({"@timestamp": "2026-01-01", "logger_name": "jepsen.util", "message": columns(event)})
+                    .to_string()
+            };
+            vec![lines(&columns), lines(&logged), lines(&as_json)]
         }
     }
 }
@@ -379,7 +383,7 @@ fn every_history_has_its_verdict_in_every_form() {
     }
 }
 
-fn verdict_of(text: &str) -> Result<Outcome, String> {
+fn verdict_of(text: &(impl AsRef<[u8]> + ?Sized)) -> Result<Outcome, String> {
     let file = tempfile::NamedTempFile::new().unwrap();
     fs::write(&file, text).unwrap();
     let name = file.path().to_str().unwrap();
@@ -402,6 +406,33 @@ fn sets_are_equal_in_any_order() {
         let case = format!(r##"0 both write "#{{2 10 #{{:a :b}}}}"; 0 both read "{read}""##);
         let text = &texts(Format::Edn, &events(&case, false))[0];
         assert_eq!(verdict_of(text), Ok(expected), "{text}");
+    }
+}
+
+#[test]
+fn a_map_with_a_namespace_equals_its_long_form() {
+    for (read, expected) in [("#:a{:b 1 :_/c 2}", Pass), ("#:a{:b 1 :c 2}", Violation)] {
+        let case = format!(r#"0 both write {{":a/b":1,":c":2}}; 0 both read "{read}""#);
+        let text = &texts(Format::Edn, &events(&case, false))[0];
+        assert_eq!(verdict_of(text), Ok(expected), "{text}");
+    }
+}
+
+#[test]
+fn bytes_that_are_not_utf8_are_refused_only_in_what_the_check_needs() {
+    let in_latin1 = |case: &str| {
+        let events = events(case, false);
+        let texts = NAMES.iter().flat_map(|name| texts(format_of(name), &events));
+        let bytes = |text: String| text.chars().map(|c| u8::try_from(c).unwrap()).collect::<Vec<_>>();
+        texts.map(|text| verdict_of(&bytes(text))).collect::<Vec<_>>()
+    };
+    let in_an_error =
+        r#"0 both write 1; 0 invoke read null; 0 fail read null {"error":"refusée"}; 0 both read null"#;
+    for verdict in in_latin1(in_an_error) {
+        assert_eq!(verdict, Ok(Violation));
+    }
+    for verdict in in_latin1(r#"0 both write "é"; 0 both read "è""#) {
+        assert!(verdict.unwrap_err().ends_with(record::text_file::INVALID_TEXT));
     }
 }
 

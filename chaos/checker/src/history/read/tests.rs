@@ -439,7 +439,7 @@ fn errors_have_a_location() {
         "no events in the 2 lines of history; supported are history.jsonl, Jepsen's history.edn, history.txt and logs, and \
         porcupine's key-value text",
     );
-    let error = read_with(reader(b"\n\xC3\xA4 \xFF", None)).unwrap_err();
+    let error = read_with(reader(b"\n\xC3\xA4 \xFF\0", None)).unwrap_err();
     assert_eq!(error.to_string(), format!("history:2:3: {INVALID_TEXT}"));
 }
 
