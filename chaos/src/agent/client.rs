@@ -236,13 +236,10 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_login_that_prints_something_is_quoted() {
-        let error = Agent::start("db1", shell("echo Welcome to db1; exec sleep 60")).await;
+    async fn a_login_that_prints_without_end_is_quoted() {
+        let error = Agent::start("db1", shell("exec yes")).await;
         let error = error.unwrap_err().to_string();
-        assert!(
-            error.starts_with("db1 has printed \"Welcome to db1\\n\""),
-            "{error}"
-        );
+        assert!(error.starts_with("db1 has printed \"y | y | y\""), "{error}");
     }
 
     /// The clock runs ahead while nothing happens.

@@ -20,6 +20,8 @@ pub(crate) enum Request {
         token: String,
         /// Where the other hosts reach this one; by default the address at which `chaos` has reached it.
         address: Option<IpAddr>,
+        /// By default, the system chooses.
+        port: Option<u16>,
         /// For all random choices of the proxies.
         seed: u64,
     },

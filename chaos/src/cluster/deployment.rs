@@ -233,7 +233,7 @@ mod tests {
     #[tokio::test]
     async fn clusters_that_need_other_hosts_are_not_started() {
         let host = fake_host("db1", |request| ready(usual_answer(&request, "a"))).await;
-        let hosts = Arc::new(Hosts::open(vec![host], 1).await.unwrap());
+        let hosts = Arc::new(Hosts::open(vec![host], None, 1).await.unwrap());
         let is_possible = |store, nodes, own_disks| {
             let deployment = Deployment::of(&ClusterSpec {
                 nodes,
@@ -278,7 +278,7 @@ mod tests {
             };
             pipes.push(fake_host(&format!("db{}", host + 1), answer).await);
         }
-        let hosts = Arc::new(Hosts::open(pipes, 1).await.unwrap());
+        let hosts = Arc::new(Hosts::open(pipes, None, 1).await.unwrap());
         let folder = tempfile::tempdir().unwrap();
         let proxy = FaultProxy::on_hosts(1, hosts.agents().to_vec());
         let spec = etcd_on(&hosts, folder.path());

@@ -175,8 +175,9 @@ pub enum ClusterError {
     NotOneCluster(String),
     /// A host cannot connect to another one.
     #[error(
-        "{from} cannot reach {to}: {what}; open the firewall between them, or name another `address` of {to} in the file \
-         given with --on; for containers, create a network and add `options: [--network, NAME]` there"
+        "{from} cannot reach {to}: {what}; open the firewall between them for that port, which the system chooses unless the \
+         file given with --on has one, as in `port: 7700`; or name another `address` of {to} there; for containers, create a network \
+         and add `options: [--network, NAME]`"
     )]
     Unreachable {
         /// The name of the host that connects.

@@ -273,7 +273,7 @@ mod tests {
             restart: None,
             is_out_of_reach: false,
         };
-        let hosts = Hosts::open(pipes, 1).await.unwrap();
+        let hosts = Hosts::open(pipes, None, 1).await.unwrap();
         Arc::new(hosts.find_stores(store, None).await.unwrap())
     }
 

@@ -63,9 +63,13 @@ pub(crate) struct Distance {
 }
 
 impl Hosts {
-    /// Starts all agents at once and connects the hosts. `seed` is for the random choices of their proxies. After an error, nothing
-    /// is left running.
-    pub(crate) async fn open(hosts: Vec<HostPipe>, seed: u64) -> Result<Hosts, ClusterError> {
+    /// Starts all agents at once and connects the hosts. `port` is that of their gateways, unless the system chooses, and `seed` is
+    /// for the random choices of their proxies. After an error, nothing is left running.
+    pub(crate) async fn open(
+        hosts: Vec<HostPipe>,
+        port: Option<u16>,
+        seed: u64,
+    ) -> Result<Hosts, ClusterError> {
         let addresses: Vec<Option<IpAddr>> = hosts.iter().map(|host| host.address).collect();
         let starts = hosts
             .into_iter()
@@ -87,7 +91,7 @@ impl Hosts {
         };
         let connected = match failed {
             Some(error) => Err(error.into()),
-            None => hosts.connect(addresses, seed).await,
+            None => hosts.connect(addresses, port, seed).await,
         };
         if let Err(error) = connected {
             hosts.close().await;
@@ -97,13 +101,19 @@ impl Hosts {
     }
 
     /// Opens the gateways, and checks that each host reaches all others. They share a token.
-    async fn connect(&mut self, addresses: Vec<Option<IpAddr>>, seed: u64) -> Result<(), ClusterError> {
+    async fn connect(
+        &mut self,
+        addresses: Vec<Option<IpAddr>>,
+        port: Option<u16>,
+        seed: u64,
+    ) -> Result<(), ClusterError> {
         let token = random_token();
         let hosts = self.agents.iter().cloned().zip(addresses);
         let connects = hosts.map(|(agent, address)| {
             let request = Request::OpenGateway {
                 token: token.clone(),
                 address,
+                port,
                 seed,
             };
             connect(agent, request)
@@ -386,9 +396,12 @@ mod tests {
             host("db2", "b", [None, Some("10.0.0.3:4000: timed out")]).await,
             host("db3", "c", [None; 2]).await,
         ];
-        let error = Hosts::open(hosts, 1).await.unwrap_err().to_string();
+        let error = Hosts::open(hosts, None, 1).await.unwrap_err().to_string();
         let expected = "db2 cannot reach db3: 10.0.0.3:4000: timed out; open the firewall";
-        assert!(error.starts_with(expected), "{error}");
+        assert!(
+            error.starts_with(expected) && error.contains("`port: 7700`"),
+            "{error}"
+        );
     }
 
     #[tokio::test]
@@ -405,7 +418,7 @@ mod tests {
                 host("db1", networks[0], [None; 2]).await,
                 host("db2", networks[1], [None; 2]).await,
             ];
-            let error = Hosts::open(hosts, 1).await.unwrap_err().to_string();
+            let error = Hosts::open(hosts, None, 1).await.unwrap_err().to_string();
             assert!(error.starts_with(expected), "{error}");
         }
     }
@@ -418,7 +431,7 @@ mod tests {
                 request => usual_answer(&request, "a"),
             })
         });
-        let hosts = Hosts::open(vec![host.await], 1).await.unwrap();
+        let hosts = Hosts::open(vec![host.await], None, 1).await.unwrap();
         let free = hosts.free_ports(3, &mut Ports::default()).await.unwrap();
         assert_eq!(free.len(), 3);
     }
@@ -454,7 +467,7 @@ mod tests {
             command: tokio::process::Command::new("/no/such/program"),
             address: None,
         };
-        let error = Hosts::open(vec![pipe], 1).await.unwrap_err();
+        let error = Hosts::open(vec![pipe], None, 1).await.unwrap_err();
         assert!(error.to_string().contains("lab1"), "{error}");
     }
 }

@@ -28,7 +28,7 @@ pub(super) async fn open(run: &Run<'_>, place: &Inventory) -> Result<Arc<Hosts>,
     let tell = move |what| on_event(RunEvent::Host { what });
     let open = async {
         let pipes = place.prepare(AGENT, nodes, &tell).await?;
-        let hosts = Hosts::open(pipes, run.options.seed).await?;
+        let hosts = Hosts::open(pipes, place.port(), run.options.seed).await?;
         Ok::<Hosts, Failure>(match external_store(run, place) {
             Some(store) => hosts.find_stores(store, place.tls().cloned()).await?,
             None => hosts,
@@ -140,7 +140,7 @@ mod tests {
                 order => usual_answer(&order, "a"),
             })
         });
-        let hosts = Hosts::open(vec![host.await], 1).await.unwrap();
+        let hosts = Hosts::open(vec![host.await], None, 1).await.unwrap();
         end_nodes(&hosts).await
     }
 
@@ -170,7 +170,7 @@ mod tests {
             });
             pipes.push(host.await);
         }
-        let hosts = Hosts::open(pipes, 1).await.unwrap();
+        let hosts = Hosts::open(pipes, None, 1).await.unwrap();
         assert_eq!(
             describe_distances(hosts.distances()).unwrap(),
             "round trips between the hosts: from 0.4 ms (db2 to db1) to 32.5 ms (db3 to db2)"

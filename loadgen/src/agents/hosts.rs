@@ -132,7 +132,9 @@ impl Host {
     async fn without_agent(&self, problem: NoAgent) -> CoordinateError {
         let reason = match problem {
             NoAgent::Printed(text) => {
-                format!("{text:?} came instead of its answer; a login there must print nothing by itself")
+                format!(
+                    "{text:?} came instead of its answer; a login there must neither wait for input nor print without end"
+                )
             }
             NoAgent::Ended => self.explain("the connection has ended").await,
             NoAgent::Silent => self.explain(&format!("no answer within {START_TIMEOUT:?}")).await,
@@ -184,10 +186,7 @@ mod tests {
                 "the connection has ended: no route",
             ),
             ("exit 1", "the connection has ended; check that the host is up"),
-            (
-                "echo Welcome; exec cat",
-                "\"Welcome\\n\" came instead of its answer; ",
-            ),
+            ("exec yes", "\"y | y | y\" came instead of its answer; "),
         ] {
             // The first one waits for a connection, and ends with its standard input.
             let hosts = vec![host("db1", "exec cat"), host("db2", script)];

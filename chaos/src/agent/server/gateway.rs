@@ -51,10 +51,14 @@ impl Network {
         &self,
         token: String,
         address: Option<IpAddr>,
+        port: Option<u16>,
     ) -> Result<Gateway, NetworkError> {
         let ip = address.or_else(own_address).ok_or(NetworkError::NoAddress)?;
-        let failed = |source| NetworkError::Gateway { ip, source };
-        let listener = listen(ip).await.map_err(failed)?;
+        let failed = |source| match port {
+            Some(port) => NetworkError::FixedPort { ip, port, source },
+            None => NetworkError::Gateway { ip, source },
+        };
+        let listener = listen(ip, port.unwrap_or_default()).await.map_err(failed)?;
         let port = listener.local_addr().map_err(failed)?.port();
         let token: Arc<str> = token.into();
         *lock(&self.token) = Arc::clone(&token);
@@ -149,14 +153,14 @@ fn lock<T>(shared: &Mutex<T>) -> MutexGuard<'_, T> {
 
 /// Listens on an address, or on all of them if this machine does not have it: clouds give machines public addresses
 /// that only their routers know.
-async fn listen(ip: IpAddr) -> io::Result<TcpListener> {
-    match TcpListener::bind((ip, 0)).await {
+async fn listen(ip: IpAddr, port: u16) -> io::Result<TcpListener> {
+    match TcpListener::bind((ip, port)).await {
         Err(error) if error.kind() == io::ErrorKind::AddrNotAvailable => {
             let all: IpAddr = match ip {
                 IpAddr::V4(_) => Ipv4Addr::UNSPECIFIED.into(),
                 IpAddr::V6(_) => Ipv6Addr::UNSPECIFIED.into(),
             };
-            TcpListener::bind((all, 0)).await
+            TcpListener::bind((all, port)).await
         }
         bound => bound,
     }
@@ -248,6 +252,15 @@ pub(super) enum NetworkError {
     )]
     Gateway { ip: IpAddr, source: io::Error },
     #[error(
+        "cannot listen on port {port} of {ip}; `port` in the file given with --on is for the traffic between agents, so neither \
+         `sshd`, the store nor another run may use it, and below 1024 it needs root: {source}"
+    )]
+    FixedPort {
+        ip: IpAddr,
+        port: u16,
+        source: io::Error,
+    },
+    #[error(
         "this host has no address at which the others could reach it; connect it to their network, for which the \
          file given with --on has settings"
     )]
@@ -276,7 +289,7 @@ mod tests {
     async fn host() -> (Network, SocketAddr) {
         let host = Network::default();
         let address = Some(IpAddr::V4(Ipv4Addr::LOCALHOST));
-        let gateway = host.open_gateway(TOKEN.to_owned(), address).await.unwrap();
+        let gateway = host.open_gateway(TOKEN.to_owned(), address, None).await.unwrap();
         (host, gateway.address)
     }
 
@@ -419,11 +432,29 @@ mod tests {
     #[tokio::test]
     async fn the_address_may_be_that_of_a_router_in_front_of_the_host() {
         let (host, address) = (Network::default(), IpAddr::from([192, 0, 2, 1]));
-        let gateway = host.open_gateway(TOKEN.to_owned(), Some(address)).await.unwrap();
+        let gateway = host
+            .open_gateway(TOKEN.to_owned(), Some(address), None)
+            .await
+            .unwrap();
         assert_eq!(gateway.address.ip(), address);
         let here = (Ipv4Addr::LOCALHOST, gateway.address.port()).into();
         let tried = host.try_gateways(vec![here]).await;
         assert!(matches!(tried[..], [Ok(_)]), "{tried:?}");
+    }
+
+    #[tokio::test]
+    async fn a_fixed_port_is_used_or_named() {
+        let mut ports = Ports::default();
+        let (ip, port) = (IpAddr::V4(Ipv4Addr::LOCALHOST), ports.take(1).unwrap()[0]);
+        let (first, second) = (Network::default(), Network::default());
+        let gateway = first.open_gateway(TOKEN.to_owned(), Some(ip), Some(port)).await;
+        assert_eq!(gateway.unwrap().address.port(), port);
+        let error = second.open_gateway(TOKEN.to_owned(), Some(ip), Some(port)).await;
+        let error = error.unwrap_err().to_string();
+        assert!(
+            error.contains(&format!("port {port} of 127.0.0.1; `port`")),
+            "{error}"
+        );
     }
 
     #[test]

@@ -179,11 +179,11 @@ async fn next_error(errors: &mut Lines<BufReader<&mut ChildStderr>>) -> Option<S
 pub(super) enum FilterError {
     #[error(
         "cannot start `nft`, which leads the connections of the store through proxies; install it (Debian and Ubuntu: \
-         apt-get install nftables), and log in as root: {0}"
+         apt-get install nftables), and log in as root or with `sudo: true`: {0}"
     )]
     NotStarted(io::Error),
     #[error(
-        "`nft` has refused to redirect the connections of the store; log in as root, to a host with Linux 5.12 and \
+        "`nft` has refused to redirect the connections of the store; log in as root or with `sudo: true`, to a host with Linux 5.12 and \
          nftables 0.9.9 or later: {output}"
     )]
     Refused { output: String },

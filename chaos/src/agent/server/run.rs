@@ -92,9 +92,16 @@ async fn run(
         )
     })?;
     let folder = match folder {
-        Some(parent) => TemporaryFolder::within(&parent)?,
-        None => TemporaryFolder::new()?,
+        Some(parent) => TemporaryFolder::within(&parent),
+        None => TemporaryFolder::new(),
     };
+    let folder = folder.map_err(|error| {
+        format!(
+            "{}; an agent needs a directory that it can write: in the file given with --on, name one with `folder` for SSH \
+             hosts, or add `options: [--tmpfs, /tmp]` for containers",
+            with_causes(&error)
+        )
+    })?;
     // This needs a shell. A container may have none, but everything in it ends with the agent.
     let cleanup = leftovers::remove_at_the_end(folder.path()).ok();
     connection.write_all(AGENT_LINE.as_bytes()).await?;

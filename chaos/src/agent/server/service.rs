@@ -96,10 +96,15 @@ impl Host {
     async fn handle(&self, request: Request) -> Result<Value, Status> {
         self.consent.check(&request).map_err(|error| refusal(&error))?;
         match request {
-            Request::OpenGateway { token, address, seed } => {
+            Request::OpenGateway {
+                token,
+                address,
+                port,
+                seed,
+            } => {
                 self.proxies
                     .get_or_init(|| (self.new_proxies)(self.network.callers.clone(), seed));
-                let opened = self.network.open_gateway(token, address).await;
+                let opened = self.network.open_gateway(token, address, port).await;
                 opened.map(json).map_err(|error| refusal(&error))
             }
             Request::TryGateways(gateways) => Ok(json(self.network.try_gateways(gateways).await)),

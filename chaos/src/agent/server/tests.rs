@@ -118,6 +118,7 @@ async fn open_gateway(client: &mut Client) -> Gateway {
     let request = Request::OpenGateway {
         token: "secret".to_owned(),
         address: Some(IpAddr::V4(Ipv4Addr::LOCALHOST)),
+        port: None,
         seed: 1,
     };
     execute(client, request).await

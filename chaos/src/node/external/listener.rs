@@ -8,6 +8,29 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddrV4};
 use hosts::proc::all_processes;
 use hosts::sockets::{Socket, open_sockets, tcp_sockets};
 
+/// Programs that listen on a published port in place of a container.
+const PUBLISHERS: [&str; 8] = [
+    "docker-proxy",
+    "dockerd",
+    "conmon",
+    "rootlesskit",
+    "rootlessport",
+    "slirp4netns",
+    "pasta",
+    "pasta.avx2",
+];
+/// Other programs that only pass connections on to a store.
+const FORWARDERS: [&str; 8] = [
+    "haproxy",
+    "envoy",
+    "socat",
+    "stunnel",
+    "stunnel4",
+    "pgbouncer",
+    "proxysql",
+    "maxscale",
+];
+
 /// A process that listens on one or more ports.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Listener {
@@ -25,6 +48,7 @@ impl Listener {
         let Some(owner) = owners.iter().find(has_all) else {
             return Err(no_common_owner(ports, &owners));
         };
+        check_is_store(&name_of(owner.pid), ports)?;
         Ok(Listener {
             pid: owner.pid,
             addresses: addresses(&owner.sockets, ports)?,
@@ -130,6 +154,23 @@ fn ipv4_for(ip: IpAddr) -> Option<Ipv4Addr> {
     }
 }
 
+fn name_of(pid: i32) -> String {
+    let name = fs::read_to_string(format!("/proc/{pid}/comm")).unwrap_or_default();
+    name.trim_end().to_owned()
+}
+
+/// An error if the program with this name, which listens on these ports, stands in front of the store: faults would hit the wrong process.
+fn check_is_store(name: &str, ports: &[u16]) -> Result<(), ListenerError> {
+    let (program, port) = (name.to_owned(), ports.first().copied().unwrap_or_default());
+    if PUBLISHERS.contains(&name) {
+        Err(ListenerError::InContainer { program, port })
+    } else if FORWARDERS.contains(&name) {
+        Err(ListenerError::Forwarded { program, port })
+    } else {
+        Ok(())
+    }
+}
+
 /// Why no process has all these ports.
 fn no_common_owner(ports: &[u16], owners: &[Owner<'_>]) -> ListenerError {
     let mut found = Vec::new();
@@ -137,8 +178,11 @@ fn no_common_owner(ports: &[u16], owners: &[Owner<'_>]) -> ListenerError {
         let Some(owner) = owners.iter().find(|owner| owner.listens_on(port)) else {
             return ListenerError::Hidden { port };
         };
-        let name = fs::read_to_string(format!("/proc/{}/comm", owner.pid)).unwrap_or_default();
-        found.push(format!("{port} of `{}` ({})", name.trim_end(), owner.pid));
+        let name = name_of(owner.pid);
+        if let Err(error) = check_is_store(&name, &[port]) {
+            return error;
+        }
+        found.push(format!("{port} of `{name}` ({})", owner.pid));
     }
     ListenerError::Several {
         found: found.join(", "),
@@ -150,11 +194,22 @@ fn no_common_owner(ports: &[u16], owners: &[Owner<'_>]) -> ListenerError {
 pub(crate) enum ListenerError {
     #[error(
         "nothing listens on port {port} here; start the store, name the right one with --target, or correct `ports:` in \
-         the file given with --on"
+         the file given with --on; a store in a container on an SSH host needs `--network host`"
     )]
     Closed { port: u16 },
     #[error(
-        "this user cannot see which process listens on port {port}; log in as root, or as the user of the store"
+        "the store runs in a container, for which `{program}` listens on port {port}, so faults would miss it; start the container \
+         with `--network host`, or test containers of one machine there, with `containers: {{ running: [NAMES] }}`"
+    )]
+    InContainer { program: String, port: u16 },
+    #[error(
+        "port {port} belongs to `{program}`, so faults would miss the store behind it; name the ports of the store itself with \
+         `ports:` in the file given with --on"
+    )]
+    Forwarded { program: String, port: u16 },
+    #[error(
+        "this user cannot see which process listens on port {port}; log in as root, or add `sudo: true` to the file given \
+         with --on"
     )]
     Hidden { port: u16 },
     #[error(
@@ -252,6 +307,14 @@ mod tests {
         child.wait().unwrap();
         assert!(alone.contains(&format!("pid: {pid}")), "{alone}");
         assert!(both.contains(&format!("{port} of `sleep` ({pid})")), "{both}");
+    }
+
+    #[test]
+    fn a_program_in_front_of_the_store_is_not_taken_for_it() {
+        let error = |name| check_is_store(name, &[2379]).unwrap_err().to_string();
+        assert!(error("docker-proxy").starts_with("the store runs in a container, for which `docker-proxy`"));
+        assert!(error("pgbouncer").starts_with("port 2379 belongs to `pgbouncer`"));
+        check_is_store("etcd", &[2379]).unwrap();
     }
 
     #[test]

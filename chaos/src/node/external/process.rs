@@ -153,7 +153,9 @@ pub(crate) enum ProcessError {
          let another process start it"
     )]
     Init,
-    #[error("cannot send signals to process {pid}; log in as root, or as the user of the store: {source}")]
+    #[error(
+        "cannot send signals to process {pid}; log in as root, or add `sudo: true` to the file given with --on: {source}"
+    )]
     Refused { pid: i32, source: Errno },
     #[error("process {pid} has not reacted to {signal} within {limit:?}")]
     NoReaction {

@@ -103,7 +103,7 @@ mod tests {
                 }
             }
         });
-        let hosts = Hosts::open(vec![host.await], 1).await.unwrap();
+        let hosts = Hosts::open(vec![host.await], None, 1).await.unwrap();
         is_silent.store(true, Ordering::Relaxed);
         let monitor = HostMonitor::start(&hosts, RunClock::start());
         sleep(INTERVAL + hosts.timings()[0].round_trip + STALL_MIN).await;

@@ -16,14 +16,14 @@ pub enum AgentError {
         /// The error of the operating system.
         source: io::Error,
     },
-    /// Something other than the agent has written to the connection.
+    /// Something other than the agent has written to the connection, and no agent has followed.
     #[error(
-        "{host} has printed {output:?} where its agent should answer; a login there must print nothing by itself"
+        "{host} has printed {output:?}, and no agent has answered; a login there must neither wait for input nor print without end"
     )]
     Printed {
         /// The name of the host.
         host: String,
-        /// The first line.
+        /// The last lines.
         output: String,
     },
     /// The login, or the start of a container, takes too long.

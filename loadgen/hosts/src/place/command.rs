@@ -2,20 +2,33 @@
 
 use std::process::Output;
 
+use record::format::printable;
 use tokio::process::Command;
 
 use super::PlaceError;
 use crate::process::Exit;
 
+/// Ends the line on standard error with which a script begins on a host. What precedes it is of the login, and explains no error.
+pub(super) const LOGGED_IN: &str = "whitewater: logged in";
+/// The program that runs another one without a controlling terminal.
+pub(super) const NEW_SESSION: &str = "setsid";
 /// The number of lines to quote from a program that has failed.
 const LINES_QUOTED: usize = 3;
 /// The exit code of Podman and Docker for their own errors, such as a wrong option.
-const ENGINE_FAILED: i32 = 125;
+pub(super) const ENGINE_FAILED: i32 = 125;
+
+/// Lets Ctrl-C in the terminal reach only this process, and kills the command when it is dropped.
+pub(super) fn detached(command: &mut Command) -> &mut Command {
+    // That one makes a group itself. As the leader of one, it would have to go on in a child process, which nobody could kill.
+    if command.as_std().get_program() != NEW_SESSION {
+        command.process_group(0);
+    }
+    command.kill_on_drop(true)
+}
 
 /// Runs a command to its end. Dropping the future kills it.
 pub(super) async fn run(command: &mut Command) -> Result<Output, PlaceError> {
-    // Ctrl-C in the terminal must reach only this process.
-    let output = command.process_group(0).kill_on_drop(true).output().await;
+    let output = detached(command).output().await;
     output.map_err(|source| PlaceError::NotStarted {
         program: command.as_std().get_program().display().to_string(),
         source,
@@ -69,13 +82,17 @@ fn missing_library(stderr: &str) -> Option<&str> {
 
 /// The last lines that a program has written to standard error, or else how it has ended.
 pub(super) fn last_lines(output: &Output) -> String {
-    let text = String::from_utf8_lossy(&output.stderr);
+    last_lines_of(&output.stderr).unwrap_or_else(|| Exit::from(output.status).to_string())
+}
+
+/// `None` if nothing was printed.
+pub(super) fn last_lines_of(printed: &[u8]) -> Option<String> {
+    let text = String::from_utf8_lossy(printed);
+    let text = text.rsplit(LOGGED_IN).next().unwrap_or_default();
     let lines = text.lines().map(|line| line.trim().trim_end_matches('.'));
     let lines: Vec<&str> = lines.filter(|line| !line.is_empty()).collect();
-    match &lines[lines.len().saturating_sub(LINES_QUOTED)..] {
-        [] => Exit::from(output.status).to_string(),
-        last => last.join(" | "),
-    }
+    let last = &lines[lines.len().saturating_sub(LINES_QUOTED)..];
+    (!last.is_empty()).then(|| printable(&last.join(" | ")))
 }
 
 #[cfg(test)]
@@ -98,6 +115,9 @@ mod tests {
         let expected = "cannot use db1: 2 | 3 | 4; check the options";
         assert_eq!(error(1, "1\n2\n\n3\n4.\n"), expected);
         assert_eq!(error(5, ""), "cannot use db1: exit code 5; check the options");
+        let after_login = format!("no such file: .profile{LOGGED_IN}\n\u{1b}[2Jfull\n");
+        let expected = "cannot use db1: \u{fffd}[2Jfull; check the options";
+        assert_eq!(error(1, &after_login), expected);
         let stderr = "chaos: libc.so.6: version `GLIBC_2.38' not found";
         assert!(error(1, stderr).ends_with("`.ci/build-static`"));
         assert!(error(127, "sh: chaos: not found").ends_with("`.ci/build-static`"));

@@ -1,7 +1,8 @@
 //! The connection to an agent, as the caller sees it: gRPC over the standard input and output of the process that leads
 //! there.
 //!
-//! The connection begins after [`AGENT_LINE`]: a login or the start of a container may take longer than any reply later on.
+//! The connection begins after [`AGENT_LINE`]: a login or the start of a container may take longer than any reply later on, and may
+//! print anything before that line.
 
 use std::collections::VecDeque;
 use std::future::{Ready, ready};
@@ -12,6 +13,7 @@ use std::task::{Context, Poll};
 use std::time::Duration;
 
 use hyper_util::rt::TokioIo;
+use record::format::printable;
 use tokio::io::{AsyncBufReadExt, AsyncRead, AsyncReadExt, BufReader, Join, join};
 use tokio::process::{Child, ChildStderr, ChildStdin, ChildStdout, Command};
 use tokio::task::JoinHandle;
@@ -19,12 +21,16 @@ use tokio::time::timeout;
 use tonic::codegen::Service;
 use tonic::transport::{Channel, Endpoint, Uri};
 
+use super::command::{LOGGED_IN, detached, last_lines_of};
+
 /// What an agent writes before the connection begins.
 pub const AGENT_LINE: &str = "whitewater agent\n";
 /// Time for the login, or for a container to start, until the agent has written that line.
 pub const START_TIMEOUT: Duration = Duration::from_secs(60);
-/// So much is read of another line.
-const LINE_BYTES_MAX: usize = 300;
+/// So much may precede that line.
+const LOGIN_BYTES_MAX: usize = 256 << 10;
+/// So much of its end is quoted if the line does not come.
+const QUOTED_BYTES_MAX: usize = 300;
 
 /// A connection that was silent for so long is pinged.
 pub const KEEP_ALIVE_INTERVAL: Duration = Duration::from_secs(2);
@@ -52,13 +58,11 @@ pub struct HostProcess {
 impl HostProcess {
     /// Starts the command, and returns its standard input and output, for [`connect`].
     pub fn start(mut command: Command) -> io::Result<(HostProcess, Pipes)> {
-        command
+        // Ctrl-C in the terminal must not end the connection before this process has finished the run.
+        detached(&mut command)
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
-            .stderr(Stdio::piped())
-            // Ctrl-C in the terminal must not end the connection before this process has finished the run.
-            .process_group(0)
-            .kill_on_drop(true);
+            .stderr(Stdio::piped());
         let mut child = command.spawn().map_err(|error| {
             let program = command.as_std().get_program().display();
             io::Error::new(error.kind(), format!("{program}: {error}"))
@@ -100,8 +104,10 @@ impl HostProcess {
 async fn keep_last_lines(errors: ChildStderr, last_lines: Arc<Mutex<VecDeque<String>>>) {
     let mut lines = BufReader::new(errors).split(b'\n');
     while let Ok(Some(line)) = lines.next_segment().await {
-        let line = String::from_utf8_lossy(&line).trim().to_owned();
-        if !line.is_empty() {
+        let line = printable(String::from_utf8_lossy(&line).trim());
+        if line.ends_with(LOGGED_IN) {
+            lock(&last_lines).clear();
+        } else if !line.is_empty() {
             let mut last_lines = lock(&last_lines);
             last_lines.push_back(line);
             if last_lines.len() > LAST_LINES {
@@ -122,7 +128,7 @@ pub enum NoAgent {
     Ended,
     /// Nothing has come within [`START_TIMEOUT`].
     Silent,
-    /// This was written instead of [`AGENT_LINE`].
+    /// This was written last, and [`AGENT_LINE`] has not followed in time.
     Printed(String),
 }
 
@@ -147,21 +153,22 @@ fn channel(pipes: Pipes) -> Channel {
         .connect_with_connector_lazy(Connector(Some(TokioIo::new(pipes))))
 }
 
-async fn wait_for_agent(output: &mut (impl AsyncRead + Unpin)) -> Result<(), NoAgent> {
-    let mut line = Vec::new();
-    let read = timeout(START_TIMEOUT, read_line(output, &mut line)).await;
-    match read {
-        _ if line == AGENT_LINE.as_bytes() => Ok(()),
-        _ if !line.is_empty() => Err(NoAgent::Printed(String::from_utf8_lossy(&line).into_owned())),
-        Ok(_) => Err(NoAgent::Ended),
-        Err(_) => Err(NoAgent::Silent),
+pub(super) async fn wait_for_agent(output: &mut (impl AsyncRead + Unpin)) -> Result<(), NoAgent> {
+    let mut printed = Vec::new();
+    match timeout(START_TIMEOUT, read_login(output, &mut printed)).await {
+        Ok(Err(_)) => Err(NoAgent::Ended),
+        _ if printed.ends_with(AGENT_LINE.as_bytes()) => Ok(()),
+        _ => {
+            let last = last_lines_of(&printed[printed.len().saturating_sub(QUOTED_BYTES_MAX)..]);
+            Err(last.map_or(NoAgent::Silent, NoAgent::Printed))
+        }
     }
 }
 
-/// Reads byte by byte, because what follows the line belongs to the connection.
-async fn read_line(output: &mut (impl AsyncRead + Unpin), line: &mut Vec<u8>) -> io::Result<()> {
-    while line.last() != Some(&b'\n') && line.len() < LINE_BYTES_MAX {
-        line.push(output.read_u8().await?);
+/// Reads byte by byte, because what follows the line of the agent belongs to the connection.
+async fn read_login(output: &mut (impl AsyncRead + Unpin), printed: &mut Vec<u8>) -> io::Result<()> {
+    while !printed.ends_with(AGENT_LINE.as_bytes()) && printed.len() < LOGIN_BYTES_MAX {
+        printed.push(output.read_u8().await?);
     }
     Ok(())
 }
@@ -215,18 +222,18 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn only_the_agent_may_print_something() {
-        let printed = async |text: &str| after_login(Duration::ZERO, text).await.unwrap_err();
-        for (text, expected) in [
-            ("Welcome!\nwhitewater agent\n", "Welcome!\n"),
-            ("password: ", "password: "),
-            ("\nwhitewater agent\n", "\n"),
-        ] {
-            assert_eq!(printed(text).await, NoAgent::Printed(expected.to_owned()));
+    async fn a_login_may_print_something_but_has_to_start_the_agent() {
+        let after = async |text: &str| after_login(Duration::ZERO, text).await;
+        for text in ["Welcome!\n", "\n", "no line break", "whitewater "] {
+            assert_eq!(after(&format!("{text}{AGENT_LINE}")).await, Ok(()), "{text}");
         }
-        let endless = "=".repeat(2 * LINE_BYTES_MAX);
-        let expected = endless[..LINE_BYTES_MAX].to_owned();
-        assert_eq!(printed(&endless).await, NoAgent::Printed(expected));
+        assert_eq!(
+            after("password: ").await,
+            Err(NoAgent::Printed("password:".to_owned()))
+        );
+        let endless = "=".repeat(LOGIN_BYTES_MAX + 1);
+        let expected = endless[..QUOTED_BYTES_MAX].to_owned();
+        assert_eq!(after(&endless).await, Err(NoAgent::Printed(expected)));
     }
 
     /// What the agent sends right after its line must not be lost.

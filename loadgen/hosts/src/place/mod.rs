@@ -48,7 +48,7 @@ use std::pin::Pin;
 use serde::Deserialize;
 use tokio::process::Command;
 
-use crate::yaml::{Problem, parse_yaml, read_yaml, show_problems};
+use crate::yaml::{Problem, Spanned, parse_yaml, read_yaml, show_problems};
 
 pub use agent_error::AgentError;
 
@@ -91,6 +91,11 @@ trait PlaceKind {
 
     /// The number of hosts, if the file limits it.
     fn hosts(&self) -> Option<usize> {
+        None
+    }
+
+    /// Where agents accept the connections of other hosts, if the file says so.
+    fn port(&self) -> Option<Spanned<u16>> {
         None
     }
 
@@ -144,6 +149,12 @@ macro_rules! places {
             fn hosts(&self) -> Option<usize> {
                 match self {
                     $(InventoryFile::$name(place) => place.hosts(),)*
+                }
+            }
+
+            fn port(&self) -> Option<Spanned<u16>> {
+                match self {
+                    $(InventoryFile::$name(place) => place.port(),)*
                 }
             }
 
@@ -237,6 +248,10 @@ impl Inventory {
         let problems = match parse_yaml::<InventoryFile>(&text) {
             Ok(parsed) => {
                 let mut problems = parsed.problems();
+                problems.extend(parsed.port().filter(|port| port.value == 0).map(|port| {
+                    Problem::error(port.location(), "0 is not a port")
+                        .note("leave `port` out to let the system choose")
+                }));
                 let folder = Path::new(file).parent().unwrap_or(Path::new(""));
                 let tls = parsed.tls().map(|tls| tls.read(folder)).transpose();
                 let tls = tls.unwrap_or_else(|problem| {
@@ -273,6 +288,11 @@ impl Inventory {
         self.tls.as_ref()
     }
 
+    /// The port at which the agents of `chaos` accept the connections of other hosts; `None` if the system chooses one.
+    pub fn port(&self) -> Option<u16> {
+        self.file.port().map(|port| port.value)
+    }
+
     /// The number of hosts; `None` if there are as many as wanted, or only the place itself knows.
     pub fn hosts(&self) -> Option<usize> {
         self.file.hosts()
@@ -281,6 +301,10 @@ impl Inventory {
     /// What using so many hosts would do. This starts no program, and connects to nothing.
     pub fn preview(&self, hosts: usize) -> Preview {
         let mut preview = self.file.preview(hosts);
+        let port = self
+            .port()
+            .map(|port| format!("accept the connections of the other hosts at port {port}"));
+        preview.steps.extend(port);
         preview.steps.extend(self.file.tls().map(Tls::preview));
         preview
     }

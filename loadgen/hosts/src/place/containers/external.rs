@@ -15,8 +15,9 @@ use crate::process::own_uid;
 use crate::yaml::{Problem, Spanned};
 
 /// What the container engine prints about a container: its state, the id of its first process, and the label with which its
-/// owner allows tests.
-const FORMAT: &str = r#"{{.State.Status}} {{.State.Pid}} {{index .Config.Labels "whitewater"}}"#;
+/// owner allows tests. Its own id is in a second line.
+const FORMAT: &str =
+    r#"{{.State.Status}} {{.State.Pid}} {{index .Config.Labels "whitewater"}}{{println}}{{.ID}}"#;
 /// The value of that label.
 const CONSENT: &str = "allowed";
 /// The state of a container in which something can be tested.
@@ -90,7 +91,8 @@ async fn find(engine: &str, container: &str) -> Result<String, PlaceError> {
         return Err(error(last_lines(&output), advice));
     }
     let shown = String::from_utf8_lossy(&output.stdout);
-    let mut fields = shown.trim_end_matches('\n').splitn(3, ' ');
+    let mut lines = shown.lines();
+    let mut fields = lines.next().unwrap_or_default().splitn(3, ' ');
     let mut next = || fields.next().unwrap_or_default();
     let (state, process, label) = (next(), next(), next());
     if label != CONSENT {
@@ -105,7 +107,21 @@ async fn find(engine: &str, container: &str) -> Result<String, PlaceError> {
         let reason = format!("its state is `{state}`, not `{RUNNING}`");
         return Err(error(reason, "start all containers before the test".to_owned()));
     }
+    // Any other user is refused anyway, and may not see the process.
+    if own_uid() == 0 && !is_in_container(process, lines.next_back().unwrap_or_default()) {
+        let reason = format!("its process {process} is not one of this machine: the engine runs elsewhere");
+        let advice = "run this program on the machine of the engine, outside of a container".to_owned();
+        return Err(error(reason, advice));
+    }
     Ok(process.to_owned())
+}
+
+/// Whether the process that has this id here belongs to the container. If the engine runs elsewhere, it is any other one.
+fn is_in_container(process: &str, container_id: &str) -> bool {
+    ["cgroup", "mountinfo"].iter().any(|file| {
+        let text = std::fs::read(format!("/proc/{process}/{file}"));
+        text.is_ok_and(|text| String::from_utf8_lossy(&text).contains(container_id))
+    })
 }
 
 /// Runs the program in this file on this machine, in the network of a process.
@@ -172,6 +188,14 @@ mod tests {
         }
         let error = parse("engine: podman").unwrap_err();
         assert!(error.contains("neither `image` nor `running`"), "{error}");
+    }
+
+    #[test]
+    fn a_process_with_the_same_id_as_one_of_another_machine_is_not_entered() {
+        assert!(!is_in_container(
+            &std::process::id().to_string(),
+            &"5e".repeat(32)
+        ));
     }
 
     #[test]

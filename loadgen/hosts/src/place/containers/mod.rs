@@ -13,7 +13,7 @@ use std::sync::OnceLock;
 use serde::Deserialize;
 use tokio::process::Command;
 
-use super::command::{failed, run};
+use super::command::{ENGINE_FAILED, failed, run};
 use super::external::{needless, port_problems};
 use super::{
     AgentProgram, ExternalNodes, HostPipe, PlaceError, PlaceKind, Preview, Restart, Tell, Tls,
@@ -21,6 +21,21 @@ use super::{
 };
 use crate::process::find_program;
 use crate::yaml::{Problem, Spanned};
+
+/// Creates a container, copies a file into it, runs it, and removes it. The subshell goes on to its end even if the shell is killed.
+/// The arguments are the engine, the exit code for its errors, the container, the file, its path there, and those of `create`.
+const RUN_WITH_COPY: &str = r#"engine=$1 failed=$2 container=$3 file=$4 copy=$5; shift 5
+(
+    if { "$engine" create "$@" && "$engine" cp "$file" "$container:$copy"; } </dev/null >/dev/null
+    then "$engine" start --attach --interactive "$container"; code=$?
+    else code=$failed
+    fi
+    "$engine" rm --force --volumes "$container" </dev/null >/dev/null 2>&1
+    exit "$code"
+)
+exit $?"#;
+/// Holds the copy. A volume can be written even if the container is read-only.
+const VOLUME: &str = "/.whitewater";
 
 /// See [`InventoryFile::Containers`](super::InventoryFile::Containers).
 #[derive(Debug, Deserialize)]
@@ -42,7 +57,15 @@ pub(super) struct Containers {
     options: Spanned<Vec<String>>,
     /// Set once this program has run in a container.
     #[serde(skip)]
-    has_run: OnceLock<()>,
+    delivery: OnceLock<Delivery>,
+}
+
+/// How this program gets into a container.
+#[derive(Debug, Clone, Copy)]
+enum Delivery {
+    Mount,
+    /// For an engine that does not see the files of this program: one on another machine, or outside of the container of a CI job.
+    Copy,
 }
 
 #[derive(Debug, Clone, Copy, Deserialize)]
@@ -95,7 +118,7 @@ impl PlaceKind for Containers {
             return Preview {
                 hosts: (1..=hosts).map(|host| format!("new container {host}")).collect(),
                 steps: vec![format!(
-                    "start each container with `{}`, with this program mounted as its agent, and remove it afterwards",
+                    "start each container with `{}`, with this program as its agent, and remove it afterwards",
                     record::format::command(&run)
                 )],
             };
@@ -126,14 +149,14 @@ impl PlaceKind for Containers {
         }
         let file = std::env::current_exe().map_err(PlaceError::OwnProgram)?;
         let run_name = new_group_name();
-        if self.has_run.get().is_none() {
-            let test = self.command(&file, program.name, &format!("{run_name}-test"), &["--version"]);
-            self.test(test, tell).await?;
-        }
+        let delivery = match self.delivery.get() {
+            Some(known) => *known,
+            None => self.test((&file, program.name), &run_name, tell).await?,
+        };
         let pipes = (0..hosts).map(|host| {
             let name = format!("{run_name}-{}", node_name(host));
             HostPipe {
-                command: self.command(&file, program.name, &name, program.arguments),
+                command: self.command(delivery, (&file, program.name), &name, program.arguments),
                 name,
                 address: None,
             }
@@ -161,36 +184,70 @@ impl Containers {
         self.engine.unwrap_or_else(ContainerEngine::installed)
     }
 
-    /// Fetches the image, and shows whether the program runs in it.
-    async fn test(&self, mut test: Command, tell: Tell<'_>) -> Result<(), PlaceError> {
+    /// Fetches the image, and finds out how the program runs in it.
+    async fn test(
+        &self,
+        program: (&Path, &str),
+        run_name: &str,
+        tell: Tell<'_>,
+    ) -> Result<Delivery, PlaceError> {
         let image = format!("`{}`", self.image.value);
         tell(format!(
             "starting a first container of {image}, which is fetched if it is not here"
         ));
-        let tested = run(test.stdin(Stdio::null())).await?;
-        if !tested.status.success() {
-            return Err(failed(&image, &tested, "correct `image` or `options`"));
+        let test = |delivery, name: &str| {
+            let mut test = self.command(delivery, program, &format!("{run_name}-{name}"), &["--version"]);
+            async move { run(test.stdin(Stdio::null())).await }
+        };
+        if test(Delivery::Mount, "test").await?.status.success() {
+            return Ok(*self.delivery.get_or_init(|| Delivery::Mount));
         }
-        // Nobody else sets it.
-        let _ = self.has_run.set(());
-        Ok(())
+        let copied = test(Delivery::Copy, "copy").await?;
+        if !copied.status.success() {
+            return Err(failed(&image, &copied, "correct `image` or `options`"));
+        }
+        tell("the engine cannot mount this program, so each container gets a copy".to_owned());
+        Ok(*self.delivery.get_or_init(|| Delivery::Copy))
     }
 
     /// Runs this program in a new container, which ends with it. `file` is the program here, and `program` its name there.
-    fn command(&self, file: &Path, program: &str, container: &str, arguments: &[&str]) -> Command {
-        let mut command = Command::new(self.engine().program());
+    fn command(
+        &self,
+        delivery: Delivery,
+        (file, program): (&Path, &str),
+        container: &str,
+        arguments: &[&str],
+    ) -> Command {
+        let engine = self.engine().program();
+        let (mut command, path) = match delivery {
+            Delivery::Mount => {
+                let (mut command, path) = (Command::new(engine), format!("/{program}"));
+                // Unlike `--volume`, this creates nothing if the engine lacks the file. Its fields are CSV.
+                let source = file.display().to_string().replace('"', r#""""#);
+                command.args([
+                    "run",
+                    "--mount",
+                    &format!(r#"type=bind,"source={source}",target={path},readonly"#),
+                ]);
+                (command, path)
+            }
+            Delivery::Copy => {
+                let (mut command, path) = (Command::new("sh"), format!("{VOLUME}/{program}"));
+                command.args([
+                    "-c",
+                    RUN_WITH_COPY,
+                    "sh",
+                    engine,
+                    &ENGINE_FAILED.to_string(),
+                    container,
+                ]);
+                command.arg(file).args([&path, "--volume", VOLUME]);
+                (command, path)
+            }
+        };
         command
-            .args([
-                "run",
-                "--rm",
-                "--interactive",
-                "--init=false",
-                "--name",
-                container,
-            ])
-            .arg("--volume")
-            .arg(format!("{}:/{program}:ro", file.display()))
-            .args(["--entrypoint", &format!("/{program}")])
+            .args(["--rm", "--interactive", "--init=false", "--name", container])
+            .args(["--entrypoint", &path])
             // Otherwise everything that is sent over the connection is also written to a log.
             .args(["--log-driver", "none"])
             // SELinux would refuse to run a program of this machine.
@@ -227,22 +284,47 @@ mod tests {
     use super::super::{Inventory, InventoryFile};
     use super::*;
 
-    #[test]
-    fn a_container_runs_this_program() {
+    fn agent(delivery: Delivery) -> Command {
         let text = "containers: { image: debian:12, engine: docker, options: [--network, lab] }";
         let InventoryFile::Containers(containers) = Inventory::parse("lab.yaml", text).unwrap().file else {
             panic!("another place")
         };
-        let file = Path::new("/target/release/chaos");
-        let command = containers.command(file, "chaos", "whitewater-1-n1", &["agent"]);
+        containers.command(delivery, (Path::new("/a:b,c/chaos"), "chaos"), "n1", &["agent"])
+    }
+
+    #[test]
+    fn a_container_runs_this_program() {
+        let command = agent(Delivery::Mount);
         let command = command.as_std();
         let words = [command.get_program()].into_iter().chain(command.get_args());
         let words: Vec<&str> = words.map(|word| word.to_str().unwrap()).collect();
         assert_eq!(
             words.join(" "),
-            "docker run --rm --interactive --init=false --name whitewater-1-n1 --volume /target/release/chaos:/chaos:ro \
+            "docker run --mount type=bind,\"source=/a:b,c/chaos\",target=/chaos,readonly --rm --interactive --init=false --name n1 \
              --entrypoint /chaos --log-driver none --security-opt label=disable --network lab debian:12 agent"
         );
+    }
+
+    #[tokio::test]
+    async fn a_container_with_a_copy_is_removed_whatever_fails() {
+        let folder = tempfile::tempdir().unwrap();
+        let engine = "#!/bin/sh\necho \"$1\" >>\"$0.log\"\n[ \"$1\" != \"$FAILS\" ]\n";
+        // Not written by this process, whose children could keep it open.
+        let mut write = Command::new("sh");
+        write.args(["-c", r#"printf %s "$0" >docker && chmod +x docker"#, engine]);
+        assert!(write.current_dir(&folder).status().await.unwrap().success());
+        let path = format!("{}:{}", folder.path().display(), std::env::var("PATH").unwrap());
+        for (fails, code, expected) in [
+            ("nothing", 0, "create\ncp\nstart\nrm\n"),
+            ("start", 1, "create\ncp\nstart\nrm\n"),
+            ("cp", ENGINE_FAILED, "create\ncp\nrm\n"),
+        ] {
+            let log = folder.path().join("docker.log");
+            std::fs::write(&log, "").unwrap();
+            let output = run(agent(Delivery::Copy).env("PATH", &path).env("FAILS", fails)).await;
+            assert_eq!(output.unwrap().status.code(), Some(code));
+            assert_eq!(std::fs::read_to_string(log).unwrap(), expected);
+        }
     }
 
     #[test]

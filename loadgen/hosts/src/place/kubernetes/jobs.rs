@@ -22,11 +22,7 @@ impl Kubernetes {
         let jobs: Vec<String> = (0..hosts)
             .map(|host| format!("{group}-{}", node_name(host)))
             .collect();
-        let manifest = manifest(
-            &group,
-            &jobs,
-            &pod::template(&group, &self.image, self.user.value),
-        );
+        let manifest = manifest(&group, &jobs, &self.template(&group));
         let selector = format!("--selector={}={group}", pod::GROUP_LABEL);
         // The cluster deletes their pods.
         let delete = self.kubectl(&["delete", "jobs", &selector, "--wait=false", REQUEST_TIMEOUT]);
@@ -34,7 +30,9 @@ impl Kubernetes {
         let mut pods = pods.map_err(not_started)?;
         let mut create = self.kubectl(&["create", "--filename=-", REQUEST_TIMEOUT]);
         create.stdin(input(&manifest.to_string()).map_err(not_started)?);
-        self.ask(create, &self.advice_on_rights()).await?;
+        let own = if self.pod.is_some() { "check `pod`; " } else { "" };
+        self.ask(create, &format!("{own}{}", self.advice_on_rights()))
+            .await?;
         pods.names = self.wait_for_pods(&jobs, &pods.selector).await?;
         Ok(pods)
     }
@@ -50,7 +48,10 @@ impl Kubernetes {
             let failures = "--field-selector=reason=FailedCreate";
             let get = self.kubectl(&["get", "events", failures, "--output=json", REQUEST_TIMEOUT]);
             if let Some(why) = refusal(jobs, &self.ask(get, &self.advice_on_rights()).await?) {
-                return Err(self.error(why, "ask the owner of the namespace to allow such pods"));
+                return Err(self.error(
+                    why,
+                    "ask the owner of the namespace to allow such pods, or add what it demands with `pod`",
+                ));
             }
             if Instant::now() > deadline {
                 let why = format!("a Job has got no pod within {START_TIMEOUT:?}");

@@ -7,6 +7,7 @@
 mod external;
 mod jobs;
 mod names;
+mod own_fields;
 mod pod;
 mod pods;
 
@@ -17,6 +18,7 @@ use std::process::Stdio;
 use std::time::Duration;
 
 use serde::Deserialize;
+use serde_json::Value;
 use tokio::process::Command;
 use tokio::sync::Mutex;
 use tokio::task::JoinSet;
@@ -58,6 +60,10 @@ pub(super) struct Kubernetes {
     /// The number of the user as whom the agents run in new pods.
     #[serde(default = "usual_user")]
     user: Spanned<u32>,
+    /// Fields that are merged into each new pod.
+    pod: Option<Box<Spanned<Value>>>,
+    /// Where agents accept the connections of other pods; by default, the system chooses.
+    port: Option<Spanned<u16>>,
     /// Selects the pods of an external cluster by their labels.
     #[serde(default, deserialize_with = "crate::place::external::given")]
     running: Option<Spanned<String>>,
@@ -96,20 +102,27 @@ impl PlaceKind for Kubernetes {
             Some(labels) => {
                 problems.extend(external::problem(labels));
                 problems.extend(port_problems(ports.map(|ports| ports.as_slice())));
+                let others = "the pods of an external cluster";
+                problems.extend(needless("user", self.user.location(), others));
                 problems.extend(needless(
-                    "user",
-                    self.user.location(),
-                    "the pods of an external cluster",
+                    "pod",
+                    self.pod.as_deref().and_then(Spanned::location),
+                    others,
                 ));
             }
             None => {
                 problems.extend(self.user_problem());
+                problems.extend(self.pod.as_deref().and_then(own_fields::problem));
                 problems.extend(needless("ports", ports.and_then(Spanned::location), "new pods"));
                 let tls = self.tls.as_ref().and_then(Tls::location);
                 problems.extend(needless("tls", tls, "new pods"));
             }
         }
         problems
+    }
+
+    fn port(&self) -> Option<Spanned<u16>> {
+        self.port
     }
 
     fn external(&self) -> Option<ExternalNodes> {
@@ -125,6 +138,11 @@ impl PlaceKind for Kubernetes {
     fn preview(&self, hosts: usize) -> Preview {
         let (image, place) = (&self.image.value, self.name());
         let login = self.command_for_owner(&["--namespace", &self.namespace.value]);
+        let own = self
+            .pod
+            .as_ref()
+            .map(|own| format!(" and the fields `{}`", own.value));
+        let own = own.unwrap_or_default();
         let (name, consent, start) = match &self.running {
             Some(labels) => (
                 format!("`{}` in {place}", labels.value),
@@ -136,7 +154,7 @@ impl PlaceKind for Kubernetes {
             None => (
                 format!("the run in {place}"),
                 "the namespace",
-                format!("create a Job with a pod of `{image}` for each host, and delete it afterwards"),
+                format!("create a Job with a pod of `{image}`{own} for each host, and delete it afterwards"),
             ),
         };
         Preview {
@@ -193,6 +211,15 @@ impl PlaceKind for Kubernetes {
 }
 
 impl Kubernetes {
+    /// The new pods of a run.
+    fn template(&self, group: &str) -> Value {
+        let usual = pod::template(group, &self.image, self.user.value);
+        match &self.pod {
+            Some(own) => own_fields::merged(usual, own),
+            None => usual,
+        }
+    }
+
     fn user_problem(&self) -> Option<Problem> {
         (self.user.value == 0).then(|| {
             Problem::error(self.user.location(), "agents in new pods do not run as root")
@@ -248,7 +275,7 @@ impl Kubernetes {
                 }
                 Err(NotRunning { why, .. }) if Instant::now() > deadline => {
                     let why = format!("a pod has not started within {START_TIMEOUT:?}: {why}");
-                    return Err(self.error(why, "check that the cluster has the resources for it"));
+                    return Err(self.error(why, "check that the cluster has the resources for it; `pod` takes tolerations and a node selector"));
                 }
                 Err(NotRunning {
                     why,

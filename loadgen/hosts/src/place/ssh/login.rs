@@ -1,8 +1,11 @@
 //! What to do if `ssh` cannot log in.
 
+use std::process::Output;
 use std::time::Duration;
 
+use super::remote::Remote;
 use crate::place::PlaceError;
+use crate::place::command::{last_lines, last_lines_of};
 
 /// What `ssh` says about the key of a host, in lower case.
 const HOST_KEY: [&str; 2] = ["host key verification failed", "host identification has changed"];
@@ -23,31 +26,56 @@ const UNREACHABLE: [&str; 7] = [
     "connection reset",
 ];
 
+/// What it says after the jump host, or another proxy, has given up.
+const PROXY_ENDED: [&str; 2] = ["unknown port 65535", "_exchange_identification"];
+
 /// A host, and how its user logs in to it by hand.
 #[derive(Debug)]
 pub(super) struct Login {
     pub(super) host: String,
     /// For `ssh` and `ssh-copy-id`.
     arguments: String,
+    sudo: bool,
 }
 
 impl Login {
-    /// `options` are those of the user.
-    pub(super) fn new(host: &str, options: &[String]) -> Login {
-        let words = [options, &[host.to_owned()]].concat();
+    pub(super) fn new(host: &str, remote: Remote<'_>) -> Login {
+        let words = [remote.options, &[host.to_owned()]].concat();
         Login {
             host: host.to_owned(),
             arguments: record::format::command(&words),
+            sudo: remote.sudo,
         }
     }
 
     /// The error for a login that has failed.
-    pub(super) fn failed(&self, stderr: String) -> PlaceError {
+    pub(super) fn failed(&self, output: &Output) -> PlaceError {
         PlaceError::Host {
             host: self.host.clone(),
-            advice: self.advice(&stderr.to_lowercase()),
-            said: stderr,
+            said: last_lines(output),
+            advice: self.advice(&String::from_utf8_lossy(&output.stderr).to_lowercase()),
         }
+    }
+
+    /// The error for a login that has succeeded, and has ended without running its script.
+    pub(super) fn without_script(&self, output: &Output) -> PlaceError {
+        let (arguments, errors) = (&self.arguments, last_lines(output));
+        let (said, advice) = if self.sudo && (errors.contains("sudo") || errors.contains("not allowed")) {
+            let advice = format!(
+                "`sudo: true` needs `ssh {arguments} sudo -n sh -c true` to work: install `sudo`, and give that user \
+                 `NOPASSWD: ALL` without `requiretty`"
+            );
+            (errors, advice)
+        } else {
+            let advice = format!(
+                "the login has not run the command, as with `nologin`, a forced command, or an `exec` in a startup file: \
+                 `ssh {arguments} uname` has to print `Linux`"
+            );
+            let printed = [&output.stdout[..], &output.stderr[..]].join(&b'\n');
+            (last_lines_of(&printed).unwrap_or(errors), advice)
+        };
+        let host = self.host.clone();
+        PlaceError::Host { host, said, advice }
     }
 
     /// The error for a host that hangs.
@@ -62,7 +90,8 @@ impl Login {
     fn advice_if_unreachable(&self) -> String {
         let arguments = &self.arguments;
         format!(
-            "check the name of the host, that it is up, and that it accepts logins: `ssh {arguments}` has to work"
+            "check the name of the host, that it is up, and that it accepts logins: `ssh {arguments}` has to work; for another \
+             port than 22, write `ssh://HOST:PORT`, or `options: [-p, PORT]`"
         )
     }
 
@@ -70,7 +99,12 @@ impl Login {
     fn advice(&self, stderr: &str) -> String {
         let arguments = &self.arguments;
         let mentions = |texts: &[&str]| texts.iter().any(|text| stderr.contains(text));
-        if mentions(&HOST_KEY) {
+        if mentions(&PROXY_ENDED) && (mentions(&HOST_KEY) || mentions(&REFUSED)) {
+            format!(
+                "its jump host would ask something: run `ssh {arguments}` once by hand to trust the key of that host, and log in \
+                 to it with a key too; `options` do not apply to a jump host, except for `-F`"
+            )
+        } else if mentions(&HOST_KEY) {
             format!(
                 "its key is new or has changed: run `ssh {arguments}` once by hand, which shows the key and asks \
                  whether to trust it, or says how to remove the old one"
@@ -90,12 +124,21 @@ impl Login {
 
 #[cfg(test)]
 mod tests {
+    use std::os::unix::process::ExitStatusExt;
+    use std::process::ExitStatus;
+
     use super::*;
 
     #[test]
     fn the_advice_follows_from_what_ssh_says() {
         let options = ["-F", "my file"].map(str::to_owned);
-        let login = Login::new("db1", &options);
+        let login = Login::new(
+            "db1",
+            Remote {
+                options: &options,
+                sudo: false,
+            },
+        );
         for (stderr, expected) in [
             (
                 "ssh: Could not resolve hostname db1: Name or service not known",
@@ -114,11 +157,20 @@ mod tests {
                 "run `ssh -F 'my file' db1` once by hand",
             ),
             (
+                "Host key verification failed | Connection closed by UNKNOWN port 65535",
+                "its jump host would ask something",
+            ),
+            (
                 "Bad configuration option: port2",
                 "`ssh -F 'my file' db1` has to work",
             ),
         ] {
-            let error = login.failed(stderr.to_owned()).to_string();
+            let output = Output {
+                status: ExitStatus::from_raw(255 << 8),
+                stdout: Vec::new(),
+                stderr: stderr.into(),
+            };
+            let error = login.failed(&output).to_string();
             let start = format!("cannot use db1: {stderr}; ");
             assert!(error.starts_with(&start) && error.contains(expected), "{error}");
         }

@@ -2,7 +2,10 @@
 
 mod external;
 mod login;
+#[cfg(test)]
+mod logins;
 mod program;
+mod remote;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -14,27 +17,19 @@ use record::own_sha256;
 use serde::de::value::MapAccessDeserializer;
 use serde::de::{MapAccess, Visitor};
 use serde::{Deserialize, Deserializer};
-use tokio::process::Command;
 use tokio::task::JoinSet;
 
 use self::external::Running;
 use self::login::Login;
+use self::program::Cached;
+use self::remote::Remote;
 use super::{AgentProgram, ExternalNodes, HostPipe, HostSystem, PlaceError, PlaceKind, Preview, Tell, Tls};
 use crate::yaml::{Problem, Spanned};
 
-/// `ssh` never asks anything.
-const OPTIONS: [&str; 2] = ["-T", "-oBatchMode=yes"];
-/// `ssh` notices when the host is gone. It leaves no shared connection in the background, which would keep
-/// standard error open. These follow the options of the user, because the first value of an option counts.
-const DEFAULTS: [&str; 3] = [
-    "-oConnectTimeout=15",
-    "-oServerAliveInterval=5",
-    "-oControlMaster=no",
-];
 /// For the copy of this program. The connection of an agent is faster without.
 const COMPRESSED: &str = "-oCompression=yes";
-/// What a quoted path cannot contain in every login shell.
-const NOT_QUOTABLE: [char; 2] = ['\'', '\\'];
+/// Where `sshd` listens.
+const SSH_PORT: u16 = 22;
 
 /// See [`InventoryFile::Ssh`](super::InventoryFile::Ssh).
 #[derive(Debug, Deserialize)]
@@ -46,6 +41,13 @@ pub(super) struct Ssh {
     options: Vec<String>,
     /// Where agents have their files on the hosts, in temporary directories; by default, in that of the system.
     folder: Option<Spanned<String>>,
+    /// Where the copy of this program stays on the hosts, instead of `~/.cache`.
+    cache: Option<Spanned<String>>,
+    /// Where agents accept the connections of other hosts; by default, the system chooses.
+    port: Option<Spanned<u16>>,
+    /// Whether everything on the hosts runs as root, through `sudo`.
+    #[serde(default)]
+    sudo: bool,
     /// Set for an external cluster.
     #[serde(default, deserialize_with = "crate::place::external::given")]
     running: Option<Running>,
@@ -81,13 +83,24 @@ impl PlaceKind for Ssh {
                 problems.push(problem(format!("`{name}` is given twice")).note(note));
             }
         }
-        problems.extend(self.folder.as_ref().and_then(folder_problem));
+        problems.extend(self.folder.iter().chain(&self.cache).filter_map(folder_problem));
+        problems.extend(self.port.filter(|port| port.value == SSH_PORT).map(|port| {
+            Problem::error(
+                port.location(),
+                "`port` is for the traffic between agents, not for `ssh`",
+            )
+            .note("name a free port that the firewall lets through; that of `ssh` is `options: [-p, PORT]`")
+        }));
         problems.extend(self.running.iter().flat_map(Running::problems));
         problems
     }
 
     fn hosts(&self) -> Option<usize> {
         Some(self.hosts.len())
+    }
+
+    fn port(&self) -> Option<Spanned<u16>> {
+        self.port
     }
 
     fn external(&self) -> Option<ExternalNodes> {
@@ -100,11 +113,17 @@ impl PlaceKind for Ssh {
 
     fn preview(&self, hosts: usize) -> Preview {
         let login = [&["ssh".to_owned()], &self.options[..], &["HOST".to_owned()]].concat();
+        let cache = self.cache.as_ref().map_or("~/.cache", |cache| cache.as_str());
         let mut steps = vec![
             format!("log in to each host with `{}`", record::format::command(&login)),
-            "copy this program to `~/.cache/whitewater` there, where it stays, and run it as an agent"
-                .to_owned(),
+            format!(
+                "copy this program to `{cache}/whitewater` there, where it stays, and run it as an agent"
+            ),
         ];
+        steps.extend(
+            self.sudo
+                .then(|| "do everything there as root, with `sudo -n`".to_owned()),
+        );
         let folder = self.folder.as_ref();
         steps.extend(folder.map(|folder| format!("keep its temporary files in `{}` there", folder.value)));
         if let Some(external) = self.external() {
@@ -131,14 +150,19 @@ impl PlaceKind for Ssh {
     ) -> Result<Vec<HostPipe>, PlaceError> {
         let checksum = own_sha256().ok_or_else(|| PlaceError::OwnProgram(io::ErrorKind::NotFound.into()))?;
         let copy = format!("{}-{checksum}", program.name);
+        let cached = Cached {
+            name: &copy,
+            cache: self.cache.as_ref().map(|cache| cache.as_str()),
+        };
         let hosts = &self.hosts.value[..hosts.min(self.hosts.len())];
-        self.install(&copy, hosts, tell).await?;
+        self.install(cached, hosts, tell).await?;
         let folder = self.folder.as_ref().filter(|_| program.takes_folder);
-        let folder = folder.map(|folder| folder.value.as_str());
-        let script = program::agent_script(&copy, program.arguments, folder);
+        let mut arguments: Vec<&str> = program.arguments.to_vec();
+        arguments.extend(folder.iter().flat_map(|folder| ["--folder", folder.as_str()]));
+        let script = cached.start(&arguments);
         let pipes = hosts.iter().map(|host| HostPipe {
             name: host.name.clone(),
-            command: self.command(&[], &host.name, &script),
+            command: self.remote().command(&[], &host.name, &script),
             address: host.address,
         });
         Ok(pipes.collect())
@@ -155,15 +179,15 @@ impl Ssh {
     /// Copies this program to the hosts that lack it. Those on which an earlier run has found it are not asked.
     async fn install(
         &self,
-        program: &str,
+        program: Cached<'_>,
         hosts: &[Spanned<Host>],
         tell: Tell<'_>,
     ) -> Result<(), PlaceError> {
         let mut searches = JoinSet::new();
         for (number, host) in hosts.iter().enumerate() {
             if host.system.get().is_none() {
-                let search = self.command(&[], &host.name, &program::search_script(program));
-                let login = Login::new(&host.name, &self.options);
+                let search = self.remote().command(&[], &host.name, &program.search());
+                let login = Login::new(&host.name, self.remote());
                 searches.spawn(async move {
                     let found = program::search(&login, search).await;
                     found.map(|found| (number, found))
@@ -182,7 +206,7 @@ impl Ssh {
     }
 
     /// Copies this program to all of these hosts at once.
-    async fn copy_to(&self, hosts: &[&str], program: &str, tell: Tell<'_>) -> Result<(), PlaceError> {
+    async fn copy_to(&self, hosts: &[&str], program: Cached<'_>, tell: Tell<'_>) -> Result<(), PlaceError> {
         if hosts.is_empty() {
             return Ok(());
         }
@@ -190,22 +214,19 @@ impl Ssh {
         let mut copies = JoinSet::new();
         for host in hosts {
             let (this_program, bytes) = program::open().map_err(PlaceError::OwnProgram)?;
-            let script = program::copy_script(program, bytes);
-            let mut copy = self.command(&[COMPRESSED], host, &script);
+            let mut copy = self.remote().command(&[COMPRESSED], host, &program.copy(bytes));
             copy.stdin(this_program);
-            let login = Login::new(host, &self.options);
+            let login = Login::new(host, self.remote());
             copies.spawn(async move { program::copy(&login, copy).await });
         }
         all(copies).await.map(drop)
     }
 
-    /// Runs a script on a host. It must not contain single quotes.
-    fn command(&self, more_options: &[&str], host: &str, script: &str) -> Command {
-        let mut command = Command::new("ssh");
-        command.args(OPTIONS).args(&self.options);
-        command.args(DEFAULTS).args(more_options);
-        command.args([host, &program::for_login_shell(script)]);
-        command
+    fn remote(&self) -> Remote<'_> {
+        Remote {
+            options: &self.options,
+            sudo: self.sudo,
+        }
     }
 }
 
@@ -225,9 +246,8 @@ fn folder_problem(folder: &Spanned<String>) -> Option<Problem> {
         let note = "give the full path of a directory that exists on each host, such as `/data`";
         return Some(problem(format!("`{path}` is not a full path")).note(note));
     }
-    let is_quotable = |letter: char| !letter.is_control() && !NOT_QUOTABLE.contains(&letter);
-    (!path.chars().all(is_quotable)).then(|| {
-        problem("a path with quotation marks, backslashes or control characters".to_owned())
+    path.contains(char::is_control).then(|| {
+        problem("a path with control characters".to_owned())
             .note("not every shell takes them; name a link to the directory")
     })
 }
@@ -301,17 +321,16 @@ mod tests {
         );
     }
 
-    /// `ssh` takes the first value of an option.
     #[test]
-    fn options_of_the_user_have_priority_but_nothing_is_asked() {
-        let ssh = ssh("ssh: { hosts: [db1], options: [-p, 2222, -oConnectTimeout=60] }");
-        let command = ssh.command(&[COMPRESSED], "db1", "true");
-        let arguments = command.as_std().get_args();
-        let arguments: Vec<&str> = arguments.map(|argument| argument.to_str().unwrap()).collect();
-        let own = ["-p", "2222", "-oConnectTimeout=60"];
-        let last = [COMPRESSED, "db1", "exec sh -c 'true'"];
-        assert_eq!(arguments, [&OPTIONS[..], &own, &DEFAULTS, &last].concat());
-        assert!(OPTIONS.contains(&"-oBatchMode=yes"));
+    fn a_port_is_one_that_an_agent_can_have() {
+        let parse =
+            |fields: &str| Inventory::parse("lab.yaml", &format!("ssh: {{ hosts: [db1], {fields} }}"));
+        assert_eq!(parse("port: 7700").unwrap().port(), Some(7700));
+        assert_eq!(parse("sudo: true").unwrap().port(), None);
+        for (fields, expected) in [("port: 22", "not for `ssh`"), ("port: 0", "0 is not a port")] {
+            let error = parse(fields).unwrap_err().to_string();
+            assert!(error.contains(expected), "{error}");
+        }
     }
 
     #[test]
@@ -339,8 +358,7 @@ mod tests {
         for (folder, expected) in [
             ("data", "`data` is not a full path"),
             ("~/data", "`~/data` is not a full path"),
-            ("\"/it's\"", "a path with quotation marks"),
-            (r"/a\b", "a path with quotation marks"),
+            (r#""/a\nb""#, "a path with control characters"),
         ] {
             let text = format!("ssh:\n  hosts: [db1]\n  folder: {folder}\n");
             let error = Inventory::parse("lab.yaml", &text).unwrap_err().to_string();

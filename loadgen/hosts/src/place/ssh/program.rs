@@ -1,7 +1,7 @@
 //! The copy of this program on a host, in `~/.cache/whitewater`. It is called `NAME-CHECKSUM`.
 //!
 //! It may be run as root, so it is used only if nobody else can have written it, and if it has the checksum in its name. Any other file of
-//! that name is replaced. The scripts have one line, no `!` and no backslash, because login shells differ in what they make of those.
+//! that name is replaced.
 
 use std::fs::File;
 use std::io;
@@ -12,6 +12,7 @@ use tokio::process::Command;
 use tokio::time::timeout;
 
 use super::login::Login;
+use super::remote::Script;
 use crate::place::command::{failed, last_lines, run};
 use crate::place::{HostSystem, PlaceError};
 
@@ -21,8 +22,12 @@ const ANSWER_TIMEOUT: Duration = Duration::from_secs(60);
 const SSH_FAILED: i32 = 255;
 /// The exit code of a shell if a program exists but cannot be started.
 const NOT_STARTED: i32 = 126;
-/// The directory of the program on a host, for a shell.
-const CACHE: &str = "${XDG_CACHE_HOME:-$HOME/.cache}/whitewater";
+/// Takes the first two arguments of all scripts: `folder` is the directory of the copy, and `program` its name.
+const VARIABLES: &str = r#"folder="${1:-${XDG_CACHE_HOME:-$HOME/.cache}}/whitewater"; program=$2; shift 2"#;
+/// Begins the description of a host. A login may print anything before.
+const SYSTEM: &str = "whitewater host: ";
+/// How to move the cache.
+const OTHER_CACHE: &str = "name a directory of that user's own with `cache` in the file given with --on";
 /// The exit code of the scripts if other users could replace the program.
 const NOT_PRIVATE: i32 = 77;
 /// Functions for all scripts:
@@ -63,20 +68,6 @@ pub(super) struct Found {
     pub(super) system: HostSystem,
 }
 
-/// A command that runs a script, which must not contain single quotes. Not every login shell could run the
-/// script itself.
-pub(super) fn for_login_shell(script: &str) -> String {
-    format!("exec sh -c '{script}'")
-}
-
-/// These commands in one line, with [`FUNCTIONS`], `folder` for the cache, and `program` for the name of the copy.
-fn script(program: &str, commands: &[&str]) -> String {
-    let variables = format!(r#"folder="{CACHE}"; program="{program}""#);
-    [&FUNCTIONS[..], &[variables.as_str()], commands]
-        .concat()
-        .join("; ")
-}
-
 /// This program as it is running, even if its file was replaced, and its size.
 pub(super) fn open() -> io::Result<(File, u64)> {
     let file = File::open("/proc/self/exe")?;
@@ -84,43 +75,73 @@ pub(super) fn open() -> io::Result<(File, u64)> {
     Ok((file, bytes))
 }
 
-/// Starts the agent. `folder` is for its temporary files.
-pub(super) fn agent_script(program: &str, arguments: &[&str], folder: Option<&str>) -> String {
-    let folder = folder.map(|folder| format!(" --folder {}", quoted(folder)));
-    let arguments = arguments.join(" ") + &folder.unwrap_or_default();
-    let check = r#"own "$folder/$program" || refuse "$folder/$program" "was removed or replaced since it was checked""#;
-    script(
-        program,
-        &[
-            "private",
-            check,
-            &format!(r#"exec "$folder/$program" {arguments}"#),
-        ],
-    )
+/// The copy on a host.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Cached<'a> {
+    pub(super) name: &'a str,
+    /// What the file names instead of `~/.cache`.
+    pub(super) cache: Option<&'a str>,
 }
 
-/// A text in double quotes. It contains no backslashes.
-fn quoted(text: &str) -> String {
-    let mut quoted = String::from('"');
-    for letter in text.chars() {
-        if matches!(letter, '"' | '$' | '`') {
-            quoted.push('\\');
+impl Cached<'_> {
+    /// These commands in one line, after [`FUNCTIONS`] and [`VARIABLES`].
+    fn script(self, commands: &[&str], arguments: &[&str]) -> Script {
+        let arguments = [&[self.cache.unwrap_or_default(), self.name][..], arguments].concat();
+        Script {
+            text: [&FUNCTIONS[..], &[VARIABLES], commands].concat().join("; "),
+            arguments: arguments.into_iter().map(str::to_owned).collect(),
         }
-        quoted.push(letter);
     }
-    quoted + "\""
-}
 
-/// Describes the host, and succeeds if the program is there and can be trusted. That also marks the program as used.
-pub(super) fn search_script(program: &str) -> String {
-    let commands = [
-        r#"echo "$(nproc) $(uname -sr)""#,
-        r#"[ -d "$folder" ] || exit 1"#,
-        "private",
-        r#"own "$folder/$program" && [ "$(sum "$folder/$program")" = "${program##*-}" ] || exit 1"#,
-        r#"touch "$folder/$program" || true"#,
-    ];
-    script(program, &commands)
+    /// Describes the host, and succeeds if the program is there and can be trusted. That also marks the program as used.
+    pub(super) fn search(self) -> Script {
+        let describe = format!(r#"echo "{SYSTEM}$(nproc) $(uname -sr)""#);
+        let commands = [
+            describe.as_str(),
+            r#"[ -d "$folder" ] || exit 1"#,
+            "private",
+            r#"own "$folder/$program" && [ "$(sum "$folder/$program")" = "${program##*-}" ] || exit 1"#,
+            r#"touch "$folder/$program" || true"#,
+        ];
+        self.script(&commands, &[])
+    }
+
+    /// Stores standard input as the program, and removes its other versions, which have the same name and another checksum, if they were
+    /// not used for a week. The copy is checked before it runs, because a connection that breaks looks like the end of the file.
+    pub(super) fn copy(self, bytes: u64) -> Script {
+        let commands = [
+            "set -e",
+            "umask 077",
+            r#"mkdir -p "$folder""#,
+            "private",
+            r#"new="$folder/new-$$""#,
+            r#"clean() { rm -rf "$new"; }"#,
+            "clean",
+            "trap clean EXIT",
+            r#"cat > "$new""#,
+            r#"test "$(wc -c < "$new")" -eq "$1""#,
+            r#"found=$(sum "$new") || found=${program##*-}"#,
+            r#"[ "$found" = "${program##*-}" ] || { echo "the copy has the wrong checksum $found" >&2; exit 1; }"#,
+            r#"chmod 700 "$new""#,
+            r#""$new" --version > /dev/null"#,
+            r#"if [ -d "$folder/$program" ]; then rm -rf "$folder/$program"; fi"#,
+            r#"mv -f "$new" "$folder/$program""#,
+            r#"find "$folder" -name "${program%-*}-*" -mtime +7 -exec rm -f "{}" +"#,
+        ];
+        self.script(&commands, &[&bytes.to_string()])
+    }
+
+    /// Starts the program with these arguments.
+    pub(super) fn start(self, arguments: &[&str]) -> Script {
+        let commands = [
+            "private",
+            r#"own "$folder/$program" || refuse "$folder/$program" "was removed or replaced since it was checked""#,
+            // `nft` is in a directory that some logins leave out, and `sudo` may leave out those of a store.
+            r#"export PATH="$PATH:/usr/local/sbin:/usr/local/bin:/usr/sbin:/sbin""#,
+            r#"exec "$folder/$program" "$@""#,
+        ];
+        self.script(&commands, arguments)
+    }
 }
 
 /// The error for a script that has exited with [`NOT_PRIVATE`].
@@ -128,83 +149,60 @@ fn not_private(login: &Login, output: &Output) -> PlaceError {
     PlaceError::Host {
         host: login.host.clone(),
         said: last_lines(output),
-        advice: "this program is not run from a directory in which another user could replace it: correct that, or set \
-                 XDG_CACHE_HOME for that user to a folder of their own"
-            .to_owned(),
+        advice: format!(
+            "this program is not run from a directory in which another user could replace it: correct that, or {OTHER_CACHE}"
+        ),
     }
 }
 
-/// Runs [`search_script`].
+/// Runs [`Cached::search`].
 pub(super) async fn search(login: &Login, mut command: Command) -> Result<Found, PlaceError> {
     let Ok(searched) = timeout(ANSWER_TIMEOUT, run(command.stdin(Stdio::null()))).await else {
         return Err(login.unanswered(ANSWER_TIMEOUT));
     };
     let searched = searched?;
+    let Some(system) = system(&String::from_utf8_lossy(&searched.stdout)) else {
+        return Err(if searched.status.code() == Some(SSH_FAILED) {
+            login.failed(&searched)
+        } else {
+            login.without_script(&searched)
+        });
+    };
     let has_program = match searched.status.code() {
         Some(0) => true,
         Some(1) => false,
         Some(NOT_PRIVATE) => return Err(not_private(login, &searched)),
-        _ => return Err(login.failed(last_lines(&searched))),
+        _ => return Err(login.failed(&searched)),
     };
-    Ok(Found {
-        has_program,
-        system: system(&String::from_utf8_lossy(&searched.stdout)),
+    Ok(Found { has_program, system })
+}
+
+/// Reads a line such as `8 Linux 6.1.0` after [`SYSTEM`]. `None` if the script has not run.
+fn system(printed: &str) -> Option<HostSystem> {
+    let (_, rest) = printed.rsplit_once(SYSTEM)?;
+    let (cores, os) = rest.lines().next()?.split_once(' ')?;
+    Some(HostSystem {
+        os: (!os.is_empty()).then(|| os.to_owned()),
+        cores: cores.parse().ok(),
     })
 }
 
-/// Reads the last line, such as `8 Linux 6.1.0`: a login may print others.
-fn system(printed: &str) -> HostSystem {
-    let line = printed.lines().next_back().unwrap_or_default();
-    let (cores, os) = line.split_once(' ').unwrap_or_default();
-    HostSystem {
-        os: (!os.is_empty()).then(|| os.to_owned()),
-        cores: cores.parse().ok(),
-    }
-}
-
-/// Stores standard input as the program, and removes its other versions, which have the same name and another checksum,
-/// if they were not used for a week. The copy is checked before it runs, because a connection that breaks looks like the end of the file.
-pub(super) fn copy_script(program: &str, bytes: u64) -> String {
-    let commands = [
-        "set -e",
-        "umask 077",
-        r#"mkdir -p "$folder""#,
-        "private",
-        r#"new="$folder/new-$$""#,
-        r#"clean() { rm -rf "$new"; }"#,
-        "clean",
-        "trap clean EXIT",
-        r#"cat > "$new""#,
-        &format!(r#"test "$(wc -c < "$new")" -eq {bytes}"#),
-        r#"found=$(sum "$new") || found=${program##*-}"#,
-        r#"[ "$found" = "${program##*-}" ] || { echo "the copy has the wrong checksum $found" >&2; exit 1; }"#,
-        r#"chmod 700 "$new""#,
-        r#""$new" --version > /dev/null"#,
-        r#"if [ -d "$folder/$program" ]; then rm -rf "$folder/$program"; fi"#,
-        r#"mv -f "$new" "$folder/$program""#,
-        r#"find "$folder" -name "${program%-*}-*" -mtime +7 -exec rm -f "{}" +"#,
-    ];
-    script(program, &commands)
-}
-
-/// Runs [`copy_script`].
+/// Runs [`Cached::copy`].
 pub(super) async fn copy(login: &Login, mut command: Command) -> Result<(), PlaceError> {
     let copied = run(&mut command).await?;
     let advice = match copied.status.code() {
         Some(0) => return Ok(()),
-        Some(SSH_FAILED) => return Err(login.failed(last_lines(&copied))),
+        Some(SSH_FAILED) => return Err(login.failed(&copied)),
         Some(NOT_PRIVATE) => return Err(not_private(login, &copied)),
         Some(NOT_STARTED) => {
-            "no program can be started in `~/.cache/whitewater` there, perhaps because its file system is mounted \
-             with `noexec`: set XDG_CACHE_HOME for that user to another folder of their own, for example with `SetEnv` in the \
-             configuration of `sshd`"
+            "no program can be started in the cache there (by default `~/.cache/whitewater`), perhaps because its file system \
+             is mounted with `noexec`:"
         }
         _ => {
-            "this program is copied to `~/.cache/whitewater` there, which has to be possible: make room, or set \
-             XDG_CACHE_HOME for that user to another folder of their own, for example with `SetEnv` in the configuration of `sshd`"
+            "this program is copied to the cache there (by default `~/.cache/whitewater`), which has to be possible: make room, or"
         }
     };
-    Err(failed(&login.host, &copied, advice))
+    Err(failed(&login.host, &copied, &format!("{advice} {OTHER_CACHE}")))
 }
 
 #[cfg(test)]
@@ -217,6 +215,7 @@ mod tests {
     use std::path::Path;
     use std::time::SystemTime;
 
+    use super::super::remote::Remote;
     use super::*;
 
     /// A program that does nothing.
@@ -225,28 +224,37 @@ mod tests {
     /// Its name on a host.
     const NAME: &str = "chaos-a8076d3d28d21e02012b20eaf7dbf75409a6277134439025f282e368e3305abf";
 
+    const CACHED: Cached<'static> = Cached {
+        name: NAME,
+        cache: None,
+    };
+    const REMOTE: Remote<'static> = Remote {
+        options: &[],
+        sudo: false,
+    };
+
     fn login() -> Login {
-        Login::new("db1", &[])
+        Login::new("db1", REMOTE)
     }
 
     /// Runs a script as `sshd` does, but on this machine.
-    fn run_here(script: &str, cache: &Path) -> Command {
+    fn run_here(script: &Script, cache: &Path) -> Command {
         let mut command = Command::new("sh");
-        command.args(["-c", &for_login_shell(script)]);
+        command.args(["-c", &REMOTE.for_login_shell(script)]);
         command.env("XDG_CACHE_HOME", cache);
         command
     }
 
     /// Copies these bytes as the program, if it is missing.
     async fn install(given: &[u8], cache: &Path) -> Result<(), PlaceError> {
-        let found = search(&login(), run_here(&search_script(NAME), cache)).await?;
+        let found = search(&login(), run_here(&CACHED.search(), cache)).await?;
         assert!(found.system.os.is_some_and(|os| os.starts_with("Linux ")));
         if found.has_program {
             return Ok(());
         }
         let mut file = tempfile::NamedTempFile::new().unwrap();
         file.write_all(given).unwrap();
-        let mut command = run_here(&copy_script(NAME, PROGRAM.len() as u64), cache);
+        let mut command = run_here(&CACHED.copy(PROGRAM.len() as u64), cache);
         command.stdin(file.reopen().unwrap());
         copy(&login(), command).await
     }
@@ -340,11 +348,7 @@ mod tests {
     async fn nothing_is_run_from_a_folder_that_others_could_replace() {
         let cache = tempfile::tempdir().unwrap();
         let cache = &cache.path().canonicalize().unwrap();
-        let start_agent = async || {
-            run(&mut run_here(&agent_script(NAME, &[], None), cache))
-                .await
-                .unwrap()
-        };
+        let start_agent = async || run(&mut run_here(&CACHED.start(&[]), cache)).await.unwrap();
         // As in `/var/tmp`, where only its owner can rename a directory.
         set_mode(cache, 0o1777);
         install(PROGRAM, cache).await.unwrap();
@@ -353,7 +357,7 @@ mod tests {
         let expected = format!("{} can be written by other users", cache.display());
         let error = install(PROGRAM, cache).await.unwrap_err().to_string();
         assert!(
-            error.contains(&expected) && error.contains("XDG_CACHE_HOME"),
+            error.contains(&expected) && error.contains("with `cache`"),
             "{error}"
         );
         assert_eq!(last_lines(&start_agent().await), expected);
@@ -367,7 +371,7 @@ mod tests {
             copy(&login(), command).await.unwrap_err().to_string()
         };
         let noexec = ended("echo 'sh: 9: new-1: Permission denied' >&2; exit 126").await;
-        assert!(noexec.contains("`noexec`: set XDG_CACHE_HOME"), "{noexec}");
+        assert!(noexec.contains("`noexec`: name a directory"), "{noexec}");
         let full = ended("echo 'cat: No space left on device' >&2; exit 1").await;
         assert!(full.contains("make room"), "{full}");
         let other = ended("echo 'sh: 9: new-1: Exec format error' >&2; exit 126").await;
@@ -377,25 +381,27 @@ mod tests {
     }
 
     #[test]
-    fn the_system_is_in_the_last_line() {
-        let known = system("Welcome to db1!\n8 Linux 6.1.0-18-amd64\n");
+    fn the_system_is_found_among_what_a_login_prints() {
+        let known = system("Welcome!whitewater host: 8 Linux 6.1.0-18-amd64\nGoodbye\n").unwrap();
         assert_eq!(
             (known.os.as_deref(), known.cores),
             (Some("Linux 6.1.0-18-amd64"), Some(8))
         );
-        // Without `nproc`.
-        assert_eq!(system(" Linux 6.1.0\n").os.as_deref(), Some("Linux 6.1.0"));
-        assert_eq!(system(""), HostSystem::default());
+        let without_nproc = system("whitewater host:  Linux 6.1.0\n").unwrap();
+        assert_eq!(without_nproc.os.as_deref(), Some("Linux 6.1.0"));
+        assert_eq!(system("8 Linux 6.1.0\n"), None);
     }
 
     #[tokio::test]
-    async fn the_folder_of_an_agent_can_have_any_name() {
-        let folder = r#"/my "data"/$HOME/`id`"#;
-        let script = agent_script(NAME, &["agent"], Some(folder));
-        let (_, words) = script.split_once(r#"exec "$folder/$program" "#).unwrap();
-        let mut command = run_here(&format!(r#"printf "%s\n" {words}"#), Path::new("/nowhere"));
-        let output = run(&mut command).await.unwrap();
-        let printed = String::from_utf8(output.stdout).unwrap();
-        assert_eq!(printed, format!("agent\n--folder\n{folder}\n"));
+    async fn the_file_may_name_another_cache() {
+        let folder = tempfile::tempdir().unwrap();
+        let cache = folder.path().join("it's mine");
+        install(PROGRAM, &cache).await.unwrap();
+        let cached = Cached {
+            cache: cache.to_str(),
+            ..CACHED
+        };
+        let found = search(&login(), run_here(&cached.search(), folder.path())).await;
+        assert!(found.unwrap().has_program);
     }
 }
