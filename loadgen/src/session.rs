@@ -80,7 +80,7 @@ impl Session {
 
     /// Starts a local cluster if one is wanted, connects, and checks that nodes answer.
     pub(crate) async fn open(options: SessionOptions) -> Result<Session, SessionError> {
-        let connections = u64::try_from(options.client.connections).unwrap_or(u64::MAX);
+        let connections = u64::try_from(options.client.connections.max(1)).unwrap_or(u64::MAX);
         raise_file_limit(connections, node_count(&options.endpoints))?;
         let allow_unreachable = options.allow_unreachable;
         let mut session = Session::connect(options).await?;

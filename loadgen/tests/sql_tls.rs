@@ -78,7 +78,7 @@ fn agree(stream: &mut TcpStream) {
 #[tokio::test]
 async fn postgres_is_asked_for_tls_before_the_login() {
     let serve = |stream: &mut Encrypted| {
-        read_until(stream, b"warning\0\0");
+        read_until(stream, b"UTF8\0\0");
         stream.write_all(b"R\0\0\0\x08\0\0\0\0Z\0\0\0\x05I").unwrap();
         // The client waits after this message.
         read_until(stream, b"S\0\0\0\x04");
@@ -189,7 +189,7 @@ async fn a_certificate_of_another_authority_is_no_missing_node() {
 #[tokio::test]
 async fn a_server_that_demands_tls_is_no_missing_node() {
     let postgres = complaint("postgres", &[], |stream| {
-        read_until(stream, b"warning\0\0");
+        read_until(stream, b"UTF8\0\0");
         let report = b"SFATAL\0C28000\0Mno encryption\0\0";
         let header = [b'E', 0, 0, 0, report.len() as u8 + 4];
         stream.write_all(&[&header[..], report].concat()).unwrap();

@@ -71,7 +71,8 @@ pub(super) fn configuration(
     let mut document = json!({
         "load": config,
         "target": target,
-        "connections": args.connections,
+        // The default of gRPC, so that runs stay comparable with those of earlier releases.
+        "connections": args.connections.unwrap_or(2),
         "route": args.route.to_string(),
         "retries": args.retries,
         "redirects": !args.no_redirects,

@@ -53,6 +53,16 @@ impl Call {
         !matches!(self, Call::Get { .. } | Call::Scan { .. })
     }
 
+    /// Its key, or the first one of a scan.
+    #[doc(hidden)]
+    #[inline]
+    pub fn key(&self) -> &str {
+        match self {
+            Call::Put { key, .. } | Call::Get { key } | Call::Cas { key, .. } | Call::Delete { key } => key,
+            Call::Scan { start, .. } => start,
+        }
+    }
+
     /// The outcome when no definite answer arrives: unknown for a write, failed for a read, which has no effect.
     #[doc(hidden)]
     #[inline]

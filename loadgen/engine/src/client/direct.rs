@@ -127,7 +127,9 @@ impl Client {
         }
         Explained {
             disposition,
-            leader: is_redirect.then(|| self.shared.hinted_endpoint(&error)).flatten(),
+            leader: is_redirect
+                .then(|| self.shared.hinted_endpoint(index, &error))
+                .flatten(),
             is_claimed: is_claimed(&failure),
             failure,
             took: at.saturating_duration_since(began),

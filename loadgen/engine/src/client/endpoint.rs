@@ -5,7 +5,7 @@ use std::sync::{Arc, PoisonError, RwLock};
 use std::time::{Duration, Instant};
 
 use record::EndpointLoad;
-use stores::target::{NodeConnection, NodeStatus, Target};
+use stores::target::{NodeConnection, NodeStatus, Shard, Target};
 use stores::wire::{CallError, ConnectRefusal, Options};
 use tokio::sync::Mutex;
 use tonic::codegen::http::Uri;
@@ -22,7 +22,9 @@ const PROBE_PAUSE: Duration = Duration::from_millis(50);
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
 /// Most calls that may queue on one connection for a free stream.
 const QUEUED_CALLS_MAX: usize = 100_000;
-/// Connections to a store that answers the requests of a connection one after the other, so that a slow one holds up
+/// Connections to a node that speaks gRPC, unless the options name a number.
+const MULTIPLEXED_CONNECTIONS: usize = 2;
+/// The same for a store that answers the requests of a connection one after the other, so that a slow one holds up
 /// the others. Those that are not needed are never opened. ZooKeeper accepts at most 60 from one address by default.
 const ORDERED_CONNECTIONS: usize = 48;
 
@@ -35,6 +37,8 @@ pub(super) struct Endpoint {
     /// The idle connections, if requests on a connection wait for each other.
     idle: Option<Arc<IdleConnections>>,
     next_connection: AtomicUsize,
+    /// For keys of slots that are being migrated to this node.
+    importing: Option<NodeConnection>,
     node_id: RwLock<Option<Arc<str>>>,
     /// Whether a connection was lost or a deadline passed, with no answer since.
     suspect: AtomicBool,
@@ -80,17 +84,20 @@ impl Endpoint {
             waiting_max: QUEUED_CALLS_MAX,
         };
         let is_ordered = target.codec(None).is_some();
-        let count = options
-            .connections
-            .max(if is_ordered { ORDERED_CONNECTIONS } else { 1 });
+        let count = match options.connections {
+            0 if is_ordered => ORDERED_CONNECTIONS,
+            0 => MULTIPLEXED_CONNECTIONS,
+            limit => limit,
+        };
         let security =
             hosts::security::client::with_token(&options.security, &|token| target.credential(token));
-        let connections =
-            (0..count).map(|_| NodeConnection::new(target, address, wire.clone(), security.clone()));
+        let connect =
+            |target: &Arc<dyn Target>| NodeConnection::new(target, address, wire.clone(), security.clone());
         Ok(Endpoint {
             address: address.to_owned(),
             given_name: name.map(Into::into),
-            connections: connections.collect(),
+            connections: (0..count).map(|_| connect(target)).collect(),
+            importing: target.sharding().map(|sharding| connect(&sharding.importing())),
             idle: is_ordered.then(|| IdleConnections::new(count)),
             next_connection: AtomicUsize::new(0),
             node_id: RwLock::new(None),
@@ -112,6 +119,14 @@ impl Endpoint {
         }
         let next_connection = self.next_connection.fetch_add(1, Ordering::Relaxed);
         (&self.connections[next_connection % self.connections.len()], None)
+    }
+
+    /// Like [`Endpoint::connection`]. A request that follows a temporary redirect has a connection of its own.
+    pub(super) fn connection_for(&self, is_import: bool) -> (&NodeConnection, Option<Lease>) {
+        match &self.importing {
+            Some(importing) if is_import => (importing, None),
+            _ => self.connection(),
+        }
     }
 
     /// Counts the start of an attempt.
@@ -216,12 +231,12 @@ impl Endpoint {
         answer.is_ok()
     }
 
-    /// Asks the node for its status.
-    pub(super) async fn probe(&self, limit: Duration) -> Result<NodeStatus, ProbeError> {
+    /// Asks the node for its status, and for the shards of its cluster.
+    pub(super) async fn probe(&self, limit: Duration) -> Result<(NodeStatus, Vec<Shard>), ProbeError> {
         let (connection, _lease) = self.connection();
-        let presence = connection.status(limit).await;
+        let presence = connection.survey(limit).await;
         match &presence {
-            Ok(presence) => self.answered(&presence.node, Instant::now()),
+            Ok((presence, _)) => self.answered(&presence.node, Instant::now()),
             Err(_) => self.connection_lost(),
         }
         presence.map_err(|error| ProbeError {
@@ -282,6 +297,23 @@ mod tests {
         drop(lease);
         let (third, _lease) = endpoint.connection();
         assert!(std::ptr::eq(first, third));
+    }
+
+    #[tokio::test]
+    async fn a_number_of_connections_is_the_limit_for_every_store() {
+        let options = ClientOptions {
+            connections: 3,
+            ..ClientOptions::default()
+        };
+        for target in stores::targets() {
+            let endpoint = Endpoint::new("127.0.0.1:1", None, &target, &options).unwrap();
+            let taken: Vec<_> = (0..10).map(|_| endpoint.connection()).collect();
+            let distinct = taken
+                .iter()
+                .map(|(connection, _)| std::ptr::from_ref(*connection));
+            let distinct: std::collections::BTreeSet<_> = distinct.collect();
+            assert_eq!(distinct.len(), 3, "{}", target.scheme());
+        }
     }
 
     #[tokio::test]

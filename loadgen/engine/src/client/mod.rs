@@ -5,6 +5,7 @@
 //! - An operation is retried only after an error that guarantees that it was not executed ([`Target::disposition`]).
 //!   Any other error ends it: a write as unknown, a read as failed.
 //! - A node that lost a connection or did not answer is probed before it gets another operation.
+//! - In a cluster with shards, the leader is the primary of the key, and the nodes that it announces become endpoints.
 //! - Redirects and retries are counted in the result.
 
 mod attempt;
@@ -13,9 +14,10 @@ mod direct;
 pub(crate) mod endpoint;
 mod idle;
 mod retry_loop;
+mod shards;
 
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex, PoisonError, RwLock};
+use std::sync::{Arc, Mutex, PoisonError, RwLock, Weak};
 use std::time::{Duration, Instant};
 
 use record::{EndpointLoad, OutcomeKind};
@@ -32,6 +34,7 @@ use attempt::AttemptError;
 use backoff::Backoff;
 use endpoint::{Endpoint, ProbeError};
 use retry_loop::RetryLoop;
+use shards::SlotMap;
 
 pub(crate) use direct::{AttemptOutcome, FailedAttempt, FirstAttempt};
 pub use hosts::security::client::{Security, SecurityFiles};
@@ -48,7 +51,7 @@ const HINTED_ENDPOINTS_MAX: usize = 16;
 /// Options of a client.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct ClientOptions {
-    /// Connections per endpoint, opened on first use.
+    /// Most connections per endpoint, opened on first use. 0: two for gRPC, and up to 48 for other protocols.
     pub connections: usize,
     /// Usual time limit of an operation; also determines how long an unresponsive connection is kept.
     pub timeout: Duration,
@@ -78,7 +81,7 @@ pub struct ClientOptions {
 impl Default for ClientOptions {
     fn default() -> Self {
         ClientOptions {
-            connections: 2,
+            connections: 0,
             timeout: Duration::from_secs(2),
             route: Route::Leader,
             read_route: None,
@@ -138,9 +141,12 @@ pub struct Client {
 
 #[derive(Debug)]
 struct Shared {
+    /// For tasks in the background.
+    this: Weak<Shared>,
     options: ClientOptions,
     endpoints: RwLock<Vec<Arc<Endpoint>>>,
     given: usize,
+    slots: SlotMap,
     /// Endpoint of the first attempt with [`Route::Leader`].
     preferred: AtomicUsize,
     round_robin: AtomicUsize,
@@ -184,7 +190,9 @@ impl Client {
             }
         }
         Ok(Client {
-            shared: Arc::new(Shared {
+            shared: Arc::new_cyclic(|this| Shared {
+                this: Weak::clone(this),
+                slots: SlotMap::default(),
                 options,
                 given: endpoints.len(),
                 endpoints: RwLock::new(endpoints),
@@ -255,28 +263,17 @@ impl Client {
     /// Like [`Client::presence_of_all`], with the reasons of nodes that refuse this client.
     #[doc(hidden)]
     pub async fn probe_all(&self, limit: Duration) -> Vec<Result<NodeStatus, ProbeError>> {
-        let probes: Vec<_> = (0..self.shared.given)
-            .map(|number| {
-                let endpoint = self.shared.endpoint(number);
-                tokio::spawn(async move { endpoint.probe(limit).await })
-            })
-            .collect();
-        let mut answers = Vec::with_capacity(probes.len());
-        for (number, answer) in probes.into_iter().enumerate() {
-            let answer = answer.await.unwrap_or_else(|error| {
-                let reason = error.to_string();
-                Err(ProbeError {
-                    error: CallError::Lost { reason },
-                    refusal: None,
-                })
-            });
-            if let Ok(presence) = &answer
-                && presence.node == presence.leader
-                && !presence.node.is_empty()
-            {
-                self.shared.prefer(number);
+        let (shared, known) = (&self.shared, self.shared.members());
+        let mut answers = shared.survey((0..known).collect(), limit).await;
+        answers.extend(shared.survey((known..shared.members()).collect(), limit).await);
+        for (number, answer) in answers.iter_mut().enumerate() {
+            match answer {
+                Ok(presence) if presence.node == presence.leader && !presence.node.is_empty() => {
+                    shared.prefer(number)
+                }
+                Err(failed) if number >= shared.given => shards::explain_announced(failed),
+                _ => {}
             }
-            answers.push(answer);
         }
         answers
     }
@@ -298,15 +295,17 @@ impl Client {
         self.shared.backoff.within(from, to)
     }
 
-    /// The endpoints given, in order, each with the identifier of its node, once known.
+    /// The endpoints given, in order, and then those that a cluster with shards has announced. Each has the identifier of its node, once
+    /// known.
     pub fn endpoints(&self) -> Vec<(String, Option<Arc<str>>)> {
+        let members = self.shared.members();
         let endpoints = self
             .shared
             .endpoints
             .read()
             .unwrap_or_else(PoisonError::into_inner);
-        let given = endpoints.iter().take(self.shared.given);
-        given
+        let members = endpoints.iter().take(members);
+        members
             .map(|endpoint| (endpoint.address.clone(), endpoint.node_id()))
             .collect()
     }
@@ -364,6 +363,9 @@ impl Shared {
     }
 
     fn first_endpoint(&self, call: &Call) -> usize {
+        if let Some(number) = self.endpoint_of_key(call) {
+            return number;
+        }
         match self.read_route(call).unwrap_or(self.options.route) {
             Route::Leader => self.preferred.load(Ordering::Relaxed),
             Route::RoundRobin => self.round_robin.fetch_add(1, Ordering::Relaxed) % self.given.max(1),
@@ -386,7 +388,7 @@ impl Shared {
     /// Moves the preference from a failed endpoint to the next one, unless another operation has already done so.
     /// Returns the next one.
     fn fail_over(&self, from: usize) -> usize {
-        let next = (from + 1) % self.given;
+        let next = (from + 1) % self.members();
         let _ = self
             .preferred
             .compare_exchange(from, next, Ordering::Relaxed, Ordering::Relaxed);
@@ -425,8 +427,11 @@ impl Shared {
         })
     }
 
-    /// The endpoint that a leader hint names, if it is known or may be added.
-    fn hinted_endpoint(&self, error: &AttemptError) -> Option<usize> {
+    /// The endpoint that an error of endpoint `from` names as the leader, if it is known or may be added.
+    fn hinted_endpoint(&self, from: usize, error: &AttemptError) -> Option<usize> {
+        if let Some(redirect) = self.slot_redirect(error) {
+            return self.follow_slot(from, redirect);
+        }
         let AttemptError::Wire(CallError::Status(status)) = error else {
             return None;
         };

@@ -35,6 +35,8 @@ pub(super) struct RetryLoop<'a> {
     pauses: u32,
     /// Whether the next attempt follows a leader hint.
     redirected: bool,
+    /// Whether that hint holds for this operation only, because its key is being migrated.
+    is_import: bool,
     /// Redirects since the last pause. Two nodes that point at each other must not cause a tight loop.
     consecutive_redirects: u32,
     last_error: Failure,
@@ -74,6 +76,7 @@ impl<'a> RetryLoop<'a> {
             retries: 0,
             pauses: 0,
             redirected: false,
+            is_import: false,
             consecutive_redirects: 0,
             last_error: Failure::new(OutcomeKind::Unavailable, "never tried"),
             unnamed_leader: None,
@@ -108,12 +111,20 @@ impl<'a> RetryLoop<'a> {
     async fn run_from(mut self, mut index: usize) -> OperationResult {
         loop {
             let endpoint = self.shared.endpoint(index);
+            let is_import = std::mem::take(&mut self.is_import);
             let next = if endpoint.is_usable(self.deadline).await {
                 if Instant::now() >= self.deadline {
                     return self.fail_unexecuted();
                 }
                 self.count_attempt(&endpoint);
-                let attempted = attempt(self.shared, index, &endpoint, &self.call, self.deadline).await;
+                let attempted = attempt(
+                    self.shared,
+                    (index, &endpoint),
+                    &self.call,
+                    is_import,
+                    self.deadline,
+                )
+                .await;
                 match self.evaluate(&endpoint, attempted) {
                     ControlFlow::Break(ended) => return self.end(ended),
                     ControlFlow::Continue(next) => next,
@@ -202,10 +213,14 @@ impl<'a> RetryLoop<'a> {
     }
 
     fn follow_hint(&mut self, index: usize, error: &AttemptError) -> Next {
-        match self.shared.hinted_endpoint(error) {
+        match self.shared.hinted_endpoint(index, error) {
             Some(leader) if leader != index && self.shared.options.follow_redirects => {
                 self.shared.prefer(leader);
                 self.redirected = true;
+                self.is_import = self
+                    .shared
+                    .slot_redirect(error)
+                    .is_some_and(|redirect| redirect.is_temporary);
                 self.consecutive_redirects += 1;
                 if self.consecutive_redirects > CONSECUTIVE_REDIRECTS_MAX {
                     Next::AfterPause(leader)
@@ -282,16 +297,16 @@ fn update_health(endpoint: &Endpoint, disposition: Disposition, began: Instant, 
 /// Sends the operation once and waits for the result.
 async fn attempt(
     shared: &Shared,
-    index: usize,
-    endpoint: &Endpoint,
+    (index, endpoint): (usize, &Endpoint),
     call: &Call,
+    is_import: bool,
     deadline: Instant,
 ) -> AttemptResult {
     let began = Instant::now();
     let remaining = deadline.saturating_duration_since(began);
     let _in_flight = shared.backoff.attempt();
     let serializable = shared.options.reads == Reads::Serializable;
-    let (connection, _lease) = endpoint.connection();
+    let (connection, _lease) = endpoint.connection_for(is_import);
     let sent = connection.call(call, serializable, remaining);
     let result = match timeout_at(deadline.into(), sent).await {
         Ok(Ok(answer)) => shared.decode(endpoint, call, answer.body(), (began, Instant::now())),

@@ -34,9 +34,9 @@ pub(in super::super) struct TargetArgs {
         hide_short_help = true
     )]
     pub(in super::super) node_arguments: Vec<String>,
-    /// Connections per node. A store that does not speak gRPC gets up to 48 if they are needed.
-    #[arg(short = 'C', long, value_parser = connections, default_value = "2", value_name = "N", hide_short_help = true)]
-    pub(in super::super) connections: u64,
+    /// Most connections per node [default: 2 for gRPC, and as many as needed up to 48 for other protocols]
+    #[arg(short = 'C', long, value_parser = connections, value_name = "N", hide_short_help = true)]
+    pub(in super::super) connections: Option<u64>,
     /// Where to send an operation first: to the `leader`, to all endpoints in turn (`round-robin`), or to `endpoint=N`,
     /// counted from zero.
     #[arg(long, value_parser = route, default_value = "leader", value_name = "ROUTE", hide_short_help = true)]
@@ -53,7 +53,8 @@ pub(in super::super) struct TargetArgs {
     /// Ignore leader hints: retry at the next node after a delay.
     #[arg(long, hide_short_help = true)]
     pub(in super::super) no_redirects: bool,
-    /// Follow leader hints to addresses that are not among the endpoints. Only the reference store gives such hints.
+    /// Follow leader hints to addresses that are not among the endpoints. Only the reference store gives such hints; the
+    /// nodes of a Redis Cluster are always followed.
     #[arg(long, hide_short_help = true)]
     pub(in super::super) dial_hints: bool,
     /// CA certificate (PEM) that signed the node certificates; enables TLS.
@@ -108,7 +109,7 @@ impl TargetArgs {
     ) -> Result<ClientOptions, String> {
         let security = self.security(endpoints)?;
         Ok(ClientOptions {
-            connections: usize::try_from(self.connections).unwrap_or(usize::MAX),
+            connections: usize::try_from(self.connections.unwrap_or(0)).unwrap_or(usize::MAX),
             timeout,
             route: self.route.0,
             // The leader never returns stale data, so serializable reads go to all nodes.

@@ -11,7 +11,9 @@ use super::{builtin, http, parts, program};
 use crate::call::Call;
 use crate::outcome::Disposition;
 use crate::store::Settings;
-use crate::target::{BoxFuture, ClientBreak, ClusterView, Launch, Malformed, NodeStatus, Reply, Target};
+use crate::target::{
+    BoxFuture, ClientBreak, ClusterView, Launch, Malformed, NodeStatus, Reply, Sharding, Target,
+};
 use crate::wire::{Carrier, Codec, Method, RpcStatus};
 
 /// The client of a store file, with these settings. Fails if one is unknown or invalid.
@@ -131,6 +133,10 @@ impl Target for Declared {
 
     fn gives_leader_hints(&self) -> bool {
         self.client.gives_leader_hints()
+    }
+
+    fn sharding(&self) -> Option<&dyn Sharding> {
+        self.client.sharding()
     }
 
     fn probe(&self) -> Method {

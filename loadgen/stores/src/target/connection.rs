@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use tokio::time::timeout;
 
-use super::{NodeStatus, Target};
+use super::{NodeStatus, Shard, Target};
 use crate::call::Call;
 use crate::wire::{
     Answer, CallError, CallId, Carrier, Completions, ConnectRefusal, Connection, NewCodec, Options, Request,
@@ -126,6 +126,12 @@ impl NodeConnection {
 
     /// Asks the node for its status.
     pub async fn status(&self, limit: Duration) -> Result<NodeStatus, CallError> {
+        Ok(self.survey(limit).await?.0)
+    }
+
+    /// Asks the node for its status, and for the shards of its cluster if that has any.
+    #[doc(hidden)]
+    pub async fn survey(&self, limit: Duration) -> Result<(NodeStatus, Vec<Shard>), CallError> {
         let ask = async {
             if self.is_grpc {
                 let encode = |body: &mut Vec<u8>| self.target.encode_probe(body);
@@ -146,9 +152,11 @@ impl NodeConnection {
             })
         })?;
         let node_status = self.target.probed(&status);
-        node_status.map_err(|malformed| CallError::Protocol {
+        let node_status = node_status.map_err(|malformed| CallError::Protocol {
             reason: malformed.to_string(),
-        })
+        })?;
+        let shards = self.target.sharding().map(|sharding| sharding.shards(&status));
+        Ok((node_status, shards.unwrap_or_default()))
     }
 }
 

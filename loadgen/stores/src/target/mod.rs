@@ -8,8 +8,10 @@
 
 mod cluster_view;
 mod connection;
+pub(crate) mod crc16;
 mod local;
 pub(crate) mod protobuf;
+mod sharding;
 pub(crate) mod sql;
 
 use std::collections::BTreeMap;
@@ -31,6 +33,8 @@ pub use local::{
     LocalOptions, NodeCommand, NodeSpec, Package, Plan, Ports, Program, StartOrder, Started, StartingNodes,
     Startup, TemporaryFolder, node_name, stop_all,
 };
+#[doc(hidden)]
+pub use sharding::{Shard, ShardNode, Sharding, SlotRedirect};
 
 /// A kind of store and its protocol.
 pub trait Target: fmt::Debug + Send + Sync + 'static {
@@ -139,6 +143,12 @@ pub trait Target: fmt::Debug + Send + Sync + 'static {
     /// Whether the errors of followers name the address of the leader: see [`Target::leader_hint`].
     fn gives_leader_hints(&self) -> bool {
         false
+    }
+
+    /// How keys are divided among nodes, if a cluster of this store may have several shards.
+    #[doc(hidden)]
+    fn sharding(&self) -> Option<&dyn Sharding> {
+        None
     }
 
     /// A method without side effects that every healthy node answers.

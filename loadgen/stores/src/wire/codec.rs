@@ -122,6 +122,17 @@ pub trait Codec: fmt::Debug + Send {
     #[doc(hidden)]
     fn connects_to(&mut self, _address: &str) {}
 
+    /// Reads what a server sends in plain text after the client has begun the TLS handshake. `received` is all that has arrived since.
+    /// Returns where the records of TLS begin, or `None` if that is not known yet. `out` follows the handshake.
+    #[doc(hidden)]
+    fn before_tls_records(
+        &mut self,
+        _received: &[u8],
+        _out: &mut Vec<u8>,
+    ) -> Result<Option<usize>, CodecError> {
+        Ok(Some(0))
+    }
+
     /// Why nothing was appended for the last request, if so. The connection then ends, and the request counts as not sent.
     #[doc(hidden)]
     fn unwritable(&mut self) -> Option<String> {

@@ -437,7 +437,11 @@ async fn connect(link: &Link, address: &str, security: &Security) -> io::Result<
     if security.tls.is_some() {
         ask_for_tls(link, &mut stream).await?;
     }
-    Socket::open(stream, address, security).await
+    let plain_text = |received: &[u8]| {
+        let length = link.state().machine.before_tls_records(received);
+        length.map_err(io::Error::other)
+    };
+    Socket::open(stream, address, security, plain_text).await
 }
 
 /// Exchanges the messages that precede a TLS handshake, if the protocol has any.

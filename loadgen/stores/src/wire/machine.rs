@@ -30,6 +30,14 @@ impl<R> Machine<R> {
         }
     }
 
+    /// See [`super::Codec::before_tls_records`].
+    pub(super) fn before_tls_records(&mut self, received: &[u8]) -> Result<Option<usize>, CodecError> {
+        match self {
+            Machine::Grpc(_) => Ok(Some(0)),
+            Machine::Codec(pipeline) => pipeline.before_tls_records(received),
+        }
+    }
+
     /// Whether new calls need another connection.
     pub(super) fn is_spent(&self) -> bool {
         either!(self, inner => inner.is_spent())

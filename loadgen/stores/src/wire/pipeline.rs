@@ -71,6 +71,10 @@ impl<R> Pipeline<R> {
         self.codec.negotiate_tls(received, plain, &mut self.out)
     }
 
+    pub(super) fn before_tls_records(&mut self, received: &[u8]) -> Result<Option<usize>, CodecError> {
+        self.codec.before_tls_records(received, &mut self.out)
+    }
+
     pub(super) fn is_spent(&self) -> bool {
         self.closed
     }

@@ -33,8 +33,14 @@ struct Tls {
 }
 
 impl Socket {
-    /// The transport over a new connection to `address`, with a TLS handshake if configured.
-    pub(super) async fn open(stream: TcpStream, address: &str, security: &Security) -> io::Result<Socket> {
+    /// The transport over a new connection to `address`, with a TLS handshake if configured. `plain_text` tells how much of what
+    /// the server has sent precedes its first record, once that is known.
+    pub(super) async fn open(
+        stream: TcpStream,
+        address: &str,
+        security: &Security,
+        plain_text: impl Fn(&[u8]) -> io::Result<Option<usize>>,
+    ) -> io::Result<Socket> {
         let mut socket = Socket { stream, tls: None };
         if let Some(config) = &security.tls {
             let name = security.server_name(address)?;
@@ -43,12 +49,12 @@ impl Socket {
                 session: session.map_err(io::Error::other)?,
                 records: vec![0; TLS_BUFFER_BYTES].into(),
             });
-            socket.handshake().await?;
+            socket.handshake(plain_text).await?;
         }
         Ok(socket)
     }
 
-    async fn handshake(&mut self) -> io::Result<()> {
+    async fn handshake(&mut self, plain_text: impl Fn(&[u8]) -> io::Result<Option<usize>>) -> io::Result<()> {
         let Socket {
             stream,
             tls: Some(tls),
@@ -56,6 +62,8 @@ impl Socket {
         else {
             return Ok(());
         };
+        // All that has arrived, until the records begin.
+        let mut early = Some(Vec::new());
         loop {
             while tls.flush(stream)? {
                 stream.writable().await?;
@@ -69,7 +77,17 @@ impl Socket {
                     let error = TlsError("the server closed the connection during the handshake".to_owned());
                     return Err(io::Error::new(io::ErrorKind::UnexpectedEof, error));
                 }
-                Ok(bytes) => {
+                Ok(mut bytes) => {
+                    if let Some(received) = &mut early {
+                        received.extend_from_slice(&tls.records[..bytes]);
+                        let Some(length) = plain_text(received)? else {
+                            continue;
+                        };
+                        // The first byte of a record ends the plain text, so they all came with this read.
+                        let records = received.len() - length;
+                        tls.records.copy_within(bytes - records..bytes, 0);
+                        (bytes, early) = (records, None);
+                    }
                     let taken = tls.process(bytes);
                     // Send the alert with the reason before returning an error.
                     let _ = tls.flush(stream);

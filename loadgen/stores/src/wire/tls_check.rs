@@ -3,13 +3,16 @@
 use std::io;
 use std::time::Duration;
 
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
 
 /// TLS record types (RFC 8446, section 5.1): alert and handshake. Every answer to a `ClientHello` has one of them.
 const ALERT: u8 = 21;
 const HANDSHAKE: u8 = 22;
+
+/// Longest plain text before that answer.
+const GREETING_BYTES_MAX: u64 = 1 << 20;
 
 /// A `ClientHello` (RFC 8446, section 4.1.2) with zeros as random bytes. It offers common parameters, because some
 /// servers close the connection silently otherwise.
@@ -49,8 +52,13 @@ pub async fn speaks_tls(address: &str, limit: Duration) -> Option<bool> {
     let handshake = async {
         let mut stream = TcpStream::connect(address).await?;
         stream.write_all(&CLIENT_HELLO).await?;
-        let mut answer = [0; 2];
+        let (mut stream, mut answer) = (BufReader::new(stream.take(GREETING_BYTES_MAX)), [0; 2]);
         stream.read_exact(&mut answer).await?;
+        // NATS sends a line `INFO` first.
+        if answer == *b"IN" {
+            stream.read_until(b'\n', &mut Vec::new()).await?;
+            stream.read_exact(&mut answer).await?;
+        }
         io::Result::Ok(matches!(answer, [ALERT | HANDSHAKE, 3]))
     };
     timeout(limit, handshake).await.ok()?.ok()
@@ -84,6 +92,8 @@ mod tests {
     async fn an_alert_or_a_handshake_record_means_tls() {
         assert_eq!(concluded(&[ALERT, 3, 3, 0, 2, 2, 40]).await, Some(true));
         assert_eq!(concluded(&[HANDSHAKE, 3, 3]).await, Some(true));
+        assert_eq!(concluded(b"INFO {}\r\n\x16\x03").await, Some(true));
+        assert_eq!(concluded(b"INFO {}\r\n-ERR").await, Some(false));
         assert_eq!(concluded(b"").await, None);
         assert_eq!(concluded(b"HTTP/1.1 400 Bad Request").await, Some(false));
     }

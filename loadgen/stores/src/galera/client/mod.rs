@@ -6,12 +6,14 @@
 //!   waits, except the one that tells why a write has changed nothing.
 //! * A compare-and-swap is one `UPDATE` with a condition. With `?cas=transaction`, it is a transaction in which the client reads,
 //!   compares and writes (`transaction.rs`), as applications do. Whether that loses updates depends on the isolation of the server.
+//! * MariaDB without Galera and MySQL work as well. A server with `read_only` then counts as a replica: it serves only serializable reads.
 //! * There is no index and no term: they are 0 and absent.
 //!
 //! `?user=…&database=…` say who logs in and where: by default `root` without a password, and `test`, which is created if it
 //! is missing. Any other setting is one of the servers, for a local cluster: `?innodb_flush_log_at_trx_commit=2`.
 
 pub(super) mod connection;
+mod login;
 mod packet;
 mod session;
 mod statement;
@@ -148,11 +150,16 @@ impl Target for Galera {
         let mut lines = text.lines();
         let mut line = || lines.next().unwrap_or_default();
         let (address, version, name) = (line(), line(), line());
+        let product = if version.contains("MariaDB") {
+            "MariaDB"
+        } else {
+            "MySQL"
+        };
         let version = version.split('-').next().unwrap_or_default();
         Ok(NodeStatus {
             node: if name.is_empty() { address } else { name }.to_owned(),
             leader: String::new(),
-            software: format!("MariaDB {version}"),
+            software: format!("{product} {version}"),
         })
     }
 

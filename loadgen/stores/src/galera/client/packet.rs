@@ -1,12 +1,13 @@
 //! The packets of MariaDB's protocol: <https://mariadb.com/kb/en/clientserver-protocol/>.
 
-use ring::digest::{SHA1_FOR_LEGACY_USE_ONLY, digest};
+use ring::digest::{SHA1_FOR_LEGACY_USE_ONLY, SHA256, digest};
 
 use crate::target::Malformed;
 use crate::target::sql::{Login, Report};
 
-/// The method of login that every server knows.
+/// The methods of login that MariaDB and MySQL have by default. The client begins with the first, and a server may ask for another one.
 pub(super) const NATIVE_PASSWORD: &str = "mysql_native_password";
+pub(super) const CACHING_SHA2: &str = "caching_sha2_password";
 
 /// Longest packet. A longer message takes several.
 const BYTES_MAX: usize = 0xff_ffff;
@@ -183,6 +184,18 @@ pub(super) fn hide(password: &str, salt: &[u8]) -> Vec<u8> {
     let once = sha1(password.as_bytes());
     let twice = sha1(once.as_ref());
     let salted = sha1(&[salt, twice.as_ref()].concat());
+    let pairs = once.as_ref().iter().zip(salted.as_ref());
+    pairs.map(|(once, salted)| once ^ salted).collect()
+}
+
+/// The same in the form of [`CACHING_SHA2`], which a server can check if the user has logged in since it was started.
+pub(super) fn hide_with_sha2(password: &str, salt: &[u8]) -> Vec<u8> {
+    if password.is_empty() {
+        return Vec::new();
+    }
+    let once = digest(&SHA256, password.as_bytes());
+    let twice = digest(&SHA256, once.as_ref());
+    let salted = digest(&SHA256, &[twice.as_ref(), salt].concat());
     let pairs = once.as_ref().iter().zip(salted.as_ref());
     pairs.map(|(once, salted)| once ^ salted).collect()
 }

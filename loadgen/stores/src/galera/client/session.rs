@@ -1,16 +1,17 @@
 //! One connection: the login, its settings, and then one request after the other.
 
-use super::packet::{self, NATIVE_PASSWORD, Packet};
+use super::login::{self, Answer};
+use super::packet::{self, Packet};
 use super::transaction::{Progress, Transaction};
 use super::{Galera, statement};
 use crate::compat::with_text_error;
-use crate::target::sql::{Exchange, Login, REFUSED_BEFORE_TLS, Report, Returned, Step, refusal};
+use crate::target::sql::{Exchange, Login, REFUSED_BEFORE_TLS, Report, Returned, Step};
 use crate::wire::{Codec, CodecError, Received, Request};
 
 /// The code of the error for a key that exists already.
 const DUPLICATE: &str = "1062";
-/// The codes with which a server refuses a login: access denied, also to a user who must use TLS, and TLS demanded of all.
-const LOGIN_REFUSED: [&str; 2] = ["1045", "3159"];
+/// The code of the error for a variable that the server does not have.
+const UNKNOWN_VARIABLE: &str = "1193";
 
 const OTHER_PROTOCOL: &str = "the server does not speak the protocol of MariaDB";
 
@@ -22,6 +23,10 @@ pub(super) struct Session {
     with_tls: bool,
     /// Whether the login is followed by the settings of the session.
     prepares: bool,
+    /// Whether the server has the variables of Galera. MariaDB has them even if it is no node of a cluster.
+    has_wsrep: bool,
+    /// Whether the next result is that of the statement before the one for [`Step::CreateTable`].
+    creates_database: bool,
     stage: Stage,
     running: Option<Exchange>,
     /// The transaction that executes the current step of `running`, if one statement does not.
@@ -56,6 +61,8 @@ impl Session {
             options,
             with_tls: false,
             prepares: true,
+            has_wsrep: true,
+            creates_database: false,
             stage: Stage::Greeting,
             running: None,
             transaction: None,
@@ -80,7 +87,14 @@ impl Session {
     /// Reads a packet before the first request.
     fn connect(&mut self, packet: &Packet<'_>, out: &mut Vec<u8>) -> Result<Received, CodecError> {
         if let Some(error) = packet.error() {
-            return Err(refusal(&error, &LOGIN_REFUSED, self.with_tls));
+            if self.stage == Stage::Preparing
+                && error.code == UNKNOWN_VARIABLE
+                && std::mem::take(&mut self.has_wsrep)
+            {
+                packet::query(&statement::prepare(None), out);
+                return Ok(Received::Nothing);
+            }
+            return Err(login::refused(&error, self.with_tls));
         }
         let sequence = packet.sequence.wrapping_add(1);
         match self.stage {
@@ -91,23 +105,15 @@ impl Session {
                 packet::write(sequence, &login, out);
                 self.stage = Stage::LoggingIn;
             }
-            Stage::LoggingIn => match packet.other_login() {
-                Some((method, salt)) if method == NATIVE_PASSWORD => {
-                    packet::write(sequence, &packet::hide(&self.login.password, salt), out);
-                }
-                Some((method, _)) => {
-                    return Err(CodecError::Settings(format!(
-                        "the server wants the login `{method}` for the user `{}`, which is not supported; \
-                         create the user with `IDENTIFIED VIA {NATIVE_PASSWORD}`, or name another one in --token-file",
-                        self.login.user
-                    )));
-                }
+            Stage::LoggingIn => match login::answer(packet, &self.login, self.with_tls)? {
+                Some(Answer::Send(answer)) => packet::write(sequence, &answer, out),
+                Some(Answer::Wait) => {}
                 None if packet.changed_rows().is_some() && !self.prepares => {
                     self.stage = Stage::Open;
                     return Ok(Received::Ready);
                 }
                 None if packet.changed_rows().is_some() => {
-                    packet::query(&statement::prepare(self.options.sync_wait), out);
+                    packet::query(&statement::prepare(Some(self.options.sync_wait)), out);
                     self.stage = Stage::Preparing;
                 }
                 None => {
@@ -138,8 +144,12 @@ impl Session {
             Stage::Columns if packet.is_end() => self.stage = Stage::Rows,
             Stage::Columns => {}
             Stage::Rows if packet.is_end() => {
-                let not_ready =
-                    || Report::error("1047", "the node is not ready: it has not joined its cluster");
+                let not_ready = || {
+                    Report::error(
+                        "1047",
+                        "the node is not ready: it has not joined its cluster, or is a read-only replica",
+                    )
+                };
                 return Ok(Some(self.row.take().ok_or_else(not_ready)));
             }
             Stage::Rows => {
@@ -161,7 +171,9 @@ impl Session {
         result: Result<Returned, Report>,
         out: &mut Vec<u8>,
     ) -> Result<Received, CodecError> {
+        let follows_database = std::mem::take(&mut self.creates_database);
         let progress = match &mut self.transaction {
+            None if follows_database => Progress::Next(self.sql(&exchange)),
             Some(transaction) => transaction.advance(result),
             None => Progress::Ended(result),
         };
@@ -193,11 +205,22 @@ impl Session {
         } else {
             None
         };
+        self.creates_database = exchange.step == Step::CreateTable;
         match self.transaction {
             Some(_) => packet::query(Transaction::BEGIN, out),
-            None => packet::query(&statement::sql(exchange.step, &exchange.request, database), out),
+            None if self.creates_database => packet::query(&statement::create_database(database), out),
+            None => packet::query(&self.sql(&exchange), out),
         }
         self.running = Some(exchange);
+    }
+
+    fn sql(&self, exchange: &Exchange) -> String {
+        statement::sql(
+            exchange.step,
+            &exchange.request,
+            &self.login.database,
+            self.has_wsrep,
+        )
     }
 }
 
@@ -214,8 +237,11 @@ impl Codec for Session {
         let Some((mut greeting, _)) = Packet::read(received)? else {
             return Ok(false);
         };
-        if greeting.error().is_some() {
-            return Err(CodecError::Closed(REFUSED_BEFORE_TLS.to_owned()));
+        if let Some(error) = greeting.error() {
+            return Err(CodecError::Closed(format!(
+                "{REFUSED_BEFORE_TLS} (error {})",
+                error.code
+            )));
         }
         if greeting.greeting().is_none() {
             return Err(CodecError::protocol(OTHER_PROTOCOL));
@@ -417,21 +443,38 @@ mod tests {
             let (mut packet, mut plain) = (Vec::new(), Vec::new());
             packet::write(0, first, &mut packet);
             let refused = Session::new(login(), OPTIONS).start_tls(&packet, &mut plain, &mut Vec::new());
-            assert_eq!(refused, Err(expected.to_owned()));
+            assert!(refused.unwrap_err().starts_with(expected));
             assert!(plain.is_empty());
         }
     }
 
     #[test]
-    fn another_login_is_refused() {
+    fn a_server_without_galera_is_not_asked_for_it_again() {
         let mut session = Session::new(login(), OPTIONS);
-        session.stage = Stage::LoggingIn;
-        let mut packet = Vec::new();
-        packet::write(2, b"\xfeed25519\0salt\0", &mut packet);
-        let Err(CodecError::Settings(refused)) = session.decode(&packet, &mut Vec::new()) else {
-            panic!("another user may help");
-        };
-        assert!(refused.contains("`ed25519` for the user `me`"), "{refused}");
+        let greeting = [&b"\x0a9.6.0\0"[..], &[1; 60]].concat();
+        receive(&mut session, &[&greeting, OK]);
+        let (_, settings) = receive(&mut session, &[b"\xff\xa9\x04Unknown system variable", OK]);
+        let mut status = Vec::new();
+        session.request(0, &Request::Status, &mut status);
+        let sent = settings + &String::from_utf8_lossy(&status);
+        assert!(
+            sent.contains("autocommit") && sent.contains("version()") && !sent.contains("wsrep"),
+            "{sent}"
+        );
+    }
+
+    #[test]
+    fn the_table_is_created_even_if_its_database_cannot_be() {
+        let mut session = sent(&delete());
+        let answers: [(&[u8], _); 3] = [
+            (b"\xff\x19\x04Unknown database", "CREATE DATABASE"),
+            (b"\xff\x14\x04Access denied", "CREATE TABLE"),
+            (NOTHING_CHANGED, "DELETE"),
+        ];
+        for (answer, next) in answers {
+            let (result, sql) = receive(&mut session, &[answer]);
+            assert!(result.is_none() && sql.contains(next), "{sql}");
+        }
     }
 
     proptest! {

@@ -1,27 +1,40 @@
 //! The SQL for each operation. Keys and values are written as hexadecimal numbers, so no content can end a text early.
+//!
+//! Only MariaDB executes a comment that begins with `M!`, and only MySQL one that begins with `!50700`.
 
 use crate::call::Call;
 use crate::target::sql::Step;
 use crate::wire::Request;
 
-/// The node's name, address and version; no row before the node has joined its cluster.
-const STATUS: &str = "SET STATEMENT wsrep_sync_wait = 0 FOR \
+/// The node's address, version and name; no row before the node has joined its cluster. A server without Galera has none to join.
+const STATUS: &str = "/*M! SET STATEMENT wsrep_sync_wait = 0 FOR */ \
      SELECT concat_ws('\\n', concat(@@hostname, ':', @@port), version(), @@wsrep_node_name) \
-     FROM information_schema.global_status \
-     WHERE variable_name = 'wsrep_ready' AND variable_value = 'ON'";
+     FROM /*M! information_schema.global_status */ /*!50700 performance_schema.global_status */ \
+     WHERE variable_name = 'wsrep_ready' AND (variable_value = 'ON' OR @@wsrep_provider = 'none')";
+const STATUS_WITHOUT_WSREP: &str = "SELECT concat_ws('\\n', concat(@@hostname, ':', @@port), version())";
 
 /// Prepares a connection: each statement is a transaction, a value that does not fit is an error, and reads wait as long
-/// as `sync_wait` says.
-pub(super) fn prepare(sync_wait: u8) -> String {
-    format!("SET SESSION autocommit = 1, sql_mode = 'STRICT_ALL_TABLES', wsrep_sync_wait = {sync_wait}")
+/// as `sync_wait` says. That is `None` for a server without the variables of Galera, such as MySQL.
+pub(super) fn prepare(sync_wait: Option<u8>) -> String {
+    let wait = sync_wait.map(|wait| format!(", wsrep_sync_wait = {wait}"));
+    format!(
+        "SET SESSION autocommit = 1, sql_mode = 'STRICT_ALL_TABLES'{}",
+        wait.unwrap_or_default()
+    )
 }
 
-/// The statement for a step of a request.
-pub(super) fn sql(step: Step, request: &Request, database: &str) -> String {
+/// Precedes the creation of the table. Its error means nothing: the database may exist, and the user have no right to create one.
+pub(super) fn create_database(database: &str) -> String {
+    format!("CREATE DATABASE IF NOT EXISTS {}", quoted(database))
+}
+
+/// The statement for a step of a request. `has_wsrep` is whether the server has the variables of Galera.
+pub(super) fn sql(step: Step, request: &Request, database: &str, has_wsrep: bool) -> String {
     let table = table(database);
     let (call, serializable) = match (step, request) {
-        (Step::CreateTable, _) => return create(&quoted(database), &table),
-        (_, Request::Status) => return STATUS.to_owned(),
+        (Step::CreateTable, _) => return create(&table),
+        (_, Request::Status) if has_wsrep => return STATUS.to_owned(),
+        (_, Request::Status) => return STATUS_WITHOUT_WSREP.to_owned(),
         (_, Request::Call { call, serializable }) => (call, *serializable),
     };
     match (step, call) {
@@ -45,12 +58,19 @@ pub(super) fn sql(step: Step, request: &Request, database: &str) -> String {
             | Call::Delete { key },
         ) => {
             let before = match (step, serializable) {
+                _ if !has_wsrep => "",
                 // It says why a write has changed nothing, so it waits for earlier ones, whatever other reads do.
-                (Step::Read, _) => "SET STATEMENT wsrep_sync_wait = 1 FOR ",
-                (_, true) => "SET STATEMENT wsrep_sync_wait = 0 FOR ",
+                (Step::Read, _) => "/*M! SET STATEMENT wsrep_sync_wait = 1 FOR */ ",
+                (_, true) => "/*M! SET STATEMENT wsrep_sync_wait = 0 FOR */ ",
                 (_, false) => "",
             };
-            format!("{before}{}", read(&table, key))
+            // Without Galera, a read-only server is a replica, whose value may be old. It returns no row.
+            let after = match (serializable, has_wsrep) {
+                (true, _) => "",
+                (false, true) => " FROM DUAL WHERE @@wsrep_on OR NOT @@read_only",
+                (false, false) => " FROM DUAL WHERE NOT @@read_only",
+            };
+            format!("{before}{}{after}", read(&table, key))
         }
     }
 }
@@ -74,14 +94,9 @@ fn quoted(name: &str) -> String {
     format!("`{}`", name.replace('`', "``"))
 }
 
-/// The database may exist already, and the user may have no right to create one.
-fn create(database: &str, table: &str) -> String {
+fn create(table: &str) -> String {
     format!(
-        "BEGIN NOT ATOMIC \
-         BEGIN DECLARE CONTINUE HANDLER FOR SQLEXCEPTION BEGIN END; \
-         CREATE DATABASE IF NOT EXISTS {database}; END; \
-         CREATE TABLE IF NOT EXISTS {table} (k VARBINARY(3072) PRIMARY KEY, v LONGBLOB NOT NULL) \
-         ENGINE = InnoDB; END"
+        "CREATE TABLE IF NOT EXISTS {table} (k VARBINARY(3072) PRIMARY KEY, v LONGBLOB NOT NULL) ENGINE = InnoDB"
     )
 }
 
@@ -112,12 +127,13 @@ mod tests {
             serializable: false,
         };
         assert_eq!(
-            sql(Step::Operation, &request, "my`db"),
+            sql(Step::Operation, &request, "my`db", true),
             "UPDATE `my``db`.whitewater SET v = x'c3a9' WHERE k = x'27' AND v = x'5c'"
         );
         assert_eq!(
-            sql(Step::Read, &request, "test"),
-            "SET STATEMENT wsrep_sync_wait = 1 FOR SELECT (SELECT v FROM `test`.whitewater WHERE k = x'27')"
+            sql(Step::Read, &request, "test", true),
+            "/*M! SET STATEMENT wsrep_sync_wait = 1 FOR */ SELECT (SELECT v FROM `test`.whitewater WHERE k = x'27') \
+             FROM DUAL WHERE @@wsrep_on OR NOT @@read_only"
         );
     }
 }

@@ -21,6 +21,10 @@ pub(super) const WRITE_IN_PROGRESS: u32 = 10164;
 pub(super) const STREAM_NOT_FOUND: u32 = 10059;
 /// A single server cannot replicate.
 pub(super) const NOT_CLUSTERED: u32 = 10074;
+/// The cluster has too few servers for the replicas: at all, and with enough space.
+pub(super) const TOO_FEW_SERVERS: [u32; 2] = [10005, 10023];
+/// JetStream is disabled: for the server, and for the account.
+pub(super) const DISABLED: [u32; 2] = [10076, 10039];
 /// There is no message with this subject: the answers of the leader, and of a replica.
 const NO_MESSAGE: [u32; 2] = [10037, 404];
 

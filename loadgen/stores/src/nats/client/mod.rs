@@ -8,7 +8,7 @@
 //!   to learn whether the key existed. If the leader is lost in between, the outcome is unknown.
 //! * nats-server 2.9.10 accepts several conditional writes that expect the same sequence, so swaps overwrite each other
 //!   (<https://github.com/nats-io/nats-server/issues/4320>); 2.15.1 does not.
-//! * A TLS server must have `handshake_first`.
+//! * The TLS handshake begins at once. A server without `handshake_first` sends its `INFO` before it answers that.
 //!
 //! `?replicas=N` sets the replicas of a new bucket: three by default, or one if the server has no cluster. Any other
 //! setting belongs to the block `jetstream` of the servers' configuration, for a local cluster:
@@ -17,8 +17,10 @@
 mod codec;
 pub(super) mod connection;
 mod entry;
+mod greeting;
 mod jetstream;
 mod message;
+mod nkey;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -72,7 +74,7 @@ impl Target for Nats {
         Some(Box::new(codec::Nats::new(credential, self.replicas)))
     }
 
-    /// A token, or `user:password`.
+    /// A token, `user:password`, or an NKey.
     fn credential(&self, token: &str) -> (&'static str, String) {
         ("auth", token.to_owned())
     }
@@ -107,6 +109,7 @@ impl Target for Nats {
         match status.field(codec::NOT_EXECUTED) {
             Some(codec::UNDELIVERED) => Disposition::Elsewhere,
             Some(codec::BUSY) => Disposition::Again,
+            Some(codec::FORBIDDEN) => Disposition::Rejected,
             _ => Disposition::Ambiguous(OutcomeKind::Unlabelled),
         }
     }

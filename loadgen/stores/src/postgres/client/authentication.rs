@@ -1,4 +1,5 @@
-//! The login: trust, MD5, or SCRAM-SHA-256 without channel binding. With SCRAM, the server has to prove that it knows the password, too.
+//! The login: trust, MD5, SCRAM-SHA-256 without channel binding, or the password itself inside TLS, as LDAP, PAM and RADIUS need it. With
+//! SCRAM, the server has to prove that it knows the password, too.
 
 use bytes::BytesMut;
 use fallible_iterator::FallibleIterator;
@@ -16,6 +17,7 @@ use crate::wire::CodecError;
 pub(super) struct Authentication {
     /// From the beginning of a SASL exchange until the server's proof.
     scram: Option<Scram>,
+    pub(super) with_tls: bool,
 }
 
 impl Authentication {
@@ -31,13 +33,16 @@ impl Authentication {
         let unsupported = |method: &str| {
             Err(CodecError::Settings(format!(
                 "the server wants a login that is not supported ({method}); \
-                 allow scram-sha-256, md5 or trust in its pg_hba.conf, or name another user in --token-file"
+                 allow scram-sha-256, md5, password or trust in its pg_hba.conf, or name another user in --token-file"
             )))
         };
         match (message, &mut self.scram) {
-            (Message::AuthenticationMd5Password(_) | Message::AuthenticationSasl(_), _)
-                if password.is_empty() =>
-            {
+            (
+                Message::AuthenticationCleartextPassword
+                | Message::AuthenticationMd5Password(_)
+                | Message::AuthenticationSasl(_),
+                _,
+            ) if password.is_empty() => {
                 return Err(CodecError::Settings(format!(
                     "the server wants a password for the user `{user}`; put `user:password` into a file for --token-file"
                 )));
@@ -54,6 +59,7 @@ impl Authentication {
             }
             (
                 Message::AuthenticationOk
+                | Message::AuthenticationCleartextPassword
                 | Message::AuthenticationMd5Password(_)
                 | Message::AuthenticationSasl(_)
                 | Message::ReadyForQuery(_),
@@ -82,7 +88,20 @@ impl Authentication {
                 });
                 self.scram = Some(scram);
             }
-            (Message::AuthenticationCleartextPassword, _) => return unsupported("a password in clear text"),
+            (Message::AuthenticationCleartextPassword, None) if self.with_tls => {
+                // A text ends with a zero.
+                let password = password.split('\0').next().unwrap_or_default();
+                append(buffer, out, |buffer| {
+                    frontend::password_message(password.as_bytes(), buffer)
+                });
+            }
+            (Message::AuthenticationCleartextPassword, None) => {
+                return Err(CodecError::Settings(
+                    "the server wants the password in clear text (`password`, `ldap`, `pam` or `radius` in its pg_hba.conf), \
+                     which is only sent over TLS; pass --tls-ca"
+                        .to_owned(),
+                ));
+            }
             (
                 Message::AuthenticationGss
                 | Message::AuthenticationGssContinue(_)
@@ -194,6 +213,14 @@ mod tests {
             client.begin();
             assert_eq!(client.answer(number, data), Err(CodecError::protocol(UNPROVEN)));
         }
+    }
+
+    #[test]
+    fn a_password_in_clear_text_needs_tls() {
+        let mut client = Client::new("secret");
+        assert!(client.answer(3, "").unwrap_err().to_string().contains("--tls-ca"));
+        client.0.with_tls = true;
+        assert_eq!(client.answer(3, "").unwrap(), "secret\0");
     }
 
     #[test]

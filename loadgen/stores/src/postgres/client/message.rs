@@ -107,8 +107,17 @@ pub(super) fn parse(name: &str, sql: &str, buffer: &mut BytesMut, out: &mut Vec<
     append(buffer, out, |buffer| frontend::parse(name, sql, [], buffer));
 }
 
-/// Appends `Bind`, `Execute` and `Sync`, which run a prepared statement as one transaction.
+/// Appends the messages that run a prepared statement, and the `Sync` that ends its transaction.
 pub(super) fn execute(name: &str, parameters: &[&[u8]], buffer: &mut BytesMut, out: &mut Vec<u8>) {
+    execute_first(name, parameters, buffer, out);
+    append(buffer, out, |buffer| {
+        frontend::sync(buffer);
+        Ok(())
+    });
+}
+
+/// Appends `Bind` and `Execute`, which run a prepared statement in the same transaction as the next one.
+pub(super) fn execute_first(name: &str, parameters: &[&[u8]], buffer: &mut BytesMut, out: &mut Vec<u8>) {
     let write = |parameter: &&[u8], buffer: &mut BytesMut| {
         buffer.extend_from_slice(parameter);
         Ok(IsNull::No)
@@ -116,9 +125,7 @@ pub(super) fn execute(name: &str, parameters: &[&[u8]], buffer: &mut BytesMut, o
     append(buffer, out, |buffer| {
         let bound = frontend::bind("", name, [BINARY], parameters, write, [BINARY], buffer);
         bound.map_err(|_| io::ErrorKind::InvalidInput)?;
-        frontend::execute("", 0, buffer)?;
-        frontend::sync(buffer);
-        Ok(())
+        frontend::execute("", 0, buffer)
     });
 }
 

@@ -2,19 +2,28 @@
 //!
 //! A transaction is committed only after its statement is complete, so a result counts once the server is ready for the
 //! next one.
+//!
+//! A pooler such as PgBouncer may give each transaction to another process of the server. It tells the client the number of none of
+//! them at the login, and so gives itself away. Nothing is then left in a session: no named statement, and no setting.
 
 use bytes::BytesMut;
 use postgres_protocol::message::backend::Message;
 
 use super::authentication::Authentication;
 use super::message;
-use super::statement::Statement;
+use super::statement::{ABOUT_SESSION, SHOW_WARNINGS, Statement};
 use crate::compat::with_text_error;
 use crate::target::sql::{Exchange, Login, REFUSED_BEFORE_TLS, Report, Returned, refusal};
 use crate::wire::{Codec, CodecError, Received, Request};
 
 /// The codes with which a server refuses a login: for its user, its host or its encryption, and for its password.
 const LOGIN_REFUSED: [&str; 2] = ["28000", "28P01"];
+/// The code for a database that does not exist.
+const NO_DATABASE: &str = "3D000";
+/// The code for a server, database or role that has all the connections that it may have.
+const TOO_MANY_CONNECTIONS: &str = "53300";
+/// The code for a violation of the protocol, and for every error of PgBouncer itself. The connection ends after it.
+const OF_POOLER: &str = "08P01";
 
 /// One connection.
 #[derive(Debug)]
@@ -22,6 +31,14 @@ pub(super) struct Session {
     login: Login,
     with_tls: bool,
     stage: Stage,
+    /// The server's process, as the login has named it.
+    process: Option<i32>,
+    /// Whether that process has proven to serve this connection itself.
+    is_direct: bool,
+    /// Whether the server keeps its warnings to itself. A write with a warning may be lost.
+    hides_warnings: bool,
+    /// Whether the answer to [`SHOW_WARNINGS`] comes before that to the current statement.
+    skips_result: bool,
     /// The statements that the server knows.
     prepared: Vec<Statement>,
     /// The one that it is about to know.
@@ -34,6 +51,8 @@ pub(super) struct Session {
 #[derive(Debug)]
 enum Stage {
     LoggingIn(Authentication),
+    /// The answer to [`ABOUT_SESSION`] is missing. If that is an error, the session counts as pooled, which is never wrong.
+    Asking,
     Open,
 }
 
@@ -43,6 +62,10 @@ impl Session {
             login,
             with_tls: false,
             stage: Stage::LoggingIn(Authentication::default()),
+            process: None,
+            is_direct: false,
+            hides_warnings: false,
+            skips_result: false,
             prepared: Vec::new(),
             preparing: None,
             running: None,
@@ -53,12 +76,20 @@ impl Session {
     /// Sends the statement for the next step of a request.
     fn run(&mut self, exchange: Exchange, out: &mut Vec<u8>) {
         let statement = Statement::of(exchange.step, &exchange.request);
-        self.preparing = (!self.prepared.contains(&statement)).then_some(statement);
-        if self.preparing.is_some() {
-            message::parse(statement.name(), statement.sql(), &mut self.buffer, out);
+        self.skips_result =
+            self.hides_warnings && matches!(&exchange.request, Request::Call { call, .. } if call.is_write());
+        if self.skips_result {
+            message::parse("", SHOW_WARNINGS, &mut self.buffer, out);
+            message::execute_first("", &[], &mut self.buffer, out);
+        }
+        let is_new = !self.prepared.contains(&statement);
+        self.preparing = (is_new && self.is_direct).then_some(statement);
+        let name = if self.is_direct { statement.name() } else { "" };
+        if is_new {
+            message::parse(name, statement.sql(), &mut self.buffer, out);
         }
         message::execute(
-            statement.name(),
+            name,
             &statement.parameters(&exchange.request),
             &mut self.buffer,
             out,
@@ -73,12 +104,50 @@ impl Session {
         (self.running, self.preparing) = (Some(Exchange::new(0, &Request::Status)), None);
     }
 
+    /// The server has accepted the login.
+    fn logged_in(&mut self, out: &mut Vec<u8>) -> Received {
+        if self.process.is_none() {
+            self.stage = Stage::Open;
+            return Received::Ready;
+        }
+        message::parse("", ABOUT_SESSION, &mut self.buffer, out);
+        message::execute("", &[], &mut self.buffer, out);
+        self.stage = Stage::Asking;
+        Received::Nothing
+    }
+
+    /// Takes the answer to [`ABOUT_SESSION`].
+    fn learn(&mut self, about: &[u8]) {
+        let about = String::from_utf8_lossy(about);
+        let (process, level) = about.split_once(' ').unwrap_or_default();
+        self.is_direct = process.parse().ok() == self.process;
+        self.hides_warnings = level == "error";
+    }
+
+    /// The error if the server refuses the connection. PgBouncer has one code for everything, so its words decide.
+    fn refused(&self, report: &Report) -> CodecError {
+        let says =
+            |words: &[&str]| report.code == OF_POOLER && words.iter().any(|word| report.text.contains(word));
+        let advice = if report.code == NO_DATABASE || says(&["no such database"]) {
+            "name another one in --target"
+        } else if report.code == TOO_MANY_CONNECTIONS || says(&["connections allowed"]) {
+            "pass fewer --connections"
+        } else if says(&["authentication", "no such user", "login rejected", "SSL", "TLS"]) {
+            return refusal(report, &[OF_POOLER], self.with_tls);
+        } else {
+            return refusal(report, &LOGIN_REFUSED, self.with_tls);
+        };
+        CodecError::Settings(format!("the server refuses the connection: {report}; {advice}"))
+    }
+
     /// Keeps what a message says about the current request.
     fn note(&mut self, message: &Message) -> Result<(), CodecError> {
         let Some(exchange) = &mut self.running else {
             return Ok(());
         };
         match message {
+            Message::ParseComplete | Message::DataRow(_) if self.skips_result => {}
+            Message::CommandComplete(_) if self.skips_result => self.skips_result = false,
             Message::ParseComplete => self.prepared.extend(self.preparing.take()),
             Message::DataRow(row) => exchange.returned(Returned::Value(message::first_column(row)?)),
             Message::CommandComplete(complete) => match complete.tag() {
@@ -146,8 +215,6 @@ impl Codec for Session {
             ("database", &self.login.database),
             ("application_name", "whitewater"),
             ("client_encoding", "UTF8"),
-            // A write with a warning may be lost.
-            ("client_min_messages", "warning"),
         ];
         message::startup(&parameters, &mut self.buffer, out);
         true
@@ -174,10 +241,12 @@ impl Codec for Session {
         };
         if let Message::ErrorResponse(error) = &message {
             let report = message::report(error.fields());
-            if !logged_in {
-                return Err(refusal(&report, &LOGIN_REFUSED, self.with_tls));
+            let is_last = report.severity != "ERROR" || report.code == OF_POOLER;
+            // A pooler may log in to the server only for the first statement.
+            if !logged_in || (is_last && matches!(self.stage, Stage::Asking)) {
+                return Err(self.refused(&report));
             }
-            if report.severity != "ERROR" {
+            if is_last {
                 return Err(CodecError::Closed(format!(
                     "the server ended the connection: {report}"
                 )));
@@ -186,13 +255,26 @@ impl Codec for Session {
         let is_ready = matches!(message, Message::ReadyForQuery(_));
         let meaning = match &mut self.stage {
             Stage::LoggingIn(authentication) => {
+                authentication.with_tls = self.with_tls;
                 authentication.answer(&message, &self.login, &mut self.buffer, out)?;
+                if let Message::BackendKeyData(key) = &message {
+                    self.process = Some(key.process_id());
+                }
                 if is_ready {
-                    self.stage = Stage::Open;
-                    Received::Ready
+                    self.logged_in(out)
                 } else {
                     Received::Nothing
                 }
+            }
+            Stage::Asking if is_ready => {
+                self.stage = Stage::Open;
+                Received::Ready
+            }
+            Stage::Asking => {
+                if let Message::DataRow(row) = &message {
+                    self.learn(&message::first_column(row)?.unwrap_or_default());
+                }
+                Received::Nothing
             }
             Stage::Open if is_ready => self.finish(out)?,
             Stage::Open => {
@@ -283,6 +365,73 @@ mod tests {
             let result = receive(&mut sent(put()), &late);
             assert_eq!(result, Some(Err(format!("{severity} 01000: text"))));
         }
+    }
+
+    /// A connection to process 7, whose session has said this about itself.
+    fn open(about: &str) -> Session {
+        let (mut session, ready) = (session(), message(b'Z', "I"));
+        let row = message(b'D', &format!("\0\x01\0\0\0{}{about}", about.len() as u8 as char));
+        let key = message(b'K', "\0\0\0\x07word");
+        receive(
+            &mut session,
+            &[message(b'R', "\0\0\0\0"), key, ready.clone(), row, ready],
+        );
+        session
+    }
+
+    /// What is sent for a put, which these messages answer before those of its own statement.
+    fn acknowledged_put(session: &mut Session, before: &[Vec<u8>]) -> String {
+        let (call, mut out) = (put(), Vec::new());
+        session.request(
+            0,
+            &Request::Call {
+                call,
+                serializable: false,
+            },
+            &mut out,
+        );
+        let own = [
+            message(b'1', ""),
+            message(b'C', "INSERT 0 1\0"),
+            message(b'Z', "I"),
+        ];
+        assert_eq!(
+            receive(session, &[before, &own].concat()),
+            Some(Ok(b"+".to_vec()))
+        );
+        String::from_utf8_lossy(&out).into_owned()
+    }
+
+    #[test]
+    fn statements_have_names_only_without_a_pooler() {
+        let (mut direct, mut pooled) = (open("7 notice"), open("8 notice"));
+        assert!(acknowledged_put(&mut direct, &[]).contains("put\0INSERT"));
+        assert!(!acknowledged_put(&mut direct, &[]).contains("INSERT"));
+        for _ in 0..2 {
+            let sent = acknowledged_put(&mut pooled, &[]);
+            assert!(sent.contains("INSERT") && !sent.contains("put") && !sent.contains("set_config"));
+        }
+    }
+
+    #[test]
+    fn a_write_asks_for_the_warnings_that_the_server_hides() {
+        let set = [message(b'1', ""), message(b'C', "SELECT 1\0")];
+        assert!(acknowledged_put(&mut open("7 error"), &set).contains(SHOW_WARNINGS));
+    }
+
+    #[test]
+    fn the_errors_of_a_pooler_keep_their_words() {
+        let error = |text: &str| message(b'E', &format!("SERROR\0C08P01\0M{text}\0\0"));
+        for (text, advice) in [
+            ("SASL authentication failed", "--token-file"),
+            ("no such database: x", "--target"),
+            ("no more connections allowed (max_client_conn)", "--connections"),
+        ] {
+            let refused = session().receive(&error(text), &mut Vec::new()).unwrap_err();
+            assert!(refused.contains(text) && refused.contains(advice), "{refused}");
+        }
+        let ended = sent(put()).receive(&error("query_wait_timeout"), &mut Vec::new());
+        assert!(ended.unwrap_err().contains("query_wait_timeout"));
     }
 
     #[test]

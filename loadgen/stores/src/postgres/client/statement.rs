@@ -4,16 +4,24 @@ use crate::call::Call;
 use crate::target::sql::Step;
 use crate::wire::Request;
 
-/// The node's address, its version, whether it is a standby, and the timeline it writes or receives.
+/// The node's address, its version, whether it is a standby, and the timeline it writes or receives. It has no address for a pooler that
+/// uses its Unix socket.
 const STATUS: &str = "SELECT concat_ws(E'\\n', \
-     host(inet_server_addr()) || ':' || inet_server_port(), \
+     coalesce(host(inet_server_addr()) || ':' || inet_server_port(), ''), \
      current_setting('server_version'), \
      pg_is_in_recovery(), \
      CASE WHEN pg_is_in_recovery() \
      THEN (SELECT upper(to_hex(received_tli)) FROM pg_stat_wal_receiver WHERE status = 'streaming') \
      ELSE ltrim(left(pg_walfile_name(pg_current_wal_lsn()), 8), '0') END)";
 
-/// A statement that is prepared once for each connection.
+/// The process that serves a session, and the least severe messages that it sends.
+pub(super) const ABOUT_SESSION: &str =
+    "SELECT pg_backend_pid() || ' ' || current_setting('client_min_messages')";
+
+/// Lets warnings reach the client until the transaction has ended. A setting of the session would stay with the other clients of a pooler.
+pub(super) const SHOW_WARNINGS: &str = "SELECT set_config('client_min_messages', 'warning', true)";
+
+/// A statement that is prepared once for each connection, unless that leads through a pooler.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Statement {
     Put,

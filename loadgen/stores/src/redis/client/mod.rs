@@ -2,6 +2,7 @@
 //!
 //! * Only the primary takes writes; a replica refuses them, and the client tries the next node. Reads go to the primary as
 //!   well, unless they are serializable.
+//! * In a cluster (`cluster.rs`), each slot has its own primary.
 //! * A compare-and-swap is a script, which runs without interruption.
 //! * There is no index and no term: they are 0 and absent.
 //! * With `?wait=N`, a write counts as acknowledged only if `WAIT` then says that N replicas have it. Otherwise its outcome
@@ -9,8 +10,10 @@
 //!
 //! Any other setting is one of the server's configuration file, for a local cluster: `?appendonly=yes`.
 
+mod cluster;
 pub(super) mod connection;
 pub mod resp;
+mod status;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -20,14 +23,12 @@ use storefile::StoreFile;
 
 use crate::call::Call;
 use crate::outcome::{Answer, Disposition};
-use crate::target::{Launch, Malformed, NodeStatus, Reply, Target};
+use crate::target::{Launch, Malformed, NodeStatus, Reply, Sharding, Target};
 use crate::wire::{Codec, RpcStatus};
 use resp::{Resp, Value};
 
 /// The setting that belongs to clients.
 const WAIT: &str = "wait";
-/// How much of a node's random identifier is shown.
-const NODE_CHARS: usize = 8;
 
 /// The targets `redis://` and `valkey://`.
 #[derive(Debug, Clone)]
@@ -35,6 +36,8 @@ pub struct Redis {
     kind: Kind,
     /// The number of replicas that must have a write before it counts as acknowledged.
     wait: Option<u32>,
+    /// Whether each operation follows `ASKING`.
+    is_asking: bool,
     /// All settings, for a local cluster.
     pub(crate) settings: BTreeMap<String, String>,
 }
@@ -55,6 +58,7 @@ impl Redis {
         Redis {
             kind,
             wait: None,
+            is_asking: false,
             settings: BTreeMap::new(),
         }
     }
@@ -77,7 +81,7 @@ impl Target for Redis {
     }
 
     fn codec(&self, credential: Option<&str>) -> Option<Box<dyn Codec>> {
-        Some(Box::new(Resp::new(credential, self.wait)))
+        Some(Box::new(Resp::new(credential, self.wait).asking(self.is_asking)))
     }
 
     /// A password, or `user:password`.
@@ -118,10 +122,11 @@ impl Target for Redis {
     fn disposition(&self, status: &RpcStatus) -> Disposition {
         let code = status.message.split(' ').next().unwrap_or_default();
         match code {
-            "READONLY" => Disposition::Redirect,
+            "READONLY" | "MOVED" | "ASK" => Disposition::Redirect,
             "LOADING" | "MASTERDOWN" | "NOREPLICAS" | "MISCONF" | "CLUSTERDOWN" => Disposition::Elsewhere,
             "OOM" | "TRYAGAIN" | "BUSY" => Disposition::Again,
-            "NOAUTH" | "WRONGPASS" | "NOPERM" | "WRONGTYPE" | "MOVED" => Disposition::Rejected,
+            "NOAUTH" | "WRONGPASS" | "NOPERM" | "WRONGTYPE" => Disposition::Rejected,
+            "ERR" if status.message.starts_with(resp::UNKNOWN_COMMAND) => Disposition::Rejected,
             "UNBLOCKED" => Disposition::Ambiguous(OutcomeKind::Unsure),
             _ if status.field(resp::NOT_REPLICATED).is_some() => Disposition::Ambiguous(OutcomeKind::Unsure),
             _ => Disposition::Ambiguous(OutcomeKind::Unlabelled),
@@ -132,36 +137,12 @@ impl Target for Redis {
         true
     }
 
-    /// A primary and its replicas share an identifier of their common history, which stands for the leader here.
+    fn sharding(&self) -> Option<&dyn Sharding> {
+        Some(self)
+    }
+
     fn probed(&self, body: &[u8]) -> Result<NodeStatus, Malformed> {
-        let Value::Bulk(Some(text)) = Value::parse(body)? else {
-            return Err(Malformed("INFO returned no text".into()));
-        };
-        let text = String::from_utf8_lossy(text);
-        let field = |name: &str| {
-            let line = text
-                .lines()
-                .find_map(|line| line.strip_prefix(name)?.strip_prefix(':'));
-            line.unwrap_or_default().to_owned()
-        };
-        let short = |id: String| id.chars().take(NODE_CHARS).collect::<String>();
-        let history = short(field("master_replid"));
-        let is_primary = field("role") == "master";
-        let is_current = is_primary || field("master_link_status") == "up";
-        let valkey = field("valkey_version");
-        Ok(NodeStatus {
-            node: if is_primary {
-                history.clone()
-            } else {
-                short(field("run_id"))
-            },
-            leader: if is_current { history } else { String::new() },
-            software: if valkey.is_empty() {
-                format!("Redis {}", field("redis_version"))
-            } else {
-                format!("Valkey {valkey}")
-            },
-        })
+        status::node_status(body)
     }
 
     fn launch(&self) -> Option<&dyn Launch> {
@@ -184,6 +165,7 @@ impl Redis {
         Ok(Redis {
             kind: self.kind,
             wait: wait.transpose()?,
+            is_asking: false,
             settings: settings.clone(),
         })
     }

@@ -4,7 +4,10 @@
 //! with the second answer.
 
 use std::collections::VecDeque;
+use std::sync::Arc;
 
+use super::cluster;
+use super::status::Survey;
 use crate::call::Call;
 use crate::compat::with_text_error;
 use crate::target::Malformed;
@@ -12,6 +15,9 @@ use crate::wire::{Codec, CodecError, Received, Request, RpcStatus};
 
 /// The metadata field of the error for a write that `WAIT` does not confirm. Redis itself has no error for this.
 pub(super) const NOT_REPLICATED: &str = "not-replicated";
+
+/// Begins the error for a command that the server is too old for, or that was renamed.
+pub(super) const UNKNOWN_COMMAND: &str = "ERR unknown command";
 
 /// How long `WAIT` waits for replicas.
 const WAIT_MILLISECONDS: &str = "1000";
@@ -21,6 +27,12 @@ const WAIT_MILLISECONDS: &str = "1000";
 const COMPARE_AND_SWAP: &str = "local v = redis.call('GETEX', KEYS[1]) \
      if v == (ARGV[2] or false) then redis.call('SET', KEYS[1], ARGV[1]) return 1 end \
      return {v}";
+
+/// Deletes a key, and writes to the replication stream even if it is absent. `WAIT` only waits for the changes of its own connection,
+/// so a primary without replicas would otherwise confirm the deletion of a key that its successor has.
+const DELETE_AND_REPLICATE: &str = "local n = redis.call('DEL', KEYS[1]) \
+     if n == 0 then redis.call('SET', KEYS[1], '') redis.call('DEL', KEYS[1]) end \
+     return n";
 
 /// Deepest nesting of lists. Only errors of the protocol have more.
 const DEPTH_MAX: usize = 8;
@@ -33,17 +45,38 @@ pub(super) struct Resp {
     wait: Option<u32>,
     /// Whether the answer to AUTH is still missing.
     authenticating: bool,
+    /// Of the node, as `host:port`.
+    address: String,
+    /// Whether each operation follows `ASKING`, for a slot that the node is importing.
+    is_asking: bool,
+    /// Whether `READONLY` was sent, after which a replica in a cluster serves reads.
+    reads_at_replica: bool,
+    /// Whether the server has closed the connection without reading from it.
+    is_turned_away: bool,
     pending: VecDeque<Pending>,
 }
 
-/// A request without a complete answer.
+/// A command without an answer.
 #[derive(Debug)]
 struct Pending {
+    /// That of its request.
     number: u64,
-    /// Whether the answer to WAIT follows the one to the write.
-    waits: bool,
-    /// The answer to the write, while that to WAIT is missing.
-    written: Option<Result<Vec<u8>, RpcStatus>>,
+    purpose: Purpose,
+}
+
+#[derive(Debug)]
+enum Purpose {
+    /// Its answer is the result.
+    Result,
+    /// It prepares the next command, whose answer tells whether it has worked.
+    Preparation,
+    /// A read of this key that a replica may serve, which in a cluster has to be told so.
+    LocalRead(Arc<str>),
+    /// A write that `WAIT` follows.
+    Write,
+    /// `WAIT`, after a write with this result.
+    Wait(Result<Vec<u8>, RpcStatus>),
+    Status(Survey),
 }
 
 impl Resp {
@@ -52,18 +85,121 @@ impl Resp {
             credential: credential.map(str::to_owned),
             wait,
             authenticating: false,
+            address: String::new(),
+            is_asking: false,
+            reads_at_replica: false,
+            is_turned_away: false,
             pending: VecDeque::new(),
         }
+    }
+
+    pub(super) fn asking(self, is_asking: bool) -> Resp {
+        Resp { is_asking, ..self }
     }
 
     /// Sends any command. Its result is the answer as it arrives.
     pub(super) fn send(&mut self, words: &[&str], out: &mut Vec<u8>) {
         command(words, out);
-        self.pending.push_back(Pending {
-            number: 0,
-            waits: false,
-            written: None,
-        });
+        self.expect(0, Purpose::Result);
+    }
+
+    fn expect(&mut self, number: u64, purpose: Purpose) {
+        self.pending.push_back(Pending { number, purpose });
+    }
+
+    fn send_call(&mut self, number: u64, call: &Call, serializable: bool, out: &mut Vec<u8>) {
+        if self.is_asking {
+            command(&["ASKING"], out);
+            self.expect(number, Purpose::Preparation);
+        }
+        let replicas = self.wait.filter(|_| call.is_write());
+        match call {
+            Call::Delete { key } if replicas.is_some() => {
+                command(&["EVAL", DELETE_AND_REPLICATE, "1", key], out)
+            }
+            _ => write_call(call, serializable, out),
+        }
+        let purpose = match (replicas, call) {
+            (Some(replicas), _) => {
+                command(&["WAIT", &replicas.to_string(), WAIT_MILLISECONDS], out);
+                Purpose::Write
+            }
+            (None, Call::Get { key }) if serializable && !self.reads_at_replica => {
+                Purpose::LocalRead(Arc::clone(key))
+            }
+            (None, _) => Purpose::Result,
+        };
+        self.expect(number, purpose);
+    }
+
+    /// Takes the answer to a command, which is `bytes` as it has arrived. Returns the result of the request once that is known.
+    fn answered(
+        &mut self,
+        Pending { number, purpose }: Pending,
+        (value, bytes): (&Value<'_>, &[u8]),
+        out: &mut Vec<u8>,
+    ) -> Option<Result<Vec<u8>, RpcStatus>> {
+        let result = |address: &str| match value {
+            Value::Error(message) => Err(refusal(message, address)),
+            _ => Ok(bytes.to_vec()),
+        };
+        match (purpose, value) {
+            (Purpose::Preparation, _) => None,
+            (Purpose::LocalRead(key), Value::Error(message)) if message.starts_with(b"MOVED ") => {
+                self.reads_at_replica = true;
+                command(&["READONLY"], out);
+                self.expect(number, Purpose::Preparation);
+                self.send_call(number, &Call::Get { key }, true, out);
+                None
+            }
+            (Purpose::Result | Purpose::LocalRead(_), _) => Some(result(&self.address)),
+            (Purpose::Write, _) => {
+                let purpose = Purpose::Wait(result(&self.address));
+                self.pending.push_front(Pending { number, purpose });
+                None
+            }
+            // Of two answers, the one to WAIT only says whether the first counts.
+            (Purpose::Wait(written), _) => {
+                Some(written.and_then(|written| self.confirmed(value).map(|()| written)))
+            }
+            (Purpose::Status(mut survey), _) => {
+                let status = survey.take(value, &self.address, out);
+                if status.is_none() {
+                    self.expect(number, Purpose::Status(survey));
+                }
+                status
+            }
+        }
+    }
+
+    /// Judges the answer to WAIT. The write was executed, whatever is wrong with that.
+    fn confirmed(&self, answer: &Value<'_>) -> Result<(), RpcStatus> {
+        let wanted = i64::from(self.wait.unwrap_or_default());
+        match answer {
+            Value::Integer(replicas) if *replicas >= wanted => Ok(()),
+            Value::Integer(replicas) => Err(not_replicated(&format!(
+                "only {replicas} of {} confirmed the write",
+                record::format::count(wanted, "replica")
+            ))),
+            Value::Error(message) => Err(not_replicated(&words_of(message))),
+            _ => Err(not_replicated("WAIT returned no number")),
+        }
+    }
+
+    /// The error if this is what a server says to a connection that it does not accept.
+    fn turned_away(&mut self, error: &[u8]) -> Option<CodecError> {
+        let advice = if error.starts_with(b"ERR max number of clients") {
+            "; pass fewer --connections"
+        } else if error.starts_with(b"DENIED ") {
+            ""
+        } else {
+            return None;
+        };
+        self.is_turned_away = true;
+        let words = words_of(error);
+        Some(CodecError::Settings(format!(
+            "the server refuses the connection: {words}{advice}"
+        )))
     }
 }
 
@@ -80,23 +216,19 @@ impl Codec for Resp {
         true
     }
 
+    fn connects_to(&mut self, address: &str) {
+        address.clone_into(&mut self.address);
+    }
+
     fn request(&mut self, number: u64, request: &Request, out: &mut Vec<u8>) {
-        let mut waits = false;
         match request {
-            Request::Status => command(&["INFO"], out),
-            Request::Call { call, serializable } => {
-                write_call(call, *serializable, out);
-                if let Some(replicas) = self.wait.filter(|_| call.is_write()) {
-                    waits = true;
-                    command(&["WAIT", &replicas.to_string(), WAIT_MILLISECONDS], out);
-                }
-            }
+            Request::Status => self.expect(number, Purpose::Status(Survey::begin(out))),
+            Request::Call { call, serializable } => self.send_call(number, call, *serializable, out),
         }
-        self.pending.push_back(Pending {
-            number,
-            waits,
-            written: None,
-        });
+    }
+
+    fn has_only_read(&self, _number: u64) -> bool {
+        self.is_turned_away
     }
 
     with_text_error!(receive);
@@ -104,48 +236,58 @@ impl Codec for Resp {
     fn decode(
         &mut self,
         received: &[u8],
-        _out: &mut Vec<u8>,
+        out: &mut Vec<u8>,
     ) -> Result<Option<(usize, Received)>, CodecError> {
         let Some((value, length)) = Value::read(received, 0)? else {
             return Ok(None);
         };
+        if let Value::Error(error) = value
+            && let Some(refused) = self.turned_away(error)
+        {
+            return Err(refused);
+        }
         if std::mem::take(&mut self.authenticating) {
             return match value {
                 Value::Error(reason) => Err(CodecError::Settings(format!(
                     "the server refuses the password: {}; check --token-file",
-                    String::from_utf8_lossy(reason)
+                    words_of(reason)
                 ))),
                 _ => Ok(Some((length, Received::Ready))),
             };
         }
-        let pending = self.pending.front_mut();
-        let pending =
-            pending.ok_or_else(|| CodecError::protocol("the server sent an answer without a request"))?;
-        let result = match (pending.written.take(), &value) {
-            // Of two answers, the one to WAIT only says whether the first counts.
-            (Some(Ok(written)), Value::Integer(replicas)) => match self.wait.map(i64::from) {
-                Some(wanted) if *replicas < wanted => Err(not_replicated(&format!(
-                    "only {replicas} of {} confirmed the write",
-                    record::format::count(wanted, "replica")
-                ))),
-                _ => Ok(written),
-            },
-            (Some(Err(refused)), _) => Err(refused),
-            // The write was executed, whatever is wrong with WAIT.
-            (Some(Ok(_)), Value::Error(message)) => Err(not_replicated(&String::from_utf8_lossy(message))),
-            (_, Value::Error(message)) => Err(RpcStatus::of_store(String::from_utf8_lossy(message))),
-            (_, _) => Ok(received[..length].to_vec()),
+        let Some(pending) = self.pending.pop_front() else {
+            return Err(match value {
+                Value::Error(error) => {
+                    CodecError::Closed(format!("the server ended the connection: {}", words_of(error)))
+                }
+                _ => CodecError::protocol("the server sent an answer without a request"),
+            });
         };
-        let received = if std::mem::take(&mut pending.waits) {
-            pending.written = Some(result);
-            Received::Nothing
-        } else {
-            let number = pending.number;
-            self.pending.pop_front();
-            Received::Result { number, result }
+        let number = pending.number;
+        let meaning = match self.answered(pending, (&value, &received[..length]), out) {
+            Some(result) => Received::Result { number, result },
+            None => Received::Nothing,
         };
-        Ok(Some((length, received)))
+        Ok(Some((length, meaning)))
     }
+}
+
+/// The text of an error. That for an unknown command repeats its arguments, which are left out: they may be a password.
+fn words_of(error: &[u8]) -> String {
+    let text = String::from_utf8_lossy(error);
+    let words = text.split(", with args beginning with").next();
+    words.unwrap_or_default().to_owned()
+}
+
+/// An error of the node at `address`.
+fn refusal(error: &[u8], address: &str) -> RpcStatus {
+    let words = words_of(error);
+    let advice = if words.to_lowercase().contains("getex") {
+        "; linearizable reads are sent as GETEX (Redis 6.2), and those of --reads serializable as GET"
+    } else {
+        ""
+    };
+    cluster::redirect(&words, address).unwrap_or_else(|| RpcStatus::of_store(words + advice))
 }
 
 pub(super) fn not_replicated(why: &str) -> RpcStatus {
@@ -305,9 +447,64 @@ mod tests {
         assert_eq!(results[3], (3, Err("NOTREPLICATED NOPERM no".into())));
     }
 
+    fn request(call: Call, serializable: bool) -> Request {
+        Request::Call { call, serializable }
+    }
+
+    #[test]
+    fn a_deletion_before_wait_always_writes() {
+        let sent = |wait| {
+            let mut out = Vec::new();
+            Resp::new(None, wait).request(0, &request(Call::Delete { key: "k".into() }, false), &mut out);
+            String::from_utf8(out).unwrap()
+        };
+        assert!(sent(Some(1)).contains("redis.call('SET'"));
+        assert_eq!(sent(None), "*2\r\n$3\r\nDEL\r\n$1\r\nk\r\n");
+    }
+
+    #[test]
+    fn a_redirect_of_wait_does_not_undo_the_write() {
+        let mut codec = Resp::new(None, Some(1)).asking(true);
+        for number in 0..2 {
+            codec.request(number, &put(), &mut Vec::new());
+        }
+        let answers = b"+OK\r\n-MOVED 1 a:1\r\n:0\r\n+OK\r\n+OK\r\n-MOVED 1 a:1\r\n";
+        let expected = ["MOVED to a:1", "NOTREPLICATED MOVED 1 a:1"].map(|error| Err(error.to_owned()));
+        assert_eq!(
+            results(&mut codec, answers),
+            (0..).zip(expected).collect::<Vec<_>>()
+        );
+    }
+
+    #[test]
+    fn a_replica_in_a_cluster_is_told_once_that_it_may_serve_reads() {
+        let (mut codec, mut out) = (Resp::new(None, None), Vec::new());
+        codec.request(0, &request(Call::Get { key: "k".into() }, true), &mut Vec::new());
+        codec.receive(b"-MOVED 1 a:1\r\n", &mut out).unwrap();
+        assert_eq!(out, b"*1\r\n$8\r\nREADONLY\r\n*2\r\n$3\r\nGET\r\n$1\r\nk\r\n");
+        let elsewhere = results(&mut codec, b"+OK\r\n-MOVED 1 a:1\r\n");
+        assert_eq!(elsewhere, [(0, Err("MOVED to a:1".to_owned()))]);
+    }
+
+    #[test]
+    fn an_error_does_not_repeat_the_arguments() {
+        let error = b"ERR unknown command 'GETEX', with args beginning with: 'secret' ";
+        let message = refusal(error, "a:1").message;
+        assert!(message.starts_with("ERR unknown command 'GETEX'; ") && !message.contains("secret"));
+    }
+
+    #[test]
+    fn a_full_server_has_executed_nothing() {
+        let mut codec = Resp::new(None, None);
+        codec.request(0, &put(), &mut Vec::new());
+        assert!(!codec.has_only_read(0));
+        let refused = codec.receive(b"-ERR max number of clients reached\r\n", &mut Vec::new());
+        assert!(refused.unwrap_err().contains("max number of clients") && codec.has_only_read(0));
+    }
+
     #[test]
     fn replicas_refuse_what_must_not_be_old() {
-        let key: std::sync::Arc<str> = "k".into();
+        let key: Arc<str> = "k".into();
         let swap = Call::Cas {
             key: key.clone(),
             expected: None,

@@ -6,8 +6,9 @@ use std::fmt;
 use super::Returned;
 use crate::wire::{Received, Request, RpcStatus};
 
-/// The codes for a missing table, of PostgreSQL and of MariaDB. For a database without codes, report the first one.
-pub(crate) const MISSING: [&str; 2] = ["42P01", "1146"];
+/// The codes for a missing table, of PostgreSQL and of MariaDB, and that of MySQL if its database is missing too. For a database
+/// without codes, report the first one.
+pub(crate) const MISSING: [&str; 3] = ["42P01", "1146", "1049"];
 
 /// The metadata fields of an error.
 const SEVERITY: &str = "severity";

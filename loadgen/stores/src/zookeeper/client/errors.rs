@@ -25,10 +25,29 @@ const NOT_EXECUTED: [(i32, &str, Disposition); 11] = [
     (-127, "THROTTLEDOP", Disposition::Again),
 ];
 
+/// The names of other errors that a server sends.
+const OTHERS: [(i32, &str); 11] = [
+    (-1, "SYSTEMERROR"),
+    (-2, "RUNTIMEINCONSISTENCY"),
+    (-3, "DATAINCONSISTENCY"),
+    (-4, "CONNECTIONLOSS"),
+    (-5, "MARSHALLINGERROR"),
+    (-6, "UNIMPLEMENTED"),
+    (-7, "OPERATIONTIMEOUT"),
+    (NO_NODE, "NONODE"),
+    (BAD_VERSION, "BADVERSION"),
+    (NODE_EXISTS, "NODEEXISTS"),
+    (-122, "REQUESTTIMEOUT"),
+];
+
 /// The message for an error.
 pub(super) fn message(code: i32) -> String {
-    let known = NOT_EXECUTED.iter().find(|(known, ..)| *known == code);
-    known.map_or_else(|| format!("error {code}"), |(_, name, _)| (*name).to_owned())
+    let mut names = NOT_EXECUTED
+        .into_iter()
+        .map(|(code, name, _)| (code, name))
+        .chain(OTHERS);
+    let known = names.find(|(known, _)| *known == code);
+    known.map_or_else(|| format!("error {code}"), |(_, name)| name.to_owned())
 }
 
 /// Classifies an error by its message. An unknown one is ambiguous.
@@ -55,6 +74,6 @@ mod tests {
             let ambiguous = Disposition::Ambiguous(OutcomeKind::Unlabelled);
             assert_eq!(of(unknown), ambiguous, "{unknown}");
         }
-        assert_eq!(message(-7), "error -7");
+        assert_eq!([message(-7), message(-1000)], ["OPERATIONTIMEOUT", "error -1000"]);
     }
 }

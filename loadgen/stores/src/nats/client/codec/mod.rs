@@ -5,13 +5,13 @@
 
 use std::collections::HashMap;
 
-use serde::Deserialize;
 use serde_json::json;
 
 use super::entry::Entry;
+use super::greeting::{Server, Tls, refusal};
 use super::jetstream::{
-    NO_RESPONDERS, NOT_CLUSTERED, Reply, STREAM_NOT_FOUND, UNAVAILABLE, WRITE_IN_PROGRESS,
-    WRONG_LAST_SEQUENCE,
+    DISABLED, NO_RESPONDERS, NOT_CLUSTERED, Reply, STREAM_NOT_FOUND, TOO_FEW_SERVERS, UNAVAILABLE,
+    WRITE_IN_PROGRESS, WRONG_LAST_SEQUENCE,
 };
 use super::message::{Message, publish};
 use crate::call::Call;
@@ -24,6 +24,8 @@ pub(super) const NOT_EXECUTED: &str = "not-executed";
 pub(super) const BUSY: &str = "busy";
 /// Nobody received the write, or it was not sent.
 pub(super) const UNDELIVERED: &str = "undelivered";
+/// The user may not send it.
+pub(super) const FORBIDDEN: &str = "forbidden";
 
 /// Replicas of a bucket, unless the settings say otherwise. Only a single server has fewer.
 const REPLICAS: u8 = 3;
@@ -33,25 +35,17 @@ const NOBODY: u64 = u64::MAX;
 /// One connection.
 #[derive(Debug)]
 pub(super) struct Nats {
-    /// A token, or `user:password`.
+    /// A token, `user:password`, or an NKey.
     credential: Option<String>,
+    tls: Tls,
     replicas: Option<u8>,
     server: Server,
     /// The beginning of the subjects for answers; empty until the server has introduced itself.
     inbox: String,
-    /// What the next answer to a request is about.
-    steps: HashMap<u64, Step>,
+    /// What the next answer to a request is about, and the subject of its last message.
+    steps: HashMap<u64, (Step, String)>,
     /// Number of requests since the last write that found no bucket or no leader.
     refused: u64,
-}
-
-/// What a server says about itself.
-#[derive(Debug, Default, Deserialize)]
-struct Server {
-    server_id: String,
-    server_name: String,
-    version: String,
-    client_id: u64,
 }
 
 /// A message that waits for its answer.
@@ -73,6 +67,7 @@ impl Nats {
     pub(super) fn new(credential: Option<&str>, replicas: Option<u8>) -> Nats {
         Nats {
             credential: credential.map(str::to_owned),
+            tls: Tls::Off,
             replicas,
             server: Server::default(),
             inbox: String::new(),
@@ -83,6 +78,35 @@ impl Nats {
 }
 
 impl Codec for Nats {
+    /// `INFO` may precede the server's part of the handshake, and so may an error. No message begins as a record of TLS does.
+    fn before_tls_records(
+        &mut self,
+        received: &[u8],
+        out: &mut Vec<u8>,
+    ) -> Result<Option<usize>, CodecError> {
+        let mut at = 0;
+        while let Some(first) = received.get(at) {
+            if first.is_ascii_control() {
+                self.tls = Tls::Established;
+                return Ok(Some(at));
+            }
+            let Some((message, length)) = Message::read(&received[at..]).map_err(CodecError::Protocol)?
+            else {
+                break;
+            };
+            match message {
+                Message::Info(about) if self.inbox.is_empty() => {
+                    self.tls = Tls::Wanted;
+                    self.greet(about, out)?;
+                }
+                Message::Error(reason) => return Err(refusal(reason)),
+                _ => {}
+            }
+            at += length;
+        }
+        Ok(None)
+    }
+
     /// The server speaks first.
     fn open(&mut self, _out: &mut Vec<u8>) -> bool {
         true
@@ -129,15 +153,7 @@ impl Codec for Nats {
                 Received::Nothing
             }
             Message::Pong => Received::Ready,
-            Message::Error(reason) => {
-                let refused = format!("the server refuses the connection: {reason}");
-                // Such as `'Authorization Violation'`.
-                return Err(if reason.contains("Auth") {
-                    CodecError::Settings(format!("{refused}; check --token-file"))
-                } else {
-                    CodecError::Closed(refused)
-                });
-            }
+            Message::Error(reason) => self.forbidden(reason).ok_or_else(|| refusal(reason))?,
             Message::Delivery {
                 subject,
                 headers,
@@ -149,12 +165,12 @@ impl Codec for Nats {
 
     /// Until its key was read, a conditional write has changed nothing.
     fn has_only_read(&self, number: u64) -> bool {
-        matches!(self.steps.get(&number), Some(Step::Compare(_) | Step::Read))
+        matches!(self.steps.get(&number), Some((Step::Compare(_) | Step::Read, _)))
     }
 
     /// Only a conditional write. A read that nobody waits for any more was sent, and has no answer.
     fn abandon(&mut self, number: u64) -> bool {
-        let is_unwritten = matches!(self.steps.get(&number), Some(Step::Compare(_)));
+        let is_unwritten = matches!(self.steps.get(&number), Some((Step::Compare(_), _)));
         if is_unwritten {
             self.steps.remove(&number);
         }
@@ -180,31 +196,31 @@ fn subject(key: &str) -> String {
 impl Nats {
     /// Introduces the client, and subscribes to its answers.
     fn greet(&mut self, about: &str, out: &mut Vec<u8>) -> Result<(), CodecError> {
-        self.server = serde_json::from_str(about).map_err(|error| {
-            CodecError::Protocol(format!(
-                "cannot decode what the server says about itself: {error}"
-            ))
-        })?;
+        self.server = Server::read(about, self.tls)?;
         self.inbox = format!("_INBOX.{}.{}", self.server.server_id, self.server.client_id);
-        let mut options = json!({
-            "name": "whitewater", "lang": "rust", "version": env!("CARGO_PKG_VERSION"),
-            "verbose": false, "pedantic": false, "headers": true, "no_responders": true,
-        });
-        match self
-            .credential
-            .as_deref()
-            .map(|given| (given, given.split_once(':')))
-        {
-            Some((_, Some((user, password)))) => {
-                options["user"] = user.into();
-                options["pass"] = password.into();
-            }
-            Some((token, None)) => options["auth_token"] = token.into(),
-            None => {}
-        }
-        let greeting = format!("CONNECT {options}\r\nSUB {}.* 1\r\nPING\r\n", self.inbox);
-        out.extend_from_slice(greeting.as_bytes());
+        let connect = self.server.connect(self.credential.as_deref())?;
+        out.extend_from_slice(format!("{connect}SUB {}.* 1\r\nPING\r\n", self.inbox).as_bytes());
         Ok(())
+    }
+
+    /// The result of the request whose message the user may not publish. The error names only the subject, so `None` unless just one
+    /// request has that.
+    fn forbidden(&mut self, reason: &str) -> Option<Received> {
+        let (words, rest) = reason.trim_matches('\'').split_once(" for Publish to \"")?;
+        let (denied, _) = rest.split_once('"')?;
+        let mut requests = self.steps.iter().filter(|(_, (_, subject))| subject == denied);
+        let (Some((&number, _)), None) = (requests.next(), requests.next()) else {
+            return None;
+        };
+        self.steps.remove(&number);
+        // Errors are counted by their text, so it has no key.
+        let keys = subject("");
+        let denied = denied
+            .split_once(&keys)
+            .map_or_else(|| denied.to_owned(), |(before, _)| format!("{before}{keys}>"));
+        let error = RpcStatus::of_store(format!("{words} for Publish to \"{denied}\""));
+        let result = Err(error.with_field(NOT_EXECUTED, FORBIDDEN));
+        Some(Received::Result { number, result })
     }
 
     fn send(
@@ -218,7 +234,7 @@ impl Nats {
     ) {
         let reply = format!("{}.{number}", self.inbox);
         publish(subject, &reply, headers, payload, out);
-        self.steps.insert(number, step);
+        self.steps.insert(number, (step, subject.to_owned()));
     }
 
     /// Reads a key through the leader.
@@ -248,7 +264,7 @@ impl Nats {
     /// Handles an answer, which may lead to another message.
     fn deliver(&mut self, subject: &str, headers: &[u8], payload: &[u8], out: &mut Vec<u8>) -> Received {
         let number = subject.rsplit('.').next().and_then(|number| number.parse().ok());
-        let Some((number, step)) = number.and_then(|number| self.steps.remove_entry(&number)) else {
+        let Some((number, (step, _))) = number.and_then(|number| self.steps.remove_entry(&number)) else {
             return Received::Nothing;
         };
         let result = match Reply::parse(headers, payload) {
@@ -284,7 +300,7 @@ impl Nats {
                 .encode()))
             }
             (Step::Replace(call, _), Reply::Refused { code, .. }) if code == WRONG_LAST_SEQUENCE => {
-                let key = key(&call).to_owned();
+                let key = call.key().to_owned();
                 self.read(number, Step::Compare(call), &key, out);
                 None
             }
@@ -315,7 +331,7 @@ impl Nats {
             "Nats-Expected-Last-Subject-Sequence: {}\r\n{marker}",
             found.sequence
         );
-        let subject = subject(key(&call));
+        let subject = subject(call.key());
         let step = Step::Replace(call, found.value.is_some());
         self.send(number, step, &subject, &headers, value.as_bytes(), out);
         None
@@ -328,6 +344,14 @@ impl Nats {
         } = &self.server;
         let leader = match reply {
             Reply::Bucket { leader } => leader.unwrap_or_else(|| server_name.clone()),
+            Reply::Refused {
+                code: NO_RESPONDERS, ..
+            } if !self.server.jetstream => {
+                return Some(Err(no_bucket(
+                    NO_RESPONDERS,
+                    "JetStream not enabled: no responders",
+                )));
+            }
             Reply::Refused {
                 code: NO_RESPONDERS | UNAVAILABLE,
                 ..
@@ -346,12 +370,7 @@ impl Nats {
                 self.create_bucket(number, 1, out);
                 return None;
             }
-            Reply::Refused { code, reason } => {
-                return Some(Err(RpcStatus::of_store(format!(
-                    "cannot create the bucket `whitewater`: {reason} ({code}); the setting `replicas` says how many \
-                     nodes it needs"
-                ))));
-            }
+            Reply::Refused { code, reason } => return Some(Err(no_bucket(code, &reason))),
             other => return Some(Err(RpcStatus::of_store(format!("unexpected answer {other:?}")))),
         };
         Some(Ok(format!("{server_name}\n{leader}\n{version}").into_bytes()))
@@ -372,9 +391,12 @@ impl Nats {
         let (why, text) = match code {
             NO_RESPONDERS => (
                 UNDELIVERED,
-                "not executed: the bucket has no leader, or JetStream is not enabled".to_owned(),
+                "no responders: the bucket has no leader, or JetStream is not enabled".to_owned(),
             ),
-            WRITE_IN_PROGRESS => (BUSY, "another write to the same key is in progress".to_owned()),
+            WRITE_IN_PROGRESS => (
+                BUSY,
+                format!("{reason}: another write to the same key is in progress"),
+            ),
             _ if is_written => return RpcStatus::of_store(format!("{reason} ({code})")),
             _ => (UNDELIVERED, format!("not executed: {reason}")),
         };
@@ -382,11 +404,18 @@ impl Nats {
     }
 }
 
-fn key(call: &Call) -> &str {
-    match call {
-        Call::Put { key, .. } | Call::Get { key } | Call::Cas { key, .. } | Call::Delete { key } => key,
-        Call::Scan { start, .. } => start,
-    }
+/// The error if the bucket can neither be found nor created.
+fn no_bucket(code: u32, reason: &str) -> RpcStatus {
+    let advice = if code == NO_RESPONDERS || DISABLED.contains(&code) {
+        "start the server with --jetstream, and enable JetStream for the account of the user"
+    } else if code == NOT_CLUSTERED || TOO_FEW_SERVERS.contains(&code) {
+        "the setting `replicas` says how many nodes it needs"
+    } else {
+        "create it as the account demands, with `nats kv add whitewater`"
+    };
+    RpcStatus::of_store(format!(
+        "cannot create the bucket `whitewater`: {reason} ({code}); {advice}"
+    ))
 }
 
 #[cfg(test)]

@@ -116,6 +116,62 @@ fn a_connection_begins_with_an_introduction() {
 }
 
 #[test]
+fn no_password_is_sent_if_only_one_side_wants_tls() {
+    let requires = INFO.replace('}', ",\"tls_required\":true}");
+    let (codec, mut out) = (|| Nats::new(Some("me:secret"), None), Vec::new());
+    let plain = codec().receive(requires.as_bytes(), &mut out);
+    assert!(plain.unwrap_err().contains("requires TLS"));
+    let encrypted = codec().before_tls_records(INFO.as_bytes(), &mut out);
+    assert!(encrypted.unwrap_err().to_string().contains("does not offer TLS"));
+    assert!(out.is_empty());
+
+    let (mut patient, received) = (codec(), format!("{requires}\x16\x03"));
+    for length in 1..=received.len() {
+        let skipped = patient.before_tls_records(&received.as_bytes()[..length], &mut out);
+        assert_eq!(skipped, Ok((length > requires.len()).then_some(requires.len())));
+    }
+    assert_eq!(String::from_utf8(out).unwrap().matches("CONNECT").count(), 1);
+}
+
+#[test]
+fn a_forbidden_write_is_not_executed_if_it_is_the_only_one_of_its_key() {
+    const DENIED: &str = "-ERR 'Permissions Violation for Publish to \"$KV.whitewater.k\"'\r\n";
+    let put = || Call::Put {
+        key: "k".into(),
+        value: "v".into(),
+    };
+    let mut peer = Peer::new(None);
+    peer.request(0, put());
+    let error = peer.receive(DENIED).unwrap().unwrap_err();
+    assert_eq!(error.field(NOT_EXECUTED), Some(FORBIDDEN));
+    assert_eq!(
+        error.message,
+        "Permissions Violation for Publish to \"$KV.whitewater.>\""
+    );
+    peer.request(1, put());
+    peer.request(2, put());
+    assert!(peer.codec.receive(DENIED.as_bytes(), &mut Vec::new()).is_err());
+}
+
+#[test]
+fn only_a_server_with_jetstream_may_be_waiting_for_a_leader() {
+    let status = |jetstream| {
+        let mut peer = Peer::new(None);
+        peer.codec.server.jetstream = jetstream;
+        peer.codec.request(0, &Request::Status, &mut peer.out);
+        peer.receive("HMSG _INBOX.ID.5.0 1 16 16\r\nNATS/1.0 503\r\n\r\n\r\n")
+            .unwrap()
+    };
+    assert_eq!(status(true), Ok(b"n1\n\n2.9.10".to_vec()));
+    assert!(
+        status(false)
+            .unwrap_err()
+            .message
+            .contains("JetStream not enabled")
+    );
+}
+
+#[test]
 fn a_swap_reads_compares_and_writes_until_nothing_interferes() {
     let mut peer = Peer::new(None);
     let read = peer.request(7, cas("old"));
