@@ -19,6 +19,7 @@ mod run_outputs;
 mod run_totals;
 mod sampling;
 mod self_test;
+mod shards;
 mod sql_tls;
 mod wire;
 mod workload;

@@ -1,4 +1,4 @@
-//! TLS with PostgreSQL and MariaDB, which have to be asked for it: against servers that say what the real ones do.
+//! TLS with PostgreSQL, MariaDB and NATS, which begin in plain text: against servers that say what the real ones do.
 
 use std::fs;
 use std::io::{Read, Write};
@@ -123,6 +123,27 @@ async fn mariadb_is_asked_for_tls_between_its_greeting_and_the_login() {
         }
     };
     assert_eq!(value_read("galera", greet, serve).await.as_deref(), Some("v"));
+}
+
+const INFO: &[u8] = b"INFO {\"server_id\":\"a\",\"server_name\":\"a\",\"version\":\"2\",\"client_id\":1,\"tls_required\":true}\r\n";
+
+#[tokio::test]
+async fn nats_may_introduce_itself_before_or_after_the_handshake() {
+    fn serve(stream: &mut Encrypted) {
+        read_until(stream, b"PING\r\n");
+        stream.write_all(b"PONG\r\n").unwrap();
+        read_until(stream, b"}\r\n");
+        let stored = r#"{"message":{"seq":1,"data":"dg=="}}"#;
+        write!(stream, "MSG _INBOX.a.1.0 1 {}\r\n{stored}\r\n", stored.len()).unwrap();
+    }
+    let by_default = value_read("nats", |stream| stream.write_all(INFO).unwrap(), serve);
+    assert_eq!(by_default.await.as_deref(), Some("v"));
+    let introduce_and_serve = |stream: &mut Encrypted| {
+        stream.write_all(INFO).unwrap();
+        serve(stream);
+    };
+    let handshake_first = value_read("nats", |_| (), introduce_and_serve);
+    assert_eq!(handshake_first.await.as_deref(), Some("v"));
 }
 
 fn send(stream: &mut impl Write, sequence: u8, body: &[u8]) {

@@ -10,6 +10,7 @@ mod etcd_security;
 mod local_clusters;
 mod node_group;
 mod search;
+mod set_ups;
 mod sql_servers;
 mod target_local;
 mod target_sql;

@@ -233,7 +233,10 @@ fn a_read_fails_with_its_sync() {
             results.push((number, result.map_err(|status| status.message).err()));
         }
     }
-    assert_eq!(results, [(0, Some("error -4".into())), (1, None), (2, None)]);
+    assert_eq!(
+        results,
+        [(0, Some("CONNECTIONLOSS".into())), (1, None), (2, None)]
+    );
 }
 
 #[test]
