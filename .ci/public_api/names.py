@@ -11,6 +11,7 @@ CRATES = ("proto", "server", "loadgen", "chaos", "checker", "reports")
 # For each internal package, the promised one by whose paths its items are named.
 OWNERS = {
     "ctl": "server",
+    "edges": "reports",
     "record": "reports",
     "hosts": "loadgen",
     "stores": "loadgen",

@@ -217,7 +217,9 @@ fn a_failed_export_changes_no_file_and_keeps_the_verdict() {
 
     let nowhere = history.folder.path().join("none/export");
     let arguments = ["--export", nowhere.to_str().unwrap()];
-    expect(&history, &arguments, 1, "No such file or directory");
+    expect(&history, &arguments, 2, "there is no directory");
+    let arguments = ["--export", "/dev/full"];
+    expect(&history, &arguments, 1, "No space left");
     expect(&edn(&[("write", "1", "1")]), &arguments, 5, "pass");
 
     // Some events have a key and others do not, which EDN cannot express.

@@ -6,6 +6,7 @@
 
 mod built_in_scenarios;
 mod check_command;
+mod commands;
 mod exit_codes;
 mod hunt;
 mod kubernetes_answers;

@@ -138,7 +138,7 @@ fn no_shape_in_any_field_of_any_file_gets_the_words_of_the_parser() {
 fn a_wrong_shape_or_a_word_of_another_tool_is_answered_with_what_is_allowed() {
     let fault = |fault: &str| format!("name: a\nduration: 20s\nfaults: [{fault}]");
     let rest = |rest: &str| format!("name: a\nduration: 20s\n{rest}");
-    let cases: [(ErrorOf, String, &str); 16] = [
+    let cases: [(ErrorOf, String, &str); 19] = [
         (
             scenario,
             fault("kill: { target: [n1, n2] }"),
@@ -150,6 +150,13 @@ fn a_wrong_shape_or_a_word_of_another_tool_is_answered_with_what_is_allowed() {
             "found a list for `target`",
         ),
         (scenario, fault("kill: { when: [a] }"), "leader == n2"),
+        (scenario, fault("kill"), "allowed: target, at, for"),
+        (scenario, fault("pause, kill"), "`pause` has no fields"),
+        (
+            scenario,
+            rest("faults:\n- partition # soon\nseed: 1"),
+            "allowed: shape",
+        ),
         (scenario, fault("kill: leader"), "allowed: target, at, for"),
         (scenario, rest("cluster: 3"), "allowed: nodes, target, with"),
         (

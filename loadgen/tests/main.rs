@@ -7,6 +7,7 @@
 mod cleanup;
 mod cli;
 mod client;
+mod commands;
 mod common;
 mod compare;
 mod export;

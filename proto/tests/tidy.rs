@@ -334,7 +334,7 @@ fn records_and_pages_know_no_network_and_no_async() {
 
 /// It is the one library for strangers, who build all that it needs.
 #[test]
-fn the_checker_builds_at_most_25_crates() {
+fn the_checker_builds_at_most_26_crates() {
     let tree = Command::new(env!("CARGO"))
         .args(["tree", "--offline", "--locked", "--package=checker"])
         .args(["--edges=normal,build", "--prefix=none"])
@@ -347,7 +347,7 @@ fn the_checker_builds_at_most_25_crates() {
     let tree = String::from_utf8(tree.stdout).unwrap();
     let crates: BTreeSet<&str> = tree.lines().filter_map(|line| line.split(" (").next()).collect();
     assert!(
-        (2..=25).contains(&crates.len()),
+        (2..=26).contains(&crates.len()),
         "{} crates: {crates:?}",
         crates.len()
     );

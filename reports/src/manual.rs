@@ -1,6 +1,6 @@
 //! Shell completions and manual pages, both generated from the `clap` definition.
 
-use std::io::{self, Write as _};
+use std::io;
 use std::path::PathBuf;
 
 use clap::{Args, Command, Subcommand};
@@ -33,11 +33,17 @@ impl Manual {
                 let name = command.get_name().to_owned();
                 let mut text = Vec::new();
                 clap_complete::generate(*shell, &mut command, name, &mut text);
-                io::stdout().lock().write_all(&text)
+                edges::streams::write(&text)
             }
             Manual::Man(ManArgs { folder }) => {
-                std::fs::create_dir_all(folder)?;
-                clap_mangen::generate_to(command, folder)
+                let created = std::fs::create_dir_all(folder);
+                let written = created.and_then(|()| clap_mangen::generate_to(command, folder));
+                written.map_err(|error| {
+                    io::Error::new(
+                        error.kind(),
+                        format!("cannot write to {}: {error}", folder.display()),
+                    )
+                })
             }
         }
     }

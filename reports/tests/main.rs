@@ -7,6 +7,7 @@
 mod allowed;
 mod browser;
 mod cli;
+mod commands;
 mod common;
 mod formats;
 mod page;
@@ -15,3 +16,4 @@ mod several;
 mod several_runs;
 mod site;
 mod summary;
+mod untrusted_text;

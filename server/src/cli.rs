@@ -1,6 +1,7 @@
 //! The command line of `server`. Other executables of this project start themselves as nodes with the same flags, so
 //! that they need not find `server` on the path.
 
+use std::fmt::Display;
 use std::io::{self, Read, Write};
 use std::path::PathBuf;
 use std::process::ExitCode;
@@ -8,6 +9,7 @@ use std::process::ExitCode;
 use clap::{CommandFactory, Parser, Subcommand};
 use ctl::CtlArgs;
 use ctl::causes::causes;
+use edges::say;
 
 use crate::config::{Args, LogFormat};
 use crate::ctl_support::NodeFiles;
@@ -61,7 +63,11 @@ enum Command {
 
 /// Runs `server` with the arguments of this process.
 pub fn main() -> ExitCode {
-    match Cli::parse() {
+    edges::arguments::main(dispatch)
+}
+
+fn dispatch(cli: Cli) -> ExitCode {
+    match cli {
         Cli {
             command: Some(Command::Ctl(args)),
             ..
@@ -76,13 +82,14 @@ pub fn main() -> ExitCode {
         } => {
             let mut text = Vec::new();
             clap_complete::generate(shell, &mut Cli::command(), "server", &mut text);
-            exit_code(io::stdout().lock().write_all(&text))
+            exit_code(edges::streams::write(&text), "standard output")
         }
         Cli {
             command: Some(Command::Man { folder }),
             ..
         } => exit_code(
             std::fs::create_dir_all(&folder).and_then(|()| clap_mangen::generate_to(Cli::command(), &folder)),
+            folder.display(),
         ),
         Cli { node: Some(args), .. } => node(args),
         // Unreachable: clap reports the missing flags.
@@ -90,11 +97,11 @@ pub fn main() -> ExitCode {
     }
 }
 
-fn exit_code(result: io::Result<()>) -> ExitCode {
-    match result {
+fn exit_code(written: io::Result<()>, place: impl Display) -> ExitCode {
+    match written {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
-            eprintln!("error: {error}");
+            say!("error: cannot write to {place}: {error}");
             ExitCode::from(5)
         }
     }
@@ -110,6 +117,8 @@ pub(crate) fn node_on(machine: Machine, args: Args) -> ExitCode {
     let log = tracing_subscriber::fmt()
         .with_max_level(args.log)
         .with_writer(io::stderr)
+        // Printing them panics if standard error is closed or full.
+        .log_internal_errors(false)
         .with_target(false);
     match args.log_format {
         LogFormat::Json => log.json().init(),
@@ -125,7 +134,7 @@ pub(crate) fn node_on(machine: Machine, args: Args) -> ExitCode {
     match serve(machine, args) {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
-            eprintln!("error: {error}{}", causes(&error));
+            say!("error: {error}{}", causes(&error));
             ExitCode::from(error.exit_code())
         }
     }

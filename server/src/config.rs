@@ -79,7 +79,7 @@ pub struct Args {
     /// Minimum election timeout.
     ///
     /// Each timeout is random between this and twice as long; heartbeats are sent five times per minimum timeout.
-    #[arg(long, value_name = "DURATION", default_value = "150ms", value_parser = humantime::parse_duration)]
+    #[arg(long, value_name = "DURATION", default_value = "150ms", value_parser = edges::units::duration)]
     #[arg(help_heading = "Network", hide_short_help = true)]
     pub election_timeout: Duration,
 
@@ -89,7 +89,7 @@ pub struct Args {
     pub snapshot_entries: u64,
 
     /// Take a snapshot after this many bytes of applied entries, too: the log is kept in memory.
-    #[arg(long, value_name = "BYTES", default_value_t = 256 << 20, value_parser = clap::value_parser!(u64).range(1..))]
+    #[arg(long, value_name = "BYTES", default_value = "256MiB", value_parser = positive_bytes)]
     #[arg(help_heading = "Storage", hide_short_help = true)]
     pub snapshot_bytes: u64,
 
@@ -105,7 +105,8 @@ pub struct Args {
     pub snapshot_trailing: u64,
 
     /// Maximum bytes per second for sending a snapshot to a follower, or a backup: 65536 or more, or 0 for no limit.
-    #[arg(long, value_name = "BYTES", default_value_t = 64 << 20, help_heading = "Storage", hide_short_help = true)]
+    #[arg(long, value_name = "BYTES", default_value = "64MiB", value_parser = edges::units::bytes)]
+    #[arg(help_heading = "Storage", hide_short_help = true)]
     pub snapshot_rate: u64,
 
     /// Maximum number of open connections, including those of peers. Further ones are closed at once. The limit on open
@@ -248,6 +249,13 @@ impl Args {
 /// Name of a node: up to 64 letters, digits, `.`, `_` and `-`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct NodeName(pub String);
+
+fn positive_bytes(text: &str) -> Result<u64, String> {
+    match edges::units::bytes(text)? {
+        0 => Err("expected at least one byte".to_owned()),
+        bytes => Ok(bytes),
+    }
+}
 
 impl FromStr for NodeName {
     type Err = String;

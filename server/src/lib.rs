@@ -64,7 +64,6 @@ mod signals;
 #[doc(hidden)]
 pub mod simulation;
 pub mod snapshot;
-mod text_file;
 pub mod tls;
 mod token;
 mod transport;

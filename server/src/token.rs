@@ -7,8 +7,6 @@ use std::path::Path;
 
 use tonic::metadata::{Ascii, MetadataMap, MetadataValue};
 
-use crate::text_file;
-
 const METADATA_KEY: &str = "authorization";
 
 /// One line of visible ASCII characters.
@@ -35,7 +33,7 @@ impl Token {
                 file.display()
             ));
         }
-        let text = text_file::read(file).map_err(failed)?;
+        let text = edges::text_file::read_bytes(file).map_err(failed)?;
         let text = String::from_utf8_lossy(&text);
         let token = text.trim();
         let valid = !token.is_empty() && token.bytes().all(|byte| byte.is_ascii_graphic());

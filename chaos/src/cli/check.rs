@@ -7,6 +7,7 @@ use std::time::{Duration, Instant};
 use analysis::coverage;
 use analysis::history::{Events, Judged, Terms, is_violation};
 use clap::Args;
+use edges::say;
 use indicatif::{ProgressBar, ProgressStyle};
 use record::{CheckName, EvidenceLevel};
 use reports::cli::run_path;
@@ -17,6 +18,7 @@ use reports::record::{
 use reports::{JudgedRun, with_causes};
 
 use super::evidence::EvidenceArgs;
+use super::outputs::open_output;
 use super::{EXIT_FAILED, EXIT_USAGE, print_stdout, usage_error};
 use crate::checker::{self, Options};
 use crate::history::read::{Format, ReadError, locate};
@@ -58,11 +60,11 @@ pub(super) struct CheckArgs {
 
     /// Treat reads that start at or after this time of the run (such as 31.5s) as the final reads of their keys, and
     /// check registers for lost writes [default: as recorded in the run folder].
-    #[arg(long, value_name = "DURATION", value_parser = humantime::parse_duration)]
+    #[arg(long, value_name = "DURATION", value_parser = edges::units::duration)]
     final_reads_from: Option<Duration>,
 
     /// Also write the history as Jepsen's history.edn, so that other checkers can confirm the verdict. Histories in
-    /// porcupine's text format keep that format.
+    /// porcupine's text format keep that format. `-` is standard output.
     ///
     /// In a history with several keys, values are written as [key value]. Jepsen's independent checker needs them as
     /// tuples: (update op :value (fn [[k v]] (jepsen.independent/tuple k v))).
@@ -97,7 +99,7 @@ pub(super) fn main(arguments: CheckArgs) -> ExitCode {
     };
     // The folder of another tool has several histories.
     if path != arguments.history && !path.ends_with("history.jsonl") {
-        eprintln!("reading {}", path.display());
+        say!("reading {}", path.display());
     }
     if let Some(file) = &arguments.export
         && is_same_file(&path, file).unwrap_or(false)
@@ -107,6 +109,11 @@ pub(super) fn main(arguments: CheckArgs) -> ExitCode {
             path.display()
         ));
     }
+    // A pipe stays open, so that its reader waits for the export.
+    let _export = match arguments.export.as_deref().map(open_output).transpose() {
+        Ok(opened) => opened,
+        Err(error) => return usage_error(error),
+    };
     let started = Instant::now();
     let (mut history, is_truncated) = match read_history(&path, arguments.format) {
         Ok(read) => read,
@@ -179,10 +186,7 @@ pub(super) fn main(arguments: CheckArgs) -> ExitCode {
         let opening = scenario.map(|_| JudgedRun::new(&run, anomalies).verdict_text() + "\n");
         opening.unwrap_or_default() + &format_verdict(&verdict) + &took
     };
-    if let Err(error) = print_stdout(text) {
-        eprintln!("error: cannot print the verdict: {error}");
-        return ExitCode::from(EXIT_FAILED);
-    }
+    print_stdout(text);
     let exported = arguments
         .export
         .as_ref()
@@ -360,7 +364,7 @@ fn write_export(history: &History, file: &Path) -> bool {
     let Err(error) = export(history, file) else {
         return true;
     };
-    eprintln!("error: cannot write {}: {}", file.display(), with_causes(&error));
+    say!("error: cannot write {}: {}", file.display(), with_causes(&error));
     false
 }
 
@@ -380,17 +384,17 @@ fn read_history(path: &Path, format: Option<Format>) -> Result<(History, bool), 
     bar.finish_and_clear();
     let (history, summary) = loaded?;
     if summary.has_left_out() {
-        eprintln!("{summary}");
+        say!("{summary}");
     }
     Ok((history, summary.cut_short.is_some()))
 }
 
 /// Returns a usage error for what the user can correct, and a failure for I/O errors.
 fn load_failed(error: &LoadError) -> ExitCode {
-    eprintln!("error: {error}");
+    say!("error: {error}");
     match error {
         LoadError::Read(ReadError::Unreadable { source, .. }) => {
-            eprintln!("  {source}");
+            say!("  {source}");
             ExitCode::from(match source.kind() {
                 std::io::ErrorKind::NotFound => EXIT_USAGE,
                 _ => EXIT_FAILED,
@@ -456,7 +460,7 @@ fn recorded_scenario(folder: &Path) -> Option<ScenarioSpec> {
         Some(scenario)
     };
     let scenario = ScenarioSpec::load(&path).or_else(|error| unchecked().ok_or(error));
-    scenario.inspect_err(|error| eprintln!("{note}\n{error}")).ok()
+    scenario.inspect_err(|error| say!("{note}\n{error}")).ok()
 }
 
 /// The timeline, if `folder` is a run that has one.

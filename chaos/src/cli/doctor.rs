@@ -11,6 +11,7 @@ use clap::Args;
 use record::format::{count, printable};
 use reports::record::{Outcome, default_run_path, unix_time_ms};
 
+use super::outputs::new_folder_error;
 use super::store_args::parse_setting;
 use super::{print_stdout, usage_error};
 use crate::cluster::{self, ClusterSpec};
@@ -55,12 +56,8 @@ pub(super) fn main(arguments: &DoctorArgs) -> ExitCode {
     if let Some(problem) = problem.or_else(|| store.size_error(&settings, arguments.nodes.into())) {
         return usage_error(format!("error: {problem}"));
     }
-    let is_used = |out: &&PathBuf| fs::read_dir(out).is_ok_and(|mut files| files.next().is_some());
-    if let Some(out) = arguments.out.as_ref().filter(is_used) {
-        return usage_error(format!(
-            "error: {} is not empty; choose another directory",
-            out.display()
-        ));
+    if let Some(error) = arguments.out.as_deref().and_then(new_folder_error) {
+        return usage_error(error);
     }
     let runtime = super::runtime().map_err(Into::into);
     super::exit_code(
@@ -173,7 +170,7 @@ impl Printer {
     /// Neither a closed terminal nor a full disk ends an examination.
     fn print(&mut self, text: &str) {
         self.write(text);
-        let _ = print_stdout(text);
+        print_stdout(text);
     }
 
     fn write(&mut self, text: &str) {

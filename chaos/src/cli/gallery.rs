@@ -145,7 +145,8 @@ fn print(arguments: &RunArgs, gallery: &Gallery, folder: &Path) -> std::io::Resu
     if !arguments.json {
         text += &format!("page: {}\n", folder.join(GALLERY_PAGE).display());
     }
-    print_stdout(&text)
+    print_stdout(text);
+    Ok(())
 }
 
 #[cfg(test)]

@@ -3,6 +3,7 @@
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
+use edges::say;
 use record::format::count;
 use reports::record::DEFAULT_RUNS_ROOT;
 
@@ -26,7 +27,7 @@ pub(super) fn main(mut runs: Vec<PathBuf>) -> ExitCode {
     let runtime = match super::runtime() {
         Ok(runtime) => runtime,
         Err(error) => {
-            eprintln!("error: cannot start the runtime: {error}");
+            say!("error: cannot start the runtime: {error}");
             return ExitCode::from(EXIT_FAILED);
         }
     };
@@ -35,7 +36,7 @@ pub(super) fn main(mut runs: Vec<PathBuf>) -> ExitCode {
         match runtime.block_on(heal(&run)) {
             Ok(healed) => print_line(&format!("{}: {}", run.display(), format_healed(&healed))),
             Err(error) => {
-                eprintln!("error: {error}");
+                say!("error: {error}");
                 code = ExitCode::from(EXIT_FAILED);
             }
         }
@@ -43,9 +44,8 @@ pub(super) fn main(mut runs: Vec<PathBuf>) -> ExitCode {
     code
 }
 
-/// Prints a line and ignores errors.
 fn print_line(line: &str) {
-    let _ = print_stdout(format!("{line}\n"));
+    print_stdout(format!("{line}\n"));
 }
 
 fn format_healed(healed: &Healed) -> String {

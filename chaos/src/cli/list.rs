@@ -6,7 +6,7 @@ use std::process::ExitCode;
 use reports::count;
 
 use super::selection::{ScenarioSource, checkout_folder, scenario_files};
-use super::{EXIT_FAILED, print_stderr, print_stdout, usage_error};
+use super::{print_stdout, usage_error};
 use crate::gallery;
 use crate::scenario::{INCLUDED, Overrides, ScenarioError};
 
@@ -40,13 +40,8 @@ pub(super) fn main(folder: Option<PathBuf>, json: bool) -> ExitCode {
         let gallery = lists_gallery.then(format_gallery);
         rows.iter().map(format_scenario).chain(gallery).collect()
     };
-    match print_stdout(&text) {
-        Ok(()) => code,
-        Err(error) => {
-            print_stderr(&format!("error: cannot print the list: {error}"));
-            ExitCode::from(EXIT_FAILED)
-        }
-    }
+    print_stdout(text);
+    code
 }
 
 fn describe(source: &ScenarioSource) -> Result<serde_json::Value, ScenarioError> {

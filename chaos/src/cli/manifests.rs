@@ -5,7 +5,7 @@ use std::process::ExitCode;
 use clap::Args;
 use hosts::place::{parse_image, parse_label};
 
-use super::{EXIT_FAILED, print_stderr, print_stdout};
+use super::print_stdout;
 
 const NAMESPACE: &str = include_str!("manifests/namespace.yaml");
 const SERVICE_ACCOUNT: &str = include_str!("manifests/service-account.yaml");
@@ -57,13 +57,8 @@ pub(super) fn main(arguments: &ManifestArgs) -> ExitCode {
     } else {
         namespace(arguments)
     };
-    match print_stdout(&text) {
-        Ok(()) => ExitCode::SUCCESS,
-        Err(error) => {
-            print_stderr(&format!("error: cannot print the manifests: {error}"));
-            ExitCode::from(EXIT_FAILED)
-        }
-    }
+    print_stdout(text);
+    ExitCode::SUCCESS
 }
 
 /// A namespace for tests, with the rights of whoever is to run them.

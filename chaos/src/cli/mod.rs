@@ -12,6 +12,7 @@ mod manifests;
 mod mutants;
 mod new;
 mod next_steps;
+mod outputs;
 mod parallel;
 mod place;
 mod recorded_run;
@@ -30,14 +31,15 @@ mod validate;
 
 use std::error::Error;
 use std::fmt::Display;
-use std::io::{self, IsTerminal, Write};
+use std::io::{self, IsTerminal};
 use std::path::PathBuf;
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
 use clap::{CommandFactory, Parser, Subcommand};
+use edges::say;
+use edges::streams::{self, print as print_stdout};
 use indicatif::{ProgressBar, ProgressStyle};
-use reports::cli::print as print_stdout;
 use reports::record::Outcome;
 use reports::with_causes;
 
@@ -165,7 +167,10 @@ const EXIT_FAILED: u8 = 5;
 
 /// Runs the program from the process's own arguments.
 pub fn main() -> ExitCode {
-    let command = Cli::parse().command;
+    edges::arguments::main(|cli: Cli| dispatch(cli.command))
+}
+
+fn dispatch(command: Command) -> ExitCode {
     // For the simulator. Node processes read the environment themselves.
     server::simulation::Bug::plant(&server::simulation::Bug::of_environment());
     match command {
@@ -204,8 +209,7 @@ pub fn main() -> ExitCode {
                 FileKind::Scenario => ScenarioSpec::schema(),
                 FileKind::Store => storefile::schema(),
             };
-            // A reader such as `head` may close the pipe early.
-            let _ = writeln!(std::io::stdout(), "{schema:#}");
+            print_stdout(format!("{schema:#}\n"));
             ExitCode::SUCCESS
         }
     }
@@ -223,7 +227,7 @@ fn exit_code(outcome: Result<Outcome, Box<dyn Error>>) -> ExitCode {
     match outcome {
         Ok(outcome) => ExitCode::from(outcome.exit_code()),
         Err(error) => {
-            eprintln!("error: {}", with_causes(&*error));
+            say!("error: {}", with_causes(&*error));
             ExitCode::from(EXIT_FAILED)
         }
     }
@@ -231,7 +235,7 @@ fn exit_code(outcome: Result<Outcome, Box<dyn Error>>) -> ExitCode {
 
 /// Prints an error that the user has to correct, and returns the exit code for it.
 fn usage_error(error: impl Display) -> ExitCode {
-    eprintln!("{error}");
+    streams::say(error);
     ExitCode::from(EXIT_USAGE)
 }
 
@@ -243,9 +247,8 @@ fn program() -> String {
         .unwrap_or_else(|| "chaos".to_owned())
 }
 
-/// Writes a line to standard error. Errors are ignored, so that a closed terminal does not end a run.
 fn print_stderr(line: &str) {
-    let _ = writeln!(io::stderr(), "{line}");
+    streams::say(line);
 }
 
 /// A progress bar, which is only drawn on a terminal.
@@ -265,6 +268,8 @@ fn start_logging() {
         .with_max_level(tracing::Level::WARN)
         .with_writer(std::io::stderr)
         .with_ansi(io::stderr().is_terminal())
+        // Printing them panics if standard error is closed or full.
+        .log_internal_errors(false)
         .with_target(false)
         .init();
 }
@@ -318,10 +323,7 @@ fn watch_for_interrupt_with(doing: &'static str) -> std::io::Result<tokio::sync:
                 None => first = Some(Instant::now()),
             }
             sender.send_replace(true);
-            let _ = writeln!(
-                std::io::stderr(),
-                "interrupted: {doing}; interrupt again to quit now"
-            );
+            say!("interrupted: {doing}; interrupt again to quit now");
         }
     });
     Ok(receiver)

@@ -8,8 +8,9 @@ use serde_json::json;
 
 use super::display::DisplayArgs;
 use super::evidence::EvidenceArgs;
+use super::outputs::new_folder_error;
 use super::recorded_run::RecordedRun;
-use super::run::{RunArgs, non_empty_folder_error};
+use super::run::RunArgs;
 use super::session::{self, PlannedRuns};
 use super::trust::TrustArgs;
 use super::{print_stdout, usage_error};
@@ -49,7 +50,7 @@ pub(super) struct ReplayArgs {
 
 pub(super) fn main(arguments: ReplayArgs) -> ExitCode {
     super::start_logging();
-    if let Some(error) = arguments.out.as_deref().and_then(non_empty_folder_error) {
+    if let Some(error) = arguments.out.as_deref().and_then(new_folder_error) {
         return usage_error(error);
     }
     let recorded = RecordedRun::read(&arguments.run, arguments.on.as_deref());
@@ -81,7 +82,7 @@ fn replay(arguments: ReplayArgs, recorded: RecordedRun) -> ExitCode {
     };
     let symptom = recorded.symptom;
     let result = session::run(&run, recorded.place.as_ref(), name, vec![entry]);
-    super::exit_code(result.and_then(|result| {
+    super::exit_code(result.map(|result| {
         let rate = symptom.as_ref().map(|symptom| {
             let mut rate = Rate::default();
             for verdict in &result.verdicts {
@@ -89,7 +90,7 @@ fn replay(arguments: ReplayArgs, recorded: RecordedRun) -> ExitCode {
             }
             rate
         });
-        print_stdout(&if json {
+        print_stdout(if json {
             // Lossy, because JSON strings are Unicode, but file names may not be.
             let run = recorded.folder.path().to_string_lossy();
             format!(
@@ -103,8 +104,8 @@ fn replay(arguments: ReplayArgs, recorded: RecordedRun) -> ExitCode {
                     "recorded: no verdict, because the run was killed; nothing to compare with\n".to_owned()
                 }
             }
-        })?;
-        Ok(result.outcome)
+        });
+        result.outcome
     }))
 }
 

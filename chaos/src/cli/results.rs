@@ -1,14 +1,15 @@
 //! Result files for CI: JUnit XML, and a Markdown summary for GitHub.
 
 use std::collections::BTreeMap;
-use std::fs::OpenOptions;
-use std::io::Write;
-use std::path::{Path, PathBuf};
+use std::error::Error;
+use std::path::PathBuf;
 
 use clap::Args;
+use edges::output::Destination;
 use reports::record::Suite;
 use reports::suite::{SUMMARY_BYTES_MAX, markdown_within};
 
+use super::outputs::open_output;
 use super::print_stderr;
 
 /// GitHub shows the contents of the file in this variable on the page of the job.
@@ -17,18 +18,24 @@ const STEP_SUMMARY: &str = "GITHUB_STEP_SUMMARY";
 #[derive(Debug, Args)]
 #[command(next_help_heading = "Output")]
 pub(super) struct ResultArgs {
-    /// Write the results to this file as JUnit XML.
+    /// Write the results to this file as JUnit XML; `-` is standard output.
     ///
     /// GitLab, Jenkins and GitHub Actions read it. Each run is a test case: failed after a violation, an error if it
     /// could not be completed, and skipped if inconclusive or after an allowed anomaly.
     #[arg(long, value_name = "FILE")]
     junit: Option<PathBuf>,
 
-    /// Append the results to this file as Markdown.
+    /// Append the results to this file as Markdown; `-` is standard output.
     ///
     /// The default is the file in $GITHUB_STEP_SUMMARY, if set.
     #[arg(long, value_name = "FILE")]
     summary: Option<PathBuf>,
+
+    /// Set by [`ResultArgs::open`].
+    #[arg(skip)]
+    opened_junit: Option<Destination>,
+    #[arg(skip)]
+    opened_summary: Option<Destination>,
 }
 
 impl ResultArgs {
@@ -38,27 +45,41 @@ impl ResultArgs {
     }
 
     /// Checks before the first run that the files are writable. Returns an error message.
-    pub(super) fn check_writable(&self) -> Result<(), String> {
-        for path in self.junit.iter().chain(&self.summary) {
-            append(path, "").map_err(|error| {
-                format!(
-                    "error: cannot write {}: {error}; name a file in a directory that exists",
-                    path.display()
-                )
-            })?;
-        }
+    pub(super) fn open(&mut self) -> Result<(), String> {
+        self.opened_junit = self.junit.as_deref().map(open_output).transpose()?;
+        self.opened_summary = self.summary.as_deref().map(open_output).transpose()?;
         Ok(())
     }
 
-    /// Writes the current results. The file is overwritten, so this can be called after each run.
-    pub(super) fn write_junit(
+    /// Replaces a regular file by the results so far, in case the suite is killed.
+    pub(super) fn update_junit(
         &self,
         suite: &Suite,
         stores: &BTreeMap<String, String>,
-    ) -> Result<(), Box<dyn std::error::Error>> {
-        if let Some(path) = &self.junit {
-            std::fs::write(path, reports::suite::junit_with_stores(suite, stores)?)
-                .map_err(|error| format!("cannot write {}: {error}", path.display()))?;
+    ) -> Result<(), Box<dyn Error>> {
+        self.write_junit_if(Destination::is_file, suite, stores)
+    }
+
+    /// Writes the results of all runs to anything else, which takes only one document.
+    pub(super) fn finish_junit(
+        &self,
+        suite: &Suite,
+        stores: &BTreeMap<String, String>,
+    ) -> Result<(), Box<dyn Error>> {
+        self.write_junit_if(|destination| !destination.is_file(), suite, stores)
+    }
+
+    fn write_junit_if(
+        &self,
+        is_due: impl Fn(&Destination) -> bool,
+        suite: &Suite,
+        stores: &BTreeMap<String, String>,
+    ) -> Result<(), Box<dyn Error>> {
+        if let (Some(path), Some(destination)) = (&self.junit, &self.opened_junit)
+            && is_due(destination)
+        {
+            let written = destination.write(reports::suite::junit_with_stores(suite, stores)?.as_bytes());
+            written.map_err(|error| format!("cannot write {}: {error}", path.display()))?;
         }
         Ok(())
     }
@@ -70,7 +91,13 @@ impl ResultArgs {
         let Some(path) = self.summary.as_ref().or(step_summary.as_ref()) else {
             return Ok(());
         };
-        let before = std::fs::metadata(path).map_or(0, |there| there.len() as usize);
+        let failed = |error| format!("cannot write {}: {error}", path.display());
+        let destination = self
+            .opened_summary
+            .clone()
+            .map_or_else(|| Destination::of(path), Ok)
+            .map_err(failed)?;
+        let before = destination.existing_bytes().unwrap_or(0) as usize;
         let room = SUMMARY_BYTES_MAX.saturating_sub(before);
         let text = markdown_within(suite, room);
         if text.len() > room && step_summary.as_ref() == Some(path) {
@@ -78,11 +105,6 @@ impl ResultArgs {
             print_stderr("note: the summary of this step on GitHub is full, so these results are not in it");
             return Ok(());
         }
-        append(path, &text).map_err(|error| format!("cannot write {}: {error}", path.display()))
+        destination.append(text.as_bytes()).map_err(failed)
     }
-}
-
-fn append(path: &Path, text: &str) -> std::io::Result<()> {
-    let mut file = OpenOptions::new().create(true).append(true).open(path)?;
-    file.write_all(text.as_bytes())
 }

@@ -1,7 +1,7 @@
 //! `chaos run`.
 
 use std::fmt::Display;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::process::ExitCode;
 
 use clap::Args;
@@ -10,6 +10,7 @@ use reports::record::drawn_seed;
 use super::display::DisplayArgs;
 use super::evidence::EvidenceArgs;
 use super::gallery;
+use super::outputs::new_folder_error;
 use super::place::load_place;
 use super::results::ResultArgs;
 use super::scale_args::ScaleArgs;
@@ -161,7 +162,7 @@ pub(super) struct RunArgs {
     pub(super) results: ResultArgs,
 }
 
-pub(super) fn main(arguments: RunArgs) -> ExitCode {
+pub(super) fn main(mut arguments: RunArgs) -> ExitCode {
     super::start_logging();
     // Checks everything before the first run, so that an error in the last file does not waste the time of the
     // others.
@@ -171,9 +172,9 @@ pub(super) fn main(arguments: RunArgs) -> ExitCode {
     };
     let conditions = Conditions::of(&arguments, store.as_ref(), place.as_ref());
     let (selected, mut errors) = select_scenarios(&arguments.scenarios, &conditions);
-    errors.extend(arguments.out.as_deref().and_then(non_empty_folder_error));
+    errors.extend(arguments.out.as_deref().and_then(new_folder_error));
     if errors.is_empty() {
-        errors.extend(arguments.results.check_writable().err());
+        errors.extend(arguments.results.open().err());
     }
     if !errors.is_empty() {
         return usage_error(errors.join("\n"));
@@ -190,17 +191,6 @@ pub(super) fn main(arguments: RunArgs) -> ExitCode {
         .map(|selected| planned_runs(&arguments, selected));
     let result = session::run(&arguments, place.as_ref(), name, entries.collect());
     super::exit_code(result.map(|result| result.outcome))
-}
-
-/// An error message if the directory for a new run is not empty.
-pub(super) fn non_empty_folder_error(folder: &Path) -> Option<String> {
-    let holds_something = std::fs::read_dir(folder).is_ok_and(|mut entries| entries.next().is_some());
-    holds_something.then(|| {
-        format!(
-            "error: {} is not empty; name a new directory for the run",
-            folder.display()
-        )
-    })
 }
 
 /// A scenario with the seeds of its runs.

@@ -273,7 +273,7 @@ impl<'a> Session<'a> {
         };
         let (judged, verdict) = (finished.judged(), finished.verdict());
         let is_one_of_many = self.collection.suite().planned > 1 && !self.arguments.show.verbose;
-        print_stdout(&match verdict.outcome {
+        edges::streams::print_coloured(match verdict.outcome {
             _ if self.arguments.json => format!("{}\n", serde_json::to_string(&judged.summary_json())?),
             Outcome::Pass if is_one_of_many && !verdict.is_allowed_anomaly() => {
                 let headline = verdict.reason.lines().next().unwrap_or_default();
@@ -283,7 +283,7 @@ impl<'a> Session<'a> {
                 self.run_summary(&judged, &report)
                     + &next_steps::describe(finished, self.arguments.on.as_deref())
             }
-        })?;
+        });
         Ok(())
     }
 
@@ -303,7 +303,7 @@ impl<'a> Session<'a> {
         }
         self.arguments
             .results
-            .write_junit(self.collection.suite(), &self.stores)
+            .update_junit(self.collection.suite(), &self.stores)
     }
 
     fn report_failure(&mut self, result: Result<(), Box<dyn Error>>) {
@@ -315,9 +315,15 @@ impl<'a> Session<'a> {
 
     /// Prints the summary of all runs.
     fn finish(mut self) -> SessionResult {
-        let (printed, appended) = (self.print_summary(), self.append_summary());
-        self.report_failure(printed);
-        self.report_failure(appended);
+        let (suite, results) = (self.collection.suite(), &self.arguments.results);
+        let written = [
+            self.print_summary(),
+            results.finish_junit(suite, &self.stores),
+            self.append_summary(),
+        ];
+        for result in written {
+            self.report_failure(result);
+        }
         self.abort_notice.iter().for_each(|notice| print_stderr(notice));
         let suite = self.collection.suite();
         let least = if self.has_output_error {
@@ -349,11 +355,11 @@ impl<'a> Session<'a> {
             text += &reports::suite::faults(only);
         }
         text += &format!("index: {}\n", root.join(SUITE_FILE).display());
-        print_stdout(&if self.arguments.json {
+        print_stdout(if self.arguments.json {
             format!("{}\n", serde_json::to_string(suite)?)
         } else {
             text
-        })?;
+        });
         Ok(())
     }
 

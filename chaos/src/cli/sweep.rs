@@ -91,11 +91,11 @@ pub(super) fn run(
         });
         let took = started.elapsed();
         // Printed first, in case recording fails.
-        print_stdout(&if arguments.json {
+        print_stdout(if arguments.json {
             format!("{}\n", to_json(selected, first, &tally, took))
         } else {
             format_tally(arguments, selected, first, &tally, took)?
-        })?;
+        });
         if let Some((outcome, found)) = tally.found.last_key_value()
             && *outcome >= Outcome::Error
         {

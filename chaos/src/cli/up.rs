@@ -76,6 +76,9 @@ pub(super) fn main(arguments: UpArgs) -> ExitCode {
         Ok(store) => store,
         Err(error) => return usage_error(format!("error: {error}")),
     };
+    if let Some(error) = arguments.out.as_deref().and_then(super::outputs::folder_error) {
+        return usage_error(error);
+    }
     let runtime = super::runtime().map_err(Into::into);
     let ended = runtime.and_then(|runtime| engine::block_on(&runtime, up(&arguments, store)));
     super::exit_code(ended.map(|()| Outcome::Pass))
@@ -227,5 +230,5 @@ fn print_endpoints(arguments: &UpArgs, nodes: &[(String, String)]) {
             )
     };
     // The cluster keeps running even if standard output is closed.
-    let _ = super::print_stdout(&text);
+    super::print_stdout(text);
 }

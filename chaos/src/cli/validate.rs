@@ -7,7 +7,7 @@ use std::process::ExitCode;
 
 use clap::Args;
 use hosts::place::Inventory;
-use reports::record::{Outcome, drawn_seed};
+use reports::record::drawn_seed;
 use reports::{count, printable};
 use serde::Serialize;
 
@@ -15,7 +15,7 @@ use super::scale_args::ScaleArgs;
 use super::selection::{Conditions, SelectedScenario, select_scenarios};
 use super::session::print_warnings;
 use super::store_args::StoreArgs;
-use super::{exit_code, print_stdout, usage_error};
+use super::{print_stdout, usage_error};
 use crate::fault::episode::Who;
 use crate::fault::{PlannedFault, Process};
 use crate::runner::{QUOTA_PERCENT_MAX, WriteVolume, hazards, needs_trial_restarts};
@@ -112,7 +112,8 @@ pub(super) fn main(arguments: &ValidateArgs) -> ExitCode {
     if !arguments.json {
         text += "valid; nothing was started, and no host was contacted\n";
     }
-    exit_code(print_stdout(&text).map(|()| Outcome::Pass).map_err(Into::into))
+    print_stdout(text);
+    ExitCode::SUCCESS
 }
 
 impl Preview {

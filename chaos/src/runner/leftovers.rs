@@ -93,7 +93,7 @@ impl Leftovers {
     /// Reads the list of a run; empty if there is none.
     fn read(run: &Path) -> Result<Leftovers, HealError> {
         let path = run.join(FILE);
-        match fs::read(&path) {
+        match edges::input::read_document(&path) {
             Ok(text) => serde_json::from_slice(&text).map_err(|error| HealError::File {
                 path,
                 source: error.into(),

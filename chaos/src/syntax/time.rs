@@ -4,8 +4,10 @@ use std::fmt;
 use std::str::FromStr;
 use std::time::Duration;
 
+use edges::units::{self, not_in_form};
+
 use super::Span;
-use super::units::{number_and_unit, parse_error};
+use super::units::number_and_unit;
 
 pub(super) const TIME_FORM: &str =
     "a duration such as 300ms, or a multiple of the failover time such as 1.5T";
@@ -54,10 +56,8 @@ impl FromStr for Time {
                 Err(format!("`{text}` is longer than {FACTOR_MAX}T"))
             }
             Some((factor, "T")) => Ok(Time::failovers(factor)),
-            Some((_, "us" | "ms" | "s" | "m" | "h")) => {
-                text.parse().map(|Span(duration)| Time::Fixed(duration))
-            }
-            _ => Err(parse_error(text, TIME_FORM)),
+            _ if units::duration(text).is_ok() => text.parse().map(|Span(duration)| Time::Fixed(duration)),
+            _ => Err(not_in_form(text, TIME_FORM)),
         }
     }
 }

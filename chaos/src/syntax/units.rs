@@ -6,6 +6,7 @@ use std::fmt;
 use std::str::FromStr;
 use std::time::Duration;
 
+use edges::units::{self, BYTE_RATE_FORM, DURATION_FORM, not_in_form};
 use serde::de::{self, Visitor};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
@@ -80,14 +81,12 @@ impl Within {
     }
 }
 
-const SPAN_FORM: &str = "a duration such as 30s, 500ms or 2m";
 const RATE_FORM: &str = "operations a second such as 400/s";
 const SHARE_FORM: &str = "a percentage from 0% to 100%";
-const BYTE_RATE_FORM: &str = "bytes a second such as 64KB/s or 1MB/s";
 const JUMP_FORM: &str = "a duration such as 5s for forward, or -5s for back";
 const DRIFT_FORM: &str = "a percentage such as 20% for faster, or -20% for slower";
 
-/// Splits `1.5s` into `1.5` and `s`.
+/// Splits `1.5T` into `1.5` and `T`.
 pub(super) fn number_and_unit(text: &str) -> Option<(f64, &str)> {
     let text = text.trim();
     let end = text
@@ -97,32 +96,16 @@ pub(super) fn number_and_unit(text: &str) -> Option<(f64, &str)> {
     number.is_finite().then(|| (number, text[end..].trim_start()))
 }
 
-pub(super) fn parse_error(text: &str, form: &str) -> String {
-    if !text.is_empty() && text.chars().all(|c| c.is_ascii_digit() || c == '.') {
-        return format!("`{text}` has no unit, expected {form}");
-    }
-    format!("`{text}` is not {form}")
-}
-
 impl FromStr for Span {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
-        let (number, unit) = number_and_unit(text).ok_or_else(|| parse_error(text, SPAN_FORM))?;
-        let nanos_per_unit = match unit {
-            "us" => 1e3,
-            "ms" => 1e6,
-            "s" => 1e9,
-            "m" => 60e9,
-            "h" => 3600e9,
-            _ => return Err(parse_error(text, SPAN_FORM)),
-        };
-        let nanos = (number * nanos_per_unit).round();
+        let duration = units::duration(text)?;
         // Thirty days is longer than any run, and low enough that a sum of two cannot overflow.
-        if nanos > 30.0 * 24.0 * 3600e9 {
+        if duration > Duration::from_secs(30 * 24 * 3600) {
             return Err(format!("`{text}` is longer than thirty days"));
         }
-        Ok(Span(Duration::from_nanos(nanos as u64)))
+        Ok(Span(duration))
     }
 }
 
@@ -144,7 +127,7 @@ impl FromStr for Rate {
     fn from_str(text: &str) -> Result<Self, String> {
         match number_and_unit(text) {
             Some((number, "/s")) => Ok(Rate(number)),
-            _ => Err(parse_error(text, RATE_FORM)),
+            _ => Err(not_in_form(text, RATE_FORM)),
         }
     }
 }
@@ -161,7 +144,7 @@ impl FromStr for Share {
     fn from_str(text: &str) -> Result<Self, String> {
         match number_and_unit(text) {
             Some((number, "%")) if number <= 100.0 && number.fract() == 0.0 => Ok(Share(number as u8)),
-            _ => Err(parse_error(text, SHARE_FORM)),
+            _ => Err(not_in_form(text, SHARE_FORM)),
         }
     }
 }
@@ -176,14 +159,7 @@ impl FromStr for ByteRate {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
-        let (number, unit) = number_and_unit(text).ok_or_else(|| parse_error(text, BYTE_RATE_FORM))?;
-        let bytes = match unit {
-            "B/s" => number,
-            "KB/s" | "kB/s" => number * 1e3,
-            "MB/s" => number * 1e6,
-            _ => return Err(parse_error(text, BYTE_RATE_FORM)),
-        };
-        Ok(ByteRate(bytes.round() as u64))
+        units::bytes_per_second(text).map(ByteRate)
     }
 }
 
@@ -211,7 +187,7 @@ impl FromStr for Jump {
 
     fn from_str(text: &str) -> Result<Self, String> {
         let (back, length) = split_sign(text);
-        let length: Span = length.parse().map_err(|_| parse_error(text, JUMP_FORM))?;
+        let length: Span = length.parse().map_err(|_| not_in_form(text, JUMP_FORM))?;
         let ms = length.0.as_millis() as i64;
         Ok(Jump {
             ms: if back { -ms } else { ms },
@@ -233,7 +209,7 @@ impl FromStr for Drift {
         let (slower, percent) = split_sign(text);
         match number_and_unit(percent) {
             Some((number, "%")) => Ok(Drift(if slower { -number } else { number })),
-            _ => Err(parse_error(text, DRIFT_FORM)),
+            _ => Err(not_in_form(text, DRIFT_FORM)),
         }
     }
 }
@@ -291,7 +267,7 @@ macro_rules! serde_as_text {
 }
 
 serde_as_text! {
-    Span, SPAN_FORM;
+    Span, DURATION_FORM;
     Time, TIME_FORM;
     Rate, RATE_FORM;
     Share, SHARE_FORM;

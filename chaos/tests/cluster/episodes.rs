@@ -92,7 +92,7 @@ episodes: [{ name: blink, steps: [pause: { target: n2, for: 0.1T }] }]
     let time = stored
         .lines()
         .find_map(|line| line.strip_prefix("failover_time: "));
-    let time = humantime::parse_duration(time.unwrap()).unwrap();
+    let time = edges::units::duration(time.unwrap()).unwrap();
     assert!(
         time.as_secs() >= 4,
         "`evs.suspect_timeout` is 5 s, and T is {time:?}"

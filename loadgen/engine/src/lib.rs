@@ -23,7 +23,6 @@ pub mod run_data;
 mod runtime;
 pub mod sampling;
 pub mod schedule;
-pub mod units;
 pub mod verdict;
 pub mod workload;
 pub mod writer;

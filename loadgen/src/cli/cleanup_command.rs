@@ -17,7 +17,7 @@ use serde_json::json;
 use super::args::{LOADED_PREFIX, RunArgs, TargetArgs};
 use super::interrupt::until_interrupted;
 use super::probing::block_on;
-use super::{CommandError, session, summary, units};
+use super::{CommandError, session, units};
 use crate::workload::{Workload, WorkloadConfig};
 
 const AFTER_HELP: &str = "\
@@ -78,7 +78,7 @@ pub(super) fn run(args: &CleanupArgs) -> Result<u8, CommandError> {
             .collect::<Result<_, _>>()?
     };
     let results = block_on(async { until_interrupted(delete(&args.target, loads, args.timeout)).await? })?;
-    summary::print(&if args.json {
+    edges::streams::print(if args.json {
         let each = results.iter().map(|(prefix, cleaned)| {
             json!({ "key_prefix": prefix, "deleted": cleaned.deleted, "kept": cleaned.kept, "failed": cleaned.failed })
         });
@@ -88,7 +88,7 @@ pub(super) fn run(args: &CleanupArgs) -> Result<u8, CommandError> {
             .iter()
             .map(|(prefix, cleaned)| describe(prefix, cleaned) + "\n")
             .collect()
-    })?;
+    });
     match results.iter().find_map(|(_, cleaned)| failure(cleaned)) {
         Some(failure) => Err(CommandError::environment(format!(
             "{failure}; repeat this command when the store serves"

@@ -13,7 +13,7 @@ use serde_json::json;
 
 use super::compared_checks::ComparedChecks;
 use super::ratio_file::{RatioArgs, RatioTask};
-use super::{CommandError, INVALID, USAGE, live_compare, summary};
+use super::{CommandError, INVALID, USAGE, live_compare};
 use crate::compare::Setup;
 
 /// Options of the default trial: maximum write throughput.
@@ -191,16 +191,16 @@ pub(super) fn run(args: &CompareArgs) -> Result<u8, CommandError> {
                 document["checks"] = json!(checked.all);
             }
         }
-        summary::print(&format!("{document:#}\n"))?;
+        edges::streams::print(format!("{document:#}\n"));
         return Ok(code);
     }
     if blocked {
         return Err(CommandError::usage(refusal(&differences)));
     }
-    summary::print(&match ratios {
+    edges::streams::print(match ratios {
         Some(ratios) => ratios.text + &format_differences(&differences, args.force),
         None => checked.line() + &text(&comparison, &differences, args.force),
-    })?;
+    });
     Ok(code)
 }
 

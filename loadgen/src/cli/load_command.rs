@@ -12,7 +12,7 @@ use serde_json::json;
 use super::args::{LOADED_PREFIX, TargetArgs, WorkArgs};
 use super::interrupt::until_interrupted;
 use super::probing::block_on;
-use super::{CORRUPTION, CommandError, session, summary, units};
+use super::{CORRUPTION, CommandError, session, units};
 use crate::client::Reads;
 use crate::history::HistoryLog;
 use crate::session::Session;
@@ -81,7 +81,7 @@ pub(super) fn run(args: &RecordsArgs) -> Result<u8, CommandError> {
     } else {
         result_text(&workload, &verified, took)
     };
-    summary::print(&text)?;
+    edges::streams::print(text);
     Ok(if whole { 0 } else { CORRUPTION })
 }
 

@@ -32,10 +32,10 @@ mod units;
 mod write_errors;
 
 use std::error::Error;
-use std::io::{self, Write};
 use std::process::ExitCode;
 
-use clap::{CommandFactory, Parser};
+use clap::CommandFactory;
+use edges::say;
 use reports::with_causes;
 
 use args::{Cli, Command};
@@ -56,7 +56,10 @@ const INTERRUPTED: u8 = 130;
 
 /// Runs the command line and returns its exit code.
 pub fn main() -> ExitCode {
-    let cli = Cli::parse();
+    edges::arguments::main(run)
+}
+
+fn run(cli: Cli) -> ExitCode {
     let name = cli.command.name();
     let result = match cli.command {
         Command::Run(args) => run_command::run(&args),
@@ -65,7 +68,10 @@ pub fn main() -> ExitCode {
         Command::Show(args) => show_command::show(&args),
         Command::List(args) => args.run().map(|()| 0).map_err(CommandError::from),
         Command::Export(args) => args.run().map(|()| 0).map_err(CommandError::from),
-        Command::Schema(args) => schema_command::print(&args),
+        Command::Schema(args) => {
+            schema_command::print(&args);
+            Ok(0)
+        }
         Command::Compare(args) => compare_command::run(&args),
         Command::Search(args) => search_command::run(&args),
         Command::Sweep(args) => sweep_command::run(&args),
@@ -83,8 +89,7 @@ pub fn main() -> ExitCode {
     match result {
         Ok(code) => ExitCode::from(code),
         Err(failure) => {
-            // Ignore write errors on standard error.
-            let _ = writeln!(io::stderr(), "error: {failure}");
+            say!("error: {failure}");
             if failure.code == USAGE {
                 let mut command = Cli::command();
                 // `build` adds `loadgen` to the name of each subcommand.
@@ -93,10 +98,7 @@ pub fn main() -> ExitCode {
                     .find_subcommand_mut(name)
                     .map(|command| command.render_usage());
                 let usage = usage.map(|usage| usage.to_string()).unwrap_or_default();
-                let _ = writeln!(
-                    io::stderr(),
-                    "\n{usage}\n\nFor more information, try `loadgen {name} --help`."
-                );
+                say!("\n{usage}\n\nFor more information, try `loadgen {name} --help`.");
             }
             ExitCode::from(failure.code)
         }

@@ -1,5 +1,6 @@
 //! Observes a run in progress: thresholds that may abort it, and a Prometheus endpoint.
 
+use std::net::SocketAddr;
 use std::sync::{Arc, Mutex, PoisonError};
 
 use engine::clock::nanos;
@@ -11,7 +12,7 @@ use tokio::task::JoinHandle;
 
 use super::CommandError;
 use super::args::RunArgs;
-use crate::export::prometheus::{Labels, listen_address, render_progress, serve};
+use crate::export::prometheus::{Labels, render_progress, serve};
 use crate::recorder::IntervalHistograms;
 use crate::threshold::{LiveEvidence, Threshold, TimeWindow};
 
@@ -37,7 +38,7 @@ impl Monitor {
         let aborting: Vec<Threshold> = thresholds.filter(|one| one.abort.is_some()).cloned().collect();
         let page = match &args.output.prometheus {
             None => None,
-            Some(listen) => Some(serve_page(listen, &args.output.name).await?),
+            Some(address) => Some(serve_page(*address, &args.output.name).await?),
         };
         Ok(Monitor {
             shared: Arc::new(Shared {
@@ -128,10 +129,9 @@ fn lock<T>(mutex: &Mutex<T>) -> std::sync::MutexGuard<'_, T> {
 }
 
 async fn serve_page(
-    listen: &str,
+    address: SocketAddr,
     name: &str,
 ) -> Result<(Arc<Mutex<String>>, Labels, JoinHandle<()>), CommandError> {
-    let address = listen_address(listen).map_err(CommandError::usage)?;
     let listener = TcpListener::bind(address).await.map_err(|error| {
         CommandError::environment(format!("cannot listen on {address} for Prometheus: {error}"))
     })?;

@@ -1,7 +1,6 @@
 //! Writes the record of a run to its directory.
 
 use std::fs::File;
-use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 use std::sync::mpsc::{Receiver, Sender, channel};
 
@@ -256,13 +255,6 @@ fn write_history(folder: &RunFolder, events: &[Event]) -> Result<(), RecordError
     let mut writer = folder.history_writer()?;
     events.iter().try_for_each(|event| writer.append(event))?;
     writer.finish()
-}
-
-/// Prints a line of `--stream`. Ignores write errors: a reader that closes the pipe, such as `head`, has enough, but the run
-/// continues for its record.
-pub(super) fn stream(line: &str) {
-    let mut out = io::stdout().lock();
-    let _ = out.write_all(line.as_bytes()).and_then(|()| out.flush());
 }
 
 #[cfg(test)]

@@ -21,7 +21,7 @@ use super::base36::base36;
 use super::interrupt::first_interrupt;
 use super::monitor::Monitor;
 use super::probing::block_on;
-use super::recording::{configuration, create_folder, manifest, nodes, outputs, stream, write_documents};
+use super::recording::{configuration, create_folder, manifest, nodes, outputs, write_documents};
 use super::write_errors::WriteErrors;
 use super::{
     ABORTED, CORRUPTION, CommandError, ENVIRONMENT, INTERRUPTED, INVALID, THRESHOLD, USAGE, cleanup_command,
@@ -172,6 +172,8 @@ pub(super) async fn measure(
     now_ms: u64,
     stop: oneshot::Receiver<()>,
 ) -> Result<Recorded, CommandError> {
+    // First, because its port may be taken.
+    let monitor = Monitor::start(args, &config).await?;
     let folder = create_folder(&args.output, now_ms)?;
     let session = match session::open(&args.target, args.load.timeout).await {
         Ok(session) => session,
@@ -184,7 +186,7 @@ pub(super) async fn measure(
     // A managed cluster is removed with its keys.
     let to_clean =
         (args.cleanup && session.data_dir().is_none()).then(|| (config.clone(), folder.path().to_owned()));
-    let recorded = record(args, config, now_ms, folder, &session, stop).await;
+    let recorded = record(args, config, now_ms, folder, &session, monitor, stop).await;
     let closed = session.close().await;
     let mut has_left_keys = false;
     // A run that has failed may have written keys too, unless it was refused.
@@ -212,6 +214,7 @@ async fn record(
     now_ms: u64,
     folder: RunFolder,
     session: &Session,
+    monitor: Monitor,
     stop: oneshot::Receiver<()>,
 ) -> Result<Recorded, CommandError> {
     let disk = session.data_dir().unwrap_or(folder.path());
@@ -226,10 +229,9 @@ async fn record(
     folder.write_manifest(&manifest)?;
     reports::cli::mark_latest_in_default_root(folder.path());
     let write_errors = WriteErrors::default();
-    let monitor = Monitor::start(args, &config).await?;
     let (outputs, operations) = outputs(&folder, &args.output, monitor.sink(), &write_errors)?;
     if args.output.stream {
-        stream(&ndjson::start(&manifest));
+        edges::streams::print(ndjson::start(&manifest));
     }
     let (data, sampler) = load(args, config, session, outputs, &monitor, stop).await?;
     manifest.duration = data.last_operation_end;
@@ -245,7 +247,7 @@ async fn record(
     }
     write_documents(&folder, &data, &write_errors);
     if args.output.stream {
-        stream(&ndjson::end(&data.load));
+        edges::streams::print(ndjson::end(&data.load));
     }
     Ok(Recorded {
         folder,
@@ -295,7 +297,7 @@ async fn load(
         display.show(progress);
         monitor.update(progress);
         for interval in progress.closed.iter().filter(|_| output.stream) {
-            stream(&ndjson::line(interval, number, measure));
+            edges::streams::print(ndjson::line(interval, number, measure));
             number += 1;
         }
     };
@@ -362,9 +364,9 @@ pub(super) fn finish_run(output: &OutputArgs, recorded: &mut Recorded) -> Result
         page: page.as_deref(),
     };
     if output.json {
-        summary::print(&format!("{:#}\n", summary::json(&finished)))?;
+        edges::streams::print(format!("{:#}\n", summary::json(&finished)));
     } else if !output.stream {
-        summary::print(&summary::text(&finished, output.verbose, output.color))?;
+        edges::streams::print_coloured(summary::text(&finished, output.verbose, output.color));
     }
     let failed = |result: &ThresholdResult| result.verdict.counts_as_failure(output.strict);
     let findings = Findings {

@@ -2,7 +2,6 @@
 
 use clap::Args;
 
-use super::{CommandError, summary};
 use crate::export::schema::{Document, schema};
 
 #[derive(Debug, Args)]
@@ -12,7 +11,6 @@ pub(super) struct SchemaArgs {
     document: Document,
 }
 
-pub(super) fn print(args: &SchemaArgs) -> Result<u8, CommandError> {
-    summary::print(&format!("{:#}\n", schema(args.document)))?;
-    Ok(0)
+pub(super) fn print(args: &SchemaArgs) {
+    edges::streams::print(format!("{:#}\n", schema(args.document)));
 }

@@ -10,7 +10,7 @@ use serde_json::json;
 
 use super::interrupt::first_interrupt;
 use super::probing::{ProbeArgs, block_on, fraction, objective, probe_line};
-use super::{CommandError, INTERRUPTED, INVALID, summary, units};
+use super::{CommandError, INTERRUPTED, INVALID, units};
 use crate::schedule::Rate;
 use crate::search::{Capacity, ProbeRecord, Purpose, SearchConfig, SearchResult, Unknown, search_until};
 use crate::threshold::Threshold;
@@ -106,7 +106,7 @@ pub(super) fn run(args: &SearchArgs) -> Result<u8, CommandError> {
     } else {
         text(result, &objectives.join(", "), seed, args.max_probes)
     };
-    summary::print(&text)?;
+    edges::streams::print(text);
     Ok(code)
 }
 

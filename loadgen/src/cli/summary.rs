@@ -12,8 +12,6 @@ use reports::statistic::{self, Output};
 use reports::{ColorMode, JudgedRun, count, duration};
 use serde_json::{Value, json};
 
-use super::CommandError;
-
 /// From here on, a brief summary mentions the longest time without an acknowledged write.
 const LONG_WRITE_GAP: Nanos = 1_000_000_000;
 
@@ -296,10 +294,6 @@ pub(super) fn path(path: &Path) -> Value {
 
 fn percentiles(percentiles: &Percentiles) -> Value {
     json!(percentiles)
-}
-
-pub(super) fn print(text: &str) -> Result<(), CommandError> {
-    reports::cli::print(text).map_err(CommandError::environment)
 }
 
 #[cfg(test)]

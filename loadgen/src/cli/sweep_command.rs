@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 
 use super::interrupt::first_interrupt;
 use super::probing::{ProbeArgs, block_on, format_nanos, objective, verdict_name};
-use super::{CommandError, INTERRUPTED, summary, units};
+use super::{CommandError, INTERRUPTED, units};
 use crate::search::{RATES_MAX, Sweep, geometric, order, sweep_until};
 use crate::threshold::Threshold;
 
@@ -69,7 +69,7 @@ pub(super) fn run(args: &SweepArgs) -> Result<u8, CommandError> {
     } else {
         text(result, seed, limits.objectives.is_empty())
     };
-    summary::print(&text)?;
+    edges::streams::print(text);
     Ok(code)
 }
 

@@ -10,7 +10,7 @@ use reports::record::Operation;
 use crate::schedule::{PlanError, Rate};
 use crate::workload::Mix;
 
-pub(super) use engine::units::{bytes, count};
+pub(super) use edges::units::{count, size as bytes};
 
 /// Operations per second, with or without `/s`; at least 0.001.
 pub(super) fn rate(text: &str) -> Result<Rate, String> {
@@ -24,8 +24,7 @@ pub(super) fn rate(text: &str) -> Result<Rate, String> {
 
 /// A duration with a unit, at most a year.
 pub(super) fn duration(text: &str) -> Result<Duration, String> {
-    let duration = humantime::parse_duration(text)
-        .map_err(|error| format!("{error} (write for example 500us, 20ms, 30s, 5m or 1h)"))?;
+    let duration = edges::units::duration(text)?;
     if duration <= LENGTH_MAX {
         Ok(duration)
     } else {

@@ -314,7 +314,7 @@ impl<'a> Parser<'a> {
     fn duration(&mut self, after: &str) -> Result<Duration, ThresholdError> {
         let (text, range) = self.token(|c| !c.is_whitespace());
         let range = if text.is_empty() { self.rest() } else { range };
-        match humantime::parse_duration(text) {
+        match edges::units::duration(text) {
             Ok(duration) if !duration.is_zero() => Ok(duration),
             _ => Err(self.error(
                 range,

@@ -159,5 +159,5 @@ impl Definition {
 }
 
 fn duration(text: Option<&Spanned<String>>) -> Option<Duration> {
-    humantime::parse_duration(text?).ok()
+    edges::units::duration(text?).ok()
 }

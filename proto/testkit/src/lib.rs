@@ -1,11 +1,13 @@
-//! What the tests of all packages share: seeds, waiting for a condition, and functions that run as processes.
+//! What the tests of all packages share: seeds, waiting for a condition, functions that run as processes, and the check of a command line.
 //!
 //! This package is internal. It is a dependency of tests only, and may change in any release.
 
+mod commands;
 mod program;
 mod seed;
 mod wait;
 
+pub use commands::Commands;
 pub use program::Program;
 #[cfg(feature = "properties")]
 pub use seed::properties;

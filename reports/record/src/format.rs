@@ -3,6 +3,8 @@
 use std::fmt::Display;
 use std::path::Path;
 
+pub use edges::text::printable;
+
 #[cfg(feature = "runs")]
 use crate::ThresholdUnit;
 use crate::{CheckStatus, Nanos, Role};
@@ -203,16 +205,6 @@ pub fn aligned(rows: &[Vec<String>], is_number: impl Fn(usize) -> bool) -> Vec<S
     rows.iter().map(line).collect()
 }
 
-/// Untrusted text, safe to print: control, bidirectional and zero-width characters are replaced.
-pub fn printable(text: &str) -> String {
-    text.replace(|c: char| c.is_control() || is_bidi_or_zero_width(c), "\u{fffd}")
-}
-
-/// Whether a character changes the writing direction or has no width.
-pub fn is_bidi_or_zero_width(c: char) -> bool {
-    matches!(c, '\u{200b}'..='\u{200f}' | '\u{202a}'..='\u{202e}' | '\u{2060}'..='\u{2069}' | '\u{feff}')
-}
-
 /// The arguments of this process. Invalid UTF-8 is replaced.
 pub fn command_line() -> Vec<String> {
     let arguments = std::env::args_os();
@@ -340,16 +332,6 @@ mod tests {
             ["2 anomalies", "2 keys", "2 processes"]
         );
         assert_eq!([1, 3].map(|n| count_all(n, "node")), ["1 node", "all 3 nodes"]);
-    }
-
-    #[test]
-    fn untrusted_text_cannot_control_the_terminal() {
-        assert_eq!(printable("\u{1b}[2Jn1\n"), "\u{fffd}[2Jn1\u{fffd}");
-        assert_eq!(
-            printable("a\u{202e}b\u{200b}c\u{9b}d"),
-            "a\u{fffd}b\u{fffd}c\u{fffd}d"
-        );
-        assert_eq!(printable("knoten-ä"), "knoten-ä");
     }
 
     #[test]

@@ -23,7 +23,6 @@ mod history;
 pub mod hlog;
 mod member_names;
 mod observation;
-mod output_file;
 #[cfg(feature = "runs")]
 pub mod percentiles;
 pub mod requests;
@@ -32,18 +31,18 @@ mod run_folder;
 pub mod sample_log;
 #[cfg(feature = "runs")]
 pub mod statistics;
-pub mod text_file;
 mod timeline;
 mod verdict;
 
 pub use causes::with_causes;
 pub use check_name::CheckName;
+pub use edges::output::OutputFile;
+pub use edges::text_file;
 pub use episodes::{EpisodeRun, Episodes, ServiceWait, StepRun};
 pub use evidence_level::EvidenceLevel;
 pub use history::{Event, EventKind, Function, MISMATCH, Value};
 pub use member_names::{member_name, place_of_member};
 pub use observation::{Change, Observation, ScanAnswer, StampReply, StampedAnswer, WatchMessage};
-pub use output_file::OutputFile;
 #[cfg(feature = "runs")]
 pub use run_folder::*;
 pub use timeline::{

@@ -19,7 +19,7 @@ const COMPARISON_VERSION: u32 = 1;
 pub(super) struct CompareArgs {
     #[command(flatten)]
     sides: ComparisonArgs,
-    /// Output file [default: comparison.html in the folder of the first new run]
+    /// Output file; `-` is standard output [default: comparison.html in the folder of the first new run]
     #[arg(long, value_name = "FILE")]
     out: Option<PathBuf>,
     /// Print the result as JSON.
@@ -73,7 +73,7 @@ impl CompareArgs {
             });
             return Ok(print(format!("{result:#}\n"))?);
         }
-        eprintln!("{}: {}", headline.word, headline.reason);
+        edges::say!("{}: {}", headline.word, headline.reason);
         print_path(&out)
     }
 }

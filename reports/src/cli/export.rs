@@ -3,8 +3,8 @@
 //! Files are written atomically, so a concurrent collector never reads a partial one. An unknown tag is an error that
 //! lists the existing ones. The run is never changed.
 
-use std::io::{self, BufWriter, ErrorKind, Write};
-use std::path::{Path, PathBuf};
+use std::io::{self, BufWriter, Write};
+use std::path::PathBuf;
 
 use clap::Args;
 use record::{OutputFile, Suite};
@@ -63,14 +63,6 @@ impl ExportArgs {
         &self,
         content: impl FnOnce(&mut dyn Write) -> Result<(), FormatError>,
     ) -> Result<(), CommandError> {
-        if self.output == Path::new("-") {
-            let mut out = BufWriter::new(io::stdout().lock());
-            return match content(&mut out).and_then(|()| Ok(out.flush()?)) {
-                // The reader of the pipe is done.
-                Err(FormatError::Write(error)) if error.kind() == ErrorKind::BrokenPipe => Ok(()),
-                written => Ok(written?),
-            };
-        }
         let failed = |error: io::Error| {
             CommandError::Failed(format!("cannot write {}: {error}", self.output.display()))
         };

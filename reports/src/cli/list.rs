@@ -8,6 +8,7 @@ use std::path::{Path, PathBuf};
 use std::{fs, io};
 
 use clap::Args;
+use edges::text::{Colours, for_terminal};
 use record::statistic::{self, Output};
 use record::{
     DEFAULT_RUNS_ROOT, Load, Manifest, Nanos, Percentiles, RecordError, Run, RunFolder, RunKind, format,
@@ -60,7 +61,10 @@ struct Row {
 impl ListArgs {
     /// Prints the list.
     pub fn run(&self) -> Result<(), CommandError> {
-        Ok(print(list(&self.root, self.json)?)?)
+        Ok(print(for_terminal(
+            &list(&self.root, self.json)?,
+            Colours::Escaped,
+        ))?)
     }
 }
 

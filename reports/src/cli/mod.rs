@@ -12,11 +12,13 @@ mod show;
 mod sides;
 mod site;
 
-use std::io::{self, Write};
+use std::io;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
 use clap::{CommandFactory, Parser, Subcommand};
+use edges::output::Destination;
+use edges::say;
 use record::{DEFAULT_RUNS_ROOT, Run, io_error};
 
 use crate::detail::Detail;
@@ -57,7 +59,7 @@ enum Command {
     Render {
         /// Run folder, name of a run in target/runs, or `latest`.
         run: PathBuf,
-        /// Output file [default: report.html in the run's folder]
+        /// Output file; `-` is standard output [default: report.html in the run's folder]
         #[arg(long, value_name = "FILE")]
         out: Option<PathBuf>,
     },
@@ -86,7 +88,7 @@ enum Command {
     Trace {
         /// Run folder, name of a run in target/runs, or `latest`.
         run: PathBuf,
-        /// Output file [default: trace.json in the run's folder]
+        /// Output file; `-` is standard output [default: trace.json in the run's folder]
         #[arg(long, value_name = "FILE")]
         out: Option<PathBuf>,
     },
@@ -96,11 +98,14 @@ enum Command {
 
 /// Runs the command line and returns its exit code.
 pub fn main() -> ExitCode {
-    let cli = Cli::parse();
+    edges::arguments::main(run)
+}
+
+fn run(cli: Cli) -> ExitCode {
     let Err(error) = cli.command.run() else {
         return ExitCode::SUCCESS;
     };
-    eprintln!("error: {}", with_causes(&error));
+    say!("error: {}", with_causes(&error));
     ExitCode::from(match &error {
         CommandError::Usage(_) => USAGE,
         CommandError::Record(error) if error.is_not_a_run() => USAGE,
@@ -168,6 +173,7 @@ fn trace(run: &Path, out: Option<PathBuf>) -> Result<(), CommandError> {
     let run = FinishedRun::read(recorded::open(run)?, format, &Selection::default())?;
     let path = out.unwrap_or_else(|| run.folder.file("trace.json"));
     let mut file = OutputFile::create(&path).map_err(io_error("write", &path))?;
+    // The format flushes the buffer.
     format.write(&run, &mut io::BufWriter::new(&mut file))?;
     file.finish().map_err(io_error("write", &path))?;
     print_path(&path)
@@ -178,20 +184,19 @@ fn write_page(path: &Path, page: &str) -> Result<(), CommandError> {
     OutputFile::write(path, page.as_bytes()).map_err(|source| io_error("write", path)(source).into())
 }
 
+/// Prints where a file was written, unless that was standard output.
 fn print_path(path: &Path) -> Result<(), CommandError> {
+    if Destination::of(path).is_ok_and(|written| written.is_stdout()) {
+        return Ok(());
+    }
     Ok(print(format!("{}\n", path.display()))?)
 }
 
 /// Writes to standard output. A closed pipe is no error: its reader is done, as in `reports show RUN | head -1`.
 pub fn print(text: impl AsRef<[u8]>) -> io::Result<()> {
-    let mut out = io::stdout().lock();
-    match out.write_all(text.as_ref()).and_then(|()| out.flush()) {
-        Err(error) if error.kind() == io::ErrorKind::BrokenPipe => Ok(()),
-        written => written,
-    }
+    edges::streams::write(text.as_ref())
 }
 
 fn note(text: &str) {
-    // Ignore errors on standard error; the result does not depend on it.
-    let _ = writeln!(io::stderr(), "note: {}", printable(text));
+    say!("note: {}", printable(text));
 }

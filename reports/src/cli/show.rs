@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 
 use clap::Args;
+use edges::text::{Colours, for_terminal};
 use record::Suite;
 
 use super::{CommandError, print, recorded};
@@ -50,7 +51,7 @@ impl ShowArgs {
         }
         let run = FinishedRun::read(recorded::open(&self.run)?, format, &Selection::default())?;
         if name == "text" {
-            return Ok(print(summary(&run, self.color))?);
+            return Ok(print(for_terminal(&summary(&run, self.color), Colours::Kept))?);
         }
         format.write(&run, &mut text)?;
         Ok(print(&text)?)

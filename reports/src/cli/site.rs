@@ -9,6 +9,7 @@ use std::fs;
 use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 
+use edges::input::read_document;
 use record::{OutputFile, RecordError, Run, RunFolder, format, io_error};
 
 use super::{CommandError, note};
@@ -86,7 +87,7 @@ fn hide_paths(notes: &mut Vec<String>) {
 /// The files of the site according to its list; none if there is no site yet.
 fn listed(site: &Path) -> Result<BTreeSet<String>, CommandError> {
     let path = site.join(SITE_FILE);
-    let text = match fs::read(&path) {
+    let text = match read_document(&path) {
         Err(error) if error.kind() == ErrorKind::NotFound => return Ok(BTreeSet::new()),
         text => text.map_err(io_error("read", &path))?,
     };
@@ -135,7 +136,7 @@ fn write_list<'a>(site: &Path, files: impl Iterator<Item = &'a String>) -> Resul
 
 /// Writes a file unless it has this content, because tools that upload a site go by the times of its files.
 fn write_file(path: &Path, content: &[u8]) -> Result<(), CommandError> {
-    if fs::read(path).is_ok_and(|present| present == content) {
+    if read_document(path).is_ok_and(|present| present == content) {
         return Ok(());
     }
     let folder = path.parent().map_or(Ok(()), fs::create_dir_all);

@@ -119,11 +119,14 @@ fn seconds(ns: Nanos) -> String {
     format!("{}.{:09}", ns / 1_000_000_000, ns % 1_000_000_000)
 }
 
-/// Quotes a field that contains a separator, quote or line break.
+/// Quotes a field that contains a separator, quote or line break. One that a spreadsheet would take for a formula begins with `'`.
 pub fn field(text: &str) -> String {
-    if text.contains([',', '"', '\n', '\r']) {
+    let is_formula = text.trim_start().starts_with(['=', '+', '-', '@']) && text.parse::<f64>().is_err();
+    let guard = if is_formula { "'" } else { "" };
+    let text = format!("{guard}{}", edges::text::printable_lines(text));
+    if text.contains([',', '"', '\n']) {
         format!("\"{}\"", text.replace('"', "\"\""))
     } else {
-        text.to_owned()
+        text
     }
 }

@@ -9,7 +9,7 @@ use std::time::Duration;
 use quick_junit::{NonSuccessKind, Report, TestCase, TestCaseStatus, TestSuite};
 use record::{Anomaly, CheckStatus, Run, Suite, ThresholdVerdict, format};
 
-use super::suite::{NotWritten, junit};
+use super::suite::{NotWritten, junit, xml};
 use super::{FinishedRun, Format, FormatError};
 use crate::view::ALLOWED_ANOMALY;
 
@@ -41,8 +41,7 @@ impl Format for Junit {
             suite.add_properties(manifest.store().map(|store| ("store".to_owned(), store)));
         }
         report.add_test_suite(suite);
-        let text = report.to_string().map_err(NotWritten::from);
-        write(text, out)
+        write(xml(&report), out)
     }
 
     fn write_suite(&self, suite: &Suite, out: &mut dyn Write) -> Result<(), FormatError> {

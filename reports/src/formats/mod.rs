@@ -4,8 +4,8 @@
 //! [`FORMATS`], and add a row to the table in `docs/formats.md`. `reports export` and `loadgen export` then accept it and list it
 //! in their help. `examples/own_format.rs` is a complete example.
 //!
-//! The output depends only on the record, not on a clock or the network. Text from a record is escaped as the format
-//! requires. Missing values stay empty or are omitted.
+//! The output depends only on the record, not on a clock or the network. Text from a record goes through
+//! [`printable`](crate::printable), except in JSON, and is then escaped as the format requires. Missing values stay empty or are omitted.
 
 pub mod bmf;
 pub mod csv;

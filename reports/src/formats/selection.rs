@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use clap::Args;
+use edges::units::duration;
 use record::hlog::{HlogError, HlogProblem, IntervalLog};
 use record::{LATENCY_FILE, RunFolder, with_causes};
 
@@ -113,8 +114,4 @@ pub(crate) fn with_histograms() -> Vec<&'static str> {
     let mut names: Vec<&str> = formats.map(|format| format.name()).collect();
     names.sort_unstable();
     names
-}
-
-fn duration(text: &str) -> Result<Duration, String> {
-    humantime::parse_duration(text).map_err(|error| format!("{error} (examples: 500us, 20ms, 30s, 5m, 1h)"))
 }

@@ -37,9 +37,7 @@ pub(super) fn page(title: &str, body: &Markup, script: &str) -> String {
             }
         }
     };
-    // Names from a record must not change the writing direction of the page.
-    page.into_string()
-        .replace(record::format::is_bidi_or_zero_width, "\u{fffd}")
+    edges::text::printable_lines(&page.into_string())
         // Where styles are blocked, the columns of a table would run into each other without this old attribute.
         .replace("<table ", "<table cellpadding=\"6\" ")
 }

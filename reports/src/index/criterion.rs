@@ -64,7 +64,7 @@ fn collect(folder: &Path, names: &mut Vec<String>, found: &mut Vec<Benchmark>) {
 }
 
 fn estimate(path: &Path) -> Option<(f64, (f64, f64))> {
-    let estimates: Estimates = serde_json::from_slice(&fs::read(path).ok()?).ok()?;
+    let estimates: Estimates = serde_json::from_slice(&edges::input::read_document(path).ok()?).ok()?;
     let interval = estimates.mean.confidence_interval;
     Some((
         estimates.mean.point_estimate,

@@ -20,6 +20,7 @@ use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
 use clap::{Args, Subcommand};
+use edges::{say, streams};
 use proto::raft::admin_service_client::AdminServiceClient;
 use proto::raft::membership_service_client::MembershipServiceClient;
 use proto::raft::{
@@ -73,7 +74,7 @@ pub struct CtlArgs {
     tls_key: Option<PathBuf>,
 
     /// How long to keep trying.
-    #[arg(long, global = true, value_name = "DURATION", default_value = "10s", value_parser = humantime::parse_duration)]
+    #[arg(long, global = true, value_name = "DURATION", default_value = "10s", value_parser = edges::units::duration)]
     timeout: Duration,
 
     /// Print JSON.
@@ -174,24 +175,22 @@ pub fn run(args: CtlArgs, files: &dyn Files) -> ExitCode {
     let runtime = match tokio::runtime::Builder::new_current_thread().enable_all().build() {
         Ok(runtime) => runtime,
         Err(error) => {
-            eprintln!("error: cannot start the runtime: {error}");
+            say!("error: cannot start the runtime: {error}");
             return ExitCode::from(5);
         }
     };
     let json = args.json;
     match runtime.block_on(execute(args, files)) {
         Ok(done) => {
-            // A closed pipe is no error.
-            use std::io::Write as _;
-            let _ = writeln!(std::io::stdout(), "{}", done.text.trim_end());
+            streams::print(format!("{}\n", done.text.trim_end()));
             done.exit_code
         }
         Err(error) if json => {
-            eprintln!("{}", json!({"error": error.to_string(), "kind": error.kind()}));
+            streams::say_whole(json!({"error": error.to_string(), "kind": error.kind()}));
             ExitCode::from(error.exit_code())
         }
         Err(error) => {
-            eprintln!("error: {error}");
+            say!("error: {error}");
             ExitCode::from(error.exit_code())
         }
     }

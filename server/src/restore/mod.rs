@@ -9,7 +9,6 @@ mod choice;
 mod source;
 mod target;
 
-use std::io;
 use std::path::PathBuf;
 use std::process::ExitCode;
 
@@ -86,13 +85,11 @@ impl RestoreError {
 pub(crate) fn run(args: &RestoreArgs) -> ExitCode {
     match restore(args) {
         Ok(report) => {
-            use std::io::Write as _;
-            // Ignore a closed pipe.
-            let _ = writeln!(io::stdout(), "{report}");
+            edges::streams::print(report + "\n");
             ExitCode::SUCCESS
         }
         Err(error) => {
-            eprintln!("error: {error}; nothing was restored");
+            edges::say!("error: {error}; nothing was restored");
             ExitCode::from(error.exit_code())
         }
     }
@@ -115,7 +112,7 @@ fn restore(args: &RestoreArgs) -> Result<String, RestoreError> {
     // Zero: the new cluster gets its own ID.
     let mut store = store.with_cluster_id(0);
     for warning in warnings {
-        eprintln!("warning: {warning}");
+        edges::say!("warning: {warning}");
     }
     let snapshot_position = Position {
         index: last.index + args.bump_index,

@@ -16,7 +16,6 @@ use rustls::server::ParsedCertificate;
 use tokio::sync::watch;
 use tonic::transport::{Certificate, ClientTlsConfig, Endpoint, Identity};
 
-use crate::text_file;
 pub(crate) use renewal::{Renewal, ServerTls};
 pub(crate) use standing::CertificateReporter;
 
@@ -94,7 +93,8 @@ pub(crate) fn is_made_out_to(certificate: &CertificateDer<'_>, subject: &str) ->
 }
 
 fn read(file: &Path, what: &str) -> Result<Vec<u8>, String> {
-    let text = text_file::read(file).map_err(|error| format!("cannot read {}: {error}", file.display()))?;
+    let text = edges::text_file::read_bytes(file)
+        .map_err(|error| format!("cannot read {}: {error}", file.display()))?;
     if String::from_utf8_lossy(&text).contains(&format!("{what}-----")) {
         Ok(text)
     } else {

@@ -11,6 +11,7 @@ mod wal_support;
 mod client_calls;
 mod client_frames;
 mod client_streams;
+mod commands;
 #[cfg(feature = "faults")]
 mod faults_stop;
 mod ops_backup;

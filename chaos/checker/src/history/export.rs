@@ -1,6 +1,5 @@
 //! Exports histories for other checkers.
 
-use std::fs::File;
 use std::io::{self, Write};
 use std::path::Path;
 
@@ -18,16 +17,9 @@ const NO_REASON: &str = "no-reason-told";
 /// Keys and values keep the types that they had in their file, with two exceptions. If a history of JSON has only texts, as that of a run,
 /// integers become numbers. Porcupine reads only texts, so everything becomes one unless that could make different values equal.
 ///
-/// The file is replaced atomically: if the export fails, an existing file stays unchanged.
+/// A regular file is replaced atomically: if the export fails, it stays unchanged. `-` is standard output.
 pub fn export(history: &History, path: &Path) -> Result<(), WriteError> {
-    // A pipe or a device such as /dev/stdout cannot be replaced.
-    if path.starts_with("/dev") || path.metadata().is_ok_and(|there| !there.is_file()) {
-        write(history, File::options().append(true).open(path)?)?;
-        return Ok(());
-    }
-    // A symbolic link stays, and its target is replaced.
-    let path = path.canonicalize().unwrap_or_else(|_| path.to_owned());
-    write(history, OutputFile::create(&path)?)?.finish()?;
+    write(history, OutputFile::create(path)?)?.finish()?;
     Ok(())
 }
 

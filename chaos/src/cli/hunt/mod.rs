@@ -16,6 +16,7 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use clap::Args;
+use edges::streams::print_coloured;
 use hosts::place::Inventory;
 use record::{DEFAULT_RUNS_ROOT, HUNT_PAGE, Hunt, HuntEnd, Outcome, RunFolder};
 use reports::ColorMode;
@@ -24,12 +25,13 @@ use tokio::sync::watch;
 use self::ledger::Ledger;
 use self::progress::Progress;
 use super::evidence::EvidenceArgs;
+use super::outputs::new_folder_error;
 use super::place::load_place;
 use super::recorded_run::plain_arguments;
-use super::run::{RunArgs, non_empty_folder_error};
+use super::run::RunArgs;
 use super::selection::{Conditions, SelectedScenario};
 use super::store_args::StoreArgs;
-use super::{print_stdout, usage_error};
+use super::usage_error;
 use crate::runner::{Engine, is_external};
 use crate::scenario::{Generator, Span};
 
@@ -146,7 +148,7 @@ impl HuntArgs {
                 "error: --jobs is not possible with --on, because hosts take one run at a time".to_owned(),
             );
         }
-        self.out.as_deref().and_then(non_empty_folder_error)
+        self.out.as_deref().and_then(new_folder_error)
     }
 
     fn jobs(&self) -> u32 {
@@ -246,14 +248,13 @@ fn hunt(
     });
     let saved = hunter.save();
     let record = hunter.ledger().record(hunter.started.elapsed());
-    let printed = print_stdout(&if arguments.json {
+    print_coloured(if arguments.json {
         format!("{}\n", serde_json::to_string(&record)?)
     } else {
         reports::hunt_summary(&record, hunter.folder.path(), arguments.color)
     });
     // Trouble with the output does not hide a find.
-    let output = saved.and_then(|()| Ok(printed?));
-    Ok(match output {
+    Ok(match saved {
         Ok(()) => record.outcome,
         Err(error) => {
             super::print_stderr(&format!("error: {}", reports::with_causes(&*error)));

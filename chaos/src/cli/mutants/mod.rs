@@ -10,6 +10,7 @@ use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
 use clap::{Args, ValueEnum};
+use edges::output::OutputFile;
 use record::EvidenceLevel;
 use reports::record::{
     MUTANTS_FILE, MutantScore, Outcome, SCHEMA_VERSION, git_commit, rfc3339, unix_time_ms,
@@ -18,6 +19,7 @@ use server::mutants::Mutant;
 use tokio::runtime::Runtime;
 use tokio::sync::watch;
 
+use super::outputs::{folder_error, open_output};
 use super::parallel::ParallelRuns;
 use super::selection::{Conditions, SelectedScenario, checkout_folder, select_scenarios};
 use super::{print_stderr, print_stdout, usage_error};
@@ -83,7 +85,7 @@ pub(super) struct MutantArgs {
     controls: u64,
 
     /// Start no run of a part after this time.
-    #[arg(long, value_name = "TIME", default_value = "10m", value_parser = humantime::parse_duration)]
+    #[arg(long, value_name = "TIME", default_value = "10m", value_parser = edges::units::duration)]
     budget: Duration,
 
     /// Number of threads [default: one per processor].
@@ -156,11 +158,24 @@ pub(super) fn main(arguments: &MutantArgs) -> ExitCode {
     }
     let has = |name| selected.iter().any(|one| one.scenario.name.value == name);
     if !errors.is_empty() || !has(GENERIC_SCENARIO) {
-        errors.iter().for_each(|error| eprintln!("{error}"));
+        errors.iter().for_each(edges::streams::say);
         return usage_error(format!(
             "error: --scenarios must name a directory with the built-in scenarios, among them {GENERIC_SCENARIO}"
         ));
     }
+    if let Some(error) = folder_error(&arguments.out) {
+        return usage_error(error);
+    }
+    // A table in the directory of the results can be checked only when that exists.
+    let table = arguments
+        .table
+        .as_deref()
+        .filter(|table| table.parent() != Some(arguments.out.as_path()));
+    // A pipe stays open, so that its reader waits for the table.
+    let _table = match table.map(open_output).transpose() {
+        Ok(opened) => opened,
+        Err(error) => return usage_error(error),
+    };
     super::exit_code(run(arguments, &mutants, selected))
 }
 
@@ -271,16 +286,16 @@ fn run(
 
 fn publish(arguments: &MutantArgs, results: &Results) -> Result<(), Box<dyn Error>> {
     let document = serde_json::to_string_pretty(results)? + "\n";
-    std::fs::write(arguments.out.join(MUTANTS_FILE), document)?;
+    OutputFile::write(&arguments.out.join(MUTANTS_FILE), document.as_bytes())?;
     if let Some(file) = &arguments.table {
-        std::fs::write(file, page(results, &cards()))?;
+        OutputFile::write(file, page(results, &cards()).as_bytes())?;
     }
-    print_stdout(&if arguments.json {
+    print_stdout(if arguments.json {
         serde_json::to_string(results)? + "\n"
     } else {
         let late = results.episodes.as_ref().map(LevelScore::late_finds);
         results.summary() + &late.unwrap_or_default() + &scenarios::complaints(&results.scenarios)
-    })?;
+    });
     Ok(())
 }
 

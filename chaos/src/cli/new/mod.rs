@@ -9,6 +9,7 @@ use std::process::ExitCode;
 
 use clap::Args;
 use clap::builder::PossibleValuesParser;
+use edges::say;
 
 use super::{EXIT_FAILED, print_stdout, usage_error};
 use crate::scenario::{INCLUDED, Included, ScenarioSpec};
@@ -91,12 +92,11 @@ fn write_all(files: &[(String, String)], done: &str) -> ExitCode {
     }
     for (file, text) in files {
         if let Err(error) = create(Path::new(file), text) {
-            eprintln!("error: cannot write {file}: {error}");
+            say!("error: cannot write {file}: {error}");
             return ExitCode::from(EXIT_FAILED);
         }
     }
-    // The files exist, whether or not anybody reads this.
-    let _ = print_stdout(done);
+    print_stdout(done);
     ExitCode::SUCCESS
 }
 

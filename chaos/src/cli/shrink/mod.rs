@@ -15,8 +15,8 @@ pub(super) use self::search::{Effort, Shrinking, shrink_run};
 use self::search::{Smallest, describe};
 pub(super) use self::trials::remove;
 use super::evidence::EvidenceArgs;
+use super::outputs::new_folder_error;
 use super::recorded_run::RecordedRun;
-use super::run::non_empty_folder_error;
 use super::trust::TrustArgs;
 use super::{print_stderr, print_stdout, usage_error};
 use crate::scenario::Span;
@@ -59,7 +59,7 @@ pub(super) struct ShrinkArgs {
 
 pub(super) fn main(arguments: ShrinkArgs) -> ExitCode {
     super::start_logging();
-    let error = arguments.out.as_deref().and_then(non_empty_folder_error);
+    let error = arguments.out.as_deref().and_then(new_folder_error);
     let recorded = match error {
         Some(error) => Err(error),
         None => RecordedRun::read(&arguments.run, arguments.on.as_deref())
@@ -117,11 +117,11 @@ async fn shrink(
     let original = describe(&recorded.scenario.scenario);
     let shrunk = shrink_run((recorded, &symptom), &folder, effort, interrupt.clone()).await?;
     match &shrunk {
-        Shrinking::Found(smallest) => print_stdout(&if arguments.json {
+        Shrinking::Found(smallest) => print_stdout(if arguments.json {
             format!("{}\n", smallest.document)
         } else {
             format_result(&original, smallest, &symptom)
-        })?,
+        }),
         Shrinking::NotReproduced { .. } if *interrupt.borrow() => {}
         Shrinking::NotReproduced { .. } => print_stderr(&format!(
             "the recorded scenario did not reproduce the failure ({symptom}); increase --tries above {}, or --budget",

@@ -147,7 +147,7 @@ fn file<T: DeserializeOwned>(folder: Option<&Path>, name: &str, built_in: &str) 
         .filter(|path| path.exists())
     {
         Some(path) => {
-            std::fs::read_to_string(path).map_err(|error| format!("cannot read {name}: {error}"))?
+            edges::text_file::read(&path).map_err(|error| format!("cannot read {name}: {error}"))?
         }
         None => built_in.to_owned(),
     };

@@ -110,11 +110,9 @@ fn burst(text: &str, shape: &str) -> Result<Arrivals, PlanError> {
 }
 
 fn duration(text: &str) -> Result<Duration, PlanError> {
-    humantime::parse_duration(text).map_err(|error| {
-        PlanError::text(
-            text,
-            format!("is not a duration with a unit, such as 500ms, 30s or 5m: {error}"),
-        )
+    edges::units::duration(text).map_err(|error| {
+        // The error of a plan quotes the text itself.
+        PlanError::text(text, error.trim_start_matches(&format!("`{text}` ")))
     })
 }
 

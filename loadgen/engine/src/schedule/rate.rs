@@ -8,7 +8,6 @@ use std::str::FromStr;
 use serde::{Deserialize, Serialize};
 
 use super::PlanError;
-use crate::units::scaled;
 
 /// The highest rate: one operation per nanosecond, the resolution of a plan.
 pub const RATE_MAX: Rate = Rate::per_second(1_000_000_000);
@@ -66,7 +65,8 @@ impl FromStr for Rate {
 
     fn from_str(text: &str) -> Result<Rate, PlanError> {
         let number = text.strip_suffix("/s").unwrap_or(text);
-        let thousandths = scaled(number, 1000, 1000).map_err(|reason| PlanError::text(text, reason))?;
+        let thousandths =
+            edges::units::count_in_parts(number, 1000).map_err(|reason| PlanError::text(text, reason))?;
         let rate = Rate::per_1000_seconds(thousandths);
         if rate <= RATE_MAX {
             Ok(rate)

@@ -11,7 +11,6 @@ use serde::{Deserialize, Serialize, Serializer};
 use super::WorkloadError;
 use super::config::VALUE_BYTES_MAX;
 use super::random::{below, normal};
-use crate::units;
 
 /// Most entries in a weighted list.
 const WEIGHTED_MAX: usize = 1000;
@@ -105,7 +104,7 @@ impl FromStr for ValueSize {
 
     fn from_str(text: &str) -> Result<ValueSize, WorkloadError> {
         let bytes = |part: &str| {
-            units::bytes(part.trim())
+            edges::units::size(part)
                 .map_err(|problem| bad_setting(text, &format!("contains an invalid size: {problem}")))
         };
         let size = if let Some(rest) = text.strip_prefix("lognormal") {

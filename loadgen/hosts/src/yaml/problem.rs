@@ -154,13 +154,7 @@ fn excerpt(line: &str, place: Location) -> (String, String) {
 
 /// A sentence that may quote a value of any length, without its middle if it is too long.
 fn shortened(sentence: &str) -> String {
-    let length = sentence.chars().count();
-    if length <= SENTENCE_CHARS_MAX {
-        return printable(sentence);
-    }
-    let head: String = sentence.chars().take(LINE_CHARS_MAX / 2).collect();
-    let tail: String = sentence.chars().skip(length - LINE_CHARS_MAX).collect();
-    printable(&format!("{head} … {tail}"))
+    printable(&edges::text::shortened(sentence, SENTENCE_CHARS_MAX))
 }
 
 #[cfg(test)]

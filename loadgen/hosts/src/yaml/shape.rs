@@ -56,6 +56,9 @@ pub(super) fn wrong_shape(
         | YamlError::UnexpectedValueForUnitEnumVariant { .. } => Wanted::Single,
         _ => return None,
     };
+    if let Some(problem) = location.and_then(|location| without_fields(location, text, error_of)) {
+        return Some(problem);
+    }
     let value = location.and_then(|location| Value::at(location, text));
     let probe = Probe {
         path: value.as_ref().map(|value| &value.path[..]),
@@ -74,6 +77,30 @@ pub(super) fn wrong_shape(
         notes,
         ..Problem::error(location, message)
     })
+}
+
+/// A word that needs fields, as in `faults: [kill]`. The parser only notices at whatever follows it.
+fn without_fields(location: Location, text: &str, error_of: ErrorOf<'_>) -> Option<Problem> {
+    let at = (location.line, location.column);
+    let mut value = Value::find(text, |start, next| start < at && at <= next)?;
+    let word = value.text()?.to_owned();
+    value.path.push(Step::Field(word.clone()));
+    let probe = Probe {
+        path: Some(&value.path),
+        error_of,
+    };
+    let allowed = probe.allowed(format!("{{ '{UNKNOWN}': 0 }}"))?;
+    let location = Location {
+        line: value.start.0,
+        column: value.start.1,
+        length: word.chars().count(),
+    };
+    let problem = Problem::error(Some(location), format!("`{word}` has no fields"));
+    Some(
+        problem
+            .note(allowed)
+            .note(format!("write `{word}: {{ field: value, … }}`")),
+    )
 }
 
 enum Wanted {
@@ -205,7 +232,11 @@ struct Value {
     /// From the top of the file.
     path: Vec<Step>,
     found: Found,
+    start: Position,
 }
+
+/// Line and column.
+type Position = (usize, usize);
 
 enum Step {
     Field(String),
@@ -231,8 +262,18 @@ enum Open {
 impl Value {
     /// The outermost one that begins at this location.
     fn at(location: Location, text: &str) -> Option<Value> {
+        Value::find(text, |start, _| start == (location.line, location.column))
+    }
+
+    /// The first one that `is_meant`, by its start and that of whatever follows.
+    fn find(text: &str, is_meant: impl Fn(Position, Position) -> bool) -> Option<Value> {
         let mut open: Vec<Open> = Vec::new();
-        for (event, span) in Parser::new_from_str(text).map_while(Result::ok) {
+        let mut events = Parser::new_from_str(text)
+            .map_while(Result::ok)
+            .filter(|(event, _)| !matches!(event, Event::Comment(..)))
+            .map(|(event, span)| (event, (span.start.line(), span.start.col() + 1)))
+            .peekable();
+        while let Some((event, start)) = events.next() {
             let found = match event {
                 Event::Scalar(text, ScalarStyle::Plain, ..) if ["", "~", "null"].contains(&&*text) => {
                     Found::Nothing
@@ -254,7 +295,7 @@ impl Value {
                 *key = Some(name);
                 continue;
             }
-            if (span.start.line(), span.start.col() + 1) == (location.line, location.column) {
+            if is_meant(start, events.peek().map_or(start, |(_, next)| *next)) {
                 let path = open.into_iter().map(|open| match open {
                     Open::List => Step::Entry,
                     Open::Pairs(key) => Step::Field(key.unwrap_or_default()),
@@ -262,6 +303,7 @@ impl Value {
                 return Some(Value {
                     path: path.collect(),
                     found,
+                    start,
                 });
             }
             match found {

@@ -1,13 +1,14 @@
 //! Output of a run, and the gates that decide its exit code.
 
+use std::net::SocketAddr;
 use std::path::PathBuf;
-
 use std::time::Duration;
 
 use clap::Args;
 
 use super::super::units;
 use super::FailOn;
+use crate::export::prometheus::listen_address;
 use crate::sampling::{PERIOD_MAX, PERIOD_MIN};
 use crate::screen::{ColorMode, ScreenMode};
 use crate::threshold::Threshold;
@@ -65,8 +66,8 @@ pub(in super::super) struct OutputArgs {
     #[arg(long, conflicts_with = "json")]
     pub(in super::super) stream: bool,
     /// Serve Prometheus metrics during the run, on an address such as :9100.
-    #[arg(long, value_name = "[HOST]:PORT", hide_short_help = true)]
-    pub(in super::super) prometheus: Option<String>,
+    #[arg(long, value_parser = listen_address, value_name = "[HOST]:PORT", hide_short_help = true)]
+    pub(in super::super) prometheus: Option<SocketAddr>,
     /// Sampling interval for CPU, memory and disk of the generator and of local servers, from 100 ms to 10 s.
     #[arg(long, value_parser = sampling_period, default_value = "1s", value_name = "DURATION", hide_short_help = true)]
     pub(in super::super) sampling: Duration,

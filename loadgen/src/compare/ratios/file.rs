@@ -7,13 +7,14 @@ use std::io::{ErrorKind, Read};
 use std::path::{Path, PathBuf};
 use std::{fs, io};
 
+use edges::output::{Destination, check_directory};
 use serde::{Deserialize, Deserializer};
 use serde_json::Value;
 use thiserror::Error;
 
 use super::{Quantity, Ratio, Ratios};
 use reports::compare::Metric;
-use reports::{OutputFile, text_file};
+use reports::text_file;
 
 /// Identifies the file format.
 pub(super) const SCHEMA: &str = "whitewater-ratios";
@@ -84,26 +85,23 @@ impl Ratios {
     /// file is there, or if the directory is not writable.
     pub fn check_writable(path: &Path) -> Result<(), RatiosError> {
         check_replaceable(path)?;
-        let folder = folder(path);
+        if !Destination::of(path).map_err(write_error(path))?.is_file() {
+            return Ok(());
+        }
         // Missing directories are created when there is something to write.
-        let existing = folder
-            .ancestors()
-            .map(or_current_dir)
-            .find(|folder| folder.exists());
-        // Test with an unused name, so that an existing file is not touched.
-        let unused = format!(".ratios-{}", std::process::id());
-        let made = OutputFile::create(&existing.unwrap_or(folder.as_path()).join(unused));
-        made.map(drop).map_err(write_error(path))
+        check_directory(&folder(path)).map_err(write_error(path))
     }
 
-    /// Writes the ratios atomically, replacing older ones. Creates the directory if it is missing.
+    /// Writes the ratios atomically, replacing older ones. Creates the directory if it is missing. A pipe or a device is written
+    /// into, and `-` is standard output.
     pub fn write(&self, path: &Path) -> Result<(), RatiosError> {
         check_replaceable(path)?;
-        // Write through a symbolic link instead of replacing it.
-        let target = path.canonicalize().unwrap_or_else(|_| path.to_owned());
         let written = || {
-            fs::create_dir_all(folder(&target))?;
-            OutputFile::write(&target, self.text()?.as_bytes())
+            let destination = Destination::of(path)?;
+            if destination.is_file() {
+                fs::create_dir_all(folder(path))?;
+            }
+            destination.write(self.text()?.as_bytes())
         };
         written().map_err(write_error(path))
     }
@@ -153,7 +151,7 @@ fn check_replaceable(path: &Path) -> Result<(), RatiosError> {
     };
     match fs::metadata(path) {
         Ok(found) if found.is_dir() => return occupied("it is a directory"),
-        Ok(found) if !found.is_file() => return occupied("it is not a regular file"),
+        Ok(_) if Destination::of(path).is_ok_and(|there| !there.is_file()) => return Ok(()),
         Ok(_) => {}
         Err(error) if error.kind() == ErrorKind::NotFound => {
             return if path.as_os_str().as_encoded_bytes().ends_with(b"/") {

@@ -345,7 +345,9 @@ fn only_recorded_ratios_are_overwritten_and_atomically() {
     };
     refused(root, "it is a directory");
     refused(&root.join("new/"), "is a directory");
-    refused(Path::new("/dev/null"), "not a regular file");
+    Ratios::check_writable(Path::new("/dev/null")).unwrap();
+    ratios.write(Path::new("/dev/null")).unwrap();
+    assert!(ratios.write(Path::new("/dev/full")).is_err());
     let other = root.join("Cargo.toml");
     for text in ["[package]\n", "", "{\"schema\": \"other\"}"] {
         std::fs::write(&other, text).unwrap();

@@ -20,10 +20,13 @@ pub const CONNECTIONS_MAX: usize = 16;
 /// Time limit for one request and its response.
 pub const REQUEST_TIME_MAX: Duration = Duration::from_secs(5);
 
-/// Parses a listen address. `9100` and `:9100` mean loopback (127.0.0.1); other interfaces must be named, as in
+/// Parses a listen address. `9100`, `:9100` and `localhost:9100` mean loopback (127.0.0.1); other interfaces must be named, as in
 /// `0.0.0.0:9100`. Port 0 picks a free port.
 pub fn listen_address(text: &str) -> Result<SocketAddr, String> {
-    let port = text.strip_prefix(':').unwrap_or(text);
+    let port = text
+        .strip_prefix("localhost:")
+        .or(text.strip_prefix(':'))
+        .unwrap_or(text);
     if let Ok(port) = port.parse::<u16>() {
         return Ok(SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), port));
     }
@@ -148,6 +151,7 @@ mod tests {
     fn an_address_without_a_host_is_loopback() {
         let of = |text: &str| listen_address(text).map(|address| address.to_string());
         assert_eq!(of(":9100").as_deref(), Ok("127.0.0.1:9100"));
+        assert_eq!(of("localhost:9100").as_deref(), Ok("127.0.0.1:9100"));
         assert_eq!(of("9100").as_deref(), Ok("127.0.0.1:9100"));
         assert_eq!(of("0.0.0.0:9100").as_deref(), Ok("0.0.0.0:9100"));
         assert!(of("somewhere").is_err_and(|error| error.contains(":9100")));

@@ -89,7 +89,7 @@ impl<'a> Check<'a> {
 
     fn duration(&mut self, text: Option<&Spanned<String>>) {
         let Some(text) = text else { return };
-        let time = humantime::parse_duration(text).unwrap_or_default();
+        let time = edges::units::duration(text).unwrap_or_default();
         if time.is_zero() {
             let advice = "write a number above 0 with its unit, such as 500ms, 30s or 2m";
             self.refuse(text.location(), format!("`{}` is not a duration", **text), advice);

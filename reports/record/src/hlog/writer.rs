@@ -107,7 +107,11 @@ impl IntervalLog {
 }
 
 fn write_comment(out: &mut impl Write, comment: &str) -> io::Result<()> {
-    writeln!(out, "#{}", comment.replace(['\r', '\n'], " "))
+    writeln!(
+        out,
+        "#{}",
+        edges::text::printable(&comment.replace(['\r', '\n', '\t'], " "))
+    )
 }
 
 /// `java.util.Date.toString` in UTC: `Thu Jan 01 00:00:00 UTC 1970`.

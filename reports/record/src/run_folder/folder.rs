@@ -18,8 +18,7 @@ use super::{
     SCHEMA_VERSION, rfc3339,
 };
 use crate::Episodes;
-use crate::output_file::OutputFile;
-use crate::{Observation, Timeline, Verdict};
+use crate::{Observation, OutputFile, Timeline, Verdict};
 
 /// Default directory for runs, relative to the working directory.
 pub const DEFAULT_RUNS_ROOT: &str = "target/runs";
@@ -280,7 +279,7 @@ pub(super) fn read_document<T: DeserializeOwned>(path: &Path) -> Result<Option<T
 }
 
 fn read_optional(path: &Path) -> Result<Option<Vec<u8>>, RecordError> {
-    match fs::read(path) {
+    match edges::input::read_document(path) {
         Ok(text) => Ok(Some(text)),
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
         Err(error) => Err(io_error("read", path)(error)),

@@ -4,7 +4,7 @@
 //! error with its number. A crash loses at most one buffer of records: call [`LineWriter::flush`] to limit this further.
 
 use std::fs::{File, OpenOptions};
-use std::io::{BufRead, BufReader, BufWriter, Write};
+use std::io::{BufReader, BufWriter, Write};
 use std::path::{Path, PathBuf};
 
 use serde::Serialize;
@@ -171,8 +171,7 @@ impl<T: DeserializeOwned> LineReader<T> {
 
 /// Replaces `line` by the next one; returns its length.
 fn read_line(input: &mut BufReader<File>, line: &mut Vec<u8>, path: &Path) -> Result<usize, RecordError> {
-    line.clear();
-    input.read_until(b'\n', line).map_err(io_error("read", path))
+    edges::input::read_line(input, line).map_err(io_error("read", path))
 }
 
 /// Events as the text of a history file.

@@ -9,6 +9,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::time::SystemTime;
 
+use edges::input::read_document;
 use serde::Deserialize;
 
 use super::error::io_error;
@@ -123,7 +124,7 @@ struct Candidate {
 fn runs(root: &Path) -> Vec<Candidate> {
     let link = root.join(LATEST);
     let mut search = Search {
-        marked: fs::read(link.join(MANIFEST_FILE)).ok(),
+        marked: read_document(&link.join(MANIFEST_FILE)).ok(),
         now: SystemTime::now(),
         found: Vec::new(),
     };
@@ -196,7 +197,7 @@ impl Search {
         }
 
         if is_run(folder) {
-            let manifest = fs::read(folder.join(MANIFEST_FILE)).ok();
+            let manifest = read_document(&folder.join(MANIFEST_FILE)).ok();
             let start = manifest
                 .as_ref()
                 .and_then(|text| serde_json::from_slice::<Start>(text).ok());

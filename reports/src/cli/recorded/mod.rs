@@ -3,7 +3,6 @@
 //! An argument is a directory, or else a name in the default directory for runs. `latest` is the newest run, whatever has become of
 //! the link.
 
-use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 
 use record::latest::{self, LATEST};
@@ -30,8 +29,7 @@ pub fn run_path(given: &Path) -> PathBuf {
 /// suite; the link is beside it.
 pub fn mark_latest(run: &Path, top: &Path) {
     for line in mark_and_describe(run, top) {
-        // The run does not depend on standard error.
-        let _ = writeln!(io::stderr(), "{}", printable(&line));
+        edges::streams::say(printable(&line));
     }
 }
 

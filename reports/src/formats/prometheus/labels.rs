@@ -86,7 +86,9 @@ fn escape_value(value: &str) -> String {
 }
 
 pub(super) fn escape_help(text: &str) -> String {
-    text.replace('\\', "\\\\").replace('\n', "\\n")
+    edges::text::printable_lines(text)
+        .replace('\\', "\\\\")
+        .replace('\n', "\\n")
 }
 
 #[cfg(test)]
@@ -97,7 +99,10 @@ mod tests {
     fn values_are_escaped() {
         let labels = Labels::new([("run", "a\"b\\c\nd} 1\r")]);
         let text = labels.map(|labels| labels.with(&[("empty", ""), ("le", "+Inf")]));
-        assert_eq!(text.as_deref(), Ok("{run=\"a\\\"b\\\\c\\nd} 1\r\",le=\"+Inf\"}"));
+        assert_eq!(
+            text.as_deref(),
+            Ok("{run=\"a\\\"b\\\\c\\nd} 1\u{fffd}\",le=\"+Inf\"}")
+        );
         assert_eq!(Labels::default().with(&[]), "");
     }
 

@@ -39,7 +39,12 @@ pub fn junit_with_stores(suite: &Suite, stores: &BTreeMap<String, String>) -> Re
         cases.add_test_cases(runs().map(case));
         report.add_test_suite(cases);
     }
-    Ok(report.to_string()?)
+    xml(&report)
+}
+
+/// The library lets some characters through that XML does not allow, and a CI server then drops all results.
+pub(in crate::formats) fn xml(report: &Report) -> Result<String, NotWritten> {
+    Ok(edges::text::printable_lines(&report.to_string()?))
 }
 
 fn time<'a>(runs: impl Iterator<Item = &'a SuiteRun>) -> Duration {

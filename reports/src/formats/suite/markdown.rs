@@ -83,8 +83,16 @@ fn details(run: &SuiteRun) -> String {
 /// Escapes Markdown.
 pub(in crate::formats) fn escaped(text: &str) -> String {
     let mut escaped = String::with_capacity(text.len());
-    for character in one_line(text).chars() {
-        if r"\`*_{}[]<>|#~&$!@".contains(character) {
+    let line = one_line(text);
+    // At the start of a line, these begin a list, a heading, or a command to GitHub Actions.
+    let starts = ["- ", "+ ", "--", "==", "::"];
+    let start = line.trim_start();
+    let marker = starts
+        .iter()
+        .any(|marker| start.starts_with(marker))
+        .then(|| line.len() - start.len());
+    for (at, character) in line.char_indices() {
+        if marker == Some(at) || r"\`*_{}[]<>|#~&$!@".contains(character) {
             escaped.push('\\');
         }
         escaped.push(character);

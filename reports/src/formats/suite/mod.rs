@@ -8,6 +8,7 @@ mod table;
 
 #[doc(hidden)]
 pub use junit::junit_with_stores;
+pub(super) use junit::xml;
 pub use junit::{NotWritten, junit};
 pub use markdown::{SUMMARY_BYTES_MAX, markdown, markdown_within};
 pub(super) use markdown::{escaped, one_line};

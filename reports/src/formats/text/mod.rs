@@ -10,6 +10,7 @@ mod verdict;
 
 use std::io::{self, Write};
 
+use edges::text::{Colours, for_terminal};
 use record::statistic::{self, Output, Point};
 use record::statistics::QUANTILE_SCALE;
 use record::{
@@ -39,7 +40,8 @@ impl Format for Text {
     }
 
     fn write(&self, finished: &FinishedRun, out: &mut dyn Write) -> Result<(), FormatError> {
-        Ok(out.write_all(finished.judged().summary().as_bytes())?)
+        let text = for_terminal(&finished.judged().summary(), Colours::Escaped);
+        Ok(out.write_all(text.as_bytes())?)
     }
 
     fn write_suite(&self, suite: &Suite, out: &mut dyn Write) -> Result<(), FormatError> {
@@ -51,7 +53,11 @@ impl Format for Text {
                 faults(scenario)
             );
         }
-        Ok(writeln!(out, "{}", text.trim_end())?)
+        Ok(writeln!(
+            out,
+            "{}",
+            for_terminal(text.trim_end(), Colours::Escaped)
+        )?)
     }
 }
 

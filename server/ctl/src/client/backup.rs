@@ -1,19 +1,19 @@
 //! `server ctl backup`: writes the state of a running cluster to a file.
 //!
-//! The data goes to a temporary file beside the target, is synced, and is read back and checked as by a node. Only then
-//! it is renamed. After any error, nothing is left behind.
+//! The data goes to a temporary file, and is read back and checked as by a node. Only then it is renamed, or copied to a pipe or a device.
+//! After any error, no file is left behind.
 
 use std::collections::BTreeMap;
-use std::fs::{self, File, OpenOptions};
 use std::io::{self, Write as _};
-use std::os::unix::fs::OpenOptionsExt as _;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::time::Duration;
 
+use edges::output::{Destination, StagedFile};
 use proto::raft::maintenance_service_client::MaintenanceServiceClient;
 use proto::raft::{BackupChunk, BackupHead, BackupRequest};
 use serde_json::json;
 use tokio::signal::unix::{SignalKind, signal};
+use tokio::sync::oneshot;
 use tokio::time::{Instant, sleep, timeout};
 use tonic::{Code, Streaming};
 
@@ -29,6 +29,8 @@ const RECEIVE_TIMEOUT: Duration = Duration::from_secs(60);
 #[derive(Debug, clap::Args)]
 pub(crate) struct BackupArgs {
     /// File to write. It appears only when the backup is complete and checked, and only its owner may read it.
+    ///
+    /// `-` is standard output. For that, a pipe or a device, the backup is first checked in $TMPDIR.
     file: PathBuf,
 
     /// Replace an existing file.
@@ -63,7 +65,8 @@ impl From<CtlError> for Failed {
 impl Client {
     /// Fetches a backup from the first node that provides one, and writes the file.
     pub(crate) async fn backup(&self, args: &BackupArgs, files: &dyn Files) -> Result<Backup, CtlError> {
-        args.check()?;
+        // Before signals are caught, because this may wait for the reader of a pipe.
+        let destination = args.open()?;
         let signals = [
             SignalKind::interrupt(),
             SignalKind::terminate(),
@@ -73,16 +76,29 @@ impl Client {
         let [Ok(mut interrupt), Ok(mut terminate), Ok(mut hangup)] = signals else {
             return Err(CtlError::File("cannot listen for signals".to_owned()));
         };
+        let done = async {
+            let (staged, backup) = self.fetch_from_any_node((args, &destination), files).await?;
+            args.deliver(staged, &destination).await.map(|()| backup)
+        };
+        let left = if destination.is_file() {
+            "nothing was written"
+        } else {
+            "the backup is incomplete"
+        };
         // Dropping the future removes the temporary file.
         tokio::select! {
-            done = self.fetch_from_any_node(args, files) => done,
-            _ = interrupt.recv() => Err(CtlError::Incomplete("interrupted; nothing was written".to_owned())),
-            _ = hangup.recv() => Err(CtlError::Incomplete("the terminal is gone; nothing was written".to_owned())),
-            _ = terminate.recv() => Err(CtlError::Incomplete("terminated; nothing was written".to_owned())),
+            done = done => done,
+            _ = interrupt.recv() => Err(CtlError::Incomplete(format!("interrupted; {left}"))),
+            _ = hangup.recv() => Err(CtlError::Incomplete(format!("the terminal is gone; {left}"))),
+            _ = terminate.recv() => Err(CtlError::Incomplete(format!("terminated; {left}"))),
         }
     }
 
-    async fn fetch_from_any_node(&self, args: &BackupArgs, files: &dyn Files) -> Result<Backup, CtlError> {
+    async fn fetch_from_any_node(
+        &self,
+        target: (&BackupArgs, &Destination),
+        files: &dyn Files,
+    ) -> Result<(StagedFile, Backup), CtlError> {
         let until = Instant::now() + self.timeout;
         let (mut errors, mut reached) = (BTreeMap::new(), false);
         for (tried, address) in self.endpoints.iter().cycle().enumerate() {
@@ -93,7 +109,7 @@ impl Client {
             let failed = match self.connect(address).await {
                 Ok(channel) => {
                     reached = true;
-                    self.fetch(MaintenanceServiceClient::new(channel), args, files, until)
+                    self.fetch(MaintenanceServiceClient::new(channel), target, files, until)
                         .await
                 }
                 Err(why) => Err(Failed::Temporary(why)),
@@ -116,10 +132,10 @@ impl Client {
     async fn fetch(
         &self,
         mut node: MaintenanceServiceClient<tonic::transport::Channel>,
-        args: &BackupArgs,
+        (args, destination): (&BackupArgs, &Destination),
         files: &dyn Files,
         until: Instant,
-    ) -> Result<Backup, Failed> {
+    ) -> Result<(StagedFile, Backup), Failed> {
         let mut request = self.authorised(BackupRequest {});
         let left = until.saturating_duration_since(Instant::now());
         // Limits the time until the response starts, not the transfer.
@@ -135,19 +151,17 @@ impl Client {
                 });
             }
         };
-        let mut part = PartialFile::create(&args.file)?;
-        let head = self.receive(chunks, &mut part).await?;
-        part.sync()?;
-        let backup = part.check(args, files, head)?;
-        part.put_in_place(args)?;
-        Ok(backup)
+        let mut staged = StagedFile::create(destination).map_err(|error| args.failed(&error))?;
+        let head = self.receive(chunks, &mut staged).await?;
+        let backup = args.check(&staged, files, head)?;
+        Ok((staged, backup))
     }
 
     /// Writes the received data to the temporary file, and checks that it is complete.
     async fn receive(
         &self,
         mut chunks: Streaming<BackupChunk>,
-        part: &mut PartialFile,
+        staged: &mut StagedFile,
     ) -> Result<BackupHead, Failed> {
         let receive_timeout = RECEIVE_TIMEOUT.max(self.timeout);
         let (mut head, mut received_bytes) = (None, 0);
@@ -162,7 +176,9 @@ impl Client {
                 }
             };
             let Some(chunk) = chunk else { break };
-            part.write(&chunk.data)?;
+            staged.write_all(&chunk.data).map_err(|error| {
+                CtlError::File(format!("cannot write {}: {error}", staged.path().display()))
+            })?;
             received_bytes += chunk.data.len() as u64;
             head = head.or(chunk.head);
         }
@@ -178,73 +194,22 @@ impl Client {
 
 impl BackupArgs {
     /// Checks the target before the transfer.
-    fn check(&self) -> Result<(), CtlError> {
-        let shown = self.file.display();
-        let why = if self.file.is_dir() || self.file.file_name().is_none() {
-            format!("{shown} is a directory; name the file to write")
-        } else if !directory_of(&self.file).is_dir() {
-            format!(
-                "there is no directory {} to write the backup to",
-                directory_of(&self.file).display()
-            )
-        } else if !self.overwrite && fs::symlink_metadata(&self.file).is_ok() {
-            exists(&self.file)
-        } else {
-            return Ok(());
-        };
-        Err(CtlError::Usage(why))
-    }
-}
-
-fn exists(file: &Path) -> String {
-    format!(
-        "{} exists already; choose another name, or replace it with --overwrite",
-        file.display()
-    )
-}
-
-fn directory_of(file: &Path) -> &Path {
-    match file.parent() {
-        Some(directory) if directory != Path::new("") => directory,
-        _ => Path::new("."),
-    }
-}
-
-/// The temporary file of a backup. Dropping it removes the file.
-struct PartialFile {
-    file: File,
-    path: PathBuf,
-}
-
-impl PartialFile {
-    /// Creates a new file beside the target, with a random name.
-    fn create(wanted: &Path) -> Result<PartialFile, CtlError> {
-        let mut name = wanted.file_name().unwrap_or_default().to_owned();
-        let random = getrandom::u64().expect("the kernel provides random numbers");
-        name.push(format!(".{random:016x}.part"));
-        let path = wanted.with_file_name(name);
-        let file = OpenOptions::new()
-            .write(true)
-            .create_new(true)
-            .mode(0o600)
-            .open(&path)
-            .map_err(|error| failed("create", &path, &error))?;
-        Ok(PartialFile { file, path })
-    }
-
-    fn write(&mut self, bytes: &[u8]) -> Result<(), CtlError> {
-        let written = self.file.write_all(bytes);
-        written.map_err(|error| failed("write", &self.path, &error))
-    }
-
-    fn sync(&self) -> Result<(), CtlError> {
-        let synced = self.file.sync_all();
-        synced.map_err(|error| failed("sync", &self.path, &error))
+    fn open(&self) -> Result<Destination, CtlError> {
+        let destination = Destination::open(&self.file).map_err(|error| self.failed(&error))?;
+        if destination.is_terminal() {
+            return Err(CtlError::Usage(
+                "a backup is not text; redirect it to a file or a program".to_owned(),
+            ));
+        }
+        if destination.existing_bytes().is_some() && !self.overwrite {
+            return Err(self.failed(&io::ErrorKind::AlreadyExists.into()));
+        }
+        Ok(destination)
     }
 
     /// Reads the file back, and checks its checksums and the position that the node announced.
-    fn check(&self, args: &BackupArgs, files: &dyn Files, head: BackupHead) -> Result<Backup, Failed> {
-        let loaded = files.backup(&self.path).map_err(|error| {
+    fn check(&self, staged: &StagedFile, files: &dyn Files, head: BackupHead) -> Result<Backup, Failed> {
+        let loaded = files.backup(staged.path()).map_err(|error| {
             Failed::Temporary(format!(
                 "it sent damaged data{}; its newest snapshot may be damaged, so try another node",
                 causes(&*error)
@@ -258,7 +223,7 @@ impl PartialFile {
             return Err(Failed::Temporary(why));
         }
         Ok(Backup {
-            file: args.file.clone(),
+            file: self.file.clone(),
             head,
             keys: loaded.keys,
             sessions: loaded.sessions,
@@ -266,48 +231,34 @@ impl PartialFile {
         })
     }
 
-    /// Renames the file to its target, durably.
-    fn put_in_place(self, args: &BackupArgs) -> Result<(), CtlError> {
-        let file = &args.file;
-        let named = if args.overwrite {
-            fs::rename(&self.path, file)
+    async fn deliver(&self, staged: StagedFile, destination: &Destination) -> Result<(), CtlError> {
+        let overwrite = self.overwrite;
+        let delivered = if destination.is_file() {
+            staged.deliver(overwrite)
         } else {
-            name_new(&self.path, file)
+            // On a thread that nobody waits for, so that a signal ends the process even if the reader has stalled.
+            let (sender, receiver) = oneshot::channel();
+            std::thread::spawn(move || sender.send(staged.deliver(overwrite)));
+            receiver
+                .await
+                .unwrap_or_else(|error| Err(io::Error::other(error)))
         };
-        let sync_name = || match File::open(directory_of(file))?.sync_all() {
-            // Some file systems, such as directories shared with a virtual machine, cannot.
-            Err(error) if error.kind() == io::ErrorKind::InvalidInput => Ok(()),
-            synced => synced,
-        };
-        match named.and_then(|()| sync_name()) {
-            Ok(()) => Ok(()),
-            Err(error) if error.kind() == io::ErrorKind::AlreadyExists => Err(CtlError::Usage(exists(file))),
-            Err(error) => Err(failed("put in place", file, &error)),
+        delivered.map_err(|error| self.failed(&error))
+    }
+
+    fn failed(&self, error: &io::Error) -> CtlError {
+        use io::ErrorKind::{AlreadyExists, IsADirectory, NotADirectory, NotFound};
+        let file = self.file.display();
+        match error.kind() {
+            AlreadyExists => CtlError::Usage(format!(
+                "{file} exists already; choose another name, or replace it with --overwrite"
+            )),
+            IsADirectory | NotADirectory | NotFound => {
+                CtlError::Usage(format!("cannot write {file}: {error}"))
+            }
+            _ => CtlError::File(format!("cannot write {file}: {error}")),
         }
     }
-}
-
-/// Renames a file, but never replaces an existing one.
-fn name_new(path: &Path, name: &Path) -> io::Result<()> {
-    match fs::hard_link(path, name) {
-        // The old name is removed when the temporary file is dropped.
-        Ok(()) => Ok(()),
-        Err(error) if error.kind() == io::ErrorKind::AlreadyExists => Err(error),
-        // Some file systems have no hard links.
-        Err(_) if fs::symlink_metadata(name).is_ok() => Err(io::ErrorKind::AlreadyExists.into()),
-        Err(_) => fs::rename(path, name),
-    }
-}
-
-impl Drop for PartialFile {
-    fn drop(&mut self) {
-        // The file is gone if it was renamed.
-        let _ = fs::remove_file(&self.path);
-    }
-}
-
-fn failed(action: &str, path: &Path, error: &io::Error) -> CtlError {
-    CtlError::File(format!("cannot {action} {}: {error}", path.display()))
 }
 
 impl Backup {
@@ -335,9 +286,13 @@ impl Backup {
             })
             .to_string()
         } else {
+            let name = if file.as_os_str() == "-" {
+                "the backup".into()
+            } else {
+                file.to_string_lossy()
+            };
             format!(
-                "{} holds the state up to index {index} (term {term}), from {node}: {}, {}, {bytes} bytes",
-                file.display(),
+                "{name} holds the state up to index {index} (term {term}), from {node}: {}, {}, {bytes} bytes",
                 plural(keys, "key"),
                 plural(sessions, "session")
             )

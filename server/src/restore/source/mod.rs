@@ -64,7 +64,11 @@ impl History {
 pub(super) fn read(source: &Path) -> Result<RestoredState, RestoreError> {
     match source.metadata() {
         Ok(found) if found.is_dir() => read_data_dir(source),
-        Ok(_) => read_backup(source),
+        Ok(found) if found.is_file() => read_backup(source),
+        Ok(_) => Err(RestoreError::Usage(format!(
+            "{} is a pipe or a device; save the backup to a file first",
+            source.display()
+        ))),
         Err(error) => {
             let why = format!("cannot read {}: {error}", source.display());
             Err(RestoreError::Usage(why))

@@ -35,11 +35,7 @@ pub fn read_bytes(path: &Path) -> io::Result<Vec<u8>> {
     let mut file = File::open(path)?.take(FILE_BYTES_MAX + 1);
     reader(&mut file).read_to_end(&mut text)?;
     if file.limit() == 0 {
-        let message = format!(
-            "it has more than {} MiB; check that this is the right file",
-            FILE_BYTES_MAX >> 20
-        );
-        return Err(io::Error::new(io::ErrorKind::FileTooLarge, message));
+        return Err(crate::input::too_large("it", FILE_BYTES_MAX));
     }
     Ok(text)
 }

@@ -1,0 +1,30 @@
+//! Checks the files and directories that a command will write, before it starts anything. Errors are messages for the user.
+
+use std::path::Path;
+
+use edges::output::{Destination, check_directory};
+
+/// Checks a file, or opens a pipe or a device.
+pub(super) fn open_output(path: &Path) -> Result<Destination, String> {
+    Destination::open(path).map_err(|error| format!("error: cannot write {}: {error}", path.display()))
+}
+
+/// Why nothing can be written to this directory.
+pub(super) fn folder_error(folder: &Path) -> Option<String> {
+    let error = check_directory(folder).err()?;
+    Some(format!(
+        "error: cannot write to {}: {error}; name another directory",
+        folder.display()
+    ))
+}
+
+/// The same for a directory that has to be new or empty.
+pub(super) fn new_folder_error(folder: &Path) -> Option<String> {
+    if std::fs::read_dir(folder).is_ok_and(|mut entries| entries.next().is_some()) {
+        return Some(format!(
+            "error: {} is not empty; name a new directory for the run",
+            folder.display()
+        ));
+    }
+    folder_error(folder)
+}

@@ -1,0 +1,81 @@
+//! The command line, from the first argument to the exit code.
+
+use std::path::Path;
+use std::process::ExitCode;
+
+use clap::{ArgMatches, Command, Parser};
+
+use crate::streams;
+
+/// The exit code of all programs for wrong arguments.
+const USAGE: u8 = 2;
+
+/// The names of values that are directories.
+const DIRECTORIES: [&str; 2] = ["DIR", "FOLDER"];
+
+/// The `main` of a program: parses its arguments, runs its command, and accounts for [lost results](streams::finish).
+pub fn main<C: Parser>(run: impl FnOnce(C) -> ExitCode) -> ExitCode {
+    streams::finish(parse().map_or_else(|error| show(&error), run))
+}
+
+fn parse<C: Parser>() -> Result<C, clap::Error> {
+    let mut command = C::command();
+    let mut matches = command.try_get_matches_from_mut(std::env::args_os())?;
+    if let Some(problem) = misread_path(&command, &matches) {
+        return Err(clap::Error::raw(
+            clap::error::ErrorKind::InvalidValue,
+            problem + "\n",
+        ));
+    }
+    C::from_arg_matches_mut(&mut matches).map_err(|error| error.format(&mut command))
+}
+
+/// Prints an error, the help or the version.
+fn show(error: &clap::Error) -> ExitCode {
+    if !error.use_stderr() {
+        streams::remember(error.print());
+        return ExitCode::SUCCESS;
+    }
+    let text = error.to_string();
+    if streams::brief(&text) == text {
+        // With its colours.
+        let _ = error.print();
+    } else {
+        streams::say(text.trim_end());
+    }
+    ExitCode::from(USAGE)
+}
+
+/// Finds a path that would create a directory named `-` or `~`.
+fn misread_path(command: &Command, matches: &ArgMatches) -> Option<String> {
+    for argument in command.get_arguments() {
+        let names = argument.get_value_names().unwrap_or_default();
+        let is_directory = names.iter().any(|name| DIRECTORIES.contains(&name.as_str()));
+        if !is_directory && !names.iter().any(|name| name.as_str() == "FILE") {
+            continue;
+        }
+        let name = argument
+            .get_long()
+            .map_or_else(|| names[0].to_string(), |long| format!("--{long}"));
+        let values = matches.try_get_raw(argument.get_id().as_str()).ok().flatten();
+        for path in values.into_iter().flatten().map(Path::new) {
+            if is_directory && path == Path::new("-") {
+                return Some(format!(
+                    "{name} names a directory, so it cannot be `-`; for that name, write ./-"
+                ));
+            }
+            if path.starts_with("~") && !Path::new("~").exists() {
+                return Some(format!(
+                    "the shell has not expanded `~` in {name} {}; write $HOME instead",
+                    path.display()
+                ));
+            }
+        }
+    }
+    let (name, matches) = matches.subcommand()?;
+    // Hidden commands are called by our own programs.
+    let command = command
+        .find_subcommand(name)
+        .filter(|command| !command.is_hide_set())?;
+    misread_path(command, matches)
+}

@@ -1,0 +1,180 @@
+//! Standard output and standard error.
+//!
+//! Neither ever stops a command or panics. A reader that has closed its pipe is done, as in `| head -1`. Any other failure of standard
+//! output is reported by [`finish`], so that it cannot hide a finding. Failures of standard error are ignored.
+//!
+//! Once standard output is an [output file](crate::output), everything else goes to standard error.
+
+use std::fmt::Display;
+use std::io::{self, ErrorKind, Write};
+use std::process::ExitCode;
+use std::sync::OnceLock;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
+use std::time::Duration;
+
+use crate::text::{Colours, for_terminal, shortened};
+
+/// The exit code of all programs for a failure of their environment.
+const ENVIRONMENT: u8 = 5;
+
+/// The most characters in a line of a message, which may quote a value of any length.
+const LINE_CHARS_MAX: usize = 2000;
+/// Of a longer message, only the first lines and the last one are shown.
+const MESSAGE_BYTES_MAX: usize = 32 << 10;
+
+/// How long to wait for room in a stream that does not block.
+const RETRY_DELAY: Duration = Duration::from_millis(2);
+
+/// The first failure of standard output.
+static FAILURE: OnceLock<io::Error> = OnceLock::new();
+static IS_OUTPUT_FILE: AtomicBool = AtomicBool::new(false);
+
+/// Writes a line to standard error, with the arguments of `format!`.
+#[macro_export]
+macro_rules! say {
+    ($($arguments:tt)*) => {
+        $crate::streams::say(format!($($arguments)*))
+    };
+}
+
+/// Writes a message and a line feed to standard error. A long one is shortened.
+pub fn say(message: impl Display) {
+    say_whole(brief(&message.to_string()));
+}
+
+/// The same for a document that a program reads, which must not be shortened.
+pub fn say_whole(document: impl Display) {
+    let text = for_terminal(&format!("{document}\n"), Colours::Escaped);
+    let _ = Blocking(io::stderr().lock()).write_all(text.as_bytes());
+}
+
+/// A message as [`say`] shows it.
+pub(crate) fn brief(message: &str) -> String {
+    let short = |line: &str| {
+        for_terminal(
+            &shortened(line.trim_end_matches('\r'), LINE_CHARS_MAX),
+            Colours::Escaped,
+        )
+    };
+    let mut lines = message.split('\n');
+    let (mut shown, mut bytes) = (Vec::new(), 0);
+    while bytes < MESSAGE_BYTES_MAX
+        && let Some(line) = lines.next().map(short)
+    {
+        bytes += line.len() + 1;
+        shown.push(line);
+    }
+    let last = lines.next_back();
+    let left_out = lines.count();
+    shown.extend((left_out > 0).then(|| format!("… (lines left out: {left_out})")));
+    shown.extend(last.map(short));
+    shown.join("\n")
+}
+
+/// Writes a result to standard output.
+pub fn print(text: impl AsRef<str>) {
+    remember(write(for_terminal(text.as_ref(), Colours::Escaped).as_bytes()));
+}
+
+/// The same for a text that may have our own colours.
+pub fn print_coloured(text: impl AsRef<str>) {
+    remember(write(for_terminal(text.as_ref(), Colours::Kept).as_bytes()));
+}
+
+/// Writes bytes to standard output as they are, and leaves a failure to the caller.
+pub fn write(bytes: &[u8]) -> io::Result<()> {
+    if IS_OUTPUT_FILE.load(Relaxed) {
+        let _ = Blocking(io::stderr().lock()).write_all(bytes);
+        return Ok(());
+    }
+    let mut out = Blocking(io::stdout().lock());
+    ignore_closed_pipe(out.write_all(bytes).and_then(|()| out.flush()))
+}
+
+/// The exit code of a program whose command has ended with `code`. If its results were lost, it says so and does not succeed.
+pub fn finish(code: ExitCode) -> ExitCode {
+    let Some(error) = FAILURE.get() else {
+        return code;
+    };
+    say(format!("error: cannot write to standard output: {error}"));
+    if code == ExitCode::SUCCESS {
+        ExitCode::from(ENVIRONMENT)
+    } else {
+        code
+    }
+}
+
+/// Keeps a failure of standard output for [`finish`].
+pub(crate) fn remember(written: io::Result<()>) {
+    if let Err(error) = ignore_closed_pipe(written) {
+        let _ = FAILURE.set(error);
+    }
+}
+
+/// Reserves standard output for an output file. Returns whether it was free.
+pub(crate) fn reserve_for_file() -> bool {
+    !IS_OUTPUT_FILE.swap(true, Relaxed)
+}
+
+pub(crate) fn ignore_closed_pipe(written: io::Result<()>) -> io::Result<()> {
+    match written {
+        Err(error) if error.kind() == ErrorKind::BrokenPipe => Ok(()),
+        written => written,
+    }
+}
+
+/// Waits for a slow reader. `ssh` and Node.js make the streams that they share with us non-blocking.
+pub(crate) struct Blocking<W>(pub(crate) W);
+
+impl<W: Write> Write for Blocking<W> {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        retried(|| self.0.write(bytes))
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        retried(|| self.0.flush())
+    }
+}
+
+fn retried<T>(mut attempt: impl FnMut() -> io::Result<T>) -> io::Result<T> {
+    loop {
+        match attempt() {
+            Err(error) if error.kind() == ErrorKind::WouldBlock => std::thread::sleep(RETRY_DELAY),
+            done => return done,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used)]
+
+    use std::os::unix::net::UnixStream;
+
+    use super::*;
+
+    #[test]
+    fn a_message_is_short_whatever_it_quotes() {
+        assert_eq!(brief("error: a\r\n\n  b\u{7}\n"), "error: a\n\n  b\\u0007\n");
+        let long = brief(&format!("error: `{}` is wrong", "y".repeat(100_000)));
+        assert!(
+            long.len() < LINE_CHARS_MAX && long.starts_with("error: `y") && long.ends_with("y` is wrong")
+        );
+        let many = brief(&("error: again\n".repeat(100_000) + "advice"));
+        assert!(many.len() < MESSAGE_BYTES_MAX + 100, "{}", many.len());
+        assert!(many.ends_with("error: again\n… (lines left out: 97479)\nadvice"));
+    }
+
+    #[test]
+    fn a_stream_that_does_not_block_gets_everything() {
+        let (writer, mut reader) = UnixStream::pair().unwrap();
+        writer.set_nonblocking(true).unwrap();
+        let mut before = 0;
+        while let Ok(bytes) = (&writer).write(&[0; 4096]) {
+            before += bytes as u64;
+        }
+        let reader = std::thread::spawn(move || io::copy(&mut reader, &mut io::sink()).unwrap());
+        Blocking(writer).write_all(&vec![0; 4 << 20]).unwrap();
+        assert_eq!(reader.join().unwrap(), before + (4 << 20));
+    }
+}

@@ -1,0 +1,57 @@
+//! The commands and flags of a program, as its `--help` lists them.
+
+use std::process::Command;
+
+/// A command, or the program itself.
+#[derive(Debug)]
+pub(super) struct Node {
+    /// Such as `ctl member add`.
+    pub(super) words: Vec<String>,
+    pub(super) is_leaf: bool,
+    pub(super) values: Vec<Value>,
+}
+
+/// A flag that takes a value, or the last argument.
+#[derive(Debug)]
+pub(super) struct Value {
+    /// `None` for the last argument.
+    pub(super) flag: Option<String>,
+    /// Such as `FILE`.
+    pub(super) name: String,
+}
+
+/// The command with these words, and all below it.
+pub(super) fn walk(program: &str, words: Vec<String>) -> Vec<Node> {
+    let output = Command::new(program).args(&words).arg("--help").output();
+    let help = String::from_utf8(output.expect("the program starts").stdout).expect("the help is text");
+    let listed = help.lines().skip_while(|line| *line != "Commands:").skip(1);
+    let listed = listed.take_while(|line| !line.is_empty());
+    let names = listed.filter_map(|line| line.strip_prefix("  ")?.split(' ').next());
+    let names: Vec<&str> = names.filter(|name| !["", "help"].contains(name)).collect();
+    let mut nodes = vec![Node {
+        words: words.clone(),
+        is_leaf: names.is_empty(),
+        values: help.lines().filter_map(value).collect(),
+    }];
+    for name in names {
+        nodes.extend(walk(program, [&words[..], &[name.to_owned()]].concat()));
+    }
+    nodes
+}
+
+fn value(line: &str) -> Option<Value> {
+    let name = |text: &str| Some(text.strip_prefix('<')?.split_once('>')?.0.to_owned());
+    if line.starts_with("Usage: ") {
+        let name = name(line.rsplit(' ').next()?)?;
+        return Some(Value { flag: None, name });
+    }
+    // Descriptions are indented further.
+    let line = line
+        .strip_prefix("      ")
+        .or_else(|| line.strip_prefix("  -")?.get(3..))?;
+    let (flag, rest) = line.split_once(' ').filter(|(flag, _)| flag.starts_with("--"))?;
+    Some(Value {
+        flag: Some(flag.to_owned()),
+        name: name(rest)?,
+    })
+}
