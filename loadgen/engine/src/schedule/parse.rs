@@ -146,7 +146,7 @@ mod tests {
         for (text, message) in [
             ("", "stage 1: `` is not a stage: write 30s@5k"),
             ("10s@1k,,", "stage 2: `` is not a stage"),
-            ("10s@1k,20@5k", "stage 2: `20` is not a duration with a unit"),
+            ("10s@1k,20@5k", "stage 2: `20` has no unit"),
             ("10s@fast", "stage 1: `fast` is not a number"),
             ("10s@1k..", "stage 1: `` is not a number"),
             ("10s->-5", "stage 1: `-5` is not a number"),
@@ -198,7 +198,7 @@ mod tests {
                 None,
                 "`burst:5@0s` needs a size and a time above zero",
             ),
-            ("burst:5@7", None, "`7` is not a duration with a unit"),
+            ("burst:5@7", None, "`7` has no unit"),
             ("burst:5@1s", Some(k(1)), "`burst:5@1s` already defines a rate"),
             ("burst:5000000000@1s", None, "`burst:5000000000@1s` is above one"),
             ("replay:", None, "`replay:` names no file"),
