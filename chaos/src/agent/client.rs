@@ -3,7 +3,7 @@
 use std::error::Error as _;
 use std::fs::{self, File};
 use std::io::{self, Write as _};
-use std::net::Ipv4Addr;
+use std::net::{Ipv4Addr, SocketAddrV4};
 use std::path::{Component, Path, PathBuf};
 use std::sync::Arc;
 use std::task::{Context, Waker};
@@ -102,10 +102,20 @@ impl Agent {
     /// Listens on this port of the loopback interface here, and forwards the connections of this user to the same port there,
     /// until the guard is dropped.
     pub(crate) async fn forward(&self, port: u16) -> Result<ForwardedPort, AgentError> {
-        let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, port)).await;
+        self.forward_from(SocketAddrV4::new(Ipv4Addr::LOCALHOST, port), port)
+            .await
+    }
+
+    /// The same from another address of the loopback interface.
+    pub(crate) async fn forward_from(
+        &self,
+        here: SocketAddrV4,
+        port: u16,
+    ) -> Result<ForwardedPort, AgentError> {
+        let listener = TcpListener::bind(here).await;
         let listener = listener.map_err(|source| AgentError::Port {
             host: self.host().to_owned(),
-            port,
+            port: here.port(),
             source,
         })?;
         let mut work = JoinSet::new();

@@ -74,8 +74,8 @@ pub(crate) struct Gateway {
 /// What an agent has found out about an [`ExternalStore`].
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct FoundStore {
-    /// Where to connect on its host, for each of its ports.
-    pub(crate) listening: Vec<SocketAddrV4>,
+    /// Where to connect on its host, for each of its ports that is open.
+    pub(crate) listening: Vec<Option<SocketAddrV4>>,
     /// All addresses of its host, at which other hosts may reach it.
     pub(crate) host: Vec<Ipv4Addr>,
 }
@@ -103,6 +103,8 @@ pub(crate) enum Destination {
     Here(u16),
     /// An address of the same host.
     Address(SocketAddrV4),
+    /// A member of an external cluster on another host, directly, so that it sees the address of this one.
+    Member(SocketAddrV4),
     /// A port on the loopback interface of another host.
     Host { gateway: SocketAddr, port: u16 },
 }

@@ -134,7 +134,7 @@ impl Preview {
         steps.extend(match place.and_then(Inventory::running) {
             Some(running) => steps_if_external(
                 &scenario,
-                &running.ports(scenario.cluster.target.info().usual_ports),
+                &running.ports(&scenario.cluster.target.info().usual_ports()),
             ),
             None => steps_if_managed(&scenario),
         });

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::fs;
+use std::net::SocketAddrV4;
 use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
@@ -14,6 +15,7 @@ use super::{ClusterError, ClusterSpec, Hosts, Link, NodeProcess};
 use crate::agent::{Agent, Destination, Forward, ForwardedPort, RemoteNode};
 use crate::node::{NodeAddresses, NodeConfig};
 use crate::proxy::FaultProxy;
+use crate::store::Installation;
 
 pub(super) struct Deployment {
     hosts: Arc<Hosts>,
@@ -35,7 +37,7 @@ impl Deployment {
         };
         // `scenario::admit` says so before a run, with the reason and what to do.
         if spec.own_disks
-            || spec.store.info().needs_this_machine.is_some()
+            || (spec.store.info().needs_this_machine.is_some() && hosts.external.is_none())
             || hosts.agents().len() < spec.nodes
         {
             return Err(ClusterError::WrongHosts);
@@ -90,7 +92,13 @@ impl Deployment {
         let own = numbers.len() * count;
         // Hosts can be far away, so they are asked only once, also for the links: each port for other nodes needs a
         // proxy for each of them, and perhaps a detour or an address that they share.
-        let between = numbers.len().pow(2) * self.config.peer_ports();
+        let has_pages = self
+            .config
+            .external
+            .as_ref()
+            .is_some_and(|store| store.installation.has_status_page);
+        let pages = if has_pages { numbers.len() } else { 0 };
+        let between = numbers.len().pow(2) * self.config.peer_ports() + pages;
         let mut taken = self.hosts.free_ports(own + between, ports).await?;
         assert_eq!(
             taken.len(),
@@ -113,7 +121,25 @@ impl Deployment {
         }
         let forwarded = self.hosts.open_ports(&nodes, &self.detours).await?;
         self.forwarded.extend(forwarded);
+        if has_pages {
+            self.open_status_pages(&nodes).await?;
+        }
         Ok(taken)
+    }
+
+    /// Makes the status page of each external node, which follows these ports of its host, appear where its observer expects it.
+    async fn open_status_pages(&mut self, nodes: &[(usize, &[u16])]) -> Result<(), ClusterError> {
+        let mut forwards = vec![Vec::new(); self.hosts.agents().len()];
+        for &(host, ports) in nodes {
+            let external = self.hosts.external.as_ref();
+            let page = external.and_then(|external| external.listening(host, ports.len()));
+            let port = self.take_free_port();
+            forwards[host].extend(page.map(Destination::Address).map(|to| Forward { port, to }));
+            let here = SocketAddrV4::new(Installation::STATUS_PAGE_HOST.into(), ports[0]);
+            let forwarded = self.hosts.agents()[host].forward_from(here, port).await?;
+            self.forwarded.push(forwarded);
+        }
+        self.hosts.forward(forwards).await
     }
 
     fn take_free_port(&mut self) -> u16 {

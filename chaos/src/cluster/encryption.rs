@@ -37,6 +37,9 @@ impl Cluster {
             return Ok(Encryption::default());
         };
         let tls = external.tls.as_ref();
+        if tls.is_none() && !external.store.installation.survives_handshakes {
+            return Ok(Encryption::default());
+        }
         let mut security = tls.map(|tls| tls.security.clone()).unwrap_or_default();
         let (mut ports, mut for_members) = (BTreeSet::new(), Vec::new());
         for (node, node_spec) in self.plan.seats.iter().enumerate() {

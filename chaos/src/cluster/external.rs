@@ -8,8 +8,11 @@
 //!  host 1                                                                  host 2
 //!  n1 ─► db2:2380 ═ redirected ═► proxy n1-n2 ─► port ─► token ─► gateway ─► port ─► db2:2380 ─► n2
 //! ```
+//!
+//! A connection that comes through the gateway has the source address 127.0.0.1. Where a store minds that, the port behind the proxy
+//! leads directly to `db2`, past the redirect.
 
-use std::net::{IpAddr, Ipv4Addr, SocketAddr};
+use std::net::{IpAddr, Ipv4Addr, SocketAddr, SocketAddrV4};
 use std::time::Duration;
 
 use hosts::place::NodeTls;
@@ -33,6 +36,8 @@ pub(super) struct ExternalCluster {
     pub(super) tls: Option<NodeTls>,
     /// In the order of the hosts, and so of the nodes.
     found: Vec<FoundStore>,
+    /// The address at which the others reach each member directly, unless one of its ports has another.
+    direct: Vec<Ipv4Addr>,
 }
 
 impl Hosts {
@@ -53,6 +58,16 @@ impl Hosts {
                 Err(error)
             }
         }
+    }
+
+    /// The ports of an external cluster on which no member listens.
+    pub(crate) fn unused_ports(&self) -> Vec<u16> {
+        let Some(ExternalCluster { store, found, .. }) = &self.external else {
+            return Vec::new();
+        };
+        let ports = store.ports.iter().enumerate();
+        let unused = ports.filter(|(number, _)| found.iter().all(|found| found.listening[*number].is_none()));
+        unused.map(|(_, port)| *port).collect()
     }
 }
 
@@ -95,7 +110,20 @@ impl ExternalCluster {
                 return Err(ClusterError::NoOwnAddress { host });
             }
         }
-        Ok(ExternalCluster { store, tls, found })
+        let direct = found.iter().zip(&hosts.gateways).map(|(found, gateway)| {
+            let listening = found.listening.iter().flatten().map(|address| *address.ip());
+            let mut own = listening
+                .chain(ip_v4(gateway))
+                .filter(|ip| found.host.contains(ip));
+            own.next().unwrap_or(found.host[0])
+        });
+        let direct = direct.collect();
+        Ok(ExternalCluster {
+            store,
+            tls,
+            found,
+            direct,
+        })
     }
 
     /// The addresses of a host that lead to no other one.
@@ -106,11 +134,27 @@ impl ExternalCluster {
     /// Makes these ports of a host lead to the store there.
     pub(super) fn forwards(&self, host: usize, ports: &[u16]) -> Vec<Forward> {
         let listening = self.found[host].listening.iter();
-        let forwards = ports.iter().zip(listening).map(|(&port, &address)| Forward {
-            port,
-            to: Destination::Address(address),
+        let forwards = ports.iter().zip(listening).filter_map(|(&port, &address)| {
+            let to = Destination::Address(address?);
+            Some(Forward { port, to })
         });
         forwards.collect()
+    }
+
+    /// Where the member on a host has listened before the run, at its port with this position.
+    pub(super) fn listening(&self, host: usize, number: usize) -> Option<SocketAddrV4> {
+        self.found[host].listening[number]
+    }
+
+    /// How other hosts reach that port, unless they use the gateway.
+    pub(super) fn direct_way(&self, host: usize, number: usize) -> Option<Destination> {
+        let listening = self.listening(host, number);
+        if listening.is_some() && number < self.store.installation.relayed_ports {
+            return None;
+        }
+        let usual = SocketAddrV4::new(self.direct[host], self.store.ports[number]);
+        let own = listening.filter(|address| !address.ip().is_loopback());
+        Some(Destination::Member(own.unwrap_or(usual)))
     }
 
     /// For each host, the connections of its node that go through the proxies of these links instead. `nodes` are those of all nodes.
@@ -134,7 +178,11 @@ impl ExternalCluster {
 impl Cluster {
     /// Whether the cluster is external, so that its nodes have to survive the run.
     pub(crate) fn is_external(&self) -> bool {
-        self.hosts().is_some_and(|hosts| hosts.external.is_some())
+        self.external().is_some()
+    }
+
+    pub(super) fn external(&self) -> Option<&ExternalCluster> {
+        self.hosts()?.external.as_ref()
     }
 
     /// Finds external nodes, and checks that they are one cluster. Nothing is done to them.
@@ -220,7 +268,6 @@ mod tests {
     #![allow(clippy::unwrap_used)]
 
     use std::future::ready;
-    use std::net::SocketAddrV4;
     use std::path::Path;
     use std::sync::{Arc, Mutex};
 
@@ -247,7 +294,7 @@ mod tests {
                 let ports = store.ports.iter();
                 json!(FoundStore {
                     listening: ports
-                        .map(|port| SocketAddrV4::new(address(host), *port))
+                        .map(|port| Some(SocketAddrV4::new(address(host), *port)))
                         .collect(),
                     host: vec![BRIDGE, address(host)],
                 })
@@ -270,6 +317,7 @@ mod tests {
         }
         let store = ExternalStore {
             ports: vec![2379, 2380],
+            installation: crate::store::Store::Etcd.info().installation(),
             restart: None,
             is_out_of_reach: false,
         };

@@ -211,13 +211,19 @@ impl Hosts {
                 forwarded.push(self.agents[home].forward(port).await?);
             }
             let gateway = self.gateways[home];
-            let to_home = |&port: &u16| Forward {
-                port: detours.get(&port).copied().unwrap_or(port),
-                to: Destination::Host { gateway, port },
+            let to_home = |(number, &port): (usize, &u16)| {
+                let direct = self
+                    .external
+                    .as_ref()
+                    .and_then(|external| external.direct_way(home, number));
+                Forward {
+                    port: detours.get(&port).copied().unwrap_or(port),
+                    to: direct.unwrap_or(Destination::Host { gateway, port }),
+                }
             };
             for (host, forwards) in forwards.iter_mut().enumerate() {
                 match &self.external {
-                    _ if host != home => forwards.extend(ports.iter().map(to_home)),
+                    _ if host != home => forwards.extend(ports.iter().enumerate().map(to_home)),
                     Some(external) => forwards.extend(external.forwards(home, ports)),
                     None => {}
                 }

@@ -4,11 +4,11 @@
 
 use std::time::Duration;
 
-use reports::record::Role;
+use reports::record::{NodeSample, Role};
 use tokio::time::{Instant, sleep, timeout};
 
 use super::{Cluster, ClusterError};
-use crate::store::QuotaGauge;
+use crate::store::{Observer, QuotaGauge};
 
 /// Time for a member to say who it is after its start. Without a quorum, it may say nothing.
 const IDENTITY_TIMEOUT: Duration = Duration::from_secs(2);
@@ -49,22 +49,66 @@ impl Cluster {
         }
     }
 
-    /// Waits until each of these members leads, or knows a leader.
+    /// A sample of each member that serves.
+    async fn sample_members(&self, observers: &mut [Box<dyn Observer>]) -> Vec<Option<NodeSample>> {
+        let mut samples = Vec::new();
+        // All are asked, because observers learn the names of the members from each other.
+        for observer in observers {
+            let sample = timeout(self.sample_timeout(), observer.sample())
+                .await
+                .ok()
+                .flatten();
+            samples.push(sample.filter(|sample| sample.role != Role::Candidate));
+        }
+        samples
+    }
+
+    /// Whether exactly one of them leads, if the store has a leader.
+    fn has_one_leader(&self, samples: &[Option<NodeSample>]) -> bool {
+        let leaders = samples
+            .iter()
+            .flatten()
+            .filter(|sample| sample.role == Role::Leader);
+        !self.has_leader || leaders.count() == 1
+    }
+
+    /// Waits until all members serve under one leader, and have got as far as any of them was at first.
+    pub(super) async fn caught_up(&self) {
+        let (mut observers, mut wanted) = (self.observers(), None);
+        loop {
+            let samples = self.sample_members(&mut observers).await;
+            if samples.iter().all(Option::is_some) && self.has_one_leader(&samples) {
+                let applied = samples.iter().flatten().map(|sample| sample.applied);
+                if applied.clone().min() >= *wanted.get_or_insert(applied.max()) {
+                    return;
+                }
+            } else {
+                wanted = None;
+            }
+            sleep(POLL_INTERVAL).await;
+        }
+    }
+
+    /// Waits until each of these members leads, or knows a leader. One that names none has to serve while another one leads.
     pub(crate) async fn wait_until_joined(&self, nodes: &[usize]) -> Result<(), ClusterError> {
         let (mut observers, limit) = (self.observers(), self.kind.start_timeout());
+        let names_leader = self
+            .external()
+            .is_none_or(|external| external.store.installation.names_leader);
         let deadline = Instant::now() + limit;
         loop {
-            let mut missing = None;
-            // All are asked, because observers learn the names of the members from each other.
-            for (node, observer) in observers.iter_mut().enumerate() {
-                let has_joined = match timeout(self.sample_timeout(), observer.sample()).await {
-                    Ok(Some(sample)) => sample.role == Role::Leader || sample.leader.is_some(),
-                    _ => false,
-                };
-                if !has_joined && nodes.contains(&node) {
-                    missing = missing.or(Some(node));
+            let samples = self.sample_members(&mut observers).await;
+            let has_joined = |sample: &NodeSample| {
+                if names_leader {
+                    sample.role == Role::Leader || sample.leader.is_some()
+                } else {
+                    self.has_one_leader(&samples)
                 }
-            }
+            };
+            let missing = nodes
+                .iter()
+                .copied()
+                .find(|node| !samples[*node].as_ref().is_some_and(has_joined));
             match missing {
                 None => return Ok(()),
                 Some(node) if Instant::now() > deadline => {

@@ -110,6 +110,8 @@ pub struct Cluster {
     target: Arc<dyn Target>,
     /// For each of a node's last ports, to which other nodes connect through proxies, a suffix for the names of its links.
     peer_ports: &'static [&'static str],
+    /// Whether one of its nodes leads the others.
+    has_leader: bool,
     nodes: Vec<NodeProcess>,
     /// Nodes that have joined during the run.
     joining_nodes: Vec<NodeProcess>,
@@ -189,6 +191,7 @@ impl Cluster {
             kind,
             executable: spec.executable().to_owned(),
             peer_ports: spec.store.info().peer_ports,
+            has_leader: spec.store.info().has_leader,
             shared_plan: plan.clone(),
             nodes: Vec::new(),
             joining_nodes: Vec::new(),
@@ -344,7 +347,14 @@ impl Cluster {
                 tokio::time::sleep(SETTLE_POLL_INTERVAL).await;
             }
         };
-        tokio::time::timeout(limit, settled).await.is_ok()
+        let either = async {
+            tokio::select! {
+                () = settled => {}
+                // Its members are never at the same index while others write.
+                () = self.caught_up(), if self.is_external() => {}
+            }
+        };
+        tokio::time::timeout(limit, either).await.is_ok()
     }
 
     /// The settings that decide what the store guarantees, from the first node that reports them.
@@ -435,6 +445,9 @@ impl Cluster {
         }
         let mut ports = self.plan.seats[link.to].ports.iter();
         let number = ports.position(|port| *port == link.port)?;
+        if let Some(external) = self.external() {
+            external.listening(link.to, number)?;
+        }
         if self.encryption.ports.contains(&link.port) {
             Some(Protocol::TLS)
         } else {

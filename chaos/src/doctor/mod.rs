@@ -69,9 +69,15 @@ pub(crate) async fn guard(
 ) -> Result<(), Finding> {
     let quiet = Teller::new(|_| {});
     let mut session = Session::new(Caller::new(launcher, cluster, timeout, &quiet), load);
+    if cluster.is_external() {
+        session.avoid_earlier_keys();
+    }
     operations::check(&mut session, &quiet).await?;
     if declared::info(launcher.file).has_leader {
         leader::check(&mut session, &mut Observers::start(cluster), &quiet).await?;
+    }
+    if cluster.is_external() && cluster.target().supports(record::Operation::Delete) {
+        session.delete_keys().await;
     }
     Ok(())
 }

@@ -26,6 +26,8 @@ pub(super) struct Session {
     pub(super) caller: Arc<Caller>,
     /// Values are like those of this load.
     load: Workload,
+    /// What its keys begin with.
+    prefix: String,
     /// The number of keys and values so far.
     made: u64,
     /// The node for the next change.
@@ -67,15 +69,29 @@ impl Session {
             readers: caller.nodes(),
             caller: Arc::new(caller),
             load,
+            prefix: KEY_PREFIX.to_owned(),
             made: 0,
             writer: 0,
             denied: Vec::new(),
         }
     }
 
+    /// For a cluster that may have keys of earlier sessions.
+    pub(super) fn avoid_earlier_keys(&mut self) {
+        self.prefix = format!("{KEY_PREFIX}{:08x}-", hosts::random() as u32);
+    }
+
+    /// Tries once to delete each key that it may have written.
+    pub(super) async fn delete_keys(&self) {
+        for number in 1..=self.made {
+            let key = format!("{}{number}", self.prefix).into();
+            self.caller.attempt(self.writer, Call::Delete { key }).await;
+        }
+    }
+
     pub(super) fn new_key(&mut self) -> Arc<str> {
         self.made += 1;
-        format!("{KEY_PREFIX}{}", self.made).into()
+        format!("{}{}", self.prefix, self.made).into()
     }
 
     pub(super) fn new_value(&mut self, key: &str) -> String {

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use loadgen::target::{NodeSpec, Plan};
 use serde::{Deserialize, Serialize};
 
-use crate::store::{NodeOptions, Store, StoreError, StoreKind};
+use crate::store::{Installation, NodeOptions, Store, StoreError, StoreKind};
 
 /// The store of a node, and the cluster around it.
 #[derive(Debug, Clone, Serialize, Deserialize)]
@@ -40,6 +40,7 @@ pub(crate) struct NodeAddresses {
 pub(crate) struct ExternalStore {
     /// Its ports, in the order of those of a node.
     pub(crate) ports: Vec<u16>,
+    pub(crate) installation: Installation,
     /// The shell command that restarts it.
     pub(crate) restart: Option<String>,
     /// Set if its process is in another container, which shares only its network with the agent: no signal reaches it.

@@ -2,11 +2,12 @@
 
 use std::sync::Arc;
 
-use hosts::place::{AgentProgram, HostSystem, Inventory, Restart};
+use hosts::place::{AgentProgram, HostSystem, Inventory, PlaceError, Restart};
 use reports::record::{HostInfo, Nanos};
 
 use super::cleanup::outlived;
 use super::failure::Failure;
+use super::footprint::needs_trial_restarts;
 use super::leftovers::HealError;
 use super::{NODES, Run, RunEvent};
 use crate::cluster::{Distance, HostTiming, Hosts};
@@ -24,6 +25,16 @@ const AGENT: AgentProgram = AgentProgram {
 /// Starts an agent on the host of each node, and reports how far away they are, from here and from each other.
 pub(super) async fn open(run: &Run<'_>, place: &Inventory) -> Result<Arc<Hosts>, Failure> {
     let nodes = run.scenario.cluster.nodes.value as usize;
+    let store = &run.scenario.cluster.target.value;
+    if run.is_external()
+        && store.info().installation().needs_majority_to_start
+        && needs_trial_restarts(run.scenario)
+    {
+        return Err(Failure::Place(PlaceError::Refused(format!(
+            "these faults may end a majority at once, and `restart` may not bring an external cluster of {store} back from that; \
+             end only a minority at a time, without episodes, or leave out `running` in the file given with --on"
+        ))));
+    }
     let on_event = run.on_event;
     let tell = move |what| on_event(RunEvent::Host { what });
     let open = async {
@@ -40,6 +51,11 @@ pub(super) async fn open(run: &Run<'_>, place: &Inventory) -> Result<Arc<Hosts>,
         // Whatever has been started ends with the future.
         () = wait_for_interrupt(&mut interrupt) => return Err(Failure::Interrupted),
     };
+    for port in hosts.unused_ports() {
+        tell(format!(
+            "no member listens on port {port} now; if that is not as usual, correct `ports`"
+        ));
+    }
     hosts.timings().iter().map(describe).for_each(tell);
     describe_distances(hosts.distances()).into_iter().for_each(tell);
     Ok(Arc::new(hosts))
@@ -48,9 +64,10 @@ pub(super) async fn open(run: &Run<'_>, place: &Inventory) -> Result<Arc<Hosts>,
 /// How to find the nodes of an external cluster; `None` for a managed one.
 fn external_store(run: &Run<'_>, place: &Inventory) -> Option<ExternalStore> {
     let external = place.running()?;
-    let usual = run.scenario.cluster.target.info().usual_ports;
+    let info = run.scenario.cluster.target.info();
     Some(ExternalStore {
-        ports: external.ports(usual),
+        ports: external.ports(&info.usual_ports()),
+        installation: info.installation(),
         restart: external.restart.command().map(str::to_owned),
         is_out_of_reach: external.restart == Restart::OutOfReach,
     })

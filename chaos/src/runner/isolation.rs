@@ -7,10 +7,27 @@ use std::collections::HashSet;
 
 use reports::count;
 use reports::record::{Event, EventKind, FaultWindow, Function, Nanos};
+use stores::store::Allows;
 
 use crate::fault::PlannedFault;
+use crate::store::Guarantees;
 use crate::syntax::Shape;
 use crate::testbed::{Route, evidence_of};
+
+/// Whether a store acknowledges a write only with a majority of so many nodes.
+pub(super) fn needs_majority(guarantees: &Guarantees, nodes: usize) -> bool {
+    let writes_alone = |allows| {
+        matches!(
+            allows,
+            Allows::LossInFailover | Allows::LossInOutage | Allows::Divergence
+        )
+    };
+    guarantees.replicas.is_none_or(|replicas| replicas >= nodes)
+        && !guarantees
+            .allowances
+            .iter()
+            .any(|allowance| writes_alone(allowance.allows))
+}
 
 /// Adds contrary evidence to each partition during which the smaller side has acknowledged writes. `plan` has the fault of each window, and
 /// the events are in the order of time.

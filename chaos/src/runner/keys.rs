@@ -91,6 +91,11 @@ impl Keys {
     /// Deletes them, if they have to be deleted. Returns a note if some may be left.
     pub(super) async fn delete(&self, client: &Client) -> Option<String> {
         let prefix = self.own_prefix()?;
+        if !client.target().supports(record::Operation::Delete) {
+            return Some(format!(
+                "the client cannot delete keys; delete those that begin with `{prefix}`"
+            ));
+        }
         let load = (0..self.count()).map(|number| format!("{prefix}{number}"));
         let sessions = (0..self.sessions).map(|number| session_key(prefix, number));
         let keys: Arc<[String]> = load.chain(sessions).chain([self.probe.clone()]).collect();

@@ -16,9 +16,9 @@ use stores::target::Installed;
 pub(crate) use companions::companions;
 pub(crate) use network::LocalNetwork;
 pub(crate) use stores::store::{
-    Capability, Guarantees, Introduction, NodeOptions, Observer, Operators, Order, ProbeConnection, Protocol,
-    QuotaGauge, QuotaUsage, SAMPLE_TIMEOUT, Settings, Setup, ShownCertificate, StoreError, StoreKind,
-    channel, settings,
+    Capability, Guarantees, Installation, Introduction, NodeOptions, Observer, Operators, Order,
+    ProbeConnection, Protocol, QuotaGauge, QuotaUsage, SAMPLE_TIMEOUT, Settings, Setup, ShownCertificate,
+    StoreError, StoreKind, channel, settings,
 };
 pub use stores::store::{Feature, Placeholder};
 
@@ -97,13 +97,6 @@ impl Store {
     /// The names with which scenarios select a store.
     pub(crate) fn names() -> Vec<&'static str> {
         Store::NAMES.to_vec()
-    }
-
-    /// The names of the stores whose external clusters can be tested.
-    pub(crate) fn testable_if_external() -> Vec<&'static str> {
-        let all = Store::NAMED.iter().map(Store::info);
-        let testable = all.filter(|info| !info.usual_ports.is_empty());
-        testable.map(|info| info.name).collect()
     }
 
     /// Whether scenarios may use this feature. An unsupported feature is left out by default, and refused if a scenario
@@ -270,17 +263,17 @@ mod tests {
 
     #[test]
     fn each_port_of_an_external_node_has_a_usual_one() {
-        let names = Store::testable_if_external();
-        assert_eq!(names, ["raft", "etcd"]);
-        for name in names {
+        for name in stores::builtin::names().into_iter().chain(["raft"]) {
             let store: Store = name.parse().unwrap();
             let options = NodeOptions {
                 is_elsewhere: true,
                 ..NodeOptions::default()
             };
+            let (info, own) = (store.info(), store.kind(options).unwrap().ports());
+            let ports = own + usize::from(info.installation().has_status_page);
             assert_eq!(
-                store.kind(options).unwrap().ports(),
-                store.info().usual_ports.len(),
+                [info.usual_ports().len(), info.installation().ports],
+                [ports; 2],
                 "{name}"
             );
         }

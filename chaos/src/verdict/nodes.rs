@@ -4,7 +4,7 @@ use std::borrow::Cow;
 use std::time::Duration;
 
 use analysis::history::{self, Terms, is_violation};
-use record::{Check, CheckName, CheckStatus, Nanos, NodeSample};
+use record::{Check, CheckName, CheckStatus, Nanos, NodeSample, Role};
 
 use super::{RunRecord, reason};
 use crate::checker::{self, Invariants};
@@ -105,10 +105,47 @@ pub(super) fn crash_check(errors: &RunErrors, stalls: &[Stall]) -> Check {
 /// The check that all nodes reach the same state after the load. Others may go on writing to an external cluster.
 pub(crate) fn convergence_check(is_external: bool) -> fn(&[NodeSample], &[String], Nanos, Nanos) -> Check {
     if is_external {
-        checker::converges_while_others_write
+        converges_or_catches_up
     } else {
         checker::converges
     }
+}
+
+/// Most stores report only their newest state, and with their default settings, some report none. While others write, it is then only
+/// known whether all nodes have got as far as the load.
+fn converges_or_catches_up(samples: &[NodeSample], nodes: &[String], from: Nanos, within: Nanos) -> Check {
+    let check = checker::converges_while_others_write(samples, nodes, from, within);
+    if check.status == CheckStatus::Pass || samples.iter().any(|sample| sample.compared.is_some()) {
+        return check;
+    }
+    let in_time = samples
+        .iter()
+        .filter(|sample| (from..=from.saturating_add(within)).contains(&sample.time));
+    let ends = nodes.iter().map(|node| {
+        let mut own = in_time.clone().filter(|sample| sample.node == *node);
+        let first = own.find(|sample| sample.is_answer())?;
+        Some((first.applied, own.next_back().filter(|last| last.is_answer())?))
+    });
+    let Some((first, last)) = ends.collect::<Option<(Vec<u64>, Vec<&NodeSample>)>>() else {
+        return check;
+    };
+    let reached = first.into_iter().max().unwrap_or_default();
+    let contradict = |one: &NodeSample, other: &NodeSample| {
+        let differ = one.digest.is_some() && other.digest.is_some() && one.digest != other.digest;
+        let both_lead = one.node != other.node && one.role == Role::Leader && other.role == Role::Leader;
+        both_lead || (differ && one.applied == other.applied)
+    };
+    if last
+        .iter()
+        .any(|one| one.applied < reached || last.iter().any(|other| contradict(one, other)))
+    {
+        return check;
+    }
+    let detail = format!(
+        "all nodes have reached index {reached}, where the load ended, but their states were not compared: they reported no digests \
+         for a common index"
+    );
+    CheckName::Converges.check(CheckStatus::Skipped, detail)
 }
 
 /// Whether every node that read corrupted data reported it. Otherwise it may serve that data, or vote based on it.

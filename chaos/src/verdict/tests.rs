@@ -202,6 +202,25 @@ fn only_external_nodes_converge_without_having_applied_the_same() {
 }
 
 #[test]
+fn external_nodes_without_comparable_states_have_to_catch_up() {
+    let status = |last: [(u64, Option<&str>); 2]| {
+        let states = [(7, None), (5, None)].into_iter().chain(last).zip(1..);
+        let samples = states.map(|((applied, digest), time)| NodeSample {
+            applied,
+            digest: digest.map(str::to_owned),
+            ..NodeSample::bare(["n2", "n1"][time as usize % 2], time, Role::Follower)
+        });
+        let nodes = ["n1", "n2"].map(str::to_owned);
+        super::nodes::convergence_check(true)(&samples.collect::<Vec<_>>(), &nodes, 0, 4).status
+    };
+    assert_eq!(status([(9, Some("a")), (9, Some("a"))]), CheckStatus::Pass);
+    assert_eq!(status([(9, Some("a")), (8, Some("b"))]), CheckStatus::Skipped);
+    assert_eq!(status([(9, None), (9, None)]), CheckStatus::Skipped);
+    assert_eq!(status([(9, Some("a")), (9, Some("b"))]), CheckStatus::Liveness);
+    assert_eq!(status([(9, Some("a")), (6, Some("b"))]), CheckStatus::Liveness);
+}
+
+#[test]
 fn one_effective_fault_is_described_as_one() {
     let scenario = scenario("- kill: { target: leader, at: 3s, for: 1s }");
     let mut record = empty_record(&scenario);

@@ -14,6 +14,7 @@ use std::time::Duration;
 
 use hosts::sockets::Callers;
 use nix::ifaddrs::getifaddrs;
+use nix::sys::socket::{setsockopt, sockopt};
 use proxy::{accept_connections, join_connections};
 use tokio::net::{TcpListener, TcpSocket, TcpStream};
 use tokio::sync::Semaphore;
@@ -27,6 +28,9 @@ const GREETINGS_MAX: usize = 256;
 /// How long a caller [may wait](NodePorts::wait_for) for a port, and how often it is tried.
 const LISTEN_TIMEOUT: Duration = Duration::from_secs(1);
 const LISTEN_POLL_INTERVAL: Duration = Duration::from_millis(20);
+
+/// The packet mark of connections that have passed their proxy, and are not redirected again. Kubernetes and the usual VPNs use other bits.
+pub(super) const OWN_MARK: u32 = 0x77;
 
 /// The ways from this host to others and back. They are closed when this is dropped.
 #[derive(Debug, Default)]
@@ -131,19 +135,26 @@ impl NodePorts {
     }
 
     async fn connect(&self, port: u16) -> io::Result<TcpStream> {
-        let until = tokio::time::Instant::now() + lock(&self.0).get(&port).copied().unwrap_or_default();
-        loop {
-            match TcpStream::connect((Ipv4Addr::LOCALHOST, port)).await {
-                Err(_) if tokio::time::Instant::now() < until => {
-                    tokio::time::sleep(LISTEN_POLL_INTERVAL).await
-                }
-                connected => return connected,
-            }
-        }
+        let patience = lock(&self.0).get(&port).copied().unwrap_or_default();
+        connect_within(patience, || TcpStream::connect((Ipv4Addr::LOCALHOST, port))).await
     }
 
     fn contains(&self, port: u16) -> bool {
         lock(&self.0).contains_key(&port)
+    }
+}
+
+/// Tries again for so long.
+async fn connect_within<F>(patience: Duration, connect: impl Fn() -> F) -> io::Result<TcpStream>
+where
+    F: Future<Output = io::Result<TcpStream>>,
+{
+    let until = tokio::time::Instant::now() + patience;
+    loop {
+        match connect().await {
+            Err(_) if tokio::time::Instant::now() < until => tokio::time::sleep(LISTEN_POLL_INTERVAL).await,
+            connected => return connected,
+        }
     }
 }
 
@@ -218,6 +229,14 @@ async fn connect(to: Destination, token: &str) -> io::Result<TcpStream> {
             let socket = TcpSocket::new_v4()?;
             socket.bind((Ipv4Addr::LOCALHOST, 0).into())?;
             socket.connect(address.into()).await
+        }
+        Destination::Member(address) => {
+            let connect = || async move {
+                let socket = TcpSocket::new_v4()?;
+                setsockopt(&socket, sockopt::Mark, &OWN_MARK)?;
+                socket.connect(address.into()).await
+            };
+            connect_within(LISTEN_TIMEOUT, connect).await
         }
         Destination::Host { gateway, port } => connect_through(gateway, token, port).await,
     }

@@ -14,7 +14,7 @@ use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader, Lines};
 use tokio::process::{Child, ChildStderr, Command};
 use tokio::time::timeout;
 
-use super::gateway::host_addresses;
+use super::gateway::{OWN_MARK, host_addresses};
 use crate::agent::Redirect;
 use crate::node::external::hosts_connected_at;
 
@@ -103,7 +103,8 @@ fn check_coverage(
 
 /// The command that creates the table, in one line. Its first chain redirects new connections, and the second one resets those from before.
 fn table(name: &str, redirects: &[Redirect]) -> String {
-    let (mut redirecting, mut resetting) = (String::new(), String::new());
+    let mut redirecting = format!("meta mark {OWN_MARK} accept; ");
+    let mut resetting = redirecting.clone();
     for Redirect { to, port, proxy } in redirects {
         let addresses: Vec<String> = to.iter().map(Ipv4Addr::to_string).collect();
         let connections = format!("ip daddr {{ {} }} tcp dport {port}", addresses.join(", "));
@@ -226,10 +227,10 @@ mod tests {
             &[redirect(&OTHERS, 7777), redirect(&OTHERS[..1], 8888)],
         );
         let expected = "table ip whitewater-1 { flags owner; \
-             chain redirects { type nat hook output priority -100; \
+             chain redirects { type nat hook output priority -100; meta mark 119 accept; \
              ip daddr { 10.9.0.2, 10.9.0.3 } tcp dport 2380 counter redirect to :7777; \
              ip daddr { 10.9.0.2 } tcp dport 2380 counter redirect to :8888; }; \
-             chain others { type filter hook output priority 0; \
+             chain others { type filter hook output priority 0; meta mark 119 accept; \
              ip daddr { 10.9.0.2, 10.9.0.3 } tcp dport 2380 ct status ! dnat counter reject with tcp reset; \
              ip daddr { 10.9.0.2 } tcp dport 2380 ct status ! dnat counter reject with tcp reset; }; }";
         assert_eq!(table, expected);

@@ -99,6 +99,7 @@ impl FakeStore {
     pub(crate) fn config(&self, restart: Option<String>, is_out_of_reach: bool) -> NodeConfig {
         let store = ExternalStore {
             ports: self.ports.clone(),
+            installation: crate::store::Store::Etcd.info().installation(),
             restart,
             is_out_of_reach,
         };

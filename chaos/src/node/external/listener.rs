@@ -71,10 +71,14 @@ pub(super) fn listening_socket(port: u16) -> Option<u64> {
 /// The other hosts to which the process that listens on this port has connections at the same port.
 pub(crate) fn hosts_connected_at(port: u16) -> BTreeSet<IpAddr> {
     let mut connections = tcp_sockets(Socket::ESTABLISHED);
-    if let Ok(store) = Listener::find(&[port]) {
-        // Clients here may use another store at this port.
-        let own: BTreeSet<u64> = open_sockets(store.pid).collect();
-        connections.retain(|socket| own.contains(&socket.inode));
+    // Clients here may use another store at this port.
+    match Listener::find(&[port]) {
+        Ok(store) => {
+            let own: BTreeSet<u64> = open_sockets(store.pid).collect();
+            connections.retain(|socket| own.contains(&socket.inode));
+        }
+        Err(ListenerError::Closed { .. }) => connections.clear(),
+        Err(_) => {}
     }
     other_hosts(&connections, port)
 }

@@ -25,8 +25,8 @@ use tokio::time::{Instant, sleep, timeout};
 use super::cleanup_guard::after_end_of;
 use super::{CleanupGuard, ExternalStore, Node, NodeConfig, NodeError, RawExit};
 use crate::store::{ProbeConnection, Protocol, SAMPLE_TIMEOUT, StoreKind};
-use listener::ListenerError;
-use lookup::LookupError;
+use listener::{ListenerError, listening_socket};
+use lookup::{Addresses, LookupError};
 use process::ExternalProcess;
 use restart::Restart;
 
@@ -47,12 +47,14 @@ pub(crate) struct ExternalNode {
     name: String,
     store: ExternalStore,
     kind: Arc<dyn StoreKind>,
-    /// Where it listens, in the order of its ports.
-    addresses: Vec<SocketAddrV4>,
+    /// Where it listened before the run.
+    addresses: Addresses,
     /// The ports at which it must respond before it counts as started, counted from 0, and how to probe them.
     probed_ports: Vec<(usize, Protocol)>,
-    /// Nothing while it is down.
+    /// Its main process; nothing while it is down.
     process: Option<ExternalProcess>,
+    /// Its other processes, while they are suspended or being ended.
+    others: Vec<ExternalProcess>,
     is_paused: bool,
     /// Whether a request has ended it. Its exit is no crash then, and no other process is looked for until the next start.
     is_ended: bool,
@@ -73,11 +75,11 @@ impl ExternalNode {
         let peer_ports = config.peer_ports();
         let kind = config.kind(Vec::new());
         let kind = kind.map_err(|problem| NodeError::process(&name, problem.to_string()))?;
-        let ports = store.ports.len();
-        if ports != kind.ports() {
+        let (ports, given) = (kind.ports(), store.ports.len());
+        if given != store.installation.ports {
             let what = format!(
-                "has {} ports, but {ports} are given; correct `ports:` in the file given with --on",
-                kind.ports()
+                "has {} ports, but {given} are given; correct `ports:` in the file given with --on",
+                store.installation.ports
             );
             return Err(NodeError::process(&name, what));
         }
@@ -90,6 +92,7 @@ impl ExternalNode {
                 .collect(),
             kind,
             process: None,
+            others: Vec::new(),
             is_paused: false,
             is_ended: false,
             has_responded: false,
@@ -140,16 +143,77 @@ impl ExternalNode {
         }
     }
 
-    /// The first address at which it should respond, and does not.
-    async fn silent_address(&self) -> Option<SocketAddrV4> {
+    /// The first address at which it should respond and does not, with what happens there.
+    async fn silent_address(&self) -> Option<(SocketAddrV4, String)> {
         for (port, protocol) in &self.probed_ports {
-            let address = self.addresses[*port];
+            let Some(address) = self.addresses[*port] else {
+                continue;
+            };
             let text = address.to_string();
-            if !responds(&text, *protocol).await && !responds(&text, Protocol::TLS).await {
-                return Some(address);
+            if let Err(problem) = probe(&text, *protocol).await
+                && !(self.store.installation.survives_handshakes && probe(&text, Protocol::TLS).await.is_ok())
+            {
+                return Some((address, problem));
             }
         }
         None
+    }
+
+    /// The processes at its other ports.
+    async fn companions(&self, main: ExternalProcess) -> Vec<ExternalProcess> {
+        let store = self.store.clone();
+        let found = spawn_blocking(move || lookup::companions(&store, main)).await;
+        found.unwrap_or_else(|panic| resume_unwind(panic.into_panic()))
+    }
+
+    /// Adds what its known processes have started to `others`.
+    fn add_descendants(&mut self, main: ExternalProcess) {
+        let parents = [&[main][..], &self.others].concat();
+        self.others.extend(lookup::descendants(&self.store, &parents));
+    }
+
+    /// Whether none of its processes is missing, as far as its ports tell.
+    fn is_complete(&self) -> bool {
+        let mut addresses = self.addresses.iter().flatten();
+        !self.store.installation.has_several_processes
+            || addresses.all(|address| listening_socket(address.port()).is_some())
+    }
+
+    /// Sends `others` the signal that the main process has got, and waits until all are gone.
+    async fn end_processes(
+        &mut self,
+        main: ExternalProcess,
+        signal: Signal,
+        limit: Duration,
+    ) -> Result<(), NodeError> {
+        for other in &self.others {
+            // If this fails, it has ended already.
+            let _ = other.end(signal);
+        }
+        for process in [&[main][..], &self.others].concat() {
+            let gone = process.gone(signal, limit).await;
+            gone.map_err(|problem| self.error(&problem.to_string()))?;
+        }
+        self.others.clear();
+        Ok(())
+    }
+
+    /// From now on, its processes are resumed if this one ends.
+    fn arm_resumption(&mut self, main: ExternalProcess) -> Result<(), NodeError> {
+        let pids = self
+            .others
+            .iter()
+            .chain([&main])
+            .map(|process| process.pid().to_string());
+        self.arm_cleanup(&format!("kill -CONT {}", pids.collect::<Vec<_>>().join(" ")))
+    }
+
+    /// Also after a crash of the main process, which leaves the others as they are.
+    fn resume_others(&mut self) {
+        for other in self.others.drain(..) {
+            // If this fails, it has ended.
+            let _ = other.signal(Some(Signal::SIGCONT));
+        }
     }
 
     /// Ends it with this signal, and waits until it is gone. Returns its process id.
@@ -161,7 +225,14 @@ impl ExternalNode {
                  command to `running:` in the file given with --on",
             ));
         };
-        self.arm_cleanup(&after_end_of(process.pid(), &restart))?;
+        self.others = self.companions(process).await;
+        // After SIGTERM, each process ends its children in its own order.
+        if signal == Signal::SIGKILL {
+            self.add_descendants(process);
+        }
+        let all = self.others.iter().chain([&process]);
+        let cleanup = all.fold(restart.clone(), |command, one| after_end_of(one.pid(), &command));
+        self.arm_cleanup(&cleanup)?;
         debug_assert!(
             self.is_disturbed(),
             "{} would stay down if the agent were killed",
@@ -171,8 +242,7 @@ impl ExternalNode {
         sent.map_err(|problem| self.error(&problem.to_string()))?;
         // Before waiting: this request may never be finished.
         self.is_ended = true;
-        let gone = process.gone(signal, limit).await;
-        gone.map_err(|problem| self.error(&problem.to_string()))?;
+        self.end_processes(process, signal, limit).await?;
         (self.process, self.is_paused) = (None, false);
         // Its process id may belong to another one soon.
         self.arm_cleanup(&restart)?;
@@ -186,6 +256,7 @@ impl ExternalNode {
         if self.is_ended {
             return None;
         }
+        self.resume_others();
         self.disarm_cleanup();
         Some(self.crash("exited unexpectedly; its log, where its owner keeps it, may say why"))
     }
@@ -196,8 +267,7 @@ impl ExternalNode {
             Some(process) if self.is_ended => {
                 // If this fails, it has just ended.
                 let _ = process.end(Signal::SIGKILL);
-                let gone = process.gone(Signal::SIGKILL, KILL_TIMEOUT).await;
-                gone.map_err(|problem| self.error(&problem.to_string()))?;
+                self.end_processes(process, Signal::SIGKILL, KILL_TIMEOUT).await?;
             }
             Some(_) => self.resume().await.map(drop)?,
             None => {}
@@ -239,11 +309,15 @@ impl ExternalNode {
         // In a thread of its own: it reads many files, and this one forwards all connections.
         let found = spawn_blocking(move || lookup::find_process(&store)).await;
         let (process, addresses) = found.unwrap_or_else(|panic| resume_unwind(panic.into_panic()))?;
-        if !self.addresses.is_empty() && addresses != self.addresses {
-            let (before, now) = (self.addresses.clone(), addresses);
+        let both = self.addresses.iter().zip(&addresses);
+        let (before, now): (Vec<_>, Vec<_>) = both.filter_map(|(before, now)| before.zip(*now)).unzip();
+        if before != now {
             return Err(LookupError::Moved { before, now });
         }
-        (self.process, self.addresses) = (Some(process), addresses);
+        if self.addresses.is_empty() {
+            self.addresses = addresses;
+        }
+        self.process = Some(process);
         Ok(())
     }
 
@@ -310,7 +384,7 @@ impl Node for ExternalNode {
             return Ok(());
         }
         // Its supervisor may have started it.
-        if self.find_process().await.is_err() {
+        if self.find_process().await.is_err() || !self.is_complete() {
             self.restart().await?;
         }
         self.is_ended = false;
@@ -335,8 +409,15 @@ impl Node for ExternalNode {
                 return Ok(());
             }
             if Instant::now() > deadline {
-                let address = silent.unwrap_or(self.addresses[0]);
-                let what = format!("did not respond at {address} within {limit:?}");
+                let what = match silent {
+                    Some((address, problem)) => {
+                        format!(
+                            "did not respond at {address} within {limit:?}: {}",
+                            reports::printable(&problem)
+                        )
+                    }
+                    None => format!("did not listen on its ports within {limit:?}"),
+                };
                 return Err(if self.has_responded {
                     self.crash(&what)
                 } else {
@@ -357,17 +438,30 @@ impl Node for ExternalNode {
 
     async fn pause(&mut self) -> Result<i32, NodeError> {
         let process = self.known_process().await?;
-        self.arm_cleanup(&format!("kill -CONT {}", process.pid()))?;
+        self.others = self.companions(process).await;
+        self.arm_resumption(process)?;
         // Before the signal: this request may never be finished.
         self.is_paused = true;
-        let suspended = process.suspend().await;
-        suspended.map_err(|problem| self.error(&problem.to_string()))?;
+        for one in [&[process][..], &self.others].concat() {
+            let suspended = one.suspend().await;
+            suspended.map_err(|problem| self.error(&problem.to_string()))?;
+        }
+        if self.store.installation.has_several_processes {
+            // Only now, when they start no further ones.
+            self.add_descendants(process);
+            self.arm_resumption(process)?;
+            for other in &self.others {
+                // If this fails, it has just ended.
+                let _ = other.signal(Some(Signal::SIGSTOP));
+            }
+        }
         Ok(process.pid())
     }
 
     async fn resume(&mut self) -> Result<i32, NodeError> {
         // If it has ended meanwhile, that is reported as a crash elsewhere.
         let process = self.process.ok_or_else(|| self.error("is not running"))?;
+        self.resume_others();
         let resumed = process.resume().await;
         resumed.map_err(|problem| self.error(&problem.to_string()))?;
         self.is_paused = false;
@@ -401,7 +495,7 @@ impl Node for ExternalNode {
     }
 }
 
-async fn responds(address: &str, protocol: Protocol) -> bool {
-    let opened = timeout(SAMPLE_TIMEOUT, ProbeConnection::open(protocol, address));
-    opened.await.is_ok_and(|connection| connection.is_ok())
+async fn probe(address: &str, protocol: Protocol) -> Result<(), String> {
+    let opened = timeout(SAMPLE_TIMEOUT, ProbeConnection::open(protocol, address)).await;
+    opened.map_err(|_| "no response".to_owned())?.map(drop)
 }

@@ -14,7 +14,7 @@ use super::listener::listening_socket;
 const REACTION_TIMEOUT: Duration = Duration::from_secs(5);
 const POLL_INTERVAL: Duration = Duration::from_millis(5);
 /// The first process of a machine or container, which ignores signals from within.
-const INIT: i32 = 1;
+pub(super) const INIT: i32 = 1;
 
 /// This process, and no later one with the same id.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -111,7 +111,7 @@ impl ExternalProcess {
     }
 
     /// Without a signal, only checks the rights.
-    fn signal(self, signal: Option<Signal>) -> Result<(), ProcessError> {
+    pub(super) fn signal(self, signal: Option<Signal>) -> Result<(), ProcessError> {
         let pid = self.pid;
         if pid == INIT {
             return Err(ProcessError::Init);

@@ -190,7 +190,7 @@ impl Driver<'_> {
             record.unsupported_checks = testbed.service().unsupported_checks;
         }
         (record.events, record.observations) = self.recorder.finish()?;
-        if self.run.is_external() {
+        if self.run.is_external() && isolation::needs_majority(&self.guarantees, self.service.nodes.len()) {
             isolation::check(
                 &mut record.windows,
                 &record.plan,

@@ -109,7 +109,9 @@ fn tables() -> String {
     row("other hosts, with `power-loss`", |store| {
         store.info().needs_this_machine.is_none() && Site::OtherHosts.offers(Capability::PowerLoss, store)
     });
-    row("external", |store| !store.info().usual_ports.is_empty());
+    row("external", |store| {
+        Site::External(Control::Restart).offers(Capability::PeerLinks, store)
+    });
     row("external, with `tls`", |store| store.info().takes_tls);
     row("simulator", |store| Engine::Sim.runs(store));
     format!(

@@ -60,10 +60,6 @@ pub(crate) enum RunOption {
 pub(crate) fn admit(scenario: &ScenarioSpec, place: Option<&Inventory>, engine: Engine) -> Vec<Refusal> {
     let store = &scenario.cluster.target.value;
     let external = place.and_then(Inventory::running);
-    // Other refusals may not apply to the store that is meant.
-    if external.is_some() && store.info().usual_ports.is_empty() {
-        return vec![Refusal::NotExternal(store.clone())];
-    }
     if !engine.runs(store) {
         return vec![Refusal::NotSimulated(store.clone())];
     }
@@ -73,7 +69,15 @@ pub(crate) fn admit(scenario: &ScenarioSpec, place: Option<&Inventory>, engine: 
         (Some(place), None) => refusals.extend(by_hosts(scenario, place)),
         (None, _) => {}
     }
-    let (site, needs) = (Site::of(place), scenario.needs());
+    let (site, mut needs) = (Site::of(place), scenario.needs());
+    if scenario
+        .cluster
+        .with
+        .keys()
+        .all(|name| store.info().takes_if_external(name))
+    {
+        needs.retain(|need| need.capability != Capability::Settings);
+    }
     let by_site = first_missing(&needs, &|capability| site.offers(capability, store));
     refusals.extend(by_site.into_iter().map(|need| Refusal::SiteLacks(site, need)));
     if engine == Engine::Sim {
@@ -177,10 +181,10 @@ fn by_external_cluster(scenario: &ScenarioSpec, place: &Inventory, external: &Ex
     );
     let info = store.info();
     let other_size = place.hosts().filter(|hosts| *hosts != nodes);
-    let ports = external.ports(info.usual_ports).len();
+    let ports = external.ports(&info.usual_ports()).len();
     let refusals = [
         other_size.map(|hosts| Refusal::OtherSize { nodes, hosts }),
-        (ports != info.usual_ports.len()).then(|| Refusal::WrongPorts(store.clone(), ports)),
+        (ports != info.installation().ports).then(|| Refusal::WrongPorts(store.clone(), ports)),
         (place.tls().is_some() && !info.takes_tls).then(|| Refusal::NoTls(store.clone())),
     ];
     refusals.into_iter().flatten().collect()

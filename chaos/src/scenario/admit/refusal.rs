@@ -23,8 +23,6 @@ pub(crate) enum Refusal {
     SimulatorSetting(SettingError),
     /// The simulator has no nodes of this store.
     NotSimulated(Store),
-    /// External clusters of this store cannot be tested.
-    NotExternal(Store),
     /// All nodes of this store have to run on this machine, for this reason.
     NeedsThisMachine(Store, &'static str),
     /// The program of the nodes is given by a path from the working directory.
@@ -89,7 +87,7 @@ impl Refusal {
     /// What is not possible, and what to do.
     fn sentences(&self) -> (String, String) {
         let not_here = |what: &dyn fmt::Display, why: &str| format!("`{what}` is not possible here: {why}");
-        let formatted;
+        let mut formatted;
         let (why, advice): (String, &str) = match self {
             Refusal::StoreLacks(store, need) => store_lacks(store, need),
             Refusal::NoOperations(store) => (
@@ -112,11 +110,6 @@ impl Refusal {
                 format!("the simulator supports only the built-in store, but this scenario targets {store}"),
                 USE_PROCESSES,
             ),
-            Refusal::NotExternal(store) => {
-                let testable = Store::testable_if_external().join(" or ");
-                let why = format!("only external clusters of {testable} can be tested");
-                (not_here(store, &why), NAME_THE_STORE)
-            }
             Refusal::NeedsThisMachine(store, why) => (not_here(store, why), RUN_HERE),
             Refusal::RelativeProgram(program) => (
                 format!("`{program}` starts at the working directory, which other hosts do not have"),
@@ -141,16 +134,20 @@ impl Refusal {
                 "name the host of each node that runs, and give their number in the scenario, as in `cluster: { nodes: 5 }`",
             ),
             Refusal::WrongPorts(store, given) => {
-                let usual = store.info().usual_ports;
+                let (names, usual) = (store.info().external_ports(), store.info().usual_ports());
+                formatted = format!(
+                    "give their numbers in this order: `ports: [{}]`",
+                    names.join(", ")
+                );
+                if !usual.is_empty() {
+                    formatted += &format!(", usually {usual:?}");
+                }
                 (
                     format!(
                         "a node of {store} has {}, but --on names {given}",
-                        count(usual.len(), "port")
+                        count(names.len(), "port")
                     ),
-                    {
-                        formatted = format!("name those that are used instead of {usual:?}, in this order");
-                        &formatted
-                    },
+                    formatted.as_str(),
                 )
             }
             Refusal::NoTls(store) => (
@@ -268,7 +265,12 @@ fn no_proxies(store: &Store, unavailable: Option<&Unavailable>) -> (String, Stri
 
 fn site_lacks(site: Site, need: &Need) -> (String, &'static str) {
     let (why, advice) = match (site, need.capability) {
-        (Site::External(_), Capability::Settings) => return (no_effect(&"`with`"), LEAVE_OUT),
+        (Site::External(_), Capability::Settings) => {
+            return (
+                no_effect(&"`with`"),
+                "leave out all settings but those of the client",
+            );
+        }
         (Site::External(control), capability) => (
             format!("in this external cluster, a run cannot {capability}"),
             external_advice(control, capability),

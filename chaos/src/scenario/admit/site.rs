@@ -58,6 +58,8 @@ impl Site {
                 Capability::PowerLoss => store.offers(Capability::TornWrites),
                 _ => true,
             },
+            // Only TCP is redirected.
+            Site::External(_) if capability == Capability::PeerLinks => store.udp_ports().is_empty(),
             Site::External(control) => control.offers(capability),
         }
     }

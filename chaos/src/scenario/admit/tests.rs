@@ -27,6 +27,39 @@ fn parse(text: &str) -> Inventory {
     Inventory::parse("lab.yaml", text).unwrap_or_else(|error| panic!("{error}"))
 }
 
+#[test]
+fn every_store_can_be_tested_as_an_external_cluster() {
+    let faults = "faults: [{ partition: { shape: isolate, target: n1, at: 5s, for: 1s } }, { kill: { target: n1, at: 9s, for: 1s } }]";
+    let refused =
+        |running, cluster: &str| refused_if_external(running, &format!("cluster: {cluster}\n{faults}"));
+    for name in stores::builtin::names().into_iter().chain(["raft"]) {
+        assert_eq!(
+            refused("{ restart: start }", &format!("{{ target: {name} }}")),
+            "",
+            "{name}"
+        );
+    }
+    assert_eq!(
+        refused("{ restart: start }", "{ target: redis, with: { wait: 1 } }"),
+        ""
+    );
+    let file = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/cluster/own_store/tiny.yaml");
+    let mut own = scenario(faults);
+    own.cluster.target.value = Store::read(file.as_ref()).unwrap_or_else(|error| panic!("{error}"));
+    let names = own.cluster.target.info().external_ports();
+    let refusals = admit(&own, Some(&place("{ restart: start }")), Engine::Process);
+    let expected = format!("`ports: [{}]`", names.join(", "));
+    assert!(
+        matches!(&refusals[..], [only] if only.to_string().ends_with(&expected)),
+        "{refusals:?}"
+    );
+    let running = format!(
+        "{{ restart: start, ports: {:?} }}",
+        Vec::from_iter(1..=names.len())
+    );
+    assert_eq!(admit(&own, Some(&place(&running)), Engine::Process), []);
+}
+
 /// Whatever needs another start of the nodes, or data and disks of their own.
 #[test]
 fn what_is_not_possible_in_an_external_cluster_is_refused_by_name() {
@@ -34,8 +67,8 @@ fn what_is_not_possible_in_an_external_cluster_is_refused_by_name() {
     for (running, rest, expected) in [
         (
             "{}",
-            "cluster: { target: redis }",
-            "`redis` is not possible here: ",
+            "cluster: { target: { command: [my-store, '{port}', '{peers}'] } }",
+            "a node of ",
         ),
         (
             "{}",
@@ -50,7 +83,7 @@ fn what_is_not_possible_in_an_external_cluster_is_refused_by_name() {
         (
             "{}",
             "cluster: { target: etcd, with: { unsafe-no-fsync: true } }",
-            "`with` has no effect on an external cluster; leave it out",
+            "`with` has no effect on an external cluster; leave out all settings but those of the client",
         ),
         (
             "{ ports: [2379] }",

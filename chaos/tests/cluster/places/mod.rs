@@ -17,6 +17,7 @@ mod matrix;
 mod no_harm;
 mod running;
 mod running_pods;
+mod running_stores;
 mod store_pods;
 mod verdicts;
 

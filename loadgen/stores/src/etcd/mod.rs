@@ -41,7 +41,6 @@ pub(crate) struct Members;
 
 impl Inspector for Members {
     fn describe(&self, info: &mut StoreInfo) {
-        info.usual_ports = &[2379, 2380];
         info.takes_tls = true;
         info.has_quota = true;
     }

@@ -21,7 +21,10 @@ use storefile::StoreFile;
 use crate::store::http::Http;
 use crate::store::probe::pingable;
 use crate::store::terms::ObservedTerm;
-use crate::store::{Answer, Formation, Inspector, Observer, Protocol, Settings, StoreInfo, observe_each};
+use crate::store::{
+    Answer, Attempt, Formation, Inspector, Introduction, Observer, Protocol, Settings, StoreInfo,
+    observe_each,
+};
 use client::connection::Connection;
 pub(crate) use guarantees::MANUAL;
 use observe::ServerObserver;
@@ -64,6 +67,22 @@ impl Inspector for Servers {
                 humantime::format_duration(Duration::from_nanos(config.sync_interval?)).to_string()
             };
             Some(Settings::from([(SYNC_INTERVAL.to_owned(), interval)]))
+        })
+    }
+
+    fn introduction<'a>(&self, address: &'a str, _: &'a Security) -> Attempt<'a, Option<Introduction>> {
+        Box::pin(async move {
+            let asked = async { status::server_name(&mut Http::open(&page_address(address)).await?).await };
+            let name = asked.await.map_err(|error| {
+                format!(
+                    "shows no monitoring page at its last port; set `http_port` in its configuration: {error}"
+                )
+            })?;
+            Ok(Some(Introduction {
+                name,
+                members: Vec::new(),
+                mentions_names: true,
+            }))
         })
     }
 

@@ -2,13 +2,14 @@
 
 use record::{NodeSample, Role};
 
-use super::status::Status;
+use super::status::{Status, server_name};
 use crate::store::http::Http;
 use crate::store::terms::ObservedTerm;
 use crate::store::{Answer, Observer};
 
 /// Samples the bucket on one server.
 pub(super) struct ServerObserver {
+    /// What it calls itself, once it has been asked.
     pub(super) name: String,
     /// The address of its monitoring page.
     pub(super) page: String,
@@ -21,7 +22,11 @@ impl Observer for ServerObserver {
         Box::pin(async {
             let mut http = match self.http.take() {
                 Some(http) => http,
-                None => Http::open(&self.page).await.ok()?,
+                None => {
+                    let mut http = Http::open(&self.page).await.ok()?;
+                    self.name = server_name(&mut http).await.ok()?;
+                    http
+                }
             };
             let status = Status::ask(&mut http).await?;
             self.http = Some(http);

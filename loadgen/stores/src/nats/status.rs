@@ -6,8 +6,11 @@ use std::time::Duration;
 use serde::Deserialize;
 use tokio::time::timeout;
 
+use crate::store::connect::failed;
 use crate::store::http::Http;
 use crate::target::Plan;
+
+const BUCKET_STREAM: &str = "KV_whitewater";
 
 /// The needed part of the page.
 #[derive(Debug, Deserialize)]
@@ -34,9 +37,10 @@ struct Account {
     stream_detail: Vec<Stream>,
 }
 
-/// A stream. The bucket is the only one.
+/// A stream. An external cluster has others besides that of the bucket.
 #[derive(Debug, Deserialize)]
 pub(super) struct Stream {
+    name: String,
     pub(super) cluster: Option<Group>,
     pub(super) state: StreamState,
 }
@@ -70,8 +74,18 @@ impl Status {
             .account_details
             .iter()
             .flat_map(|account| &account.stream_detail);
-        streams.next()
+        streams.find(|stream| stream.name == BUCKET_STREAM)
     }
+}
+
+/// What a server calls itself.
+pub(super) async fn server_name(http: &mut Http) -> Result<String, String> {
+    #[derive(Deserialize)]
+    struct Server {
+        server_name: String,
+    }
+    let server: Server = serde_json::from_slice(&http.get("/varz", 0).await?).map_err(failed)?;
+    Ok(server.server_name)
 }
 
 /// The address of the page: the same port as for clients, on another address of this machine. So it needs no port of its own.

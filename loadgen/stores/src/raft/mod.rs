@@ -41,7 +41,6 @@ pub const INFO: StoreInfo = StoreInfo {
         // Needs nodes that announce their new address.
         Capability::Relocation,
     ],
-    usual_ports: &[50051],
     ..StoreInfo::new("raft", |_, installed, options| {
         Ok(Arc::new(Raft { installed, options }))
     })

@@ -28,12 +28,25 @@ impl Observer for ServerObserver {
             let mut sample = self.interpret(&info);
             // Reads all data, so only once it does not change any more.
             if self.last_offset.replace(sample.applied) == Some(sample.applied) {
-                sample.digest = connection.ask(&["DEBUG", "DIGEST"], text).await.ok()?;
+                sample.digest = digest(&mut connection).await;
             }
             self.connection = Some(connection);
             Some(sample)
         })
     }
+}
+
+/// `None` if the server refuses `DEBUG`, as it does by default, or would be blocked for long.
+async fn digest(connection: &mut Connection) -> Option<String> {
+    const KEYS_MAX: u64 = 1_000_000;
+    let databases = connection.ask(&["INFO", "keyspace"], text).await.ok()??;
+    let counts = databases
+        .split([':', ','])
+        .filter_map(|field| field.strip_prefix("keys=")?.parse::<u64>().ok());
+    if counts.sum::<u64>() > KEYS_MAX {
+        return None;
+    }
+    connection.ask(&["DEBUG", "DIGEST"], text).await.ok()?
 }
 
 impl ServerObserver {

@@ -44,9 +44,7 @@ pub struct StoreInfo {
     pub advertises: bool,
     /// Why all nodes have to run on this machine, if they have to: completes "`galera` is not possible here: …".
     pub needs_this_machine: Option<&'static str>,
-    /// The ports of a node as it is usually installed, in the order of the node's ports. Empty if external clusters cannot be tested.
-    pub usual_ports: &'static [u16],
-    /// Whether they can be tested if their clients need TLS.
+    /// Whether its external clusters can be tested if their clients need TLS.
     pub takes_tls: bool,
     /// Whether its nodes have a [`StoreKind::quota_gauge`].
     pub has_quota: bool,
@@ -84,7 +82,6 @@ impl StoreInfo {
             wants_namespaces: false,
             advertises: true,
             needs_this_machine: None,
-            usual_ports: &[],
             takes_tls: false,
             has_quota: false,
             has_leader: true,

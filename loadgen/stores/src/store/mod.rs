@@ -6,6 +6,7 @@ mod feature;
 pub(crate) mod guarantees;
 pub(crate) mod http;
 mod inspector;
+mod installation;
 mod kind;
 mod operators;
 mod placeholder;
@@ -24,6 +25,7 @@ pub use capability::Capability;
 pub use feature::Feature;
 pub use guarantees::{Allowance, Allows, Crashed, Guarantees, POWER_LOSS, Setup, Statement};
 pub(crate) use inspector::{Formation, Inspector, Manual};
+pub use installation::Installation;
 pub(crate) use kind::observe_each;
 pub use kind::{
     Answer, Attempt, Configure, Introduction, NodeOptions, Observer, StoreInfo, StoreKind, setting_flag,

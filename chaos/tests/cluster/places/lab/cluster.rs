@@ -37,6 +37,21 @@ impl Lab {
         self.with_data(cluster)
     }
 
+    /// Five hosts, and on the first three a cluster of this built-in store that is about to serve.
+    pub(crate) fn with_running(store: &str) -> Lab {
+        let lab = Lab::with_hosts();
+        let script = fs::read_to_string(scripts().join("any_store.sh")).unwrap();
+        fs::write(
+            lab.folder.path().join("store.sh"),
+            format!("set -- {store}\n{script}"),
+        )
+        .unwrap();
+        for (host, _) in ON_HOSTS {
+            lab.on(host, "touch /etc/whitewater-allowed && sh /run/lab/store.sh");
+        }
+        lab
+    }
+
     /// Waits until the cluster serves, and writes a key.
     pub(super) fn with_data(mut self, cluster: &'static Cluster) -> Lab {
         self.cluster = Some(cluster);

@@ -1,0 +1,51 @@
+//! Every built-in store as an external cluster, on its usual ports and with its own names.
+
+use super::lab::Lab;
+use super::running::RUNNING;
+use super::scenario;
+use crate::runs::{Scratch, text};
+
+const LOAD: &str = "workload: { keys: 4, clients: 4, rate: 30/s }\n";
+const FAULTS: &str = "duration: 24s
+faults:
+  - partition: { shape: isolate, mode: drop, target: n2, at: 1s, for: 3s }
+  - pause: { target: n3, at: 10s, for: 1s }
+  - kill: { target: n2, at: 14s, for: 1s }
+";
+
+/// `WHITEWATER_STORES` may name some of them.
+#[test]
+#[ignore = "needs root, sshd, nftables and all built-in stores"]
+fn every_store_survives_faults_as_an_external_cluster() {
+    let wanted = std::env::var("WHITEWATER_STORES").ok();
+    for store in stores::builtin::names() {
+        // The same as `redis` but for its name, and not in Debian 12.
+        if !wanted
+            .as_ref()
+            .map_or(store != "valkey", |wanted| wanted.contains(store))
+        {
+            continue;
+        }
+        let lab = Lab::with_running(store);
+        let run = |rest: &str| {
+            let scratch = Scratch::new();
+            let file = scenario(&scratch, &format!("{LOAD}{rest}"));
+            let output = lab
+                .run(RUNNING, &scratch, &[&file, "--target", store])
+                .output()
+                .unwrap();
+            let printed = format!("{store}: {}{}", text(&output.stdout), text(&output.stderr));
+            if output.status.success() {
+                Ok(printed)
+            } else {
+                Err(printed)
+            }
+        };
+        let serves = || testkit::eventually("the cluster to serve", || run("duration: 2s\nfaults: []\n"));
+        serves();
+        let printed = run(FAULTS).unwrap_or_else(|printed| panic!("{printed}"));
+        assert!(printed.contains("3 of 3 took effect"), "{printed}");
+        assert!(lab.tables().is_empty(), "{store}");
+        serves();
+    }
+}
