@@ -37,10 +37,13 @@ impl Cluster {
             return Ok(Encryption::default());
         };
         let tls = external.tls.as_ref();
+        let mut security = external.security.clone();
         if tls.is_none() && !external.store.installation.survives_handshakes {
-            return Ok(Encryption::default());
+            return Ok(Encryption {
+                security,
+                ports: BTreeSet::new(),
+            });
         }
-        let mut security = tls.map(|tls| tls.security.clone()).unwrap_or_default();
         let (mut ports, mut for_members) = (BTreeSet::new(), Vec::new());
         for (node, node_spec) in self.plan.seats.iter().enumerate() {
             let refusal = |what: String| ClusterError::Process {

@@ -16,9 +16,10 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr, SocketAddrV4};
 use std::time::Duration;
 
 use hosts::place::NodeTls;
+use loadgen::client::Security;
 use loadgen::target::NodeSpec;
 use reports::record::{rfc3339, unix_time_ms};
-use tokio::time::timeout;
+use tokio::time::{sleep, timeout};
 
 use super::{Cluster, ClusterError, Hosts, Link, NodeNames};
 use crate::agent::{Destination, Forward, FoundStore, Redirect, Request};
@@ -34,6 +35,8 @@ pub(super) struct ExternalCluster {
     pub(super) store: ExternalStore,
     /// Set if its clients need TLS.
     pub(super) tls: Option<NodeTls>,
+    /// What its clients need, with their login.
+    pub(super) security: Security,
     /// In the order of the hosts, and so of the nodes.
     found: Vec<FoundStore>,
     /// The address at which the others reach each member directly, unless one of its ports has another.
@@ -42,13 +45,14 @@ pub(super) struct ExternalCluster {
 
 impl Hosts {
     /// Locks an external cluster against other runs, and finds its node on each host. After an error, nothing is left running but that
-    /// cluster. `tls` is for its clients.
+    /// cluster. `tls` and `login` are for its clients.
     pub(crate) async fn find_stores(
         mut self,
         store: ExternalStore,
         tls: Option<NodeTls>,
+        login: Option<Security>,
     ) -> Result<Hosts, ClusterError> {
-        match ExternalCluster::find(&self, store, tls).await {
+        match ExternalCluster::find(&self, store, tls, login).await {
             Ok(external) => {
                 self.external = Some(external);
                 Ok(self)
@@ -94,6 +98,7 @@ impl ExternalCluster {
         hosts: &Hosts,
         store: ExternalStore,
         tls: Option<NodeTls>,
+        login: Option<Security>,
     ) -> Result<ExternalCluster, ClusterError> {
         lock(hosts, &store).await?;
         let found = hosts.request_all::<FoundStore>(|_| Request::FindStore(store.clone()));
@@ -119,6 +124,9 @@ impl ExternalCluster {
         });
         let direct = direct.collect();
         Ok(ExternalCluster {
+            security: login
+                .or_else(|| Some(tls.as_ref()?.security.clone()))
+                .unwrap_or_default(),
             store,
             tls,
             found,
@@ -207,6 +215,9 @@ impl Cluster {
         self.redirect_through(&self.links).await?;
         for node in &mut self.nodes {
             node.ready().await?;
+        }
+        if let Some(external) = self.external() {
+            sleep(external.store.installation.reconnect_time).await;
         }
         Ok(())
     }
@@ -318,11 +329,12 @@ mod tests {
         let store = ExternalStore {
             ports: vec![2379, 2380],
             installation: crate::store::Store::Etcd.info().installation(),
+            takes_probes: true,
             restart: None,
             is_out_of_reach: false,
         };
         let hosts = Hosts::open(pipes, None, 1).await.unwrap();
-        Arc::new(hosts.find_stores(store, None).await.unwrap())
+        Arc::new(hosts.find_stores(store, None, None).await.unwrap())
     }
 
     async fn start(hosts: &Arc<Hosts>, folder: &Path) -> Cluster {

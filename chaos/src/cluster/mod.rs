@@ -446,7 +446,9 @@ impl Cluster {
         let mut ports = self.plan.seats[link.to].ports.iter();
         let number = ports.position(|port| *port == link.port)?;
         if let Some(external) = self.external() {
-            external.listening(link.to, number)?;
+            external
+                .listening(link.to, number)
+                .filter(|_| external.store.takes_probes)?;
         }
         if self.encryption.ports.contains(&link.port) {
             Some(Protocol::TLS)

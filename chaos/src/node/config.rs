@@ -41,6 +41,8 @@ pub(crate) struct ExternalStore {
     /// Its ports, in the order of those of a node.
     pub(crate) ports: Vec<u16>,
     pub(crate) installation: Installation,
+    /// Whether it responds to probes, which have no login.
+    pub(crate) takes_probes: bool,
     /// The shell command that restarts it.
     pub(crate) restart: Option<String>,
     /// Set if its process is in another container, which shares only its network with the agent: no signal reaches it.

@@ -41,7 +41,11 @@ pub(super) async fn open(run: &Run<'_>, place: &Inventory) -> Result<Arc<Hosts>,
         let pipes = place.prepare(AGENT, nodes, &tell).await?;
         let hosts = Hosts::open(pipes, place.port(), run.options.seed).await?;
         Ok::<Hosts, Failure>(match external_store(run, place) {
-            Some(store) => hosts.find_stores(store, place.tls().cloned()).await?,
+            Some(store) => {
+                hosts
+                    .find_stores(store, place.tls().cloned(), place.login().cloned())
+                    .await?
+            }
             None => hosts,
         })
     };
@@ -68,6 +72,7 @@ fn external_store(run: &Run<'_>, place: &Inventory) -> Option<ExternalStore> {
     Some(ExternalStore {
         ports: external.ports(&info.usual_ports()),
         installation: info.installation(),
+        takes_probes: place.login().is_none() || !info.installation().probes_need_login,
         restart: external.restart.command().map(str::to_owned),
         is_out_of_reach: external.restart == Restart::OutOfReach,
     })

@@ -265,6 +265,7 @@ async fn an_external_store_is_not_looked_for_without_consent() {
         let request = Request::FindStore(ExternalStore {
             ports: vec![1],
             installation: crate::store::Store::Etcd.info().installation(),
+            takes_probes: true,
             restart: None,
             is_out_of_reach: false,
         });

@@ -100,6 +100,7 @@ impl FakeStore {
         let store = ExternalStore {
             ports: self.ports.clone(),
             installation: crate::store::Store::Etcd.info().installation(),
+            takes_probes: true,
             restart,
             is_out_of_reach,
         };

@@ -83,11 +83,12 @@ impl ExternalNode {
             );
             return Err(NodeError::process(&name, what));
         }
+        let probed = if store.takes_probes { 0..ports } else { 0..0 };
         let mut process = ExternalNode {
             name,
             store,
             addresses: Vec::new(),
-            probed_ports: (0..ports)
+            probed_ports: probed
                 .filter_map(|port| Some((port, kind.protocol(port)?)))
                 .collect(),
             kind,

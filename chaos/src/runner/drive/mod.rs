@@ -189,6 +189,19 @@ impl Driver<'_> {
             // Only the samples have shown what its nodes report.
             record.unsupported_checks = testbed.service().unsupported_checks;
         }
+        let lacks_digests =
+            self.run.is_external() && record.samples.iter().all(|sample| sample.digest.is_none());
+        if lacks_digests
+            && record
+                .unsupported_checks
+                .iter()
+                .all(|(name, _)| *name != record::CheckName::SameState)
+        {
+            let reason = "with its settings, this cluster reports no digests of its data";
+            record
+                .unsupported_checks
+                .push((record::CheckName::SameState, reason));
+        }
         (record.events, record.observations) = self.recorder.finish()?;
         if self.run.is_external() && isolation::needs_majority(&self.guarantees, self.service.nodes.len()) {
             isolation::check(

@@ -20,15 +20,16 @@ case $1 in
 etcd) etcd_member ;;
 redis | valkey)
     if $is_new; then
-        echo 'protected-mode no' | tee server.conf >sentinel.conf
+        printf '%s\n' 'requirepass secret' 'masterauth secret' >server.conf
         [ "$number" = 1 ] || echo 'replicaof 10.77.0.11 6379' >>server.conf
-        printf 'sentinel %s\n' 'monitor shop 10.77.0.11 6379 2' 'down-after-milliseconds shop 2000' 'failover-timeout shop 5000' >>sentinel.conf
+        printf 'sentinel %s\n' 'monitor shop 10.77.0.11 6379 2' 'down-after-milliseconds shop 2000' 'failover-timeout shop 5000' \
+            'auth-pass shop secret' >sentinel.conf
     fi
     start "$1-server" /tmp/store/server.conf
     start "$1-server" /tmp/store/sentinel.conf --sentinel
     ;;
 nats)
-    start nats-server --name "$host" --jetstream --store_dir . --http_port 8222 --cluster_name shop --cluster "nats://$address:6222" \
+    start nats-server --name "$host" --auth secret --jetstream --store_dir . --http_port 8222 --cluster_name shop --cluster "nats://$address:6222" \
         --routes nats://10.77.0.11:6222,nats://10.77.0.12:6222,nats://10.77.0.13:6222
     ;;
 zookeeper)
@@ -51,6 +52,7 @@ galera)
     # One after the other, as its manual says.
     if $is_new; then
         timeout 120 sh -c "until mariadb --no-defaults -h 127.0.0.1 -u root -e 'USE mysql; SELECT 1 FROM user'; do sleep 0.2; done" >/dev/null 2>&1
+        [ "$number" != 1 ] || mariadb --no-defaults -h 127.0.0.1 -u root -e "GRANT ALL ON test.* TO tester IDENTIFIED BY 'secret'"
     fi
     ;;
 postgres)
@@ -69,9 +71,9 @@ postgresql:
   data_dir: /tmp/store/data
   bin_dir: $(dirname "$(ls -v /usr/lib/postgresql/*/bin/initdb | tail -n 1)")
   pgpass: /tmp/store/pgpass
-  authentication: { superuser: { username: postgres }, replication: { username: replicator } }
+  authentication: { superuser: { username: postgres, password: secret }, replication: { username: replicator } }
   parameters: { unix_socket_directories: "", dynamic_shared_memory_type: mmap }
-  pg_hba: [host all all 127.0.0.1/32 trust, host all all 10.77.0.0/24 trust, host replication all samehost trust, host replication all 10.77.0.0/24 trust]
+  pg_hba: [host all all all scram-sha-256, host replication all samehost trust, host replication all 10.77.0.0/24 trust]
 CONF
     etcd_member
     start setpriv --reuid postgres --regid postgres --clear-groups env HOME=/tmp/store patroni patroni.yml

@@ -1,9 +1,12 @@
 //! The nodes of an external cluster: one that this program has not started. The key `running` selects them.
 
 use std::collections::BTreeSet;
+use std::path::Path;
 
 use serde::{Deserialize, Deserializer};
 
+use super::NodeTls;
+use crate::security::client::{Security, SecurityFiles};
 use crate::yaml::{Location, Problem, Spanned};
 
 /// What is known about the nodes of an external cluster.
@@ -51,6 +54,24 @@ impl ExternalNodes {
     pub fn ports(&self, usual: &[u16]) -> Vec<u16> {
         self.ports.clone().unwrap_or_else(|| usual.to_vec())
     }
+}
+
+/// Reads the file that `token_file` names. `folder` is that of the file given with `--on`.
+pub(super) fn read_login(
+    file: &Spanned<String>,
+    folder: &Path,
+    tls: Option<&NodeTls>,
+) -> Result<Security, Problem> {
+    let files = SecurityFiles {
+        token: Some(folder.join(&file.value)),
+        ..tls
+            .map(|tls| SecurityFiles::from(tls.security.clone()))
+            .unwrap_or_default()
+    };
+    Security::try_from(files).map_err(|error| {
+        Problem::error(file.location(), error.to_string())
+            .note("relative paths start at the directory of this file")
+    })
 }
 
 /// Reads a field that is there. Without this, `running:` with nothing behind it would be like no such field, and start

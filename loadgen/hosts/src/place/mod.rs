@@ -48,6 +48,7 @@ use std::pin::Pin;
 use serde::Deserialize;
 use tokio::process::Command;
 
+use crate::security::client::Security;
 use crate::yaml::{Problem, Spanned, parse_yaml, read_yaml, show_problems};
 
 pub use agent_error::AgentError;
@@ -108,6 +109,9 @@ trait PlaceKind {
     fn tls(&self) -> Option<&Tls> {
         None
     }
+
+    /// The file with which clients log in to external nodes.
+    fn token_file(&self) -> Option<&Spanned<String>>;
 
     /// What `prepare` and the agents would do for so many hosts. This starts no program.
     fn preview(&self, hosts: usize) -> Preview;
@@ -170,6 +174,12 @@ macro_rules! places {
                 }
             }
 
+            fn token_file(&self) -> Option<&Spanned<String>> {
+                match self {
+                    $(InventoryFile::$name(place) => place.token_file(),)*
+                }
+            }
+
             fn preview(&self, hosts: usize) -> Preview {
                 match self {
                     $(InventoryFile::$name(place) => place.preview(hosts),)*
@@ -211,6 +221,7 @@ pub struct Inventory {
     file: InventoryFile,
     text: String,
     tls: Option<NodeTls>,
+    login: Option<Security>,
 }
 
 /// What is known about the system of a host.
@@ -258,11 +269,19 @@ impl Inventory {
                     problems.push(problem);
                     None
                 });
+                let login =
+                    parsed.token_file().map(|file| match parsed.external() {
+                        Some(_) => external::read_login(file, folder, tls.as_ref()),
+                        None => Err(Problem::error(file.location(), "`token_file` needs `running`")
+                            .note("leave it out")),
+                    });
+                let login = login.and_then(|read| read.map_err(|problem| problems.push(problem)).ok());
                 if problems.is_empty() {
                     return Ok(Inventory {
                         file: parsed,
                         text,
                         tls,
+                        login,
                     });
                 }
                 problems
@@ -288,6 +307,11 @@ impl Inventory {
         self.tls.as_ref()
     }
 
+    /// What clients need for external nodes that demand a login: the token or password, and what [`Inventory::tls`] has.
+    pub fn login(&self) -> Option<&Security> {
+        self.login.as_ref()
+    }
+
     /// The port at which the agents of `chaos` accept the connections of other hosts; `None` if the system chooses one.
     pub fn port(&self) -> Option<u16> {
         self.file.port().map(|port| port.value)
@@ -306,6 +330,10 @@ impl Inventory {
             .map(|port| format!("accept the connections of the other hosts at port {port}"));
         preview.steps.extend(port);
         preview.steps.extend(self.file.tls().map(Tls::preview));
+        let token = self.file.token_file();
+        preview
+            .steps
+            .extend(token.map(|file| format!("log in to the nodes with the contents of `{}`", file.value)));
         preview
     }
 

@@ -18,7 +18,9 @@ use record::CheckName;
 use storefile::StoreFile;
 
 use crate::store::probe::pingable;
-use crate::store::{Answer, Formation, Inspector, Observer, Protocol, Settings, StoreInfo, observe_each};
+use crate::store::{
+    Answer, Formation, Inspector, Observer, Protocol, Settings, StoreInfo, credential, observe_each,
+};
 use client::connection::Connection;
 pub(crate) use guarantees::MANUAL;
 use observe::{NodeObserver, Status};
@@ -62,9 +64,11 @@ impl Inspector for Nodes {
         })
     }
 
-    fn settings_in_force<'a>(&self, address: &'a str, _: &'a Security) -> Answer<'a, Settings> {
+    fn settings_in_force<'a>(&self, address: &'a str, security: &'a Security) -> Answer<'a, Settings> {
         Box::pin(async move {
-            let mut connection = Connection::open(address).await.ok()?;
+            let mut connection = Connection::log_in(address, credential(security).as_deref())
+                .await
+                .ok()?;
             let mut settings = Settings::new();
             for name in [FLUSH, FLUSH_INTERVAL, SNAPSHOT_ISOLATION] {
                 let query = format!(
@@ -82,9 +86,10 @@ impl Inspector for Nodes {
         })
     }
 
-    fn observers(&self, nodes: &[(String, String)], _: &Security) -> Vec<Box<dyn Observer>> {
+    fn observers(&self, nodes: &[(String, String)], security: &Security) -> Vec<Box<dyn Observer>> {
         observe_each(nodes, |_, address| NodeObserver {
             address: address.to_owned(),
+            credential: credential(security),
             connection: None,
         })
     }

@@ -9,6 +9,7 @@ use crate::store::{Answer, Observer, SAMPLE_TIMEOUT};
 /// Samples the position and the data of one node.
 pub(super) struct NodeObserver {
     pub(super) address: String,
+    pub(super) credential: Option<String>,
     pub(super) connection: Option<Connection>,
 }
 
@@ -21,7 +22,9 @@ impl Observer for NodeObserver {
             // Kept only after a complete answer: a late one must not count for the next question.
             let mut connection = match self.connection.take() {
                 Some(connection) => connection,
-                None => Connection::open(&self.address).await.ok()?,
+                None => Connection::log_in(&self.address, self.credential.as_deref())
+                    .await
+                    .ok()?,
             };
             let status = Status::read(&connection.ask(STATUS).await.ok()??)?;
             // Fails before the first write, and without a majority.

@@ -14,7 +14,7 @@ use hosts::security::client::Security;
 use record::CheckName;
 use storefile::StoreFile;
 
-use crate::store::{Answer, Formation, Inspector, Observer, Protocol, Settings, observe_each};
+use crate::store::{Answer, Formation, Inspector, Observer, Protocol, Settings, credential, observe_each};
 pub(crate) use guarantees::MANUAL;
 use observe::PatroniObserver;
 
@@ -43,9 +43,9 @@ impl Inspector for Patronis {
         Box::pin(observe::is_settled(cluster, limit))
     }
 
-    fn settings_in_force<'a>(&self, address: &'a str, _: &'a Security) -> Answer<'a, Settings> {
+    fn settings_in_force<'a>(&self, address: &'a str, security: &'a Security) -> Answer<'a, Settings> {
         Box::pin(async move {
-            client::connection::settings(address, &guarantees::DURABILITY)
+            client::connection::settings(address, credential(security).as_deref(), &guarantees::DURABILITY)
                 .await
                 .ok()
         })

@@ -17,7 +17,7 @@ use storefile::StoreFile;
 
 use crate::store::probe::pingable;
 use crate::store::terms::ObservedTerm;
-use crate::store::{Answer, Formation, Inspector, Observer, Protocol, Settings, observe_each};
+use crate::store::{Answer, Formation, Inspector, Observer, Protocol, Settings, credential, observe_each};
 use client::connection::Connection;
 pub(crate) use guarantees::{MANUAL, VALKEY_MANUAL};
 use observe::ServerObserver;
@@ -47,9 +47,11 @@ impl Inspector for Servers {
         Box::pin(sentinel::is_settled(cluster, limit))
     }
 
-    fn settings_in_force<'a>(&self, address: &'a str, _: &'a Security) -> Answer<'a, Settings> {
+    fn settings_in_force<'a>(&self, address: &'a str, security: &'a Security) -> Answer<'a, Settings> {
         Box::pin(async move {
-            let mut connection = Connection::open(address).await.ok()?;
+            let mut connection = Connection::log_in(address, credential(security).as_deref())
+                .await
+                .ok()?;
             let mut settings = Settings::new();
             for name in guarantees::PERSISTENCE {
                 settings.extend(
@@ -63,10 +65,11 @@ impl Inspector for Servers {
         })
     }
 
-    fn observers(&self, nodes: &[(String, String)], _: &Security) -> Vec<Box<dyn Observer>> {
+    fn observers(&self, nodes: &[(String, String)], security: &Security) -> Vec<Box<dyn Observer>> {
         let term = ObservedTerm::default();
         observe_each(nodes, |_, address| ServerObserver {
             address: address.to_owned(),
+            credential: credential(security),
             connection: None,
             term: term.clone(),
             last_offset: None,

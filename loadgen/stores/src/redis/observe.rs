@@ -10,6 +10,7 @@ use crate::store::{Answer, Observer};
 /// Samples the role, the replication offset and the data of one server.
 pub(super) struct ServerObserver {
     pub(super) address: String,
+    pub(super) credential: Option<String>,
     pub(super) connection: Option<Connection>,
     pub(super) term: ObservedTerm,
     /// The replication offset in the last sample.
@@ -22,7 +23,9 @@ impl Observer for ServerObserver {
             // Kept only after a complete answer: a late one must not count for the next question.
             let mut connection = match self.connection.take() {
                 Some(connection) => connection,
-                None => Connection::open(&self.address).await.ok()?,
+                None => Connection::log_in(&self.address, self.credential.as_deref())
+                    .await
+                    .ok()?,
             };
             let info = connection.ask(&["INFO", "replication"], text).await.ok()??;
             let mut sample = self.interpret(&info);
@@ -88,6 +91,7 @@ mod tests {
         let terms = vec![ObservedTerm::default(); 2].into_iter();
         let nodes = terms.map(|term| ServerObserver {
             address: String::new(),
+            credential: None,
             connection: None,
             term,
             last_offset: None,

@@ -1,5 +1,8 @@
 //! Stores as their owners install them: what a run has to know of a cluster that it has not started.
 
+use std::time::Duration;
+
+use hosts::security::client::{Security, with_token};
 use serde::{Deserialize, Serialize};
 
 use super::StoreInfo;
@@ -26,6 +29,11 @@ pub struct Installation {
     pub survives_handshakes: bool,
     /// Whether a member listens only once a majority runs, so that a majority cannot be started one after the other.
     pub needs_majority_to_start: bool,
+    /// Whether a member that demands a login refuses probes, which have none.
+    pub probes_need_login: bool,
+    /// For how long members may still name a leader that they have lost with their connections. NATS 2.9 damages a bucket that is created
+    /// meanwhile.
+    pub reconnect_time: Duration,
 }
 
 /// What is known of the stores with one observer.
@@ -47,6 +55,8 @@ const ANY: Installation = Installation {
     names_leader: false,
     survives_handshakes: false,
     needs_majority_to_start: false,
+    probes_need_login: false,
+    reconnect_time: Duration::ZERO,
 };
 const WITH_RAFT: Installation = Installation {
     needed_ports: 2,
@@ -75,12 +85,20 @@ fn known(info: &StoreInfo) -> Known {
     match observer {
         "raft" => known(&[("", 50051)], WITH_RAFT),
         "etcd" => known(&[("", 2379), ("peer", 2380)], WITH_RAFT),
-        "redis" | "valkey" => known(&[("", 6379), ("sentinel", 26379)], any),
+        "redis" | "valkey" => known(
+            &[("", 6379), ("sentinel", 26379)],
+            Installation {
+                probes_need_login: true,
+                ..any
+            },
+        ),
         "nats" => known(
             &[("", 4222), ("route", 6222), STATUS_PAGE],
             Installation {
-                relayed_ports: 2,
+                relayed_ports: 1,
                 has_status_page: true,
+                probes_need_login: true,
+                reconnect_time: Duration::from_secs(5),
                 ..ANY
             },
         ),
@@ -97,6 +115,7 @@ fn known(info: &StoreInfo) -> Known {
                 needed_ports: 2,
                 relayed_ports: 1,
                 needs_majority_to_start: true,
+                probes_need_login: true,
                 ..ANY
             },
         ),
@@ -118,6 +137,12 @@ fn known(info: &StoreInfo) -> Known {
         },
         _ => known(&[], any),
     }
+}
+
+/// The token, password or `user:password` with which observers log in, as clients do.
+pub(crate) fn credential(security: &Security) -> Option<String> {
+    let wire = with_token(security, &|token| ("login", token.to_owned()));
+    wire.credential().map(str::to_owned)
 }
 
 impl Installation {

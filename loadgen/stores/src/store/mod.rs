@@ -26,6 +26,7 @@ pub use feature::Feature;
 pub use guarantees::{Allowance, Allows, Crashed, Guarantees, POWER_LOSS, Setup, Statement};
 pub(crate) use inspector::{Formation, Inspector, Manual};
 pub use installation::Installation;
+pub(crate) use installation::credential;
 pub(crate) use kind::observe_each;
 pub use kind::{
     Answer, Attempt, Configure, Introduction, NodeOptions, Observer, StoreInfo, StoreKind, setting_flag,

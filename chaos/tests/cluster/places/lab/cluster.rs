@@ -1,6 +1,7 @@
 //! A cluster in the lab that no run has started.
 
-use std::fs;
+use std::fs::{self, Permissions};
+use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 
 use serde_json::Value;
@@ -46,6 +47,18 @@ impl Lab {
             format!("set -- {store}\n{script}"),
         )
         .unwrap();
+        let login = match store {
+            "redis" | "valkey" | "nats" | "postgres" => Some("secret"),
+            "galera" => Some("tester:secret"),
+            _ => None,
+        };
+        if let Some(login) = login {
+            let [token, place] = ["token", "running.yaml"].map(|name| lab.folder.path().join(name));
+            fs::write(&token, login).unwrap();
+            fs::set_permissions(&token, Permissions::from_mode(0o600)).unwrap();
+            let text = fs::read_to_string(&place).unwrap();
+            fs::write(place, text.replace("restart:", "token_file: token, restart:")).unwrap();
+        }
         for (host, _) in ON_HOSTS {
             lab.on(host, "touch /etc/whitewater-allowed && sh /run/lab/store.sh");
         }

@@ -50,6 +50,8 @@ pub(super) struct Containers {
     ports: Option<Spanned<Vec<Spanned<u16>>>>,
     /// Given if their clients need TLS.
     tls: Option<Tls>,
+    /// Given if their clients have to log in: a file with a token, a password or `user:password`.
+    token_file: Option<Spanned<String>>,
     /// By default, the first that is installed.
     engine: Option<ContainerEngine>,
     /// Arguments for `podman run` or `docker run`.
@@ -103,6 +105,10 @@ impl PlaceKind for Containers {
 
     fn tls(&self) -> Option<&Tls> {
         self.tls.as_ref()
+    }
+
+    fn token_file(&self) -> Option<&Spanned<String>> {
+        self.token_file.as_ref()
     }
 
     fn preview(&self, hosts: usize) -> Preview {

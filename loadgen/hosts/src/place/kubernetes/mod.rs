@@ -71,6 +71,8 @@ pub(super) struct Kubernetes {
     ports: Option<Spanned<Vec<Spanned<u16>>>>,
     /// Given if their clients need TLS.
     tls: Option<Tls>,
+    /// Given if their clients have to log in: a file with a token, a password or `user:password`.
+    token_file: Option<Spanned<String>>,
     /// Those of the last run. The next one uses them again. In a box, because the other places are small.
     #[serde(skip)]
     pods: Mutex<Option<Box<Pods>>>,
@@ -133,6 +135,10 @@ impl PlaceKind for Kubernetes {
 
     fn tls(&self) -> Option<&Tls> {
         self.tls.as_ref()
+    }
+
+    fn token_file(&self) -> Option<&Spanned<String>> {
+        self.token_file.as_ref()
     }
 
     fn preview(&self, hosts: usize) -> Preview {

@@ -16,6 +16,8 @@ pub(super) struct Running {
     ports: Option<Vec<Spanned<u16>>>,
     /// Given if clients need TLS.
     pub(super) tls: Option<Tls>,
+    /// Given if clients have to log in: a file with a token, a password or `user:password`.
+    pub(super) token_file: Option<Spanned<String>>,
 }
 
 impl Running {
@@ -70,6 +72,7 @@ mod tests {
             ("{ ports: [2379, 0] }", "0 is not a port"),
             ("{ ports: [2380, 2380] }", "port 2380 is given twice"),
             ("{ restart: ' ' }", "an empty command"),
+            ("{ token_file: missing.txt }", "missing.txt"),
             ("{ port: [2379] }", "did you mean `ports`?"),
         ] {
             let error = parse(running).unwrap_err();

@@ -111,6 +111,10 @@ impl PlaceKind for Ssh {
         self.running.as_ref()?.tls.as_ref()
     }
 
+    fn token_file(&self) -> Option<&Spanned<String>> {
+        self.running.as_ref()?.token_file.as_ref()
+    }
+
     fn preview(&self, hosts: usize) -> Preview {
         let login = [&["ssh".to_owned()], &self.options[..], &["HOST".to_owned()]].concat();
         let cache = self.cache.as_ref().map_or("~/.cache", |cache| cache.as_str());

@@ -1,16 +1,21 @@
-//! A connection for the statements of probes and observers, as `root` without a password.
+//! A connection for the statements of probes and observers, by default as `root` without a password.
 
 use super::default_login;
 use super::session::Session;
 use crate::store::connect::DirectConnection;
-use crate::store::{Attempt, Ping};
+use crate::store::{Attempt, Ping, Settings};
 use crate::target::sql;
 
 pub(crate) struct Connection(DirectConnection<Session>);
 
 impl Connection {
     pub(crate) async fn open(address: &str) -> Result<Connection, String> {
-        let session = Session::for_queries(default_login());
+        Connection::log_in(address, None).await
+    }
+
+    /// The same with a password, or `user:password`.
+    pub(crate) async fn log_in(address: &str, credential: Option<&str>) -> Result<Connection, String> {
+        let session = Session::for_queries(sql::Login::new(credential, &Settings::new(), default_login()));
         Ok(Connection(DirectConnection::open(address, session).await?))
     }
 

@@ -1,4 +1,4 @@
-//! Asks a server for the values of settings, as the user `postgres` without a password.
+//! Asks a server for the values of settings, by default as the user `postgres` without a password.
 
 use super::default_login;
 use super::session::Session;
@@ -10,8 +10,13 @@ use crate::target::sql;
 const SERVER_PREFIX: &str = "postgresql.";
 
 /// `names` are those of a scenario.
-pub(crate) async fn settings(address: &str, names: &[&str]) -> Result<Settings, String> {
-    let mut connection = DirectConnection::open(address, Session::new(default_login())).await?;
+pub(crate) async fn settings(
+    address: &str,
+    credential: Option<&str>,
+    names: &[&str],
+) -> Result<Settings, String> {
+    let login = sql::Login::new(credential, &Settings::new(), default_login());
+    let mut connection = DirectConnection::open(address, Session::new(login)).await?;
     let mut settings = Settings::new();
     for name in names {
         let own = name.trim_start_matches(SERVER_PREFIX);

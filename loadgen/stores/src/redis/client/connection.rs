@@ -8,8 +8,13 @@ pub(crate) struct Connection(DirectConnection<Resp>);
 
 impl Connection {
     pub(crate) async fn open(address: &str) -> Result<Connection, String> {
+        Connection::log_in(address, None).await
+    }
+
+    /// The same with a password, or `user:password`.
+    pub(crate) async fn log_in(address: &str, credential: Option<&str>) -> Result<Connection, String> {
         Ok(Connection(
-            DirectConnection::open(address, Resp::new(None, None)).await?,
+            DirectConnection::open(address, Resp::new(credential, None)).await?,
         ))
     }
 
