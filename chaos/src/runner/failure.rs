@@ -36,7 +36,7 @@ pub(crate) enum Failure {
     NotReady(Duration),
     #[error(
         "the cluster accepted no write within {0:?} after its connections had been led through proxies; check that it \
-         accepts some without a run, and see the logs on its hosts"
+         accepts some without a run, name a login with `token_file` if it needs one, and see the logs on its hosts"
     )]
     NotServing(Duration),
     #[error(
