@@ -85,7 +85,9 @@ fn a_simulated_run_is_recorded_and_can_be_replayed() {
     let output = chaos(folder.path(), "run --engine sim short.yaml --seed 7 --out run");
     assert_eq!(output.status.code(), Some(0), "{output:?}");
     let printed = String::from_utf8(output.stdout).unwrap();
-    let lines: Vec<&str> = printed.lines().collect();
+    let is_error =
+        |line: &&str| line.starts_with("  most frequent error (") || line.starts_with("  further error (");
+    let lines: Vec<&str> = printed.lines().filter(|line| !is_error(line)).collect();
     let expected = [
         "PASS  none of ",
         "  all ",

@@ -33,6 +33,7 @@ pub mod compare;
 mod compat;
 pub mod export;
 pub mod place;
+mod preflight;
 pub mod sampling;
 pub mod screen;
 pub mod search;

@@ -157,15 +157,14 @@ async fn a_killed_run_is_cleaned_up_in_spite_of_unknown_outcomes() {
 #[tokio::test]
 async fn a_store_that_refuses_is_an_error_with_its_words() {
     let desk = Desk::new().await;
-    desk.stub.set(Fault::UnknownAfterExecuting);
+    // The put and the delete before the run, and the puts of the run.
+    desk.stub
+        .set(Fault::RefusesAfter(2 + 5, tonic::Code::PermissionDenied));
     let printed = desk
-        .loadgen(
-            &format!("{RUN} -n 5 --mix put=1 --timeout 100ms --cleanup --out left"),
-            5,
-        )
+        .loadgen(&format!("{RUN} -n 5 --mix put=1 --cleanup --out left"), 5)
         .await;
     assert!(
-        printed.contains("`loadgen cleanup left`") && printed.contains("leadership was lost"),
+        printed.contains("`loadgen cleanup left`") && printed.contains("is read-only"),
         "{printed}"
     );
     let printed = desk.loadgen("cleanup --timeout 100ms", 5).await;

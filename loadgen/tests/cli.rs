@@ -141,14 +141,15 @@ async fn too_few_operations_are_reported_before_the_run() {
     let parent = TempDir::new().unwrap();
     let out = parent.path().join("run");
     let line = format!(
-        "run --target null:// --rate 1 --duration 200ms --no-report --out {}",
+        "run --target null:// --rate 0.001 --duration 200ms --seed 1 --no-report --out {}",
         out.display()
     );
     let output = output(&words(&line)).await;
     let printed = String::from_utf8_lossy(&output.stderr);
-    assert_eq!(output.status.code(), Some(0), "{printed}");
+    assert_eq!(output.status.code(), Some(98), "{printed}");
     assert!(
-        printed.contains("warning: only about 0 operations are planned"),
+        printed.contains("warning: only about 0 operations are planned")
+            && printed.contains("has sent no operation"),
         "{printed}"
     );
 }
@@ -508,7 +509,8 @@ async fn an_interrupted_run_has_a_partial_record() {
             .stderr(Stdio::piped())
             .spawn()
             .unwrap();
-        until(|| stub.executed() >= 60).await;
+        // Three operations precede the run.
+        until(|| stub.executed() >= 63).await;
         kill(Pid::from_raw(child.id().unwrap() as i32), signal).unwrap();
         let output = timeout(TEST_TIMEOUT, child.wait_with_output())
             .await

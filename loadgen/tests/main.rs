@@ -15,6 +15,7 @@ mod export_commands;
 mod limits;
 mod operations;
 mod plans;
+mod refusals;
 mod run;
 mod run_outputs;
 mod run_totals;

@@ -16,6 +16,7 @@ pub mod history;
 mod known_keys;
 pub mod merge;
 pub mod pacer;
+pub mod preflight;
 pub mod preload;
 pub mod recorder;
 pub mod run;

@@ -22,6 +22,8 @@ use crate::workload::Workload;
 const CONCURRENCY_MAX: u64 = 64;
 /// Time limit for one record, retries included.
 const RECORD_TIMEOUT: Duration = Duration::from_secs(30);
+/// The pause before a write of unknown outcome is repeated.
+const REPEAT_PAUSE: Duration = Duration::from_millis(50);
 
 /// Most keys listed in a report of missing or wrong records.
 const LISTED_MAX: usize = 20;
@@ -89,39 +91,58 @@ pub struct Verified {
 /// Reads all records of the workload back. Each list of keys is limited to `LISTED_MAX`.
 pub fn verify<'a>(client: &'a Client, workload: &'a Arc<Workload>) -> BoxFuture<'a, Verified> {
     Box::pin(async move {
+        let (mut verified, unread) = read_back(client, workload).await;
+        verified.missing.extend(unread.into_iter().map(|(key, _)| key));
+        verified.missing.truncate(LISTED_MAX);
+        verified
+    })
+}
+
+/// Keys whose read has failed, and why.
+type Unread = Vec<(String, Failure)>;
+
+/// Like [`verify`], but a key that could not be read is not missing: it is listed by itself.
+#[doc(hidden)]
+pub fn read_back<'a>(client: &'a Client, workload: &'a Arc<Workload>) -> BoxFuture<'a, (Verified, Unread)> {
+    Box::pin(async move {
         let mut workers = JoinSet::new();
         let count = CONCURRENCY_MAX.min(workload.key_count());
         for worker in 0..count {
             let (client, workload) = (client.clone(), Arc::clone(workload));
             workers.spawn(async move {
-                let mut found = Verified::default();
+                let (mut found, mut unread) = (Verified::default(), Unread::new());
                 for number in (worker..workload.key_count()).step_by(count as usize) {
                     let mut expected = String::new();
                     workload.record_into(&mut expected, number);
                     let key = workload.key(number);
-                    let result = client.get(&key, Instant::now() + RECORD_TIMEOUT).await;
-                    match result.answer() {
-                        Some(Answer::Read {
+                    match client.get(&key, Instant::now() + RECORD_TIMEOUT).await.outcome {
+                        Outcome::Ok(Answer::Read {
                             value: Some(value), ..
-                        }) if *value == expected => found.intact += 1,
-                        Some(Answer::Read { value: Some(_), .. }) => found.wrong.push(key.to_string()),
-                        _ => found.missing.push(key.to_string()),
+                        }) if value == expected => found.intact += 1,
+                        Outcome::Ok(Answer::Read { value: Some(_), .. }) => found.wrong.push(key.to_string()),
+                        Outcome::Ok(_) => found.missing.push(key.to_string()),
+                        Outcome::Failed(failure) | Outcome::Unknown(failure) => {
+                            unread.push((key.to_string(), failure));
+                        }
                     }
                     found.missing.truncate(LISTED_MAX);
                     found.wrong.truncate(LISTED_MAX);
+                    unread.truncate(LISTED_MAX);
                 }
-                found
+                (found, unread)
             });
         }
-        let mut all = Verified::default();
-        for found in workers.join_all().await {
+        let (mut all, mut all_unread) = (Verified::default(), Unread::new());
+        for (found, unread) in workers.join_all().await {
             all.intact += found.intact;
             all.missing.extend(found.missing);
             all.wrong.extend(found.wrong);
+            all_unread.extend(unread);
         }
         all.missing.truncate(LISTED_MAX);
         all.wrong.truncate(LISTED_MAX);
-        all
+        all_unread.truncate(LISTED_MAX);
+        (all, all_unread)
     })
 }
 
@@ -142,6 +163,7 @@ async fn write(
         value,
     };
     let deadline = Instant::now() + RECORD_TIMEOUT;
+    let mut earlier = None;
     loop {
         let template = EventTemplate {
             process: process_ids.fetch_add(1, Ordering::Relaxed),
@@ -155,9 +177,12 @@ async fn write(
         log.append(event);
         match result.outcome {
             Outcome::Ok(_) => return Ok(()),
-            Outcome::Unknown(_) if Instant::now() < deadline => {}
+            Outcome::Unknown(failure) if Instant::now() + REPEAT_PAUSE < deadline => {
+                earlier = Some(failure.or_earlier(earlier.take()));
+                tokio::time::sleep(REPEAT_PAUSE).await;
+            }
             Outcome::Failed(failure) | Outcome::Unknown(failure) => {
-                let key = key.to_string();
+                let (key, failure) = (key.to_string(), failure.or_earlier(earlier));
                 return Err(PreloadError { key, failure });
             }
         }

@@ -5,8 +5,9 @@ use engine::run::{self, IN_FLIGHT_MAX, LoadConfig, Share};
 use serde::{Deserialize, Serialize};
 
 use crate::client::{Client, ClientOptions};
+use crate::preflight::{self, Work};
 use crate::schedule::Arrivals;
-use crate::session::{Session, SessionOptions};
+use crate::session::SessionOptions;
 use crate::target::Endpoints;
 
 /// A run of several agents. The same settings always give the same run.
@@ -65,7 +66,7 @@ impl SharedRun {
         Ok(endpoints)
     }
 
-    /// Connects to the store and fails if no node answers.
+    /// Connects to the store, and fails unless it executes the operations of the run.
     pub(super) async fn connect(&self) -> Result<Client, String> {
         let options = SessionOptions {
             endpoints: self.endpoints()?,
@@ -73,7 +74,7 @@ impl SharedRun {
             node_arguments: Vec::new(),
             allow_unreachable: self.allow_unreachable,
         };
-        let session = Session::open(options).await;
+        let session = preflight::open(options, &Work::of(&self.load)).await;
         Ok(session.map_err(|error| error.to_string())?.client.clone())
     }
 }

@@ -13,6 +13,7 @@ use serde_json::json;
 
 use super::compared_checks::ComparedChecks;
 use super::ratio_file::{RatioArgs, RatioTask};
+use super::tally::Tally;
 use super::{CommandError, INVALID, USAGE, live_compare};
 use crate::compare::Setup;
 
@@ -58,8 +59,9 @@ Exit codes:
       the store returned corrupt values
   2   wrong usage, runs under different conditions, ratios recorded with other targets or options, or a --record that
       cannot be written or would overwrite something else
-  5   disk error
-  98  any metric or check undecided, with --fail-on undecided; --record and --recorded: no conclusion, or a gated ratio is unsure or missing";
+  5   disk error, or the store refuses an operation before a trial
+  98  no operation of a run succeeded; any metric or check undecided, with --fail-on undecided; --record and --recorded: no
+      conclusion, or a gated ratio is unsure or missing";
 
 #[derive(Debug, Args)]
 #[command(after_help = EXAMPLES, after_long_help = format!("{EXAMPLES}\n\n{DETAILS}"))]
@@ -175,6 +177,10 @@ pub(super) fn run(args: &CompareArgs) -> Result<u8, CommandError> {
         None if blocked => USAGE,
         None => with_checks(exit_code(&comparison, args.fail_on), &checked, args.fail_on),
     };
+    let code = sides.base.iter().chain(&sides.new).fold(code, |code, run| {
+        let load = run.run.load.as_ref();
+        load.map_or(code, |load| Tally::of(load).exit_code(&run.label, code))
+    });
     if args.json {
         let mut document = json!({
             "base": labels(&sides.base),

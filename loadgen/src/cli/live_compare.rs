@@ -18,6 +18,7 @@ use super::interrupt::Interrupts;
 use super::probing::block_on;
 use super::recording::configuration;
 use super::run_command::{config, measure};
+use super::tally::Tally;
 use crate::compare::{Side, SideName, interleave};
 use reports::compare::Trial;
 
@@ -167,6 +168,13 @@ impl Side for LiveSide {
         }
         if measured.data.stopped {
             return Err(interrupted(&self.root));
+        }
+        let tally = Tally::of(&measured.data.load);
+        if let Some(failure) = tally.failure(&format!("the trial {}", folder.display())) {
+            return Err(CommandError::new(super::INVALID, failure));
+        }
+        for line in tally.errors.lines() {
+            edges::say!("  {line}");
         }
         let run = measured.data.record(&measured.folder);
         self.folders.push(folder);

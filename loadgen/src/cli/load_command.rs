@@ -5,8 +5,8 @@ use std::time::{Duration, Instant};
 
 use clap::Args;
 use engine::clock::RunClock;
-use engine::preload::{Verified, preload, verify};
-use reports::record::drawn_seed;
+use engine::preload::{Verified, preload, read_back};
+use reports::record::{Operation, drawn_seed};
 use serde_json::json;
 
 use super::args::{LOADED_PREFIX, TargetArgs, WorkArgs};
@@ -15,6 +15,7 @@ use super::probing::block_on;
 use super::{CORRUPTION, CommandError, session, units};
 use crate::client::Reads;
 use crate::history::HistoryLog;
+use crate::preflight::Work;
 use crate::session::Session;
 use crate::workload::Workload;
 
@@ -26,7 +27,7 @@ Exit codes:
   0    all records were written and read back
   1    a record is missing or has a wrong value
   2    wrong usage
-  5    a record could not be written
+  5    a record could not be written, or not be read
   130  interrupted";
 
 #[derive(Debug, Args)]
@@ -60,12 +61,15 @@ pub(super) fn run(args: &RecordsArgs) -> Result<u8, CommandError> {
     }
     let workload = Arc::new(Workload::new(config, seed).map_err(CommandError::usage)?);
     let (took, verified) = block_on(async {
-        let session = session::open(&args.target, args.timeout).await?;
+        let work = Work {
+            workload: workload.config(),
+            operations: vec![Operation::Put, Operation::Get],
+        };
+        let session = session::open(&args.target, args.timeout, &work).await?;
         let loaded = until_interrupted(fill(&session, &workload)).await;
         session.close().await?;
         loaded?
     })?;
-    let whole = verified.missing.is_empty() && verified.wrong.is_empty();
     let text = if args.json {
         format!(
             "{:#}\n",
@@ -82,7 +86,7 @@ pub(super) fn run(args: &RecordsArgs) -> Result<u8, CommandError> {
         result_text(&workload, &verified, took)
     };
     edges::streams::print(text);
-    Ok(if whole { 0 } else { CORRUPTION })
+    Ok(if is_whole(&verified) { 0 } else { CORRUPTION })
 }
 
 async fn fill(session: &Session, workload: &Arc<Workload>) -> Result<(Duration, Verified), CommandError> {
@@ -92,13 +96,29 @@ async fn fill(session: &Session, workload: &Arc<Workload>) -> Result<(Duration, 
         .await
         .map_err(CommandError::environment)?;
     let took = began.elapsed();
-    Ok((took, verify(&session.client, workload).await))
+    let (verified, unread) = read_back(&session.client, workload).await;
+    let Some((key, failure)) = unread.first() else {
+        return Ok((took, verified));
+    };
+    let text = reports::printable(&format!(
+        "all records were written, but `{key}` cannot be read: {failure}"
+    ));
+    if is_whole(&verified) {
+        return Err(CommandError::environment(text));
+    }
+    // What was found matters more.
+    edges::say!("error: {text}");
+    Ok((took, verified))
+}
+
+fn is_whole(verified: &Verified) -> bool {
+    verified.missing.is_empty() && verified.wrong.is_empty()
 }
 
 fn result_text(workload: &Workload, verified: &Verified, took: Duration) -> String {
     let records = reports::count(workload.key_count(), "record");
     let mut text = format!(
-        "{records} written in {:.1} s, {} verified; keys begin with `{}`\n",
+        "{records} written in {:.1} s, {} verified; keys begin with `{}`, and a run uses them with --no-preload\n",
         took.as_secs_f64(),
         verified.intact,
         workload.config().key_prefix

@@ -28,6 +28,7 @@ mod session;
 mod show_command;
 mod summary;
 mod sweep_command;
+mod tally;
 mod units;
 mod write_errors;
 
@@ -48,7 +49,7 @@ const USAGE: u8 = 2;
 const ENVIRONMENT: u8 = 5;
 /// `--overflow abort` or a threshold ended the run.
 const ABORTED: u8 = 97;
-/// `--fail-on` names the verdict of the run.
+/// `--fail-on` names the verdict of the run, or no operation has succeeded.
 const INVALID: u8 = 98;
 /// A threshold failed.
 const THRESHOLD: u8 = 99;

@@ -13,6 +13,7 @@ use super::ENVIRONMENT;
 use super::args::TargetArgs;
 use super::probing::format_rate;
 use super::recording::{configuration, manifest, nodes, write_documents, write_streams};
+use super::tally::Tally;
 use super::write_errors::WriteErrors;
 use crate::search::{LoadProber, Probe, Prober};
 use crate::session::Session;
@@ -21,6 +22,8 @@ use crate::session::Session;
 pub(super) struct RecordedProber {
     pub(super) prober: LoadProber,
     pub(super) records: Option<ProbeRecords>,
+    /// Of all probes so far.
+    pub(super) tally: Tally,
 }
 
 impl Prober for RecordedProber {
@@ -29,6 +32,7 @@ impl Prober for RecordedProber {
     async fn probe(&mut self, rate: f64, length: Duration) -> Result<Probe, LoadError> {
         let began_ms = unix_time_ms();
         let (mut probe, config, data) = self.prober.measure(rate, length).await?;
+        self.tally.add(&data.load);
         if let Some(records) = &mut self.records {
             probe.folder = records.add(&config, data, began_ms);
         }

@@ -15,7 +15,9 @@ use tokio::runtime::Builder;
 use super::args::{TargetArgs, WorkArgs, check_limit};
 use super::base36::base36;
 use super::probe_records::{ProbeRecords, RecordedProber};
+use super::tally::Tally;
 use super::{CommandError, ENVIRONMENT, session, summary, units};
+use crate::preflight::Work;
 use crate::search::{Limits, LoadProber, ProbeRecord, ProbeVerdict, Purpose, SLICE, Step};
 use crate::session::Session;
 use crate::threshold::{Metric, PlanCheck, Threshold, quantity};
@@ -87,7 +89,7 @@ impl ProbeArgs {
         objection.map_or(Ok(()), |objection| Err(CommandError::usage(objection)))
     }
 
-    /// Connects to the store and fails if no node answers.
+    /// Connects to the store, and fails unless it executes the operations of the workload.
     pub(super) async fn prober(&self, objectives: &[Threshold]) -> Result<Probing, CommandError> {
         let now_ms = unix_time_ms();
         let seed = self.seed.unwrap_or_else(drawn_seed);
@@ -106,7 +108,7 @@ impl ProbeArgs {
         run::check(&config).map_err(CommandError::usage)?;
         Workload::new(config.workload.clone(), seed).map_err(CommandError::usage)?;
         let folder = self.out.clone().map(RunFolder::create).transpose()?;
-        let session = match session::open(&self.target, self.timeout).await {
+        let session = match session::open(&self.target, self.timeout, &Work::of(&config)).await {
             Ok(session) => session,
             Err(error) => {
                 // Nothing was measured. This removes the directory only if it is empty.
@@ -119,6 +121,7 @@ impl ProbeArgs {
             prober: RecordedProber {
                 prober: LoadProber::new(session.client.clone(), config).with_objectives(objectives.to_vec()),
                 records,
+                tally: Tally::default(),
             },
             session,
             seed,
@@ -160,6 +163,8 @@ impl ProbeArgs {
 pub(super) struct Probed<T> {
     pub(super) result: T,
     pub(super) seed: u64,
+    /// Of all probes.
+    pub(super) tally: Tally,
     command: &'static str,
     records: Option<ProbeRecords>,
     /// The local cluster could not be stopped.
@@ -185,6 +190,7 @@ impl Probing {
                 return Ok(Probed {
                     result,
                     seed,
+                    tally: self.prober.tally,
                     command,
                     records,
                     left_cluster: closed.is_err(),
@@ -201,10 +207,10 @@ impl Probing {
 }
 
 impl<T> Probed<T> {
-    /// Writes the result to the record, if there is one. Returns the exit code: `code`, unless that is 0 and the record is
-    /// incomplete or the cluster still runs.
+    /// Writes the result to the record, if there is one. Returns the exit code: `code`, unless that is 0 and no operation has
+    /// succeeded, the record is incomplete or the cluster still runs.
     pub(super) fn record(&self, document: &str, code: u8) -> u8 {
-        let code = match code {
+        let code = match self.tally.exit_code(&format!("the {}", self.command), code) {
             0 if self.left_cluster => ENVIRONMENT,
             code => code,
         };

@@ -22,12 +22,14 @@ use super::interrupt::first_interrupt;
 use super::monitor::Monitor;
 use super::probing::block_on;
 use super::recording::{configuration, create_folder, manifest, nodes, outputs, write_documents};
+use super::tally::Tally;
 use super::write_errors::WriteErrors;
 use super::{
     ABORTED, CORRUPTION, CommandError, ENVIRONMENT, INTERRUPTED, INVALID, THRESHOLD, USAGE, cleanup_command,
     session, summary,
 };
 use crate::export::ndjson;
+use crate::preflight::Work;
 use crate::sampling::{Sampler, bottleneck_of};
 use crate::screen::{Display, DisplayMode, DisplayPreferences, TerminalEnvironment};
 use crate::session::Session;
@@ -175,7 +177,7 @@ pub(super) async fn measure(
     // First, because its port may be taken.
     let monitor = Monitor::start(args, &config).await?;
     let folder = create_folder(&args.output, now_ms)?;
-    let session = match session::open(&args.target, args.load.timeout).await {
+    let session = match session::open(&args.target, args.load.timeout, &Work::of(&config)).await {
         Ok(session) => session,
         Err(error) => {
             // Nothing was measured. This removes the directory only if it is empty.
@@ -376,10 +378,8 @@ pub(super) fn finish_run(output: &OutputArgs, recorded: &mut Recorded) -> Result
         verdict: &data.load.verdict,
         threshold_failed: data.load.thresholds.iter().any(failed),
     };
-    match (
-        exit_code(&findings, &output.fail_on),
-        write_errors.result(folder.path()),
-    ) {
+    let code = Tally::of(&data.load).exit_code("the run", exit_code(&findings, &output.fail_on));
+    match (code, write_errors.result(folder.path())) {
         (0, Ok(())) if *has_left_keys => Ok(ENVIRONMENT),
         (code, Ok(())) => Ok(code),
         (0, Err(error)) => Err(error),

@@ -29,8 +29,8 @@ lower or upper bound.
 Exit codes:
   0    found a rate, or a lower bound
   2    wrong usage
-  5    environment error: a node is unreachable
-  98   the lowest rate failed, or was inconclusive
+  5    environment error: a node is unreachable, or the store refuses an operation before the first probe
+  98   the lowest rate failed or was inconclusive, or no operation succeeded
   130  interrupted; partial results are printed";
 
 #[derive(Debug, Args)]
@@ -98,13 +98,13 @@ pub(super) fn run(args: &SearchArgs) -> Result<u8, CommandError> {
     let objectives: Vec<String> = args.slo.iter().map(ToString::to_string).collect();
     let document = format!(
         "{:#}\n",
-        json!({"slo": objectives, "seed": seed, "search": result})
+        json!({"slo": objectives, "seed": seed, "search": result, "errors": probed.tally.errors.texts()})
     );
     let code = probed.record(&document, exit_code(&result.capacity));
     let text = if args.probes.json {
         document
     } else {
-        text(result, &objectives.join(", "), seed, args.max_probes)
+        text(result, &objectives.join(", "), seed, args.max_probes) + &probed.tally.error_lines()
     };
     edges::streams::print(text);
     Ok(code)

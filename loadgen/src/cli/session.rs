@@ -5,15 +5,20 @@ use std::time::Duration;
 use super::CommandError;
 use super::args::TargetArgs;
 use crate::client::{Reads, Route};
+use crate::preflight::{self, Work};
 use crate::session::{Session, SessionError, SessionOptions};
 
-/// Starts the cluster if necessary, connects, and fails if no node answers. `timeout` is the time limit of each
-/// operation.
-pub(super) async fn open(args: &TargetArgs, timeout: Duration) -> Result<Session, CommandError> {
-    Ok(Session::open(options(args, timeout)?).await?)
+/// Starts the cluster if necessary, connects, and fails unless the store executes the operations of `work`. `timeout` is the time limit
+/// of each operation.
+pub(super) async fn open(
+    args: &TargetArgs,
+    timeout: Duration,
+    work: &Work<'_>,
+) -> Result<Session, CommandError> {
+    Ok(preflight::open(options(args, timeout)?, work).await?)
 }
 
-/// The same with fresh reads, and without the limits on routes and retries that a measurement may have.
+/// A session with fresh reads, and without the limits on routes and retries that a measurement may have.
 pub(super) async fn open_for_cleanup(args: &TargetArgs, timeout: Duration) -> Result<Session, CommandError> {
     let mut options = options(args, timeout)?;
     let client = &mut options.client;

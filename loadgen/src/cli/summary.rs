@@ -1,6 +1,5 @@
 //! The summary of a run, as text and as JSON: the record's own summary, and details that only the generator knows.
 
-use std::collections::BTreeMap;
 use std::path::Path;
 
 use engine::run_data::RunData;
@@ -42,7 +41,6 @@ pub(super) fn text(finished: &RunSummary<'_>, verbose: bool, color: ColorMode) -
 fn remarks(data: &RunData) -> Vec<String> {
     let mut lines = Vec::new();
     lines.extend(corruption(&data.load));
-    lines.extend(most_frequent_error(&data.load));
     lines.extend(long_write_gap(&data.load));
     lines.extend(ended_early(data));
     lines.extend(waited(data.queued).map(|waited| format!("  {waited}")));
@@ -64,7 +62,6 @@ pub(super) fn details(run: &Run, data: Option<&RunData>) -> Vec<String> {
     lines.extend(resources.and_then(bottleneck));
     lines.extend(endpoints(load));
     lines.extend(longest_write_gap_line(load));
-    lines.extend(errors(load));
     lines.extend(corruption(load));
     let warmup = data.map_or(0, |data| data.warmup.total());
     if warmup > 0 {
@@ -181,29 +178,6 @@ fn long_write_gap(load: &Load) -> Option<String> {
     (length >= LONG_WRITE_GAP).then(|| longest_write_gap_line(load).unwrap_or_else(line))
 }
 
-/// The errors of each operation, the most frequent ones first. The record limits how many there are.
-fn errors(load: &Load) -> Vec<String> {
-    let mut lines = Vec::new();
-    for (name, operation) in &load.operations {
-        let mut errors: Vec<_> = operation.errors.iter().collect();
-        errors.sort_by_key(|(_, count)| std::cmp::Reverse(**count));
-        let errors = errors.into_iter();
-        lines.extend(errors.map(|(text, count)| format!("  {count} {name}: {text}")));
-    }
-    lines
-}
-
-/// The most frequent error of all operations together.
-fn most_frequent_error(load: &Load) -> Option<String> {
-    let mut counts: BTreeMap<&str, u64> = BTreeMap::new();
-    for (text, count) in load.operations.values().flat_map(|operation| &operation.errors) {
-        *counts.entry(text).or_default() += count;
-    }
-    let total: u64 = counts.values().sum();
-    let (text, count) = counts.into_iter().max_by_key(|(_, count)| *count)?;
-    Some(format!("  most frequent error ({count} of {total}): {text}"))
-}
-
 /// Confidence intervals of the latency percentiles.
 fn confidence_intervals(load: &Load) -> Option<String> {
     let total = load.total.as_ref()?;
@@ -303,7 +277,7 @@ mod tests {
     use std::time::UNIX_EPOCH;
 
     use reports::hlog::IntervalLog;
-    use reports::record::{Bottleneck, BottleneckKind, Operation, OperationLoad, ThresholdUnit};
+    use reports::record::{Bottleneck, BottleneckKind, ThresholdUnit};
 
     use super::*;
     use engine::LatencyTotals;
@@ -311,14 +285,6 @@ mod tests {
     fn data(load: Load) -> RunData {
         let latency_totals = LatencyTotals::rebuild(&load, 1.0.into(), &[]).unwrap();
         RunData::bare(load, IntervalLog::empty(UNIX_EPOCH), latency_totals)
-    }
-
-    fn failed(errors: &[(&str, u64)]) -> OperationLoad {
-        let errors = errors.iter().map(|(text, count)| ((*text).to_owned(), *count));
-        OperationLoad {
-            errors: errors.collect(),
-            ..OperationLoad::default()
-        }
     }
 
     #[test]
@@ -333,10 +299,6 @@ mod tests {
             reason: "p99 of response was 30 ms".into(),
         };
         let mut data = data(Load {
-            operations: BTreeMap::from([
-                (Operation::Get, failed(&[("no leader", 9), ("refused", 12)])),
-                (Operation::Put, failed(&[("no leader", 6)])),
-            ]),
             longest_write_gap: Some((2_300_000_000, 5_000_000_000)),
             thresholds: vec![threshold],
             ..Load::default()
@@ -351,7 +313,6 @@ mod tests {
             ..Resources::default()
         });
         let expected = [
-            "  most frequent error (15 of 27): no leader",
             "  longest write gap: 2.30 s",
             "  ended early: a threshold failed",
             "  7 arrivals waited because --max-in-flight was reached",
@@ -359,19 +320,6 @@ mod tests {
             "  bottleneck: disk: an fsync takes 0.9 ms of the 1.2 ms of a write",
         ];
         assert_eq!(remarks(&data), expected);
-    }
-
-    #[test]
-    fn all_errors_are_details() {
-        let texts: Vec<String> = (0..20).map(|n| format!("refused by n{n}")).collect();
-        let counts: Vec<(&str, u64)> = texts.iter().map(String::as_str).zip(1..).collect();
-        let load = Load {
-            operations: BTreeMap::from([(Operation::Get, failed(&counts))]),
-            ..Load::default()
-        };
-        let lines = errors(&load);
-        assert_eq!(lines.len(), 20);
-        assert_eq!(lines[0], "  20 get: refused by n19");
     }
 
     #[test]

@@ -61,13 +61,14 @@ pub(super) fn run(args: &SweepArgs) -> Result<u8, CommandError> {
         probing.end("sweep", result, &measured).await
     })?;
     let (result, seed) = (&probed.result, probed.seed);
-    let document = format!("{:#}\n", json!({"seed": seed, "sweep": sweep_json(result)}));
+    let document = json!({"seed": seed, "sweep": sweep_json(result), "errors": probed.tally.errors.texts()});
+    let document = format!("{document:#}\n");
     let code = if result.interrupted { INTERRUPTED } else { 0 };
     let code = probed.record(&document, code);
     let text = if args.probes.json {
         document
     } else {
-        text(result, seed, limits.objectives.is_empty())
+        text(result, seed, limits.objectives.is_empty()) + &probed.tally.error_lines()
     };
     edges::streams::print(text);
     Ok(code)

@@ -214,7 +214,7 @@ pub fn words(kind: OutcomeKind) -> &'static str {
 }
 
 /// Longest error detail that becomes part of a label.
-const LABEL_CHARS_MAX: usize = 160;
+const LABEL_CHARS_MAX: usize = 400;
 
 impl Failure {
     #[doc(hidden)]
@@ -235,20 +235,31 @@ impl Failure {
         }
     }
 
-    /// The label under which the error is counted: its kind, with the detail for kinds where it does not vary by
-    /// operation. Endpoints are counted separately.
+    /// The label under which the error is counted: its kind, and the reason that the store or the connection gave. Endpoints are counted
+    /// separately.
     pub fn label(&self) -> String {
-        match self.kind {
-            OutcomeKind::NotLeader
-            | OutcomeKind::Rejected
-            | OutcomeKind::Unsure
-            | OutcomeKind::Unlabelled
-            | OutcomeKind::Transport => {
-                let detail: String = self.detail.chars().take(LABEL_CHARS_MAX).collect();
-                format!("{}: {detail}", words(self.kind))
-            }
-            _ => words(self.kind).to_owned(),
+        let has_no_reason = matches!(
+            self.kind,
+            OutcomeKind::TimeoutClient | OutcomeKind::Shed | OutcomeKind::Unfinished
+        );
+        if has_no_reason || self.detail.is_empty() {
+            return words(self.kind).to_owned();
         }
+        let detail: String = self.detail.chars().take(LABEL_CHARS_MAX).collect();
+        format!("{}: {detail}", words(self.kind))
+    }
+
+    /// What to report of an operation that was repeated. The last repetition is often cut short by the deadline, or finds the connection
+    /// closed, and then says less than an earlier one.
+    #[doc(hidden)]
+    pub fn or_earlier(self, earlier: Option<Failure>) -> Failure {
+        let is_silent = match self.kind {
+            OutcomeKind::TimeoutClient | OutcomeKind::Transport | OutcomeKind::Refused => true,
+            // No node was asked.
+            OutcomeKind::Unavailable => self.place.is_empty(),
+            _ => false,
+        };
+        earlier.filter(|_| is_silent).unwrap_or(self)
     }
 }
 
@@ -272,7 +283,7 @@ pub enum Disposition {
     Redirect,
     /// Not executed; try another node after a pause.
     Elsewhere,
-    /// Not executed because the node is overloaded; try the same node after a pause.
+    /// Not executed because of overload or a conflict; try the same node after a pause.
     Again,
     /// Not executed, because nothing was sent.
     NotSent,
@@ -297,6 +308,29 @@ impl Disposition {
     }
 }
 
+/// Why a node has not executed an operation that may succeed there a moment later: see [`Disposition::Again`].
+#[doc(hidden)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Obstacle {
+    /// It has too much to do.
+    Overload,
+    /// Another operation on the same key came first.
+    Conflict,
+    /// Its disk is full.
+    Space,
+}
+
+impl Obstacle {
+    /// The failure of an attempt to which the store gave this reason.
+    pub fn failure(self, reason: &str) -> Failure {
+        match self {
+            Obstacle::Overload => Failure::new(OutcomeKind::Overloaded, reason),
+            Obstacle::Conflict => Failure::new(OutcomeKind::Rejected, format!("conflict: {reason}")),
+            Obstacle::Space => Failure::new(OutcomeKind::Rejected, reason),
+        }
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -314,7 +348,18 @@ mod tests {
             format!("no leader reached before the deadline: {hint}")
         );
         let verbose = Failure::new(OutcomeKind::Unsure, "x".repeat(1000));
-        assert!(verbose.label().len() < 200);
+        assert!(verbose.label().len() < LABEL_CHARS_MAX + 40);
+    }
+
+    #[test]
+    fn a_timeout_does_not_replace_the_words_of_the_store() {
+        let full = Failure::new(OutcomeKind::Unsure, "database space exceeded").at("a:1");
+        let timeout = Failure::new(OutcomeKind::TimeoutClient, "").at("a:1");
+        let untried = Failure::new(OutcomeKind::Unavailable, "never tried");
+        for silent in [timeout, untried] {
+            assert_eq!(silent.clone().or_earlier(Some(full.clone())), full);
+            assert_eq!(full.clone().or_earlier(Some(silent)), full);
+        }
     }
 
     #[test]

@@ -9,6 +9,7 @@ mod agents;
 mod etcd_security;
 mod local_clusters;
 mod node_group;
+mod refusals;
 mod search;
 mod set_ups;
 mod sql_servers;

@@ -76,6 +76,8 @@ pub enum Fault {
     UnknownEvery(u64),
     /// Rejects this many operations because of overload, then recovers.
     OverloadedFor(u64),
+    /// Executes this many operations, and then refuses all with this code, in words that differ by a number.
+    RefusesAfter(u64, Code),
     /// Returns the value of another key.
     WrongKey,
     /// Errors without an outcome in their metadata.
@@ -232,6 +234,18 @@ impl Node {
                     metadata::NOT_EXECUTED,
                     "overloaded",
                 ))
+            }
+            Fault::RefusesAfter(0, code) => {
+                let volume = self.cluster.refused.fetch_add(1, Ordering::SeqCst);
+                Err(rejection(
+                    code,
+                    metadata::NOT_EXECUTED,
+                    &format!("volume {volume} is read-only"),
+                ))
+            }
+            Fault::RefusesAfter(left, code) => {
+                *fault = Fault::RefusesAfter(left - 1, code);
+                Ok(())
             }
             Fault::Unlabelled => Err(Status::unavailable("error of a proxy")),
             _ => Ok(()),

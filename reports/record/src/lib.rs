@@ -16,6 +16,7 @@ mod compat;
 #[cfg(feature = "runs")]
 pub mod detail;
 mod episodes;
+mod error_counts;
 mod evidence_level;
 pub mod format;
 mod history;
@@ -39,6 +40,7 @@ pub use check_name::CheckName;
 pub use edges::output::OutputFile;
 pub use edges::text_file;
 pub use episodes::{EpisodeRun, Episodes, ServiceWait, StepRun};
+pub use error_counts::ErrorCounts;
 pub use evidence_level::EvidenceLevel;
 pub use history::{Event, EventKind, Function, MISMATCH, Value};
 pub use member_names::{member_name, place_of_member};

@@ -6,8 +6,8 @@ use std::fmt;
 use record::format::count;
 use record::statistic::{self, Better, Output, Point, STATISTICS, Source, Statistic};
 use record::{
-    FaultWindow, Load, LoadVerdict, Measure, OperationLoad, Percentiles, Resources, Run, ThresholdUnit,
-    Timeline,
+    ErrorCounts, FaultWindow, Load, LoadVerdict, Measure, OperationLoad, Percentiles, Resources, Run,
+    ThresholdUnit, Timeline,
 };
 use serde::Serialize;
 use thiserror::Error;
@@ -292,8 +292,12 @@ fn doubts(label: &str, load: &Load) -> Vec<Doubt> {
     }
     let not_ok = load.counts.total() - load.counts.ok;
     if not_ok as f64 > load.counts.total() as f64 * FAILED_SHARE_MAX {
+        let errors = ErrorCounts::of(load.operations.values()).lines();
+        let error = errors
+            .first()
+            .map_or_else(String::new, |line| format!("; {line}"));
         doubts.push(Doubt::Invalid(format!(
-            "{label}: {not_ok} of {} did not succeed; latencies cover only the others",
+            "{label}: {not_ok} of {} did not succeed; latencies cover only the others{error}",
             count(load.counts.total(), "operation")
         )));
     }

@@ -12,8 +12,8 @@ use std::collections::BTreeMap;
 
 use record::statistic::{self, Output, Point};
 use record::{
-    Counts, FaultWindow, Interval, Load, LoopKind, Measure, Nanos, NodeSample, Operation, OperationLoad,
-    OutcomeKind, Percentiles, Role, Run, format,
+    Counts, ErrorCounts, FaultWindow, Interval, Load, LoopKind, Measure, Nanos, NodeSample, Operation,
+    OperationLoad, OutcomeKind, Percentiles, Role, Run, format,
 };
 
 pub use findings::JudgedRun;
@@ -84,6 +84,27 @@ impl<'a> Traffic<'a> {
             duration: duration_of(&history.intervals).saturating_sub(history.start),
             ok_in_time: history.counts.ok,
         })
+    }
+
+    /// The most frequent errors, a line each.
+    pub(crate) fn error_lines(&self) -> Vec<String> {
+        let lines = ErrorCounts::of(self.operations.values()).lines().into_iter();
+        lines.map(|line| format!("  {line}")).collect()
+    }
+
+    /// All errors of each operation, the most frequent ones first.
+    pub(crate) fn all_error_lines(&self) -> Vec<String> {
+        let mut lines = Vec::new();
+        for (name, operation) in self.operations {
+            let mut errors: Vec<_> = operation.errors.iter().collect();
+            errors.sort_by_key(|(_, count)| std::cmp::Reverse(**count));
+            lines.extend(
+                errors
+                    .into_iter()
+                    .map(|(text, count)| format!("  {count} {name}: {text}")),
+            );
+        }
+        lines
     }
 
     /// Successful operations per second.

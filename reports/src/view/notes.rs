@@ -1,6 +1,6 @@
 //! Notes for the reader of a run: gaps and contradictions in its record.
 
-use record::{CheckStatus, LoadVerdict, LoopKind, Manifest, Outcome, Run, format};
+use record::{CheckStatus, LoadVerdict, LoopKind, Manifest, Outcome, Run, RunKind, format};
 
 use super::{effective, missed_reads, missed_reads_text, rival_leaders};
 
@@ -130,11 +130,20 @@ fn unmeasured(run: &Run) -> Option<&'static str> {
 pub(crate) fn missed_note(run: &Run) -> Option<String> {
     let load = run.load.as_ref()?;
     let (missed, all) = missed_reads(load)?;
-    let configuration = &run.manifest.as_ref()?.configuration;
+    let manifest = run.manifest.as_ref()?;
+    let configuration = &manifest.configuration;
     let unloaded = configuration.pointer("/load/preload")?.as_bool() == Some(false);
-    let text = missed_reads_text(load).filter(|_| unloaded && missed > all / 2)?;
+    let target = configuration.get("target").and_then(|target| target.as_str());
+    let stores_nothing = target.is_some_and(|url| url.starts_with("null:") || url.starts_with("echo:"));
+    let text = missed_reads_text(load).filter(|_| unloaded && !stores_nothing && missed > all / 2)?;
+    let advice = match manifest.kind {
+        RunKind::Load => {
+            " Pass --preload, or read the records of `loadgen load` with --no-preload and the same --key-prefix, --key-space and --key-size."
+        }
+        RunKind::Chaos => "",
+    };
     Some(format!(
-        "{text}: the store was not preloaded, and reads of missing keys are cheaper."
+        "{text}: this run has not preloaded its keys, and reads of missing keys are cheaper.{advice}"
     ))
 }
 

@@ -264,7 +264,9 @@ fn the_brief_summary_has_everything_that_qualifies_its_numbers() {
         "  ~  uncertain: too few independent samples for a confidence interval",
         "  p99 including failures: get ∞",
         "",
-        "  note: 588 of 589 reads found nothing: the store was not preloaded, and reads of missing keys are cheaper.",
+        "  note: 588 of 589 reads found nothing: this run has not preloaded its keys, and reads of missing keys are cheaper. Pass \
+         --preload, or read the records of `loadgen load` with --no-preload and the same --key-prefix, --key-space and --key-size.",
+        "  most frequent error (3,160 of 3,160): unavailable: node 0 (and similar)",
         "  rerun:  chaos run",
     ];
     assert_eq!(brief(&run, ""), expected);
@@ -318,6 +320,7 @@ fn the_brief_summary_of_a_chaos_run_has_a_line_each_for_load_and_faults() {
         "  Every check passed, all 4 faults had a measured effect, and 16 keys saw enough traffic to tell.",
         "  load:   378/s ok of 400/s offered; 11,350 ok, 408 failed, 241 unknown",
         "  faults: 4 of 4 took effect; slowest recovery: 702 ms to the first write after kill leader n1",
+        "  most frequent error (408 of 649): unavailable: no leader",
         "  rerun:  chaos run scenarios/leader-kill.yaml --seed 42",
     ];
     assert_eq!(brief(&run, ""), expected);
@@ -358,9 +361,10 @@ fn a_failed_run_shows_what_failed_and_its_proof_once() {
     let expected = [
         "  load:   289/s ok of 300/s offered; 4,342 ok, 97 failed, 61 unknown",
         "  faults: 1 of 2 took effect; until the end of the load, no write that began after latency +20 ms to n3 succeeded",
+        "  most frequent error (97 of 158): unavailable: no leader",
         "  rerun:  chaos run scenarios/stale-leader.yaml --seed 7",
     ];
-    assert_eq!(lines[lines.len() - 3..], expected);
+    assert_eq!(lines[lines.len() - 4..], expected);
     // `recovers_within` could not decide.
     assert!(!lines.concat().contains("inconclusive"), "{lines:#?}");
     // There is no recovery from a fault that never happened.
@@ -403,4 +407,17 @@ fn an_allowed_anomaly_is_shown_beside_another_outcome() {
     (check.status, check.witness) = (CheckStatus::NotPromised, None);
     let line = "  allowed      linearizable: k7 is not linearizable; 15 other keys are.".to_owned();
     assert!(brief(&run, "").contains(&line), "{:#?}", brief(&run, ""));
+}
+
+#[test]
+fn every_summary_has_the_words_of_the_store() {
+    for name in ["load", "chaos-pass"] {
+        let mut run = Run::read(&fixture(name)).unwrap();
+        for operation in run.load.as_mut().unwrap().operations.values_mut() {
+            operation.errors = BTreeMap::from([("other errors".into(), 9), ("rejected: OOM".into(), 1)]);
+        }
+        for text in [brief_summary(&run, &[]), summary(&run), full_summary(&run)] {
+            assert!(text.contains(": rejected: OOM\n"), "{text}");
+        }
+    }
 }

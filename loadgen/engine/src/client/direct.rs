@@ -119,8 +119,8 @@ impl Client {
             at,
             error,
         } = failed;
-        let (endpoint, disposition) = (self.shared.endpoint(index), self.shared.disposition(&error));
-        let failure = Failure::new(disposition.kind(), error.to_string()).at(&endpoint.address);
+        let endpoint = self.shared.endpoint(index);
+        let (disposition, failure) = self.shared.classify(&error, &endpoint);
         let is_redirect = disposition == Disposition::Redirect;
         if is_redirect {
             endpoint.count_redirected_away();

@@ -47,6 +47,8 @@ pub(super) struct Endpoint {
     origin: Instant,
     /// Locked while a suspect endpoint is being probed; holds the time of the last probe.
     probe: Mutex<Option<Instant>>,
+    /// Why the last probe has failed, if it has.
+    probe_error: RwLock<Option<CallError>>,
     counts: Counts,
 }
 
@@ -105,6 +107,7 @@ impl Endpoint {
             last_answer: AtomicU64::new(0),
             origin: Instant::now(),
             probe: Mutex::new(None),
+            probe_error: RwLock::new(None),
             counts: Counts::default(),
         })
     }
@@ -231,10 +234,17 @@ impl Endpoint {
         answer.is_ok()
     }
 
+    /// Why the last probe has failed, if it has. A node may have refused the connection, and said why.
+    pub(super) fn probe_error(&self) -> Option<CallError> {
+        let error = self.probe_error.read().unwrap_or_else(PoisonError::into_inner);
+        error.clone()
+    }
+
     /// Asks the node for its status, and for the shards of its cluster.
     pub(super) async fn probe(&self, limit: Duration) -> Result<(NodeStatus, Vec<Shard>), ProbeError> {
         let (connection, _lease) = self.connection();
         let presence = connection.survey(limit).await;
+        *self.probe_error.write().unwrap_or_else(PoisonError::into_inner) = presence.as_ref().err().cloned();
         match &presence {
             Ok((presence, _)) => self.answered(&presence.node, Instant::now()),
             Err(_) => self.connection_lost(),

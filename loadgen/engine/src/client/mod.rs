@@ -13,6 +13,8 @@ mod backoff;
 mod direct;
 pub(crate) mod endpoint;
 mod idle;
+#[cfg(test)]
+mod refusals;
 mod retry_loop;
 mod shards;
 
@@ -406,6 +408,18 @@ impl Shared {
             }
             AttemptError::Wire(CallError::Status(status)) => self.target.disposition(status),
         }
+    }
+
+    /// How to react to an error of `endpoint`, and what to report of it.
+    fn classify(&self, error: &AttemptError, endpoint: &Endpoint) -> (Disposition, Failure) {
+        let (disposition, reason) = (self.disposition(error), error.to_string());
+        let failure = match error {
+            AttemptError::Wire(CallError::Status(status)) if disposition == Disposition::Again => {
+                self.target.obstacle(status).failure(&reason)
+            }
+            _ => Failure::new(disposition.kind(), reason),
+        };
+        (disposition, failure.at(&endpoint.address))
     }
 
     /// Decodes the answer to an attempt that `began` and ended `at` these times. Updates the state of its endpoint.

@@ -40,6 +40,8 @@ pub(super) struct RetryLoop<'a> {
     /// Redirects since the last pause. Two nodes that point at each other must not cause a tight loop.
     consecutive_redirects: u32,
     last_error: Failure,
+    /// Why a node that was in charge has last refused. It says more than later redirects, and than nodes that are down.
+    refusal: Option<Failure>,
     /// What the last node that answered said about a leader that is not among the endpoints.
     unnamed_leader: Option<String>,
     refused: Vec<(OutcomeKind, Duration)>,
@@ -79,6 +81,7 @@ impl<'a> RetryLoop<'a> {
             is_import: false,
             consecutive_redirects: 0,
             last_error: Failure::new(OutcomeKind::Unavailable, "never tried"),
+            refusal: None,
             unnamed_leader: None,
             refused: Vec::new(),
         }
@@ -130,7 +133,10 @@ impl<'a> RetryLoop<'a> {
                     ControlFlow::Continue(next) => next,
                 }
             } else {
-                let reason = format!("{} does not answer", endpoint.address);
+                let reason = match endpoint.probe_error() {
+                    Some(error) => format!("{} cannot be used: {error}", endpoint.address),
+                    None => format!("{} does not answer", endpoint.address),
+                };
                 self.last_error = Failure::new(OutcomeKind::Unavailable, reason);
                 // The hint led to a dead node, so the next attempt counts as a retry.
                 self.redirected = false;
@@ -171,11 +177,10 @@ impl<'a> RetryLoop<'a> {
             Ok(answered) => return ControlFlow::Break(answered),
             Err(error) => error,
         };
-        let disposition = self.shared.disposition(&error);
+        let (disposition, failure) = self.shared.classify(&error, endpoint);
         debug!(endpoint = endpoint.address, ?disposition, %error, "attempt refused");
         self.refused
-            .push((disposition.kind(), at.saturating_duration_since(began)));
-        let failure = Failure::new(disposition.kind(), error.to_string()).at(&endpoint.address);
+            .push((failure.kind, at.saturating_duration_since(began)));
         if disposition != Disposition::NotSent {
             self.unnamed_leader = self.shared.unnamed_leader(index, &error);
         }
@@ -208,7 +213,10 @@ impl<'a> RetryLoop<'a> {
         {
             self.call = Cow::Owned(on_refusal(&failure, endpoint.name()));
         }
-        self.last_error = failure;
+        match disposition {
+            Disposition::Elsewhere | Disposition::Again => self.refusal = Some(failure),
+            _ => self.last_error = failure,
+        }
         ControlFlow::Continue(next)
     }
 
@@ -261,7 +269,7 @@ impl<'a> RetryLoop<'a> {
     fn fail_unexecuted(mut self) -> OperationResult {
         let failure = match self.unnamed_leader.take() {
             Some(leader) => Failure::new(OutcomeKind::NotLeader, leader),
-            None => self.last_error.clone(),
+            None => self.refusal.take().unwrap_or_else(|| self.last_error.clone()),
         };
         self.end(OperationResult::without_answer(
             Outcome::Failed(failure),

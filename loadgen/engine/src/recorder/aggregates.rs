@@ -4,16 +4,11 @@ use std::collections::BTreeMap;
 
 use record::percentiles::Latencies;
 use record::statistics::EssRatio;
-use record::{Counts, Measure, Nanos, Operation, OperationLoad, OutcomeKind, OutcomeLoad};
+use record::{Counts, ErrorCounts, Measure, Nanos, Operation, OperationLoad, OutcomeKind, OutcomeLoad};
 
 use super::ess_ratios::EssRatios;
 use super::interval::{OpenInterval, SeriesTable, record_latencies};
 use super::{Class, Ended, Tag};
-
-/// Most different error texts counted per operation; others share one count.
-const ERROR_TEXTS_MAX: usize = 50;
-/// Label for errors beyond [`ERROR_TEXTS_MAX`].
-const OTHER_ERRORS: &str = "other errors";
 
 /// Names of the histograms without a tag.
 const HEADLINE: &str = "headline";
@@ -36,7 +31,7 @@ pub(crate) struct Aggregates {
     counts: [Counts; Operation::ALL.len()],
     /// Successful operations that ended before the end of the load.
     ok_in_time: [u64; Operation::ALL.len()],
-    errors: BTreeMap<Operation, BTreeMap<String, u64>>,
+    errors: BTreeMap<Operation, ErrorCounts>,
     parts: [Latencies; 2],
     headline: Latencies,
     series: SeriesTable,
@@ -61,7 +56,7 @@ impl Aggregates {
         let counts = in_time && ended.class == Class::Ok;
         self.ok_in_time[ended.operation as usize] += u64::from(counts);
         if let Some(error) = &ended.error {
-            count_error(self.errors.entry(ended.operation).or_default(), error, 1);
+            self.errors.entry(ended.operation).or_default().add(error, 1);
         }
         if let (Some(parts), true) = (ended.parts, ended.outcome.is_good()) {
             for (part, value) in self.parts.iter_mut().zip(parts) {
@@ -88,9 +83,7 @@ impl Aggregates {
     pub(super) fn merge_counts(&mut self, operation: Operation, load: &OperationLoad) {
         self.counts[operation as usize] += load.counts;
         self.ok_in_time[operation as usize] += load.ok_in_time.unwrap_or(load.counts.ok);
-        for (error, times) in &load.errors {
-            count_error(self.errors.entry(operation).or_default(), error, *times);
-        }
+        self.errors.entry(operation).or_default().extend(&load.errors);
     }
 
     /// All histograms by name.
@@ -132,19 +125,19 @@ impl Aggregates {
             .filter(|operation| self.counts[*operation as usize].total() > 0)
             .collect();
         let errors = &self.errors;
-        let mut all_errors = BTreeMap::new();
-        for (text, count) in errors.values().flatten() {
-            *all_errors.entry(text.clone()).or_default() += count;
-        }
+        let mut all_errors = ErrorCounts::default();
+        errors
+            .values()
+            .for_each(|counts| all_errors.extend(&counts.texts()));
         let failures = ess_ratios.failures;
         let mut total = self.load(self.total_counts(), ess_ratios.total, failures, |_| true);
-        total.errors = all_errors;
+        total.errors = all_errors.texts();
         total.ok_in_time = Some(self.ok_in_time());
         let operations = present.into_iter().map(|operation| {
             let counts = self.counts[operation as usize];
             let ess_ratio = ess_ratios.of(operation);
             let mut load = self.load(counts, ess_ratio, failures, |tag| tag.operation == operation);
-            load.errors = errors.get(&operation).cloned().unwrap_or_default();
+            load.errors = errors.get(&operation).map(ErrorCounts::texts).unwrap_or_default();
             load.ok_in_time = Some(self.ok_in_time[operation as usize]);
             if operation == Operation::Rmw {
                 let parts = ["read", "write"].into_iter().zip(&self.parts);
@@ -220,35 +213,5 @@ impl Aggregates {
             outcomes,
             ..OperationLoad::default()
         }
-    }
-}
-
-fn count_error(errors: &mut BTreeMap<String, u64>, error: &str, times: u64) {
-    if let Some(known) = errors.get_mut(error) {
-        *known += times;
-        return;
-    }
-    let text = if errors.len() < ERROR_TEXTS_MAX {
-        error
-    } else {
-        OTHER_ERRORS
-    };
-    *errors.entry(text.to_owned()).or_default() += times;
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn error_texts_are_limited() {
-        let mut errors = BTreeMap::new();
-        for n in 0..1000 {
-            count_error(&mut errors, &format!("error {n}"), 1);
-            count_error(&mut errors, "error 1", 1);
-        }
-        assert_eq!(errors.len(), ERROR_TEXTS_MAX + 1);
-        assert_eq!(errors.values().sum::<u64>(), 2000);
-        assert_eq!(errors["error 1"], 1001);
     }
 }

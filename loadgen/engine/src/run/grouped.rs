@@ -178,7 +178,7 @@ impl Driver {
         };
         let Some(part) = &mut pending.group else { return };
         let (error, now) = (self.client.explain(failed), self.clock.now());
-        part.refused.push((error.disposition.kind(), error.took));
+        part.refused.push((error.failure.kind, error.took));
         if error.is_claimed {
             // The store file may be wrong. Then a write that is sent again would take effect twice.
             part.started.forbid_retries();

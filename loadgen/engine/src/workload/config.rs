@@ -8,10 +8,10 @@ use super::mix::Mix;
 use super::sizes::ValueSize;
 use super::text::CHECKSUM_DIGITS;
 
-/// Longest key that the store accepts.
+/// Longest key that the generator makes. A store may have a lower limit.
 const KEY_BYTES_MAX: usize = 4096;
-/// Largest value that the store accepts.
-pub(super) const VALUE_BYTES_MAX: usize = 1 << 20;
+/// Largest value that the generator makes: each operation in flight has its own copy. A store may have a lower limit.
+pub(super) const VALUE_BYTES_MAX: usize = 64 << 20;
 /// Most records: beyond this, floating-point numbers cannot represent every key number.
 const KEYS_MAX: u64 = 1 << 53;
 /// Most keys per scan.
@@ -129,9 +129,9 @@ pub enum WorkloadError {
         /// Requested number of keys.
         asked: u64,
     },
-    /// The longest key exceeds the store's limit.
+    /// The longest key exceeds the generator's limit.
     #[error(
-        "keys would be up to {longest} bytes long, but the limit of the store is {KEY_BYTES_MAX}: \
+        "keys would be up to {longest} bytes long, but the limit of the generator is {KEY_BYTES_MAX}: \
          shorten the key prefix or the key size"
     )]
     KeyTooLong {
@@ -181,8 +181,8 @@ pub enum WorkloadError {
         /// Smallest possible size.
         needed: usize,
     },
-    /// A value exceeds the store's limit.
-    #[error("a value of {asked} bytes exceeds the limit of the store ({VALUE_BYTES_MAX} bytes)")]
+    /// A value exceeds the generator's limit.
+    #[error("a value of {asked} bytes exceeds the limit of the generator ({VALUE_BYTES_MAX} bytes)")]
     ValueTooLarge {
         /// Requested size.
         asked: usize,
@@ -218,8 +218,8 @@ mod tests {
         let cases: [(Change, &str); 15] = [
             (|c| c.value_size = 8.into(), "at least 26"),
             (
-                |c| c.value_size = (2 << 20).into(),
-                "exceeds the limit of the store",
+                |c| c.value_size = (65 << 20).into(),
+                "exceeds the limit of the generator",
             ),
             (|c| c.value_size = ValueSize::Range(64, 32), "smaller size"),
             (|c| c.keys = 0, "at least one key"),
@@ -230,7 +230,7 @@ mod tests {
             (|c| c.tag = "\"".into(), "the tag"),
             (|c| c.key_prefix = "p".repeat(5000), "shorten"),
             (|c| c.key_size = Some(3), "which need 4: shorten the key prefix"),
-            (|c| c.key_size = Some(4097), "the store is 4096"),
+            (|c| c.key_size = Some(4097), "the generator is 4096"),
             (
                 |c| c.key_choice = KeyChoice::Zipfian { theta: 0.0 },
                 "skew above zero",

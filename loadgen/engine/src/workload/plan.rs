@@ -175,6 +175,13 @@ impl Workload {
         &buffer[..name]
     }
 
+    /// A value for `key` of this size, or as large as its header.
+    pub(crate) fn value_of_size(&self, key: &str, size: usize) -> String {
+        let mut value = String::new();
+        self.value_format.write(&mut value, "", 0, key, size);
+        value
+    }
+
     /// Key and value of every record, by number, for preloading a store.
     pub fn records(&self) -> impl Iterator<Item = (Arc<str>, String)> {
         (0..self.config.keys).map(|number| {

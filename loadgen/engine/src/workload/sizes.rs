@@ -1,7 +1,7 @@
 //! Value sizes and their notation: `256`, `64..4096`, `64:70,1024:30`, `lognormal:256,1.0`.
 //!
 //! The displayed form can be parsed again. Explicit sizes are used exactly or refused. Only `lognormal` is truncated,
-//! at the smallest value with room for its header and at the store's limit.
+//! at the smallest value with room for its header and at 1 MiB.
 
 use std::fmt;
 use std::str::FromStr;
@@ -16,6 +16,8 @@ use super::random::{below, normal};
 const WEIGHTED_MAX: usize = 1000;
 /// Largest deviation of `lognormal`; with more, nearly all samples would be truncated.
 const SIGMA_MAX: f64 = 10.0;
+/// Where `lognormal` is truncated unless its median is larger: about what most stores accept by default.
+const TAIL_BYTES_MAX: usize = 1 << 20;
 
 /// The distribution of value sizes, in bytes.
 #[derive(Debug, Clone, PartialEq, Deserialize)]
@@ -27,8 +29,8 @@ pub enum ValueSize {
     Range(usize, usize),
     /// Sizes and their weights.
     Weighted(Vec<(usize, u32)>),
-    /// A log-normal distribution, truncated at the smallest value with room for its header and at the store's limit (1
-    /// MiB).
+    /// A log-normal distribution, truncated at the smallest value with room for its header and at 1 MiB, or at 64 MiB if
+    /// its median is above that.
     LogNormal {
         /// Median in bytes.
         median: usize,
@@ -51,6 +53,20 @@ impl ValueSize {
             ValueSize::Range(low, high) => fits(*low).and_then(|()| fits(*high)),
             ValueSize::Weighted(list) => list.iter().try_for_each(|(size, _)| fits(*size)),
             ValueSize::LogNormal { median, .. } => fits(*median),
+        }
+    }
+
+    /// The largest size that is asked for explicitly; of `lognormal`, the median.
+    #[doc(hidden)]
+    pub fn largest(&self) -> usize {
+        match self {
+            ValueSize::Fixed(size)
+            | ValueSize::Range(_, size)
+            | ValueSize::LogNormal { median: size, .. } => *size,
+            ValueSize::Weighted(list) => {
+                let drawn = list.iter().filter(|(_, weight)| *weight > 0);
+                drawn.map(|(size, _)| *size).max().unwrap_or(0)
+            }
         }
     }
 
@@ -195,6 +211,7 @@ pub(super) enum SizeTable {
         log_median: f64,
         sigma: f64,
         smallest: f64,
+        largest: f64,
     },
 }
 
@@ -220,6 +237,11 @@ impl SizeTable {
                 log_median: (*median as f64).ln(),
                 sigma: *sigma,
                 smallest: needed as f64,
+                largest: if *median > TAIL_BYTES_MAX {
+                    VALUE_BYTES_MAX as f64
+                } else {
+                    TAIL_BYTES_MAX as f64
+                },
             },
         }
     }
@@ -239,9 +261,10 @@ impl SizeTable {
                 log_median,
                 sigma,
                 smallest,
+                largest,
             } => {
                 let drawn = (log_median + sigma * normal(one, two())).exp();
-                drawn.round().clamp(*smallest, VALUE_BYTES_MAX as f64) as usize
+                drawn.round().clamp(*smallest, *largest) as usize
             }
         }
     }
@@ -337,9 +360,18 @@ mod tests {
                 "{text}"
             );
         }
-        for text in ["1048577", "64..1048577", "64:1,1048577:1", "lognormal:1048577,1"] {
+        for text in [
+            "67108865",
+            "64..67108865",
+            "64:1,67108865:1",
+            "lognormal:67108865,1",
+        ] {
             let error = text.parse::<ValueSize>().unwrap().check(30).unwrap_err();
-            assert_eq!(error, WorkloadError::ValueTooLarge { asked: 1_048_577 }, "{text}");
+            assert_eq!(
+                error,
+                WorkloadError::ValueTooLarge { asked: 67_108_865 },
+                "{text}"
+            );
         }
         assert!(
             ValueSize::Range(64, 30).check(30).is_err() && ValueSize::Weighted(vec![]).check(30).is_err()
@@ -381,7 +413,7 @@ mod tests {
         let wide = draws("lognormal:256,6");
         assert_eq!(
             (wide.iter().min(), wide.iter().max()),
-            (Some(&30), Some(&VALUE_BYTES_MAX))
+            (Some(&30), Some(&TAIL_BYTES_MAX))
         );
         assert!(draws("lognormal:256,0").iter().all(|size| *size == 256));
     }

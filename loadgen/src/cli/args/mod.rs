@@ -42,9 +42,10 @@ Exit codes:
   0    the run completed and was recorded
   1    data corruption (a value that was never written), or `compare` found a regression or a violation
   2    wrong usage
-  5    environment error: a node is unreachable, or a disk not writable (findings of the run take precedence)
+  5    environment error: a node is unreachable, the store refuses an operation before the run, or a disk is not writable
+       (findings of the run take precedence)
   97   the run was aborted: --overflow abort, or a threshold with `abort`
-  98   --fail-on names the verdict of the run
+  98   no operation succeeded, or --fail-on names the verdict of the run
   99   a threshold failed
   130  interrupted; partial results are recorded (search and sweep print them)";
 

@@ -29,7 +29,7 @@ mod rules;
 use std::time::Duration;
 
 use engine::run_data::RunData;
-use reports::record::{Bottleneck, Load, Nanos, OperationLoad, Resources};
+use reports::record::{Bottleneck, BottleneckKind, Load, Nanos, OperationLoad, OutcomeKind, Resources};
 
 pub use crate::verdict::{CPU_LIMIT_SHARE, CPU_SHARE_MAX, WAITED_SHARE_MAX};
 
@@ -130,7 +130,32 @@ pub(crate) fn bottleneck_of(data: &RunData) -> Option<Bottleneck> {
         }),
         ..Evidence::of_load(load, measured)
     };
-    Some(bottleneck(data.resources.as_ref()?, &evidence))
+    let found = bottleneck(data.resources.as_ref()?, &evidence);
+    let is_queue = found.kind == BottleneckKind::Queue;
+    Some(refusals(load).filter(|_| is_queue).unwrap_or(found))
+}
+
+/// The result if errors that have nothing to do with speed are enough to miss the plan.
+fn refusals(load: &Load) -> Option<Bottleneck> {
+    use OutcomeKind::{NotLeader, Refused, Rejected, Transport, Unavailable, Unlabelled, Unsure};
+    let outcomes = &load.total.as_ref()?.outcomes;
+    let kinds = [
+        NotLeader,
+        Refused,
+        Rejected,
+        Transport,
+        Unavailable,
+        Unlabelled,
+        Unsure,
+    ];
+    let count: u64 = kinds
+        .iter()
+        .filter_map(|kind| Some(outcomes.get(kind)?.count))
+        .sum();
+    (count as f64 > load.planned as f64 * (1.0 - PLAN_MET_SHARE)).then(|| Bottleneck {
+        kind: BottleneckKind::Unknown,
+        sentence: "unknown: errors kept the store from the planned rate".to_owned(),
+    })
 }
 
 /// Determines what limited the run.

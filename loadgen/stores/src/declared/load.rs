@@ -4,11 +4,13 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
+use storefile::model::Anomaly;
 use storefile::{Placeholders, StoreFile};
 
 use super::launcher::{files, place_of_arguments};
 use super::{Launcher, parts, placeholders, programs, start_commands};
 use crate::store::Settings;
+use crate::store::settings::has;
 use crate::target::{
     BoxFuture, Installed, Launch, LocalError, NodeCommand, NodeStatus, Plan, Program, Startup,
 };
@@ -100,8 +102,28 @@ impl Launch for FileLaunch {
             .loadgen
             .as_ref()
             .and_then(|load| load.durability.as_deref());
-        let computed = || parts::manual(self.file).map(|manual| (manual.durability)(&self.settings));
-        stated
+        let computed = || {
+            let manual = parts::manual(self.file)?;
+            let given = self.settings.iter();
+            let usual = given.map(|(name, value)| ((manual.usual_name)(name), value.clone()));
+            Some((manual.durability)(&usual.collect()))
+        };
+        // What the file states is about its defaults.
+        let weakened = self.file.guarantees.iter().find(|entry| {
+            let are_given = entry
+                .when
+                .iter()
+                .all(|(name, wanted)| has(&self.settings, name, wanted));
+            are_given && !entry.when.is_empty() && entry.allows.contains(&Anomaly::LostWrites)
+        });
+        weakened
+            .map(|entry| {
+                entry
+                    .says
+                    .as_deref()
+                    .unwrap_or("with these settings, acknowledged writes may be lost")
+            })
+            .or(stated)
             .or_else(computed)
             .unwrap_or("durability is not stated (`loadgen.durability` in the store file)")
     }

@@ -9,7 +9,7 @@ use storefile::{StoreFile, model};
 use super::load::FileLaunch;
 use super::{builtin, http, parts, program};
 use crate::call::Call;
-use crate::outcome::Disposition;
+use crate::outcome::{Disposition, Obstacle};
 use crate::store::Settings;
 use crate::target::{
     BoxFuture, ClientBreak, ClusterView, Launch, Malformed, NodeStatus, Reply, Sharding, Target,
@@ -125,6 +125,10 @@ impl Target for Declared {
 
     fn disposition(&self, status: &RpcStatus) -> Disposition {
         self.client.disposition(status)
+    }
+
+    fn obstacle(&self, status: &RpcStatus) -> Obstacle {
+        self.client.obstacle(status)
     }
 
     fn leader_hint<'a>(&self, status: &'a RpcStatus) -> (Option<&'a str>, Option<&'a str>) {

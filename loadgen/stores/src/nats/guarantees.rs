@@ -45,15 +45,18 @@ fn of(setup: &Setup<'_>) -> Guarantees {
     guarantees
 }
 
+/// The bucket may have fewer replicas than the cluster has nodes.
 fn durability(settings: &Settings) -> &'static str {
     match settings.get(SYNC_INTERVAL) {
-        Some(interval) if interval.eq_ignore_ascii_case(ALWAYS) => {
-            "every write is synced on a majority before it is acknowledged"
+        Some(_) if settings::has(settings, SYNC_INTERVAL, ALWAYS) => {
+            "every write is synced on a majority of the bucket's replicas before it is acknowledged"
         }
         Some(_) => {
-            "an acknowledged write is in the memory of a majority, and on their disks after `sync_interval`"
+            "an acknowledged write is in the memory of a majority of the bucket's replicas, and on their disks within `sync_interval`"
         }
-        None => "an acknowledged write is in the memory of a majority, and on their disks two minutes later",
+        None => {
+            "an acknowledged write is in the memory of a majority of the bucket's replicas, and on their disks within two minutes"
+        }
     }
 }
 

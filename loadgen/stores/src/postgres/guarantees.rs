@@ -28,13 +28,22 @@ fn of(setup: &Setup<'_>) -> Guarantees {
     };
     let is_unflushed = switch_of(settings, COMMIT) == Some(false);
     let waits_for_standby = is_synchronous(settings) && !is_unflushed && !has(settings, COMMIT, "local");
+    let skips_syncs = switch_of(settings, FSYNC) == Some(false);
     let mut guarantees = match waits_for_standby {
         true => Guarantees::new(
             "in synchronous mode, it only promotes a standby that has all committed transactions",
             MODES,
         ),
+        false if is_unflushed && skips_syncs => Guarantees::new(
+            "a crash of the server alone, not of its machine, loses at most the commits of three times `wal_writer_delay`",
+            WRITE_AHEAD_LOG,
+        ),
         false if is_unflushed => Guarantees::new(
             "a crash loses at most the commits of three times `wal_writer_delay`",
+            WRITE_AHEAD_LOG,
+        ),
+        false if skips_syncs => Guarantees::new(
+            "a commit is written to the write-ahead log, and only a failover or a crash of the machine may lose it",
             WRITE_AHEAD_LOG,
         ),
         false => Guarantees::new(
@@ -62,7 +71,7 @@ fn of(setup: &Setup<'_>) -> Guarantees {
         let text = "with `synchronous_commit: off`, a crash may lose the latest commits";
         guarantees.allow(loss(CRASHES, age), text, WRITE_AHEAD_LOG);
     }
-    if switch_of(settings, FSYNC) == Some(false) {
+    if skips_syncs {
         let text = "with `fsync: off`, a power failure may lose or corrupt data";
         guarantees.allow(loss(POWER_LOSS, None), text, WRITE_AHEAD_LOG);
     } else if setup.nodes > 1 && has(settings, COMMIT, "remote_write") {

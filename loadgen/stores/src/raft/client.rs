@@ -7,7 +7,7 @@ use proto::metadata;
 use record::{Operation, OutcomeKind};
 
 use crate::call::Call;
-use crate::outcome::{Answer, Disposition};
+use crate::outcome::{Answer, Disposition, Obstacle};
 use crate::target::protobuf::{Fields, put_bytes, put_number, put_text};
 use crate::target::{Launch, Malformed, NodeStatus, Reply, Target};
 use crate::wire::{Method, RpcStatus};
@@ -124,6 +124,17 @@ impl Target for Raft {
             (_, code::CANCELLED) => Disposition::Ambiguous(OutcomeKind::Cancelled),
             _ => Disposition::Ambiguous(OutcomeKind::Unlabelled),
         }
+    }
+
+    fn obstacle(&self, status: &RpcStatus) -> Obstacle {
+        match status.field(metadata::REASON) {
+            Some(metadata::DISK_FULL) => Obstacle::Space,
+            _ => Obstacle::Overload,
+        }
+    }
+
+    fn value_bytes_max(&self) -> Option<usize> {
+        Some(1 << 20)
     }
 
     fn leader_hint<'a>(&self, status: &'a RpcStatus) -> (Option<&'a str>, Option<&'a str>) {

@@ -5,7 +5,7 @@ use record::Operation;
 
 use super::client::Raft;
 use crate::call::Call;
-use crate::outcome::Disposition;
+use crate::outcome::{Disposition, Obstacle};
 use crate::target::protobuf::put_number;
 use crate::target::{Launch, Malformed, NodeStatus, Reply, Target};
 use crate::wire::{Method, RpcStatus};
@@ -45,6 +45,10 @@ impl Target for LeaseReads {
 
     fn disposition(&self, status: &RpcStatus) -> Disposition {
         Raft.disposition(status)
+    }
+
+    fn obstacle(&self, status: &RpcStatus) -> Obstacle {
+        Raft.obstacle(status)
     }
 
     fn leader_hint<'a>(&self, status: &'a RpcStatus) -> (Option<&'a str>, Option<&'a str>) {

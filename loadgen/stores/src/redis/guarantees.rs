@@ -135,13 +135,21 @@ fn snapshot_age(settings: &Settings) -> Option<Duration> {
 
 fn durability(settings: &Settings) -> &'static str {
     let appends = switch_of(settings, "appendonly") == Some(true);
+    let skips_syncs =
+        has(settings, "appendfsync", "no") || switch_of(settings, "no-appendfsync-on-rewrite") == Some(true);
     match (waits(settings), appends) {
+        (false, false) => "an acknowledged write is in the memory of one node",
+        (true, false) => "an acknowledged write is in the memory of several nodes",
+        (false, true) if skips_syncs => {
+            "an acknowledged write is in the memory of one node, and the operating system may decide when it is synced"
+        }
+        (true, true) if skips_syncs => {
+            "an acknowledged write is in the memory of several nodes, and the operating system may decide when it is synced"
+        }
         (_, true) if has(settings, "appendfsync", "always") => {
             "every write is synced on the primary before it is acknowledged"
         }
-        (false, false) => "an acknowledged write is in the memory of one node",
         (false, true) => "an acknowledged write is in the memory of one node, and on its disk a second later",
-        (true, false) => "an acknowledged write is in the memory of several nodes",
         (true, true) => {
             "an acknowledged write is in the memory of several nodes, and on their disks a second later"
         }

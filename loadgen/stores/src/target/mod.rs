@@ -23,7 +23,7 @@ use record::{Operation, OutcomeKind};
 use thiserror::Error;
 
 use crate::call::Call;
-use crate::outcome::{Answer, Disposition};
+use crate::outcome::{Answer, Disposition, Obstacle};
 use crate::wire::{Carrier, Codec, CodecError, Method, RpcStatus};
 
 pub use cluster_view::{ClientBreak, ClusterView, NodeView};
@@ -133,6 +133,18 @@ pub trait Target: fmt::Debug + Send + Sync + 'static {
     /// wrong. If a write is classified as not executed but was executed, the history is wrong.
     fn disposition(&self, _status: &RpcStatus) -> Disposition {
         Disposition::Ambiguous(OutcomeKind::Unlabelled)
+    }
+
+    /// The cause of an error whose disposition is [`Disposition::Again`].
+    #[doc(hidden)]
+    fn obstacle(&self, _status: &RpcStatus) -> Obstacle {
+        Obstacle::Overload
+    }
+
+    /// The size of the largest value, if no setting of the store can change it.
+    #[doc(hidden)]
+    fn value_bytes_max(&self) -> Option<usize> {
+        None
     }
 
     /// Identifier and address of the leader, if the error names them.

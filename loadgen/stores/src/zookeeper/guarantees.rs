@@ -21,10 +21,12 @@ pub(crate) const MANUAL: Manual = Manual {
 
 /// Its manual advises clients to `sync` before a read that must not be old, and says that only a write before it is enough.
 fn of(setup: &Setup<'_>) -> Guarantees {
-    let mut guarantees = Guarantees::new(
-        "writes are linearizable and durable, and a read after a write sees all earlier ones",
-        CONSISTENCY,
-    );
+    let holds = if skips_syncs(setup.settings) {
+        "writes are linearizable, and a read after a write sees all earlier ones"
+    } else {
+        "writes are linearizable and durable, and a read after a write sees all earlier ones"
+    };
+    let mut guarantees = Guarantees::new(holds, CONSISTENCY);
     if !settings::has(setup.settings, "sync", "quorum") {
         let (text, source) = match settings::switch_of(setup.settings, "sync") {
             Some(true) => (

@@ -258,7 +258,8 @@ async fn a_lost_agent_is_named_and_stops_the_others() {
 
 async fn load_arrives(stub: &Stub) {
     let arrives = async {
-        while stub.cluster.arrived.load(Ordering::SeqCst) == 0 {
+        // Each agent tries a few operations before the load.
+        while stub.cluster.arrived.load(Ordering::SeqCst) < 20 {
             tokio::time::sleep(Duration::from_millis(2)).await;
         }
     };

@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, HashMap};
 use super::{Counts, Interval, Operation, OperationLoad, Percentiles, RecordError};
 use super::{HistoryReader, TornLine};
 use crate::statistics::supported_rank;
-use crate::{Event, EventKind, Function, MISMATCH, Nanos};
+use crate::{ErrorCounts, Event, EventKind, Function, MISMATCH, Nanos};
 
 /// Length of an interval, unless that gives more than [`INTERVALS_MAX`].
 const INTERVAL: Nanos = 1_000_000_000;
@@ -83,7 +83,7 @@ struct Collector {
     end: Nanos,
     open: HashMap<u64, (Function, Nanos)>,
     completed: Vec<Completed>,
-    errors: BTreeMap<Function, BTreeMap<String, u64>>,
+    errors: BTreeMap<Function, ErrorCounts>,
 }
 
 impl Collector {
@@ -113,7 +113,7 @@ impl Collector {
         };
         if kind != EventKind::Ok {
             let error = event.error.unwrap_or_else(|| "no error text recorded".into());
-            *self.errors.entry(function).or_default().entry(error).or_default() += 1;
+            self.errors.entry(function).or_default().add(&error, 1);
         }
         self.completed.push(Completed {
             function,
@@ -147,7 +147,7 @@ impl Collector {
                     OperationLoad {
                         counts: of_function().fold(Counts::default(), |counts, e| add(counts, e.kind)),
                         service: Some(percentiles(latencies.collect())),
-                        errors: self.errors.remove(&function).unwrap_or_default(),
+                        errors: self.errors.remove(&function).unwrap_or_default().texts(),
                         ..OperationLoad::default()
                     },
                 );

@@ -67,6 +67,12 @@ fn summary(judged: &JudgedRun<'_>, more: &[String]) -> Vec<Line> {
         Some(RunKind::Chaos) => chaos_lines(run),
         Some(RunKind::Load) | None => load_lines(run),
     });
+    lines.extend(
+        Traffic::of(run)
+            .iter()
+            .flat_map(Traffic::error_lines)
+            .map(Line::from),
+    );
     lines.extend(more.iter().cloned().map(Line::from));
     lines.extend(rerun_command(run).map(|command| Line::faint("rerun:", &format!("  {command}"))));
     lines

@@ -96,11 +96,13 @@ const CHECKS_MAX: usize = 5;
 /// Lines below the headline of a [`summary`].
 const FACTS_MAX: usize = 4;
 
-/// The most lines of a summary, in total and of two kinds.
+/// The most lines of a summary, in total and of each kind.
 struct Limits {
     lines: usize,
     checks: usize,
     notes: usize,
+    /// Whether all errors are listed, or only the most frequent one.
+    has_all_errors: bool,
 }
 
 /// Summary of a run in at most [`LINES_MAX`] lines.
@@ -125,6 +127,7 @@ impl JudgedRun<'_> {
             lines: LINES_MAX,
             checks: CHECKS_MAX,
             notes: 3,
+            has_all_errors: false,
         };
         let opening = self.opening();
         let mut lines = vec![verdict::first_line(&opening)];
@@ -149,6 +152,7 @@ impl JudgedRun<'_> {
             lines: usize::MAX,
             checks: usize::MAX,
             notes: usize::MAX,
+            has_all_errors: true,
         };
         let opening = Opening {
             // They are among the checks.
@@ -195,6 +199,11 @@ fn limited_summary(run: &Run, mut lines: Vec<Line>, limits: &Limits) -> Vec<Line
                 .iter()
                 .map(|(f, o)| Line::from(operation_line(*f, o, traffic.measure))),
         );
+        if limits.has_all_errors {
+            lines.extend(traffic.all_error_lines().into_iter().map(Line::from));
+        } else if lines.len() + 2 < limits.lines {
+            lines.extend(traffic.error_lines().into_iter().take(1).map(Line::from));
+        }
     }
     let rerun = rerun_command(run).map(|command| Line::faint("rerun:", &format!(" {command}")));
     let mut faults: Vec<_> = run.timeline.iter().flat_map(|t| &t.faults).enumerate().collect();

@@ -279,8 +279,9 @@ fn disposition(status: &RpcStatus) -> Disposition {
         ) => Disposition::Elsewhere,
         // The node's Raft instance dropped the proposal: there is no leader, or a leadership transfer is in progress.
         (code::UNKNOWN, None) if status.message == "raft proposal dropped" => Disposition::Elsewhere,
-        // Too many committed entries are not applied yet. This is checked before the proposal.
-        (code::RESOURCE_EXHAUSTED, Some("too many requests")) => Disposition::Again,
+        // Too many committed entries are not applied yet. This is checked before the proposal. The servers send it as `Unknown`,
+        // although their list of errors has the other code.
+        (code::UNKNOWN | code::RESOURCE_EXHAUSTED, Some("too many requests")) => Disposition::Again,
         // The request is validated before the proposal.
         (
             code::INVALID_ARGUMENT,

@@ -188,6 +188,7 @@ fn errors_are_classified() {
         (9, "etcdserver: rpc not supported for learner", Elsewhere),
         (2, "raft proposal dropped", Elsewhere),
         (8, "etcdserver: too many requests", Again),
+        (2, "etcdserver: too many requests", Again),
         (3, "etcdserver: key is not provided", Rejected),
         (3, "etcdserver: value is provided", Rejected),
         (3, "etcdserver: lease is provided", Rejected),

@@ -25,7 +25,7 @@ use std::sync::Arc;
 use record::OutcomeKind;
 
 use crate::call::Call;
-use crate::outcome::Disposition;
+use crate::outcome::{Disposition, Obstacle};
 use crate::target::sql::{self, Login, Report};
 use crate::target::{Launch, Malformed, NodeStatus, Reply, Target};
 use crate::wire::{Codec, RpcStatus};
@@ -142,6 +142,13 @@ impl Target for Galera {
             // Access denied to a database or a table, and a key or a message that is too long.
             "1044" | "1142" | "1143" | "1406" | "1153" => Disposition::Rejected,
             _ => Disposition::Ambiguous(OutcomeKind::Unlabelled),
+        }
+    }
+
+    fn obstacle(&self, status: &RpcStatus) -> Obstacle {
+        match Report::severity_and_code(status).1 {
+            "1213" | "1020" => Obstacle::Conflict,
+            _ => Obstacle::Overload,
         }
     }
 

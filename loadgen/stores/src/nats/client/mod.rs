@@ -28,7 +28,7 @@ use std::sync::Arc;
 use record::OutcomeKind;
 
 use crate::call::Call;
-use crate::outcome::{Answer, Disposition};
+use crate::outcome::{Answer, Disposition, Obstacle};
 use crate::target::{Launch, Malformed, NodeStatus, Reply, Target};
 use crate::wire::{Codec, RpcStatus};
 use entry::Entry;
@@ -111,6 +111,13 @@ impl Target for Nats {
             Some(codec::BUSY) => Disposition::Again,
             Some(codec::FORBIDDEN) => Disposition::Rejected,
             _ => Disposition::Ambiguous(OutcomeKind::Unlabelled),
+        }
+    }
+
+    fn obstacle(&self, status: &RpcStatus) -> Obstacle {
+        match status.field(codec::NOT_EXECUTED) {
+            Some(codec::BUSY) => Obstacle::Conflict,
+            _ => Obstacle::Overload,
         }
     }
 

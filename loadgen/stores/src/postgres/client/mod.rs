@@ -25,7 +25,7 @@ use std::sync::Arc;
 use record::OutcomeKind;
 
 use crate::call::Call;
-use crate::outcome::Disposition;
+use crate::outcome::{Disposition, Obstacle};
 use crate::target::sql::{self, Login, Report};
 use crate::target::{Launch, Malformed, NodeStatus, Reply, Target};
 use crate::wire::{Codec, RpcStatus};
@@ -105,6 +105,13 @@ impl Target for Postgres {
             // Insufficient privilege, invalid byte sequence, and a key that is too long for an index.
             ("ERROR", "42501" | "22021" | "54000") => Disposition::Rejected,
             _ => Disposition::Ambiguous(OutcomeKind::Unlabelled),
+        }
+    }
+
+    fn obstacle(&self, status: &RpcStatus) -> Obstacle {
+        match Report::severity_and_code(status).1 {
+            "40001" | "40P01" | "55P03" => Obstacle::Conflict,
+            _ => Obstacle::Overload,
         }
     }
 

@@ -124,8 +124,8 @@ impl Target for Redis {
         match code {
             "READONLY" | "MOVED" | "ASK" => Disposition::Redirect,
             "LOADING" | "MASTERDOWN" | "NOREPLICAS" | "MISCONF" | "CLUSTERDOWN" => Disposition::Elsewhere,
-            "OOM" | "TRYAGAIN" | "BUSY" => Disposition::Again,
-            "NOAUTH" | "WRONGPASS" | "NOPERM" | "WRONGTYPE" => Disposition::Rejected,
+            "TRYAGAIN" | "BUSY" => Disposition::Again,
+            "OOM" | "NOAUTH" | "WRONGPASS" | "NOPERM" | "WRONGTYPE" => Disposition::Rejected,
             "ERR" if status.message.starts_with(resp::UNKNOWN_COMMAND) => Disposition::Rejected,
             "UNBLOCKED" => Disposition::Ambiguous(OutcomeKind::Unsure),
             _ if status.field(resp::NOT_REPLICATED).is_some() => Disposition::Ambiguous(OutcomeKind::Unsure),

@@ -187,7 +187,11 @@ impl LocalCluster {
                 software: launch.software(&status),
                 nodes: count,
                 flags: launch.command_with(&plan, 0, additional).arguments,
-                durability: launch.durability(),
+                durability: if additional.is_empty() {
+                    launch.durability()
+                } else {
+                    "durability is not stated, because --node-arg may change it"
+                },
                 filesystem,
                 in_memory,
             },

@@ -1,0 +1,174 @@
+//! Tries each kind of operation once before a measurement, so that a store that refuses one says why before the clock starts.
+//!
+//! The operations use a key that no load uses, with the prefix of the workload, because permissions may depend on it. The key is deleted
+//! again, and nothing of this is in a history or in the results. A workload that only reads gets no write.
+
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use record::format::plural;
+use record::{Operation, OutcomeKind};
+use stores::outcome::{Failure, Outcome};
+use tokio::time::sleep;
+
+use crate::BoxFuture;
+use crate::client::{Call, Client};
+use crate::workload::Workload;
+
+/// How long an operation is repeated: longer than an election takes.
+const PATIENCE: Duration = Duration::from_secs(5);
+/// Limits of the timeout. A measurement may have one that only some operations meet, or practically none.
+const TIMEOUT_MIN: Duration = Duration::from_secs(2);
+const TIMEOUT_MAX: Duration = Duration::from_secs(30);
+/// The pause before the first repetition; it doubles with each further one.
+const PAUSE_FIRST: Duration = Duration::from_millis(20);
+/// The key is between one and two times this far beyond the records, where no insert gets.
+const KEY_DISTANCE: u64 = 1_000_000_000_000;
+/// No store is expected to refuse a value of this size for its size.
+const SMALL_VALUE_BYTES: usize = 256;
+
+/// What came of the operations.
+#[derive(Debug, Default)]
+pub struct Preflight {
+    /// The first one that has not succeeded.
+    pub refusal: Option<Refusal>,
+    /// The key, if it may have been written and could not be deleted, and why.
+    pub left: Option<(Arc<str>, Failure)>,
+}
+
+/// An operation that has not succeeded.
+#[derive(Debug)]
+pub struct Refusal {
+    /// The operation, as in `a put of 256 bytes`.
+    pub what: String,
+    /// The reason.
+    pub failure: Failure,
+    /// The size of a smaller value that the store has accepted.
+    pub accepted_bytes: Option<usize>,
+}
+
+/// Tries what these operations of the workload send, with its largest value. `timeout` is that of the measurement.
+pub fn preflight<'a>(
+    client: &'a Client,
+    workload: &'a Workload,
+    operations: &'a [Operation],
+    timeout: Duration,
+) -> BoxFuture<'a, Preflight> {
+    Box::pin(async move {
+        let distance = KEY_DISTANCE + hosts::random() as u64 % KEY_DISTANCE;
+        let mut tries = Tries {
+            client,
+            workload,
+            key: workload.key(workload.key_count() + distance),
+            timeout: timeout.clamp(TIMEOUT_MIN, TIMEOUT_MAX),
+            may_exist: false,
+        };
+        let refusal = tries.all(operations).await.err();
+        let mut left = None;
+        if tries.may_exist && client.target().supports(Operation::Delete) {
+            let key = Arc::clone(&tries.key);
+            // The user has waited for this store already.
+            let patience = if refusal.is_some() {
+                Duration::ZERO
+            } else {
+                PATIENCE
+            };
+            let deleted = tries.execute(&Call::Delete { key }, patience).await;
+            left = deleted.err().map(|failure| (tries.key, failure));
+        }
+        Preflight { refusal, left }
+    })
+}
+
+struct Tries<'a> {
+    client: &'a Client,
+    workload: &'a Workload,
+    key: Arc<str>,
+    timeout: Duration,
+    /// Whether the key may have a value.
+    may_exist: bool,
+}
+
+impl Tries<'_> {
+    async fn all(&mut self, operations: &[Operation]) -> Result<(), Refusal> {
+        use Operation::{Cas, Delete, Get, Insert, Put, Rmw, Scan};
+        let has = |kinds: &[Operation]| kinds.iter().any(|kind| operations.contains(kind));
+        let key = Arc::clone(&self.key);
+        let bytes = self.workload.config().value_size.largest();
+        let value = self.workload.value_of_size(&key, bytes);
+        let puts = has(&[Put, Insert, Rmw]) || (has(&[Cas]) && !self.client.target().can_create());
+        let put = Call::Put {
+            key: Arc::clone(&key),
+            value: value.clone(),
+        };
+        let cas = Call::Cas {
+            key: Arc::clone(&key),
+            expected: puts.then(|| value.clone()),
+            value,
+        };
+        let scan = Call::Scan {
+            start: Arc::clone(&key),
+            limit: 1,
+        };
+        let get = Call::Get {
+            key: Arc::clone(&key),
+        };
+        let size = plural(bytes as u64, "byte");
+        for (is_sent, call, what) in [
+            (puts, put, format!("a put of {size}")),
+            (has(&[Cas]), cas, format!("a compare-and-swap of {size}")),
+            (has(&[Get, Rmw]), get, "a get".to_owned()),
+            (has(&[Scan]), scan, "a scan".to_owned()),
+            (has(&[Delete]), Call::Delete { key }, "a delete".to_owned()),
+        ] {
+            if is_sent && let Err(failure) = self.execute(&call, PATIENCE).await {
+                let is_accepted = bytes > SMALL_VALUE_BYTES && self.accepts_small(call).await;
+                return Err(Refusal {
+                    what,
+                    failure,
+                    accepted_bytes: is_accepted.then_some(SMALL_VALUE_BYTES),
+                });
+            }
+        }
+        Ok(())
+    }
+
+    /// Whether a write succeeds with a small value. Some stores close the connection on a large one, and say nothing.
+    async fn accepts_small(&mut self, mut call: Call) -> bool {
+        let small = self.workload.value_of_size(&self.key, SMALL_VALUE_BYTES);
+        match &mut call {
+            Call::Put { value, .. } => *value = small,
+            Call::Cas { expected, value, .. } => {
+                *expected = expected.as_ref().map(|_| small.clone());
+                *value = small;
+            }
+            Call::Get { .. } | Call::Scan { .. } | Call::Delete { .. } => return false,
+        }
+        self.execute(&call, Duration::ZERO).await.is_ok()
+    }
+
+    /// Repeats a call until it succeeds, every node has rejected it, or `patience` is over. All calls here can be repeated.
+    async fn execute(&mut self, call: &Call, patience: Duration) -> Result<(), Failure> {
+        let (began, mut pause) = (Instant::now(), PAUSE_FIRST);
+        let (mut earlier, mut rejections) = (None, 0);
+        let sets_value = matches!(call, Call::Put { .. } | Call::Cas { .. });
+        loop {
+            let result = self.client.execute(call, Instant::now() + self.timeout).await;
+            self.may_exist |= sets_value && !matches!(result.outcome, Outcome::Failed(_));
+            let failure = match result.outcome {
+                Outcome::Ok(_) => {
+                    self.may_exist &= !matches!(call, Call::Delete { .. });
+                    return Ok(());
+                }
+                Outcome::Failed(failure) | Outcome::Unknown(failure) => failure.or_earlier(earlier.take()),
+            };
+            rejections += usize::from(failure.kind == OutcomeKind::Rejected);
+            if rejections >= self.client.endpoints().len() || began.elapsed() + pause >= patience {
+                return Err(failure);
+            }
+            earlier = Some(failure);
+            sleep(pause).await;
+            pause *= 2;
+        }
+    }
+}

@@ -1,0 +1,172 @@
+//! A store that refuses, with every command that sends a workload.
+
+use std::time::Instant;
+
+use loadgen::{Outcome, RunClock};
+use tempfile::TempDir;
+use tokio::net::TcpListener;
+use tokio::time::timeout;
+use tonic::Code;
+
+use crate::common::*;
+
+/// The commands that send no workload.
+const OTHERS: [&str; 9] = [
+    "cleanup",
+    "show",
+    "list",
+    "export",
+    "schema",
+    "agent",
+    "completions",
+    "man",
+    "help",
+];
+
+/// The exit code of `loadgen`, and all that it has printed.
+async fn outcome(line: &str, folder: &TempDir) -> (i32, String) {
+    let output = loadgen(&words(line)).current_dir(folder.path()).output();
+    let output = timeout(TEST_TIMEOUT, output).await.unwrap().unwrap();
+    let printed = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
+    (output.status.code().unwrap(), printed)
+}
+
+async fn measuring_commands(folder: &TempDir) -> Vec<String> {
+    let (_, help) = outcome("--help", folder).await;
+    let lines = help.lines().skip_while(|line| *line != "Commands:").skip(1);
+    let lines = lines
+        .take_while(|line| !line.is_empty())
+        .filter(|line| !line.starts_with("   "));
+    let names = lines.filter_map(|line| line.split_whitespace().next());
+    let names: Vec<String> = names
+        .filter(|name| !OTHERS.contains(name))
+        .map(str::to_owned)
+        .collect();
+    assert!(names.len() >= 6, "{help}");
+    names
+}
+
+/// A short measurement of puts.
+async fn line(command: &str, stub: &Stub) -> String {
+    let target = format!("--target raft://{}", stub.endpoints()[0]);
+    let work = "--mix put=1 --key-space 200 --timeout 200ms";
+    let load = format!("{work} --rate 500 --duration 300ms");
+    match command {
+        "run" => format!("run {target} {load} --no-sampling"),
+        "load" => format!("load {target} {work}"),
+        "compare" => format!("compare {target} {target} --trials 1 -- {load} --no-sampling"),
+        "sweep" => format!("sweep {target} {work} --rates 500 --repetitions 1 --duration 300ms --warmup 0s"),
+        "search" => format!(
+            "search {target} {work} --slo errors:count<1 --guess 10k --min-rate 500 --probe-length 300ms --warmup 0s"
+        ),
+        "coordinate" => {
+            let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+            let agent = listener.local_addr().unwrap();
+            tokio::spawn(loadgen::agents::serve(listener, RunClock::start()));
+            format!("coordinate --agents {agent} -- run {target} {load}")
+        }
+        other => panic!("add a line for `loadgen {other}`, or list it among the others"),
+    }
+}
+
+#[tokio::test]
+async fn no_command_starts_on_a_store_that_refuses() {
+    let folder = TempDir::new().unwrap();
+    for command in measuring_commands(&folder).await {
+        let stub = Stub::start(1).await;
+        stub.set(Fault::RefusesAfter(0, Code::InvalidArgument));
+        let (code, printed) = outcome(&line(&command, &stub).await, &folder).await;
+        assert_eq!(code, 5, "{command}: {printed}");
+        assert!(
+            printed.contains("a put of 256 bytes does not succeed") && printed.contains("is read-only"),
+            "{command}: {printed}"
+        );
+    }
+    assert_eq!(outcome("show latest", &folder).await.0, 2, "no run is recorded");
+}
+
+#[tokio::test]
+async fn no_command_exits_with_0_if_the_store_refuses_once_the_clock_runs() {
+    let folder = TempDir::new().unwrap();
+    for command in measuring_commands(&folder).await {
+        let stub = Stub::start(1).await;
+        // The errors of a measurement are retried until the deadline. That of a record is too far away for a test.
+        let (fault, expected) = match command.as_str() {
+            "load" => (Fault::RefusesAfter(3, Code::InvalidArgument), 5),
+            _ => (Fault::RefusesAfter(2, Code::Unavailable), 98),
+        };
+        stub.set(fault);
+        let (code, printed) = outcome(&line(&command, &stub).await, &folder).await;
+        assert_eq!(code, expected, "{command}: {printed}");
+        assert!(printed.contains("is read-only"), "{command}: {printed}");
+        assert!(
+            !printed.contains("other errors") && !printed.contains("overloaded"),
+            "{printed}"
+        );
+        assert_eq!(stub.keys(), [""; 0], "{command}");
+    }
+}
+
+#[tokio::test]
+async fn record_page_and_comparison_have_the_reason() {
+    let folder = TempDir::new().unwrap();
+    let stub = Stub::start(1).await;
+    let run = line("run", &stub).await;
+    for name in ["a", "b"] {
+        stub.set(Fault::RefusesAfter(2, Code::InvalidArgument));
+        assert_eq!(outcome(&format!("{run} --out {name}"), &folder).await.0, 98);
+    }
+    for file in ["a/load.json", "a/report.html"] {
+        let text = std::fs::read_to_string(folder.path().join(file)).unwrap();
+        assert!(text.contains("is read-only (and similar)"), "{file}");
+    }
+    let (code, printed) = outcome("compare a b", &folder).await;
+    assert!(code != 0 && printed.contains("is read-only"), "{code}: {printed}");
+}
+
+#[tokio::test]
+async fn a_workload_that_only_reads_writes_nothing() {
+    let (folder, stub) = (TempDir::new().unwrap(), Stub::start(1).await);
+    let target = &stub.endpoints()[0];
+    let run = format!("run --endpoints {target} --mix get=1 --closed --clients 1 -n 10 --no-sampling");
+    let (code, printed) = outcome(&run, &folder).await;
+    assert_eq!((code, stub.executed()), (0, 11), "{printed}");
+    assert!(printed.contains("--no-preload"), "{printed}");
+}
+
+#[tokio::test]
+async fn records_that_cannot_be_read_are_not_missing() {
+    let (folder, stub) = (TempDir::new().unwrap(), Stub::start(1).await);
+    stub.set(Fault::RefusesAfter(3 + 200, Code::PermissionDenied));
+    let (code, printed) = outcome(&line("load", &stub).await, &folder).await;
+    assert_eq!(code, 5, "{printed}");
+    assert!(
+        printed.contains("cannot be read") && printed.contains("is read-only"),
+        "{printed}"
+    );
+}
+
+#[tokio::test]
+async fn a_node_that_is_down_does_not_hide_the_reason_of_another() {
+    let ((_socket, down), stub) = (refusing_address(), Stub::start(1).await);
+    stub.set(Fault::RefusesAfter(0, Code::Unavailable));
+    let options = loadgen::ClientOptions {
+        retries: Some(1),
+        ..loadgen::ClientOptions::default()
+    };
+    let client = loadgen::Client::connect(&[&stub.endpoints()[0], &down], options).unwrap();
+    let result = client.put("k", "v", Instant::now() + TEST_TIMEOUT).await;
+    assert!(
+        matches!(&result.outcome, Outcome::Failed(failure) if failure.label().ends_with("is read-only")),
+        "{result:?}"
+    );
+}
+
+#[tokio::test]
+async fn the_limit_of_the_reference_store_is_not_that_of_others() {
+    let folder = TempDir::new().unwrap();
+    let run = "run --closed --clients 1 -n 3 --value-size 2000000 --no-sampling --target";
+    let (code, printed) = outcome(&format!("{run} raft://"), &folder).await;
+    assert!(code == 2 && printed.contains("the limit of raft://"), "{printed}");
+    assert_eq!(outcome(&format!("{run} null://"), &folder).await.0, 0);
+}
