@@ -151,7 +151,7 @@ impl DisplayKind {
 
     fn line(&self, text: String) {
         match self {
-            DisplayKind::Bar(bar) => bar.println(text),
+            DisplayKind::Bar(bar) => bar.suspend(|| print_stderr(&text)),
             _ => print_stderr(&text),
         }
     }
