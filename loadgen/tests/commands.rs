@@ -28,7 +28,7 @@ fn every_command_and_flag_copes() {
         .unwrap();
     let agent = TcpListener::bind("127.0.0.1:0").unwrap();
     let coordinate = format!(
-        "coordinate --agents {} -- --target null:// --rate 10",
+        "coordinate --agents {0} -- run --endpoints {0} --rate 10",
         agent.local_addr().unwrap()
     );
     Commands {
