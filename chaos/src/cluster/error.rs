@@ -44,7 +44,7 @@ pub enum ClusterError {
         source: io::Error,
     },
     /// A node ended before it was ready.
-    #[error("node {node} ended before it was ready ({exit}); last lines of {}: {tail}", log.display())]
+    #[error("node {node} ended before it was ready ({exit}); from {}: {tail}", log.display())]
     EndedEarly {
         /// The node's name.
         node: String,
@@ -52,7 +52,7 @@ pub enum ClusterError {
         exit: Exit,
         /// The path of its log.
         log: PathBuf,
-        /// The last lines of its log.
+        /// The errors in its log, and its last lines.
         tail: String,
     },
     /// A node did not respond in time.
@@ -68,7 +68,7 @@ pub enum ClusterError {
         log: PathBuf,
     },
     /// A node exited unexpectedly, or with an error.
-    #[error("node {node} {what}; last lines of {}: {tail}", log.display())]
+    #[error("node {node} {what}; from {}: {tail}", log.display())]
     Crashed {
         /// Whether the node blames its environment.
         surroundings: bool,
@@ -78,7 +78,7 @@ pub enum ClusterError {
         what: String,
         /// The path of its log.
         log: PathBuf,
-        /// The last lines of its log.
+        /// The errors in its log, and its last lines.
         tail: String,
     },
     /// The kernel killed a node because memory had run out.

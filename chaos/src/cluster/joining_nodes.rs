@@ -37,7 +37,8 @@ impl Cluster {
             seat.name = self.own_name(node);
         }
         plan.seats
-            .push(NodeSpec::new(&plan.folder, self.next_newcomer(), &port));
+            .push(NodeSpec::new(self.folder(), self.next_newcomer(), &port));
+        let plan = self.folder.apply(plan);
         let node = plan.seats.len() - 1;
         let mut process = self.prepare_node(&plan, (number, node)).await?;
         process.as_node().add_argument("--join".to_owned()).await?;

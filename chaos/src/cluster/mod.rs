@@ -39,7 +39,7 @@ use std::time::Duration;
 
 use loadgen::client::Security;
 use loadgen::target::{Installed, Plan, Ports, Target};
-use stores::target::ClusterView;
+use stores::target::{ClusterView, PlainFolder};
 use tokio::net::TcpListener;
 
 use crate::node::ChildNode;
@@ -138,6 +138,8 @@ pub struct Cluster {
     /// The name or id in its cluster of each external node, if it reports one.
     identities: Vec<Option<String>>,
     encryption: Encryption,
+    /// Declared after the nodes, so that its alias outlives them.
+    folder: PlainFolder,
 }
 
 impl Cluster {
@@ -186,6 +188,8 @@ impl Cluster {
         } else {
             Vec::new()
         };
+        let folder = PlainFolder::create(&spec.folder, kind.startup().map(|startup| startup.file()))?;
+        let plan = folder.apply(plan);
         Ok(Cluster {
             target: kind.target(),
             kind,
@@ -210,6 +214,7 @@ impl Cluster {
             names: NodeNames::default(),
             identities: Vec::new(),
             encryption: Encryption::default(),
+            folder,
         })
     }
 
@@ -388,7 +393,7 @@ impl Cluster {
 
     /// The directory that holds the directories of all nodes.
     pub fn folder(&self) -> &Path {
-        &self.plan.folder
+        self.folder.real()
     }
 
     /// The nodes with their directories and ports, and with the addresses that they advertise.

@@ -2,10 +2,11 @@
 
 use std::time::Duration;
 
-use stores::target::{BoxFuture, StartOrder, StartingNodes};
+use stores::target::{BoxFuture, Log, StartOrder, StartingNodes};
 use tokio::time::sleep;
 
 use super::{Cluster, ClusterError, NodeProcess};
+use crate::node::Node;
 
 /// How often the other nodes are looked at while one is awaited.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
@@ -17,6 +18,35 @@ impl Cluster {
         let order = startup.map_or_else(|| StartOrder::at_once(nodes), |startup| startup.order(nodes));
         order.apply(&mut Starting(&mut self.nodes)).await
     }
+
+    /// Until a managed cluster of a store file serves: fails if a node has ended, or says that it has ignored a setting.
+    pub(crate) async fn check_start(&self) -> Result<(), ClusterError> {
+        let Some(startup) = self.kind.startup().filter(|_| !self.is_external()) else {
+            return Ok(());
+        };
+        for node in &self.nodes {
+            node.shared().poll_exit().await?;
+            startup.check_log(&log_of(node).await).map_err(|what| {
+                let node = node.name().to_owned();
+                ClusterError::Process { node, what }
+            })?;
+        }
+        Ok(())
+    }
+
+    /// The errors in the logs of the nodes, for a cluster that does not serve.
+    pub(crate) async fn logged_errors(&self) -> Option<String> {
+        let mut logs = Vec::new();
+        for node in &self.nodes {
+            logs.push((node.name(), log_of(node).await));
+        }
+        Log::worst(logs)
+    }
+}
+
+/// Empty if it cannot be read.
+async fn log_of(node: &NodeProcess) -> Log {
+    Log::new(&node.shared().read_log().await.unwrap_or_default())
 }
 
 struct Starting<'a>(&'a mut [NodeProcess]);

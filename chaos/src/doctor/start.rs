@@ -6,7 +6,7 @@ use hosts::proc::ProcessStat;
 use hosts::yaml::Location;
 use record::format::count;
 use stores::declared::{self, Launcher, start_commands};
-use stores::target::Plan;
+use stores::target::{Log, Plan};
 
 use super::attempt::name_of;
 use super::finding::{Finding, Row};
@@ -14,9 +14,6 @@ use super::ports::PortWatch;
 use super::{Teller, seconds};
 use crate::cluster::{Cluster, ClusterError, ClusterSpec};
 use crate::store::NodeOptions;
-
-/// Lines from the end of a log.
-const LOG_LINES: usize = 12;
 
 /// Step 1. The file itself is valid, or it would not have been read.
 pub(super) fn check_programs(spec: &ClusterSpec, launcher: &Launcher, tell: &Teller) -> Result<(), Finding> {
@@ -123,14 +120,11 @@ pub(super) fn explain(
     finding.rows([log(plan, node)]).advice(advice)
 }
 
-/// The end of the log of a node.
+/// The errors in the log of a node, and its last lines.
 pub(super) fn log(plan: &Plan, node: usize) -> Row {
     let node_spec = &plan.seats[node];
-    let text = std::fs::read(&node_spec.log).unwrap_or_default();
-    let text = String::from_utf8_lossy(&text);
-    let lines: Vec<&str> = text.lines().filter(|line| !line.trim().is_empty()).collect();
-    let last = &lines[lines.len().saturating_sub(LOG_LINES)..];
-    (format!("end of {}/log", node_spec.name), last.join("\n"))
+    let lines = Log::read(&node_spec.log, 0).excerpt();
+    (format!("from {}/log", node_spec.name), lines.join("\n"))
 }
 
 /// Step 2, once the nodes have started.

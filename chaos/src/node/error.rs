@@ -22,7 +22,7 @@ pub(crate) enum NodeError {
         program: String,
         source: io::Error,
     },
-    #[error("node {node} ended before it was ready ({exit}); last lines of {}: {tail}", log.display())]
+    #[error("node {node} ended before it was ready ({exit}); from {}: {tail}", log.display())]
     EndedEarly {
         node: String,
         exit: Exit,
@@ -36,7 +36,7 @@ pub(crate) enum NodeError {
         waited: Duration,
         log: PathBuf,
     },
-    #[error("node {node} {what}; last lines of {}: {tail}", log.display())]
+    #[error("node {node} {what}; from {}: {tail}", log.display())]
     Crashed {
         surroundings: bool,
         node: String,

@@ -80,9 +80,11 @@ impl StoreFile {
         static PARSED: Mutex<Vec<&'static StoreFile>> = Mutex::new(Vec::new());
         let mut parsed = PARSED.lock().unwrap_or_else(PoisonError::into_inner);
         let absolute = std::path::absolute(path).unwrap_or_else(|_| path.to_owned());
+        // The path may have travelled as a text, and lost the bytes that are not UTF-8.
+        let as_text = |path: &Path| PathBuf::from(path.display().to_string());
         if let Some(known) = parsed
             .iter()
-            .find(|file| file.path == absolute && file.text == text)
+            .find(|file| file.text == text && as_text(&file.path) == as_text(&absolute))
         {
             return Ok(known);
         }

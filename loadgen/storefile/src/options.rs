@@ -28,7 +28,7 @@ impl Definition {
         for (name, value) in given {
             if self.reserved.iter().any(|one| one.eq_ignore_ascii_case(name)) {
                 return Err(format!(
-                    "`{name}` cannot be set: the run chooses the addresses, directories and logins of its nodes; leave it out"
+                    "`{name}` cannot be set: the run chooses the addresses, directories and logins of its nodes, and how they replicate; leave it out"
                 ));
             }
             if !self.takes(name) {
@@ -53,6 +53,17 @@ impl Definition {
                 .options
                 .values()
                 .any(|options| options.name_of(name).is_some())
+    }
+
+    /// Whether this line of a node's log says that one of these settings is not in force.
+    pub fn ignores_setting(&self, settings: &Settings, line: &str) -> bool {
+        self.options.values().any(|options| {
+            let found = options.ignored.as_ref().and_then(|pattern| pattern.regex().captures(line)?.get(1));
+            found.is_some_and(|name| {
+                let mut passed = self.passed(options, settings);
+                passed.any(|setting| setting.name.eq_ignore_ascii_case(name.as_str()))
+            })
+        })
     }
 
     fn unknown_setting(&self, unknown: &str) -> String {
@@ -168,7 +179,7 @@ settings: { mode: fast }
 allowed: { mode: [fast, safe] }
 options:
   flags: { names: [sync, label, save], arguments: ['--{name}', '{value.words}'], switches: ['yes', 'no'], texts: [label] }
-  lines: { prefix: db., each: '{name}={value} {value.typed}', empty: none }
+  lines: { prefix: db., each: '{name}={value} {value.typed}', empty: none, ignored: 'dropped (\w+)' }
 reserved: [db.Port]
 choices:
   safety: { if: '{with.mode}', is: safe, then: [--safe, '{with.mode}'] }
@@ -210,6 +221,13 @@ client: { builtin: redis }
         let given = [("db.a", "0600"), ("db.b", "7"), ("db.c", ""), ("db.d", "\": #")];
         let lines = values(&given).unwrap().fill(0, "{lines}");
         assert_eq!(lines, "a=0600 \"0600\"\nb=7 7\nc=none \"\"\nd=\": # \"\\\": #\"");
+    }
+
+    #[test]
+    fn a_log_only_counts_against_settings_that_were_given() {
+        let values = values(&[("db.a", "1"), ("sync", "on")]).unwrap();
+        let ignores = |line| values.file.ignores_setting(&values.settings, line);
+        assert_eq!(["dropped a", "dropped b", "dropped sync", "took a"].map(ignores), [true, false, false, false]);
     }
 
     #[test]

@@ -18,6 +18,8 @@ pub struct Placeholders {
     pub file: &'static StoreFile,
     /// The settings that were given.
     pub settings: Settings,
+    /// `{here}`.
+    pub here: PathBuf,
     /// `{token}`.
     pub token: String,
     /// The nodes. Without any, only `{here}`, `{with.NAME}` and `{token}` have a value.
@@ -49,6 +51,7 @@ impl Placeholders {
         Placeholders {
             file,
             settings: settings.clone(),
+            here: file.here().to_owned(),
             token: String::new(),
             nodes: Vec::new(),
             absent: Vec::new(),
@@ -95,7 +98,7 @@ impl Placeholders {
             return self.settings.get(setting).or_else(default).cloned();
         }
         match name {
-            "here" => return Some(self.file.here().display().to_string()),
+            "here" => return Some(self.here.display().to_string()),
             "token" => return Some(self.token.clone()),
             _ => {}
         }

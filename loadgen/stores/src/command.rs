@@ -6,6 +6,7 @@
 use std::path::Path;
 use std::sync::Arc;
 
+use hosts::process::why_not_runnable;
 use serde_json::json;
 use storefile::{FileError, StoreFile};
 
@@ -30,11 +31,14 @@ fn configure(installed: Installed, mut options: NodeOptions) -> Result<Arc<dyn S
         advice: error.to_string(),
     })?;
     declared::store_kind(file, installed, options, shares_addresses).map_err(|error| match error {
-        StoreError::NotInstalled { .. } => StoreError::NotInstalled {
-            name,
-            advice: "build or install it, or correct `command` in the scenario; relative paths start at the working directory"
-                .to_owned(),
-        },
+        StoreError::NotInstalled { .. } => {
+            let obstacle = why_not_runnable(name.as_ref(), std::env::var_os("PATH").as_deref());
+            let advice = obstacle.unwrap_or_else(|| {
+                "build or install it, or correct `command` in the scenario; relative paths start at the working directory"
+                    .to_owned()
+            });
+            StoreError::NotInstalled { name, advice }
+        }
         StoreError::Setting(_) => error,
     })
 }

@@ -30,6 +30,8 @@ use contents::Contents;
 
 /// Only those who may open it can mount an image.
 const LOOP_CONTROL: &str = "/dev/loop-control";
+/// Where a disk is mounted, in the directory of its node.
+const ROOT: &str = "disk";
 /// The image takes only as much space as its data.
 const IMAGE_BYTES: u64 = 1 << 30;
 /// An error must not end in a kernel panic, whatever the defaults of this machine are.
@@ -95,9 +97,10 @@ pub(super) fn create(plan: &mut Plan) -> Result<Vec<Disk>, DiskError> {
     let mut disks = Vec::new();
     // On this thread: work in the background would go on after an interrupt, and leave disks behind.
     for node_spec in &mut plan.seats {
-        let disk = Disk::of(&plan.folder.join(&node_spec.name));
+        let folder = plan.folder.join(&node_spec.name);
+        let disk = Disk::of(&folder);
         disk.create()?;
-        node_spec.data = disk.root.join("data");
+        node_spec.data = folder.join(ROOT).join("data");
         disks.push(disk);
     }
     Ok(disks)
@@ -179,9 +182,11 @@ async fn in_background<T: Send + 'static>(
 impl Disk {
     /// The disk of the node with this directory.
     fn of(node: &Path) -> Disk {
+        // Programs would take a relative path that begins with a dash for a flag.
+        let node = &Path::new(".").join(node);
         Disk {
             image: node.join("disk.img"),
-            root: node.join("disk"),
+            root: node.join(ROOT),
         }
     }
 
@@ -228,6 +233,11 @@ impl Disk {
                 Err(_) => sleep(POLL_INTERVAL),
                 Ok(()) => {}
             }
+        }
+        // Every mount namespace that was created meanwhile has a copy of the mount, which keeps the file system and its unsynced data
+        // in memory. The kernel detaches those when their mount point is removed.
+        if fs::remove_dir(&self.root).is_ok() {
+            fs::create_dir(&self.root).map_err(|source| error_at(&self.root, source))?;
         }
         Ok(())
     }

@@ -22,6 +22,7 @@ use nix::sys::signal::Signal;
 use nix::unistd::Pid;
 use server::clock::{Clock as _, OsClock};
 use server::faults::{self, Answer, Loss};
+use stores::target::Log;
 use tokio::process::Command;
 use tokio::time::timeout;
 
@@ -220,6 +221,11 @@ impl ChildNode {
         open.map_err(|source| self.log_error(source))
     }
 
+    /// What its log says of its last process.
+    fn cause_in_log(&self) -> String {
+        Log::read(&self.node_spec.log, self.log_from).cause()
+    }
+
     fn log_error(&self, source: io::Error) -> NodeError {
         NodeError::Folder {
             path: self.node_spec.log.clone(),
@@ -239,7 +245,7 @@ impl ChildNode {
             node: self.name().to_owned(),
             what,
             log: self.node_spec.log.clone(),
-            tail: self.node_spec.log_tail(),
+            tail: self.cause_in_log(),
         }
     }
 
@@ -510,7 +516,8 @@ impl Node for ChildNode {
     }
 
     async fn read_log(&mut self) -> Result<String, NodeError> {
-        fs::read_to_string(&self.node_spec.log)
+        fs::read(&self.node_spec.log)
+            .map(|bytes| String::from_utf8_lossy(&bytes).into_owned())
             .map_err(|error| self.process_error(format!("its log cannot be read: {error}")))
     }
 

@@ -66,7 +66,7 @@ impl ChildNode {
                 node: self.name().to_owned(),
                 exit,
                 log: self.node_spec.log.clone(),
-                tail: self.node_spec.log_tail(),
+                tail: self.cause_in_log(),
             },
             None => self.process_error("has not been started".to_owned()),
         }

@@ -5,6 +5,7 @@
 
 mod blind_clients;
 mod clients;
+pub(super) mod last_error;
 mod nodes;
 mod requests;
 mod writes;
@@ -140,7 +141,12 @@ impl<'a> Facts<'a> {
         let after_stalls = self.stalls.iter().map(|stall| stall.to.max(period.from));
         let mut starts = after_stalls.chain([period.from]);
         if starts.any(|from| from + limit <= period.until && stalled(self.stalls, from, from + limit) == 0) {
-            return name.check(CheckStatus::Liveness, what);
+            let error = match name {
+                CheckName::RecoversWithin => last_error::during(&self.record.events, period, false),
+                CheckName::ServesClients => last_error::during(&self.record.events, period, true),
+                _ => String::new(),
+            };
+            return name.check(CheckStatus::Liveness, what + &error);
         }
         let detail = format!(
             "{what}; but the test machine or one with nodes stalled for {} of that time (disk, CPU or network)",

@@ -107,7 +107,7 @@ impl ProcessGroups {
 
 /// The nodes below this directory, and what they have started.
 fn processes_of(nodes: &Path) -> Vec<i32> {
-    let variable = format!("{NODES_VARIABLE}={}", nodes.display());
+    let variable = [NODES_VARIABLE.as_bytes(), b"=", nodes.as_os_str().as_encoded_bytes()].concat();
     let groups = ProcessGroups::of(nodes);
     let pids = all_processes().into_iter();
     pids.filter(|pid| has_variable(*pid, &variable) || groups.contain(*pid))
@@ -115,11 +115,11 @@ fn processes_of(nodes: &Path) -> Vec<i32> {
 }
 
 /// Whether the environment of a process contains this `NAME=value`.
-fn has_variable(pid: i32, variable: &str) -> bool {
+fn has_variable(pid: i32, variable: &[u8]) -> bool {
     let environment = fs::read(format!("/proc/{pid}/environ")).unwrap_or_default();
     environment
         .split(|byte| *byte == 0)
-        .any(|one| one == variable.as_bytes())
+        .any(|one| one == variable)
 }
 
 #[cfg(test)]

@@ -17,7 +17,7 @@ pub use groups::{NODES_VARIABLE, ProcessGroups};
 pub(crate) use node_exec::fail;
 pub use node_exec::{ExecArgs, exec, exec_command};
 pub use node_group::{GroupArgs, group, group_command, task_command};
-pub use program::find_program;
+pub use program::{find_program, why_not_runnable};
 
 /// The effective user of this process; 0 is root.
 pub fn own_uid() -> u32 {

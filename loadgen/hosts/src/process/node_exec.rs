@@ -12,6 +12,8 @@ use nix::sys::prctl::set_pdeathsig;
 use nix::sys::signal::Signal;
 use nix::unistd::{Pid, getppid};
 
+use super::{find_program, why_not_runnable};
+
 /// The exit code for errors of the environment.
 pub(super) const ENVIRONMENT: u8 = 5;
 
@@ -72,8 +74,13 @@ fn replace_process(args: &ExecArgs) -> io::Result<Infallible> {
     signal_at_end_of(args.parent, Signal::SIGKILL)?;
     let (program, arguments) = args.program.split_first().expect("clap requires a program");
     let error = Command::new(program).args(arguments).exec();
-    Err(io::Error::other(format!(
-        "cannot run {}: {error}",
-        program.display()
-    )))
+    let search_path = std::env::var_os("PATH");
+    let why = match why_not_runnable(program, search_path.as_deref()) {
+        Some(why) => why,
+        None if error.kind() == io::ErrorKind::NotFound && find_program(program, search_path.as_deref()).is_some() => {
+            "its interpreter or its dynamic loader does not exist; it may have been built for another system".to_owned()
+        }
+        None => error.to_string(),
+    };
+    Err(io::Error::other(format!("cannot run {}: {why}", program.display())))
 }

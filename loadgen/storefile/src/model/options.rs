@@ -4,7 +4,7 @@ use hosts::yaml::Spanned;
 use schemars::JsonSchema;
 use serde::Deserialize;
 
-use super::Text;
+use super::{Pattern, Text};
 
 /// Something for each setting of `with` that is not under `settings`: a line of a configuration file, or arguments. Their placeholders are
 /// `{name}`, `{value}` and `{value.typed}`, which is a JSON string unless it is a whole number or one of `switches`.
@@ -29,6 +29,9 @@ pub struct Options {
     /// What `{value}` is in a line if the value is empty.
     #[serde(default)]
     pub empty: String,
+    /// A regular expression for the line of a node's log that says that it has ignored or changed a setting, with `{name}` as its first
+    /// group. Such a line about a given setting ends the start of the cluster.
+    pub ignored: Option<Pattern>,
 }
 
 /// Texts that depend on a condition. As a whole argument of a command, each is an argument; elsewhere, each is a line.

@@ -6,19 +6,20 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use hosts::process::{NODES_VARIABLE, own_uid};
+use hosts::process::NODES_VARIABLE;
 use storefile::model::{self, Text};
 use storefile::{ARGUMENTS, NodeValues, Placeholders, StoreFile, template};
 
 use super::{Step, programs};
 use crate::store::{Settings, full_path};
-use crate::target::{BoxFuture, Installed, LocalError, NodeSpec, Plan, StartOrder, Started, Startup};
+use crate::target::{BoxFuture, Installed, LocalError, Log, NodeSpec, Plan, StartOrder, Started, Startup, aliases_of, has_plain_characters, other_user, plain_here};
 
 /// The mode of a file that begins with `#!`.
 const EXECUTABLE: u32 = 0o755;
 
-/// The script for `node.user`.
+/// The scripts for `node.user`.
 const AS_USER: &str = include_str!("as_user.sh");
+const MOUNT_ALIASES: &str = include_str!("mount_aliases.sh");
 
 /// A store file with its settings, on the machine on which its commands run.
 #[derive(Debug, Clone)]
@@ -48,6 +49,7 @@ pub fn placeholders(file: &'static StoreFile, settings: &Settings, plan: &Plan) 
     };
     Placeholders {
         token: plan.token.clone(),
+        here: plain_here(file, Some(&plan.folder)),
         nodes: plan.seats.iter().map(values).collect(),
         ..Placeholders::without_nodes(file, settings)
     }
@@ -127,7 +129,7 @@ impl Launcher {
         let located = self.located(values, node, words.clone());
         let mut process = self
             .installed
-            .run_task(&as_user(user, &values.nodes[node], located));
+            .run_task(&as_user(user, (plan, values), node, located));
         self.surround(&mut process, plan, values, node);
         Step {
             words,
@@ -147,8 +149,9 @@ impl Launcher {
         let mut commands: Vec<Vec<String>> =
             commands.map(|words| self.located(values, node, words)).collect();
         commands[0] = as_user(
-            self.file.node.user.as_deref(),
-            &values.nodes[node],
+            other_user(self.file),
+            (plan, values),
+            node,
             commands[0].clone(),
         );
         let mut process = match commands[0].split_first() {
@@ -181,19 +184,35 @@ impl Launcher {
         }
         // Scripts find the same programs as commands.
         process.envs(self.installed.search_path().map(|path| ("PATH", path)));
+        let temporary = std::env::temp_dir();
+        if !temporary.is_absolute() || !has_plain_characters(&temporary) {
+            process.env_remove("TMPDIR");
+        }
+        let nodes = fs::canonicalize(&plan.folder).ok();
+        // A process learns the real path of its working directory. Without a locale, Java cannot decode accents in it.
+        let mut real = nodes.iter().cloned().chain(std::env::current_dir()).chain([self.file.here().to_owned()]);
+        if real.any(|path| !path.as_os_str().is_ascii()) {
+            process.env("LC_ALL", "C.UTF-8");
+        }
         let variables = self.file.node.env.iter();
         process.envs(variables.map(|(name, value)| (name, values.fill(node, value))));
-        if let Ok(nodes) = fs::canonicalize(&plan.folder) {
-            process.env(NODES_VARIABLE, nodes);
-        }
-        match &self.file.node.directory {
-            Some(directory) => process.current_dir(values.fill(node, directory)),
-            None => process.current_dir(&values.nodes[node].folder),
-        };
+        process.envs(nodes.map(|nodes| (NODES_VARIABLE, nodes)));
+        process.current_dir(directory(values, node));
     }
 }
 
 impl Startup for Launcher {
+    fn file(&self) -> &'static StoreFile {
+        self.file
+    }
+
+    fn check_log(&self, log: &Log) -> Result<(), String> {
+        let ignored = log.lines().find(|line| self.file.ignores_setting(&self.settings, line));
+        ignored.map_or(Ok(()), |line| {
+            Err(format!("a setting is not in force; correct it, or leave it out. From the log: {line}"))
+        })
+    }
+
     fn order(&self, nodes: usize) -> StartOrder {
         let setup = self.file.setup.iter().flat_map(|setup| {
             let parts = usize::from(setup.command().is_some()) + setup.requests().len();
@@ -226,6 +245,15 @@ impl Startup for Launcher {
         for (path, text) in files(&values, node) {
             write_file(&path, &text).map_err(failed(&path))?;
         }
+        if other_user(self.file).is_some() {
+            let (nodes, written) = (full_path(&plan.folder), files(&values, node));
+            let written = written.iter().map(|(path, _)| path).chain([folder]);
+            let parts = written.flat_map(|path| path.ancestors().take_while(|part| part.starts_with(&nodes)));
+            // The data belongs to that user, and some stores refuse it if it is open to others.
+            for path in parts.filter(|part| part != data) {
+                open_to_all(path).map_err(failed(&path.to_owned()))?;
+            }
+        }
         Ok(())
     }
 
@@ -236,7 +264,7 @@ impl Startup for Launcher {
             };
             let ran = self
                 .step_with(
-                    self.file.node.user.as_deref(),
+                    other_user(self.file),
                     (plan, &self.values(plan)),
                     node,
                     command,
@@ -280,14 +308,35 @@ impl Startup for Launcher {
     }
 }
 
-/// The command that runs these words as `user`, if this process is root's.
-fn as_user(user: Option<&str>, node: &NodeValues, words: Vec<String>) -> Vec<String> {
-    let Some(user) = user.filter(|_| own_uid() == 0) else {
+/// The working directory of the commands of a node.
+fn directory(values: &Placeholders, node: usize) -> String {
+    values.fill(node, values.file.node.directory.as_ref().map_or("{folder}", |directory| directory.as_str()))
+}
+
+/// The command that runs these words as `user`.
+fn as_user(
+    user: Option<&str>,
+    (plan, values): (&Plan, &Placeholders),
+    node: usize,
+    words: Vec<String>,
+) -> Vec<String> {
+    let Some(user) = user else {
         return words;
     };
-    let data = node.data.display().to_string();
+    let mount = aliases_of(&plan.folder).map(|aliases| {
+        let (aliases, directory) = (aliases.display().to_string(), directory(values, node));
+        ["sh", "-c", MOUNT_ALIASES, "mount-aliases", &aliases, &directory].map(str::to_owned)
+    });
+    let data = values.nodes[node].data.display().to_string();
     let wrapper = ["sh", "-c", AS_USER, "as-user", user, &data].map(str::to_owned);
-    wrapper.into_iter().chain(words).collect()
+    mount.into_iter().flatten().chain(wrapper).chain(words).collect()
+}
+
+/// Lets every user read a file or enter a directory, whatever the umask is.
+fn open_to_all(path: &Path) -> io::Result<()> {
+    let mode = fs::metadata(path)?.permissions().mode();
+    let of_owner = (mode >> 6) & 0o5;
+    fs::set_permissions(path, Permissions::from_mode(mode | (of_owner << 3) | of_owner))
 }
 
 fn write_file(path: &Path, text: &str) -> io::Result<()> {

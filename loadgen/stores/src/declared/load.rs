@@ -9,8 +9,8 @@ use storefile::{Placeholders, StoreFile};
 
 use super::launcher::{files, place_of_arguments};
 use super::{Launcher, parts, placeholders, programs, start_commands};
-use crate::store::Settings;
 use crate::store::settings::has;
+use crate::store::{Settings, settings};
 use crate::target::{
     BoxFuture, Installed, Launch, LocalError, NodeCommand, NodeStatus, Plan, Program, Startup,
 };
@@ -78,10 +78,18 @@ impl Launch for FileLaunch {
         found.map_err(|missing| missing.into_error(self.file))?;
         Ok(Some(Arc::new(Launcher {
             file: self.file,
-            settings: self.settings.clone(),
+            settings: parts::checked(self.file, &self.settings).unwrap_or_else(|_| self.settings.clone()),
             installed: installed.clone(),
             arguments: additional.to_vec(),
         })))
+    }
+
+    fn settings_error(&self, nodes: usize) -> Option<String> {
+        let malformed = |(name, value): (&String, &String)| settings::malformed(name, value);
+        let checked = parts::checked(self.file, &self.settings);
+        let checked = checked.and_then(|checked| self.file.settings_with(&checked));
+        let size_error = || (parts::manual(self.file)?.size_error)(&self.settings, nodes.try_into().ok()?);
+        self.settings.iter().find_map(malformed).or(checked.err()).or_else(size_error)
     }
 
     fn software(&self, probed: &NodeStatus) -> String {

@@ -1,34 +1,42 @@
 //! The programs that a store file names: where they are, and which version is installed.
 
-use std::ffi::OsStr;
-use std::path::PathBuf;
+use std::ffi::OsString;
+use std::io;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Duration;
 
-use hosts::process::find_program;
+use hosts::process::{find_program, why_not_runnable};
 use storefile::model::Text;
 use storefile::{Placeholders, StoreFile, template};
 
 use super::Step;
 use crate::builtin;
 use crate::store::Settings;
-use crate::target::{Installed, LocalError, Package};
+use crate::target::{Installed, LocalError, Package, node_name};
 
 /// The time for the command `version`. A Java program may need some seconds.
 const VERSION_TIMEOUT: Duration = Duration::from_secs(20);
 
-/// A program that is not installed.
+/// A program that is not installed, or cannot be run.
 #[derive(Debug)]
 pub(super) struct MissingProgram {
     /// Its name or path.
     pub(super) name: String,
     /// Where the file names it, and what to do.
     pub(super) advice: String,
+    /// Whether there is such a file.
+    exists: bool,
 }
 
 impl MissingProgram {
     /// That error was made for constants. It ends the command, so the texts may as well stay in memory.
     pub(super) fn into_error(self, file: &'static StoreFile) -> LocalError {
+        if self.exists {
+            let source = io::Error::other(format!("`{}`: {}", self.name, self.advice));
+            let node = node_name(0);
+            return LocalError::Spawn { node, source };
+        }
         LocalError::NotInstalled {
             name: self.name.leak(),
             package: if builtin::has(file) {
@@ -88,40 +96,42 @@ pub(super) fn find_all(
         .filter(is_known)
     {
         let name = values.fill(0, text);
-        if find(installed, values, 0, &name).is_some() {
-            continue;
-        }
-        let (path, install) = (file.here().join(&name), package(file).to_string());
-        if builtin::has(file) {
-            return Err(MissingProgram {
-                name,
-                advice: install,
-            });
-        }
-        let advice = match &file.install {
-            _ if name.contains('/') && path.is_file() => {
-                "it is not executable: use `chmod +x`, or put its interpreter before it"
-            }
-            Some(_) => &install,
+        let (program, search_path) = lookup(installed, values, 0, &name);
+        let obstacle = why_not_runnable(&program, search_path.as_deref());
+        let exists = obstacle.is_some();
+        let mut advice = match obstacle {
+            Some(obstacle) => obstacle,
+            None if find(installed, values, 0, &name).is_some() => continue,
+            None if file.install.is_some() => package(file).to_string(),
             None if name.contains('/') => {
-                "build it, or correct the path; a relative one starts at the store file"
+                "build it, or correct the path; a relative one starts at the store file".to_owned()
             }
-            None => "install it, or give its path, as in '{here}/bin/my-store'",
+            None => "install it, or give its path, as in '{here}/bin/my-store'".to_owned(),
         };
-        let advice = format!("{advice} (named in {})", file.cite(text.location()));
-        return Err(MissingProgram { name, advice });
+        if !builtin::has(file) {
+            advice += &format!(" (named in {})", file.cite(text.location()));
+        }
+        return Err(MissingProgram { name, advice, exists });
     }
     Ok(())
 }
 
 /// The absolute path of a program. A relative one starts at the file, and a mere name is looked for in the `PATH` of the node.
 pub(super) fn find(installed: &Installed, values: &Placeholders, node: usize, name: &str) -> Option<String> {
-    let found = match values.file.node.env.get("PATH") {
-        _ if name.contains('/') => installed.find(values.file.here().join(name).as_os_str()),
-        Some(path) => find_program(OsStr::new(name), Some(OsStr::new(&values.fill(node, path)))),
-        None => installed.find(OsStr::new(name)),
-    };
-    Some(std::path::absolute(found?).ok()?.display().to_string())
+    let (program, search_path) = lookup(installed, values, node, name);
+    let found = find_program(&program, search_path.as_deref())?;
+    Some(std::path::absolute(found).ok()?.display().to_string())
+}
+
+/// The path or the mere name of a program, and the `PATH` of the node.
+fn lookup(installed: &Installed, values: &Placeholders, node: usize, name: &str) -> (OsString, Option<OsString>) {
+    if name.contains('/') {
+        // As a text, `{here}` has lost the bytes that are not UTF-8.
+        let below = Path::new(name).strip_prefix(values.here.display().to_string());
+        return (values.here.join(below.unwrap_or(Path::new(name))).into(), None);
+    }
+    let own = values.file.node.env.get("PATH").map(|path| values.fill(node, path).into());
+    (name.into(), own.or_else(|| installed.search_path().map(OsString::from)))
 }
 
 /// What the command `version` prints. `None` if there is none, or if it fails. Blocks until it has ended.

@@ -8,12 +8,10 @@ use std::time::Duration;
 
 use hosts::process::{Child, ChildError, Exit};
 
+use crate::target::Log;
+
 /// Of a longer output, only the end is kept.
 const OUTPUT_BYTES_MAX: u64 = 64 << 10;
-/// Lines of each output in an error.
-const SHOWN_LINES: usize = 8;
-/// The longest part of a line in an error.
-const SHOWN_CHARS_MAX: usize = 300;
 
 /// A command with its placeholders replaced. It is displayed as a shell would take it, with its place in the file.
 #[derive(Debug)]
@@ -58,7 +56,7 @@ impl Step {
         })
     }
 
-    /// Runs it, and demands the exit code 0. An error has the command and the end of its output.
+    /// Runs it, and demands the exit code 0. An error has the command, and the cause in its output.
     pub async fn succeed(self, limit: Duration) -> Result<Ran, String> {
         let shown = self.to_string();
         let ran = self
@@ -70,7 +68,7 @@ impl Step {
             Some(exit) => format!("ended with {exit}"),
             None => format!("did not end within {}", humantime::format_duration(limit)),
         };
-        let printed = [last_lines(&ran.output), last_lines(&ran.errors)].concat();
+        let printed = [&ran.output, &ran.errors].map(|text| Log::new(text).excerpt()).concat();
         Err(if printed.is_empty() {
             format!("{shown} {how}, and printed nothing")
         } else {
@@ -91,17 +89,6 @@ fn end_of(file: &mut File) -> io::Result<String> {
     let mut bytes = Vec::new();
     file.take(OUTPUT_BYTES_MAX).read_to_end(&mut bytes)?;
     Ok(String::from_utf8_lossy(&bytes).into_owned())
-}
-
-fn last_lines(text: &str) -> Vec<String> {
-    let lines: Vec<&str> = text
-        .lines()
-        .map(str::trim)
-        .filter(|line| !line.is_empty())
-        .collect();
-    let last = lines[lines.len().saturating_sub(SHOWN_LINES)..].iter();
-    last.map(|line| line.chars().take(SHOWN_CHARS_MAX).collect())
-        .collect()
 }
 
 #[cfg(test)]

@@ -75,6 +75,10 @@ macro_rules! view {
                 self.view().startup(installed, additional)
             }
 
+            fn settings_error(&self, nodes: usize) -> Option<String> {
+                self.view().settings_error(nodes)
+            }
+
             fn is_settled<'a>(&'a self, plan: &'a Plan, limit: Duration) -> BoxFuture<'a, Option<()>> {
                 Box::pin(async move { self.view().is_settled(plan, limit).await })
             }

@@ -10,6 +10,8 @@ options:
     arguments: ['--{name}={value}']
     switches: ['true', 'false']
     texts: [proxy, initial-cluster-token]
+# With `config-file`, it would ignore all flags.
+reserved: [name, data-dir, listen-client-urls, listen-peer-urls, initial-advertise-peer-urls, initial-cluster, config-file]
 
 lists:
   # These addresses are part of the log, and the id of the cluster is derived from them: all members need the same ones.

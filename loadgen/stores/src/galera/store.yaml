@@ -9,7 +9,8 @@ ports: [sql, group, ist, sst]
 settings: { wsrep_sync_wait: '', cas: '', wsrep_provider_options: '' }
 options:
   variables: { each: '{name} = {value}' }
-reserved: [datadir, port, bind_address, wsrep_cluster_address, wsrep_node_address, wsrep_sst_receive_address]
+reserved: [datadir, port, bind_address, wsrep_cluster_address, wsrep_node_address, wsrep_sst_receive_address,
+  wsrep_on, skip_networking, require_secure_transport]
 
 lists:
   members: { each: '{group}' }
@@ -59,9 +60,7 @@ node:
         cp --archive --no-target-directory "$first" "$data"
         exec sed -i 's/^safe_to_bootstrap: 1$/safe_to_bootstrap: 0/' "$data/grastate.dat"
       fi
-      # This script would split a path at its blanks.
-      cd "$data"
-      mariadb-install-db --no-defaults --auth-root-authentication-method=normal --skip-test-db --datadir=/proc/$$/cwd/ >/dev/null
+      mariadb-install-db --no-defaults --auth-root-authentication-method=normal --skip-test-db --datadir="$data" >/dev/null
       sh "$folder/start.sh" "$folder" "$data" "$@" &
       until mariadb --no-defaults -h {host} -P {sql.port} -u root -e "SHOW STATUS LIKE 'wsrep_ready'" 2>/dev/null | grep -q ON; do
         kill -0 $! 2>/dev/null

@@ -8,7 +8,7 @@ peer_ports: [route]
 settings: { replicas: '' }
 options:
   jetstream: { each: '  {name}: {value}' }
-reserved: [store_dir]
+reserved: [store_dir, storedir, store, enabled, enable, port, host, listen]
 
 lists:
   routes: { of: others, each: '"nats://{route.advertised}"', join: ', ' }

@@ -6,6 +6,7 @@
 pub mod client;
 mod guarantees;
 mod observe;
+mod settings;
 
 use std::sync::LazyLock;
 use std::time::Duration;

@@ -20,6 +20,10 @@ options:
   parameters:
     prefix: postgresql.
     each: '        "{name.json}": {value.typed}'
+    ignored: 'WARNING: .*parameter[= `]+([\w.]+)'
+# Patroni or this file would override them.
+reserved: [postgresql.port, postgresql.listen_addresses, postgresql.cluster_name, postgresql.data_directory, postgresql.config_file,
+  postgresql.hba_file, postgresql.unix_socket_directories]
 
 lists:
   members: { each: '{id}=http://{etcd-peer.advertised}' }
@@ -53,6 +57,8 @@ node:
               wal_log_hints: "on"
               max_connections: 200
               shared_buffers: 32MB
+              # In the data directory: servers that are killed would leave it in /dev/shm.
+              dynamic_shared_memory_type: mmap
       {parameters}
       postgresql:
         listen: "{server}"
@@ -61,10 +67,7 @@ node:
         pgpass: "{data.json}/pgpass"
         authentication: { superuser: { username: postgres }, replication: { username: replicator } }
         parameters:
-          # The path of a socket may be too long for the system.
           unix_socket_directories: ""
-          # In the data directory: servers that are killed would leave it in /dev/shm.
-          dynamic_shared_memory_type: mmap
         pg_hba: [host all all 127.0.0.1/32 trust, host replication all 127.0.0.1/32 trust]
     with-server.sh: |
       # Runs a command that knows where the programs of the server are. Debian has a directory for each version.

@@ -13,7 +13,8 @@ options:
     arguments: ['--{name}', '{value.words}']
     switches: ['yes', 'no']
     texts: [syslog-ident, dbfilename, appendfilename, appenddirname, logfile, pidfile, masteruser, masterauth, requirepass]
-reserved: [port, bind, dir, replicaof, slaveof, requirepass, daemonize]
+reserved: [port, bind, dir, replicaof, slaveof, requirepass, daemonize,
+  replica-announce-ip, replica-announce-port, slave-announce-ip, slave-announce-port]
 
 choices:
   # The first node begins as the primary.
@@ -23,18 +24,19 @@ choices:
 node:
   files:
     # Replicas join at once instead of after five seconds, and notice soon that their primary is gone. DEBUG is for the digest of the data.
+    # Of settings that are given twice, the last one counts.
     server.conf: |
       port {server.port}
       bind {host}
       dir "{data.json}"
       repl-diskless-sync-delay 0
       {follow}
-      {directives}
       replica-announce-ip {host}
       replica-announce-port {server.advertised.port}
       repl-timeout 5
       repl-ping-replica-period 1
       enable-debug-command local
+      {directives}
     # The observer asks the Sentinels about `whitewater`.
     sentinel.conf: |
       port {sentinel.port}
@@ -46,15 +48,9 @@ node:
       sentinel down-after-milliseconds whitewater 3000
       sentinel failover-timeout whitewater 10000
       sentinel parallel-syncs whitewater {nodes}
-    start.sh: |
-      # The server takes a path with `*`, `?` or `[` for a pattern. If that matches nothing, it starts with its defaults, on all addresses.
-      exec 9<"$1"
-      configuration=/proc/self/fd/9/$2
-      shift 2
-      exec redis-server "$configuration" "$@"
   commands:
-    - [sh, '{folder}/start.sh', '{folder}', server.conf]
-    - [sh, '{folder}/start.sh', '{folder}', sentinel.conf, --sentinel]
+    - [redis-server, '{folder}/server.conf']
+    - [redis-server, '{folder}/sentinel.conf', --sentinel]
   needs: [redis-server]
   directory: .
   starts_within: 20s

@@ -28,9 +28,10 @@ use crate::wire::{Carrier, Codec, CodecError, Method, RpcStatus};
 
 pub use cluster_view::{ClientBreak, ClusterView, NodeView};
 pub use connection::{NodeConnection, encode};
+pub(crate) use local::{aliases_of, has_plain_characters, other_user, plain_here};
 pub use local::{
     Attempts, BoxFuture, Description, Exit, Installed, Launch, LocalCluster, LocalError, LocalNode,
-    LocalOptions, NodeCommand, NodeSpec, Package, Plan, Ports, Program, StartOrder, Started, StartingNodes,
+    LocalOptions, Log, NodeCommand, NodeSpec, Package, PlainFolder, Plan, Ports, Program, StartOrder, Started, StartingNodes,
     Startup, TemporaryFolder, node_name, stop_all,
 };
 #[doc(hidden)]

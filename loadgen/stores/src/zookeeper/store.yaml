@@ -7,7 +7,7 @@ ports: [client, quorum, election]
 settings: { sync: '' }
 options:
   properties: { each: '{name}={value}' }
-reserved: [dataDir, clientPort, clientPortAddress]
+reserved: [dataDir, clientPort, clientPortAddress, dynamicConfigFile]
 
 lists:
   servers: { each: 'server.{number}={quorum}:{election.port}', join: "\n" }
@@ -35,13 +35,20 @@ node:
       maxSessionTimeout=3600000
       {servers}
       {properties}
-    # Warnings go to standard error, each with one line of its exception: the first one names the cause.
+    # Warnings go to standard error, each with one line of its exception: the first one names the cause. What ends a node comes
+    # with the whole exception.
     log4j.properties: |
       log4j.rootLogger=WARN, stderr
       log4j.appender.stderr=org.apache.log4j.ConsoleAppender
       log4j.appender.stderr.target=System.err
       log4j.appender.stderr.layout=org.apache.log4j.EnhancedPatternLayout
       log4j.appender.stderr.layout.ConversionPattern=%d %p %c{1}: %m %throwable\{short}%n
+      log4j.logger.org.apache.zookeeper.server.quorum.QuorumPeerMain=WARN, whole
+      log4j.additivity.org.apache.zookeeper.server.quorum.QuorumPeerMain=false
+      log4j.appender.whole=org.apache.log4j.ConsoleAppender
+      log4j.appender.whole.target=System.err
+      log4j.appender.whole.layout=org.apache.log4j.PatternLayout
+      log4j.appender.whole.layout.ConversionPattern=%d %p %c{1}: %m%n
   # Without PerfData, a killed node leaves no file in /tmp. The next two options reduce the processor time of a start, and faults
   # restart nodes often. With IPv4 only, the system can tell which process has a port. The observer needs the command `hash`.
   command: [java, '-XX:-UsePerfData', '-Dlog4j.configuration=file:{folder}/log4j.properties', -cp, '{classes}',

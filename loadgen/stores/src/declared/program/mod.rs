@@ -21,7 +21,7 @@ use super::{answer, programs};
 use crate::call::Call;
 use crate::outcome::Disposition;
 use crate::store::Settings;
-use crate::target::{BoxFuture, ClientBreak, ClusterView, Malformed, NodeStatus, Reply, Target};
+use crate::target::{BoxFuture, ClientBreak, ClusterView, Malformed, NodeStatus, Reply, Target, plain_here};
 use crate::wire::{self, CallError, Cancelled, Carrier, Request, RpcStatus};
 use dispatch::{Dispatch, Exchange, Job, Rules};
 use pool::{Pool, Spawn};
@@ -208,7 +208,10 @@ impl Pools {
 
     fn words(&self) -> Vec<String> {
         let command = self.file.client.command.as_ref();
-        let placeholders = Placeholders::without_nodes(self.file, &self.settings);
+        let placeholders = Placeholders {
+            here: plain_here(self.file, self.cluster.folder.as_deref()),
+            ..Placeholders::without_nodes(self.file, &self.settings)
+        };
         let mut words = command.map_or_else(Vec::new, |command| placeholders.words(0, command));
         if let Some(name) = words.first_mut()
             && let Some(path) = programs::find(&self.cluster.installed, &placeholders, 0, name)

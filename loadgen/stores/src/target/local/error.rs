@@ -71,13 +71,13 @@ pub enum LocalError {
         source: io::Error,
     },
     /// A node exited unexpectedly.
-    #[error("node {node} ended by {how}; last lines of its log: {tail}")]
+    #[error("node {node} ended by {how}; from its log: {tail}")]
     Ended {
         /// Name of the node.
         node: String,
         /// Exit code or signal.
         how: String,
-        /// The last lines of its log.
+        /// The errors in its log, and its last lines.
         tail: String,
     },
     /// The cluster was not ready in time.

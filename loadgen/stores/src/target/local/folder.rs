@@ -49,7 +49,13 @@ impl TemporaryFolder {
         self.dir.path()
     }
 
-    fn create(within: &Path) -> io::Result<TemporaryFolder> {
+    /// Whether this is the path of one, of any process.
+    pub(super) fn is_at(path: &Path) -> bool {
+        let name = path.file_name().unwrap_or_default();
+        name.to_string_lossy().starts_with(PREFIX) && path.join(LOCK_FILE).exists()
+    }
+
+    pub(super) fn create(within: &Path) -> io::Result<TemporaryFolder> {
         remove_abandoned(within);
         let dir = tempfile::Builder::new().prefix(PREFIX).tempdir_in(within)?;
         // The lock file gets its final name only when locked, because an unlocked one marks an abandoned directory.
@@ -67,7 +73,7 @@ impl TemporaryFolder {
 }
 
 /// Removes the directories of killed processes. Errors are ignored: the directory may belong to another user.
-fn remove_abandoned(within: &Path) {
+pub(super) fn remove_abandoned(within: &Path) {
     for entry in fs::read_dir(within).into_iter().flatten().flatten() {
         let is_ours = entry.file_name().to_string_lossy().starts_with(PREFIX);
         let Some(lock) = is_ours

@@ -78,6 +78,12 @@ pub trait Launch: fmt::Debug + Send + Sync {
         Ok(None)
     }
 
+    /// Why a cluster of so many nodes can never serve with its settings.
+    #[doc(hidden)]
+    fn settings_error(&self, _nodes: usize) -> Option<String> {
+        None
+    }
+
     /// Whether the cluster is only ready when a node has acknowledged a write, because its status says too little.
     #[doc(hidden)]
     fn awaits_write(&self) -> bool {

@@ -13,6 +13,8 @@ mod error;
 mod folder;
 mod installed;
 mod launch;
+mod log;
+mod plain_folder;
 mod plan;
 mod ports;
 mod ready;
@@ -39,6 +41,9 @@ pub use hosts::place::node_name;
 pub use hosts::process::Exit;
 pub use installed::Installed;
 pub use launch::{BoxFuture, Launch, NodeCommand, Package, Program};
+pub use log::Log;
+pub use plain_folder::PlainFolder;
+pub(crate) use plain_folder::{aliases_of, has_plain_characters, other_user, plain_here};
 pub use plan::{NodeSpec, Plan};
 pub use ports::Ports;
 pub use startup::{Attempts, StartOrder, Started, StartingNodes, Startup};
@@ -60,6 +65,15 @@ pub struct LocalOptions {
     pub search_path: Option<OsString>,
     /// Additional arguments for each node.
     pub node_arguments: Vec<String>,
+}
+
+impl LocalOptions {
+    /// Why a cluster of this target can never serve with its settings. [`LocalCluster::start`] would only find that out by trying.
+    #[doc(hidden)]
+    pub fn settings_error(&self, target: &dyn Target) -> Option<String> {
+        let launch = target.launch()?;
+        launch.settings_error(count(launch, self.nodes).ok()?)
+    }
 }
 
 /// One node of a local cluster.
@@ -159,12 +173,14 @@ impl LocalCluster {
         let installed = Installed::new(executable, options.search_path.clone());
         let (folder, temporary) = prepare_folder(options.dir.as_deref())?;
         let mut ports = Ports::default();
-        let plan = Plan::new(&folder, count, &ports.take(count * launch.ports())?);
         let additional = &options.node_arguments;
-        let supervisor = Supervisor::new(temporary)?;
+        let startup = launch.startup(&installed, additional)?;
+        let plain = PlainFolder::create(&folder, startup.as_ref().map(|startup| startup.file()))?;
+        let plan = plain.apply(Plan::new(&folder, count, &ports.take(count * launch.ports())?));
+        let supervisor = Supervisor::new(temporary, plain)?;
         let starting = Starting {
             launch,
-            startup: launch.startup(&installed, additional)?,
+            startup: startup.clone(),
             installed: &installed,
             additional,
             plan: &plan,
@@ -177,7 +193,7 @@ impl LocalCluster {
         let client = target.for_cluster(&ClusterView::of_plan(&plan, &endpoints, installed.clone()));
         let client = client.unwrap_or_else(|| Arc::clone(target));
         let probe = ReadinessProbe::new(&client, launch, &plan);
-        let status = probe.wait(&supervisor).await.map_err(of_program)?;
+        let status = probe.wait(&supervisor, startup.as_deref()).await.map_err(of_program)?;
         let (filesystem, in_memory) = filesystem(&folder);
         Ok(LocalCluster {
             target: client,

@@ -6,13 +6,8 @@ use std::path::{Path, PathBuf};
 
 use hosts::place::node_name;
 
-use super::LocalError;
 use super::folder::create_folder;
-
-/// Log lines shown when a node fails.
-const LOG_TAIL_LINES: usize = 5;
-/// Longest part shown of each line.
-const LOG_LINE_CHARS_MAX: usize = 300;
+use super::{LocalError, Log};
 
 /// The layout of a cluster to start.
 #[derive(Debug, Clone)]
@@ -116,44 +111,8 @@ impl NodeSpec {
         self.proxies.get(&port).cloned().unwrap_or_else(direct)
     }
 
-    /// The last lines of its log, joined into one; after a panic, those from its message on.
+    /// The lines of its log that say why it has failed, joined into one: its errors, and its last lines.
     pub fn log_tail(&self) -> String {
-        let text = fs::read(&self.log).unwrap_or_default();
-        let text = String::from_utf8_lossy(&text);
-        let lines: Vec<&str> = text.lines().filter(|line| !line.trim().is_empty()).collect();
-        let panic = lines.iter().rposition(|line| line.contains("panicked at"));
-        let end = panic.map_or(lines.len(), |panic| (panic + LOG_TAIL_LINES).min(lines.len()));
-        let tail = lines[end.saturating_sub(LOG_TAIL_LINES)..end].iter();
-        let tail: Vec<String> = tail
-            .map(|line| line.chars().take(LOG_LINE_CHARS_MAX).collect())
-            .collect();
-        if tail.is_empty() {
-            "(empty)".to_owned()
-        } else {
-            tail.join(" | ")
-        }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    #![allow(clippy::unwrap_used)]
-
-    use super::*;
-
-    #[test]
-    fn the_tail_of_a_log_begins_with_the_last_panic() {
-        let folder = tempfile::tempdir().unwrap();
-        let plan = Plan::new(folder.path(), 1, &[1]);
-        let node_spec = &plan.seats[0];
-        assert_eq!(node_spec.log_tail(), "(empty)");
-        let tail = |log: &str| {
-            plan.prepare(0, vec![(node_spec.log.clone(), log.to_owned())])
-                .unwrap();
-            node_spec.log_tail()
-        };
-        assert_eq!(tail("1\n2\n\n3\n4\n5\n6\n"), "2 | 3 | 4 | 5 | 6");
-        let log = "1\nthread 'main' panicked at a.rs\n2\n3\n4\n5\n6\n";
-        assert_eq!(tail(log), "thread 'main' panicked at a.rs | 2 | 3 | 4 | 5");
+        Log::read(&self.log, 0).cause()
     }
 }

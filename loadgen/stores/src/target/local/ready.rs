@@ -1,5 +1,6 @@
 //! Waits until a cluster is ready: every node answers the target's probe, and all know the same leader.
 
+use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -7,7 +8,7 @@ use tokio::time::timeout;
 
 use super::error::StartFailure;
 use super::supervisor::Supervisor;
-use super::{Attempts, Launch, LocalError, Plan};
+use super::{Attempts, Launch, LocalError, Log, Plan, Startup};
 use crate::call::Call;
 use crate::target::{NodeConnection, NodeStatus, Target};
 use crate::wire::{Options, Security};
@@ -46,20 +47,42 @@ impl<'a> ReadinessProbe<'a> {
         }
     }
 
-    /// Waits until the cluster is ready, or until a node exits. Returns the status of the first node.
-    pub(super) async fn wait(&self, supervisor: &Supervisor) -> Result<NodeStatus, StartFailure> {
+    /// Waits until the cluster is ready, or until a node exits or has ignored a setting. Returns the status of the first node.
+    pub(super) async fn wait(
+        &self,
+        supervisor: &Supervisor,
+        startup: Option<&dyn Startup>,
+    ) -> Result<NodeStatus, StartFailure> {
         let waited = self.launch.ready_timeout();
         let attempts = Attempts::within(waited);
         loop {
             supervisor.check().await?;
-            let missing = match self.probe_all().await {
+            let probed = self.probe_all().await;
+            startup.map_or(Ok(()), |startup| self.check_logs(startup))?;
+            let missing = match probed {
                 Ok(status) => return Ok(status),
                 Err(missing) => missing,
             };
             if !attempts.pause().await {
+                let missing: Vec<String> = [missing].into_iter().chain(Log::worst(self.logs())).collect();
+                let missing = missing.join("; ");
                 return Err(LocalError::NotReady { waited, missing }.into());
             }
         }
+    }
+
+    fn logs(&self) -> impl Iterator<Item = (&str, Log)> {
+        let nodes = self.plan.seats.iter();
+        nodes.map(|node_spec| (node_spec.name.as_str(), Log::read(&node_spec.log, 0)))
+    }
+
+    fn check_logs(&self, startup: &dyn Startup) -> Result<(), LocalError> {
+        self.logs().try_for_each(|(node, log)| {
+            startup.check_log(&log).map_err(|what| LocalError::Spawn {
+                node: node.to_owned(),
+                source: io::Error::other(what),
+            })
+        })
     }
 
     /// Returns the status of the first node if the cluster is ready, or what is missing.

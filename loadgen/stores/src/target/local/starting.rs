@@ -126,7 +126,7 @@ impl StartingNodes for Starting<'_> {
                 if !attempts.pause().await {
                     let node_spec = &self.plan.seats[node];
                     let missing = format!(
-                        "{}: {why}; last lines of its log: {}",
+                        "{}: {why}; from its log: {}",
                         node_spec.name,
                         node_spec.log_tail()
                     );

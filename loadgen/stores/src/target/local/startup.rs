@@ -4,9 +4,10 @@ use std::fmt;
 use std::process::Command;
 use std::time::Duration;
 
+use storefile::StoreFile;
 use tokio::time::{Instant, sleep};
 
-use super::{BoxFuture, LocalError, Plan};
+use super::{BoxFuture, LocalError, Log, Plan};
 
 /// The pause between two attempts is this share of the time so far, within the two bounds below.
 const PAUSE_DIVISOR: u32 = 10;
@@ -15,6 +16,12 @@ const PAUSE_MAX: Duration = Duration::from_millis(250);
 
 /// How the nodes of a store file start. Its texts say what has failed and where the file asks for it, with the command and its output.
 pub trait Startup: fmt::Debug + Send + Sync {
+    /// The file.
+    fn file(&self) -> &'static StoreFile;
+
+    /// Fails if the log of a node says that it has ignored a setting.
+    fn check_log(&self, log: &Log) -> Result<(), String>;
+
     /// The steps for a cluster of this size.
     fn order(&self, nodes: usize) -> StartOrder;
 

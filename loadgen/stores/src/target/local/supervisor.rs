@@ -21,7 +21,7 @@ use tokio::sync::oneshot::error::TryRecvError;
 
 use super::error::StartFailure;
 use super::folder::TemporaryFolder;
-use super::{LocalError, NodeSpec};
+use super::{LocalError, NodeSpec, PlainFolder};
 
 /// Interval for polling whether a cluster has stopped.
 const STOP_POLL_INTERVAL: Duration = Duration::from_millis(1);
@@ -90,8 +90,8 @@ impl Drop for Supervisor {
 }
 
 impl Supervisor {
-    /// A supervisor without processes.
-    pub(super) fn new(temporary: Option<TemporaryFolder>) -> Result<Supervisor, LocalError> {
+    /// A supervisor without processes. The directory and its alias end with it.
+    pub(super) fn new(temporary: Option<TemporaryFolder>, plain: PlainFolder) -> Result<Supervisor, LocalError> {
         let (requests, received) = mpsc::channel();
         SUPERVISORS
             .lock()
@@ -99,7 +99,7 @@ impl Supervisor {
             .push(requests.clone());
         let thread = std::thread::Builder::new()
             .name("local-cluster".into())
-            .spawn(move || supervise(temporary, &received))
+            .spawn(move || supervise(temporary, plain, &received))
             .map_err(|source| LocalError::Spawn {
                 node: "all".into(),
                 source,
@@ -136,7 +136,7 @@ impl Supervisor {
     }
 }
 
-fn supervise(temporary: Option<TemporaryFolder>, requests: &mpsc::Receiver<Request>) {
+fn supervise(temporary: Option<TemporaryFolder>, plain: PlainFolder, requests: &mpsc::Receiver<Request>) {
     // Declared before the children, so that it is dropped after them.
     let mut temporary = temporary;
     let mut children = Children::default();
@@ -153,6 +153,7 @@ fn supervise(temporary: Option<TemporaryFolder>, requests: &mpsc::Receiver<Reque
             Request::Stop(reply) => {
                 let checked = children.check();
                 children.end();
+                drop(plain);
                 let removed = temporary.take().map_or(Ok(()), TemporaryFolder::close);
                 let removed = removed.map_err(|source| LocalError::NotRemoved { source }.into());
                 let _ = reply.send(checked.and(removed));

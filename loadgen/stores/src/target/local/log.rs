@@ -1,0 +1,284 @@
+//! Finds the cause of a failure in what a node or a command has printed.
+//!
+//! It may be anywhere: etcd prints it before its usage text, Java between stack traces, and MariaDB before the lines of its shutdown.
+//! No verdict depends on the choice of lines.
+
+use std::collections::BTreeSet;
+use std::fs::File;
+use std::io::{self, Read, Seek, SeekFrom};
+use std::path::Path;
+
+/// Of a longer log, so much of its beginning and of its end is read.
+const PART_BYTES: u64 = 256 << 10;
+/// A log of at most so many lines is shown whole.
+const WHOLE_LINES_MAX: usize = 6;
+/// Of a longer line, the middle is left out.
+const LINE_CHARS_MAX: usize = 300;
+/// Stands for what is left out.
+const GAP: &str = "…";
+
+/// The levels of log lines, as they are spelled.
+const QUIET: [&str; 10] = ["INFO", "INF", "info", "DEBUG", "DBG", "debug", "TRACE", "LOG", "NOTICE", "Note"];
+/// These and the following ones count in any case of letters.
+const WARNINGS: [&str; 3] = ["warn", "warning", "wrn"];
+const ERRORS: [&str; 4] = ["error", "err", "severe", "exception"];
+const FATAL: [&str; 6] = ["fatal", "ftl", "panic", "panicked", "critical", "emerg"];
+/// What a line without a level may say.
+const COMPLAINTS: [&str; 18] = [
+    "cannot", "can't", "could not", "unable", "failed", "invalid", "unknown", "unrecognized", "unexpected", "bad ", "missing",
+    "denied", "refused", "not defined", "not found", "no such", "already in use", "must be",
+];
+/// The fields of a JSON line that come first, and those that explain nothing.
+const LEADING_FIELDS: [&str; 5] = ["level", "msg", "message", "error", "err"];
+const DULL_FIELDS: [&str; 6] = ["ts", "t", "time", "timestamp", "caller", "stacktrace"];
+
+/// What a node or a command has printed, without stack frames and usage texts.
+#[derive(Debug, Default)]
+pub struct Log {
+    lines: Vec<Line>,
+}
+
+#[derive(Debug)]
+struct Line {
+    text: String,
+    severity: Severity,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Severity {
+    Quiet,
+    /// It has no level, so it may continue the line before.
+    Plain,
+    Warning,
+    Complaint,
+    Error,
+    Fatal,
+}
+
+impl Log {
+    /// The file at `path`, from this byte on. One that cannot be read is empty.
+    pub fn read(path: &Path, from: u64) -> Log {
+        let bytes = both_ends(path, from).unwrap_or_default();
+        Log::new(&String::from_utf8_lossy(&bytes))
+    }
+
+    /// A log with this text.
+    pub fn new(text: &str) -> Log {
+        let (mut lines, mut is_usage) = (Vec::new(), false);
+        for raw in text.lines().map(without_colours) {
+            let (is_indented, text) = (raw.starts_with([' ', '\t']), readable(raw.trim()));
+            let severity = if is_indented { Severity::Plain } else { severity(&text) };
+            let is_frame = is_indented && ["at ", "File \"", "... ", "^"].iter().any(|start| text.starts_with(start));
+            let is_dull = text.is_empty() || is_frame || (is_usage && severity < Severity::Complaint);
+            is_usage |= text.to_lowercase().starts_with("usage:") || text.starts_with("Usage of ");
+            if !is_dull {
+                lines.push(Line { text, severity });
+            }
+        }
+        Log { lines }
+    }
+
+    /// All its lines.
+    pub fn lines(&self) -> impl Iterator<Item = &str> {
+        self.lines.iter().map(|line| line.text.as_str())
+    }
+
+    /// The few lines that say why it has failed: its errors, or else its first line, and its last ones.
+    pub fn excerpt(&self) -> Vec<String> {
+        let (mut chosen, count) = (self.errors(), self.lines.len());
+        let last = if chosen.is_empty() || count <= WHOLE_LINES_MAX {
+            chosen.extend((0..count).take(1));
+            WHOLE_LINES_MAX - 1
+        } else {
+            2
+        };
+        chosen.extend(count.saturating_sub(last)..count);
+        self.shown(&chosen)
+    }
+
+    /// The [excerpt](Log::excerpt) in one line.
+    pub fn cause(&self) -> String {
+        if self.lines.is_empty() {
+            "(empty)".to_owned()
+        } else {
+            self.excerpt().join(" | ")
+        }
+    }
+
+    /// For nodes that run but do not serve, each given with its name: a sentence with the errors of the first one that has the worst.
+    pub fn worst<'a>(logs: impl IntoIterator<Item = (&'a str, Log)>) -> Option<String> {
+        let (name, log) = logs.into_iter().min_by_key(|(_, log)| std::cmp::Reverse(log.severity()))?;
+        let errors = log.shown(&log.errors());
+        (!errors.is_empty()).then(|| format!("from the log of {name}: {}", errors.join(" | ")))
+    }
+
+    fn severity(&self) -> Option<Severity> {
+        self.lines.iter().map(|line| line.severity).max()
+    }
+
+    /// The numbers of the first two errors, which are often the cause of the others, of the first fatal one and of the last one.
+    fn errors(&self) -> BTreeSet<usize> {
+        let worst = self.severity().unwrap_or(Severity::Quiet);
+        let least = worst.clamp(Severity::Complaint, Severity::Error);
+        // Repetitions differ in their times and addresses.
+        let mut seen = BTreeSet::new();
+        let errors: Vec<usize> = (0..self.lines.len())
+            .filter(|number| self.lines[*number].severity >= least)
+            .filter(|number| seen.insert(self.lines[*number].text.replace(char::is_numeric, "")))
+            .collect();
+        let fatal = errors.iter().find(|number| self.lines[**number].severity == Severity::Fatal);
+        let mut chosen = BTreeSet::new();
+        for (number, continued) in [(errors.first(), 1), (errors.get(1), 0), (fatal, 3), (errors.last(), 1)] {
+            let Some(&number) = number else { continue };
+            let continues = |next: &usize| matches!(self.lines[*next].severity, Severity::Plain | Severity::Complaint);
+            chosen.insert(number);
+            chosen.extend((number + 1..self.lines.len()).take(continued).take_while(continues));
+        }
+        chosen
+    }
+
+    fn shown(&self, chosen: &BTreeSet<usize>) -> Vec<String> {
+        let mut shown = Vec::new();
+        for &number in chosen {
+            if !shown.is_empty() && !chosen.contains(&(number - 1)) {
+                shown.push(GAP.to_owned());
+            }
+            shown.push(shortened(&self.lines[number].text));
+        }
+        shown
+    }
+}
+
+fn both_ends(path: &Path, from: u64) -> io::Result<Vec<u8>> {
+    let (mut file, mut bytes) = (File::open(path)?, Vec::new());
+    file.seek(SeekFrom::Start(from))?;
+    (&file).take(PART_BYTES).read_to_end(&mut bytes)?;
+    let last_part = file.metadata()?.len().saturating_sub(PART_BYTES);
+    if last_part > from + PART_BYTES {
+        file.seek(SeekFrom::Start(last_part))?;
+        bytes.push(b'\n');
+    }
+    file.take(PART_BYTES).read_to_end(&mut bytes)?;
+    Ok(bytes)
+}
+
+fn without_colours(line: &str) -> String {
+    let mut parts = line.split("\u{1b}[");
+    let first = parts.next().unwrap_or_default();
+    let rest = parts.map(|part| part.split_once(char::is_alphabetic).map_or(part, |(_, text)| text));
+    std::iter::once(first).chain(rest).collect()
+}
+
+/// A line of JSON as `level: message: error: name=value`, and any other as it is.
+fn readable(line: &str) -> String {
+    let Ok(mut fields) = serde_json::from_str::<serde_json::Map<String, serde_json::Value>>(line) else {
+        return line.to_owned();
+    };
+    let text = |value: serde_json::Value| value.as_str().map_or_else(|| value.to_string(), |text| text.replace('\n', " "));
+    fields.retain(|name, _| !DULL_FIELDS.contains(&name.as_str()));
+    let mut parts: Vec<String> = LEADING_FIELDS.iter().filter_map(|name| fields.remove(*name)).map(text).collect();
+    let others: Vec<String> = fields.into_iter().map(|(name, value)| format!("{name}={}", text(value))).collect();
+    parts.extend((!others.is_empty()).then(|| others.join(" ")));
+    parts.join(": ")
+}
+
+/// The first word that is a level decides.
+fn severity(line: &str) -> Severity {
+    let level = |word: &str| {
+        let is_in = |words: &[&str]| words.iter().any(|one| one.eq_ignore_ascii_case(word));
+        let levels = [
+            (QUIET.contains(&word), Severity::Quiet),
+            (is_in(&WARNINGS), Severity::Warning),
+            (is_in(&FATAL), Severity::Fatal),
+            (is_in(&ERRORS) || word.ends_with("Exception") || word.ends_with("Error"), Severity::Error),
+        ];
+        levels.into_iter().find_map(|(holds, severity)| holds.then_some(severity))
+    };
+    let mut words = line.split(|character: char| !character.is_ascii_alphanumeric());
+    words.find_map(level).unwrap_or_else(|| {
+        let line = line.to_lowercase();
+        if COMPLAINTS.iter().any(|complaint| line.contains(complaint)) {
+            Severity::Complaint
+        } else {
+            Severity::Plain
+        }
+    })
+}
+
+fn shortened(line: &str) -> String {
+    let count = line.chars().count();
+    if count <= LINE_CHARS_MAX {
+        return line.to_owned();
+    }
+    let head: String = line.chars().take(LINE_CHARS_MAX * 2 / 3).collect();
+    let tail: String = line.chars().skip(count - LINE_CHARS_MAX / 3).collect();
+    format!("{head}{GAP}{tail}")
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used)]
+
+    use super::*;
+
+    /// What programs print, and the words that name the cause.
+    const FAILURES: &[(&str, &str)] = &[
+        (
+            "flag provided but not defined: -heartbeat_interval\nUsage:\n\n  etcd [flags]\nMember:\n  --name 'default'\n    Fatal if unknown.",
+            "not defined: -heartbeat_interval",
+        ),
+        ("usage: store [-h]\n   [--port PORT]\nstore: error: unrecognized arguments: -x", "unrecognized arguments: -x"),
+        (
+            "*** FATAL CONFIG FILE ERROR (Redis 7.0.15) ***\nReading the configuration file, at line 2\n>>> 'foo bar'\nBad directive",
+            ">>> 'foo bar' | Bad directive",
+        ),
+        (
+            "12:00 ERROR Main: Invalid config\nConfigException: Error processing zoo.cfg\n\tat a.b(C.java:1)\n\
+             Caused by: java.lang.NumberFormatException: For input string: \"x\"\n\t... 2 more",
+            "For input string: \"x\"",
+        ),
+        ("0 [Warning] failed to set a limit\n0 [ERROR] mariadbd: unknown variable 'a=1'\n0 [ERROR] Aborting", "variable 'a=1'"),
+        (
+            "UTC [7] FATAL:  could not access file \"a\"\nTraceback (most recent call last):\n  File \"a.py\"\n    raise A()\nPatroniFatalException: 'Failed'",
+            "could not access file \"a\"",
+        ),
+        ("nats-server: nats.conf:2:2: unknown field \"foo\"", "unknown field \"foo\""),
+        (
+            r#"{"level":"fatal","ts":"1","caller":"a.go:1","msg":"discovery failed","error":"address already in use","stacktrace":"a\nb"}"#,
+            "fatal: discovery failed: address already in use |",
+        ),
+        ("thread 'main' panicked at a.rs:1:1:\nthe term went back", "a.rs:1:1: | the term went back"),
+        ("\u{1b}[31mERROR\u{1b}[0m no licence", "ERROR no licence"),
+    ];
+
+    #[test]
+    fn the_cause_is_found_at_the_beginning_in_the_middle_and_at_the_end() {
+        let noise = "12:00 INFO no error so far\n12:00 WARN cannot reach a peer\n".repeat(50);
+        let noise = noise.as_str();
+        for (printed, words) in FAILURES {
+            for (before, after) in [("", noise), (noise, noise), (noise, "")] {
+                let cause = Log::new(&format!("{before}{printed}\n{after}")).cause() + " |";
+                assert!(cause.contains(words) && cause.len() < 600, "{words}: {cause}");
+            }
+        }
+    }
+
+    #[test]
+    fn a_log_without_errors_is_shown_by_its_ends() {
+        assert_eq!(Log::new("\n").cause(), "(empty)");
+        assert_eq!(Log::new("1\n2\n\n3\n4\n5\n6\n").cause(), "1 | 2 | 3 | 4 | 5 | 6");
+        assert_eq!(Log::new("1\n2\n3\n4\n5\n6\n7\n").cause(), "1 | … | 3 | 4 | 5 | 6 | 7");
+        let logs = |last| [("n1", Log::new("up")), ("n2", Log::new(last))];
+        assert_eq!(Log::worst(logs("WARN slow")), None);
+        assert_eq!(Log::worst(logs("ERROR full")).unwrap(), "from the log of n2: ERROR full");
+    }
+
+    #[test]
+    fn only_the_last_start_counts_however_long_its_log_is() {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        let (earlier, long) = ("FATAL earlier\n", "x".repeat(3 * PART_BYTES as usize));
+        std::fs::write(&file, format!("{earlier}ERROR first\n{long}\nlast\n")).unwrap();
+        let cause = Log::read(file.path(), earlier.len() as u64).cause();
+        assert!(cause.starts_with("ERROR first") && cause.ends_with("last") && cause.len() < 700, "{cause}");
+    }
+}
