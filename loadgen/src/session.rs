@@ -115,6 +115,9 @@ impl Session {
                 node_arguments,
                 ..LocalOptions::default()
             };
+            if let Some(problem) = local.settings_error(target.as_ref()) {
+                return Err(SessionError::usage(problem));
+            }
             let cluster = LocalCluster::start(Arc::clone(target), &local)
                 .await
                 .map_err(SessionError::environment)?;

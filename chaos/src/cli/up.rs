@@ -79,6 +79,12 @@ pub(super) fn main(arguments: UpArgs) -> ExitCode {
     if let Some(error) = arguments.out.as_deref().and_then(super::outputs::folder_error) {
         return usage_error(error);
     }
+    if let Some(error) = store
+        .as_deref()
+        .and_then(|store| arguments.local_options().settings_error(store))
+    {
+        return usage_error(format!("error: {error}"));
+    }
     let runtime = super::runtime().map_err(Into::into);
     let ended = runtime.and_then(|runtime| engine::block_on(&runtime, up(&arguments, store)));
     super::exit_code(ended.map(|()| Outcome::Pass))
@@ -87,6 +93,14 @@ pub(super) fn main(arguments: UpArgs) -> ExitCode {
 impl UpArgs {
     fn settings(&self) -> Settings {
         self.with.iter().cloned().collect()
+    }
+
+    fn local_options(&self) -> LocalOptions {
+        LocalOptions {
+            nodes: self.nodes.map(usize::from),
+            dir: self.out.clone(),
+            ..LocalOptions::default()
+        }
     }
 
     /// The store with its settings; `None` for the reference store.
@@ -167,11 +181,7 @@ async fn up_local(
     store: Arc<dyn Target>,
     mut interrupt: watch::Receiver<bool>,
 ) -> Result<(), Box<dyn Error>> {
-    let options = LocalOptions {
-        nodes: arguments.nodes.map(usize::from),
-        dir: arguments.out.clone(),
-        ..LocalOptions::default()
-    };
+    let options = arguments.local_options();
     let start = LocalCluster::start(store, &options);
     let cluster = tokio::select! {
         cluster = start => cluster?,

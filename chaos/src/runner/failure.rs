@@ -34,11 +34,13 @@ pub(crate) enum Failure {
     Adapter { file: String, finding: Box<Finding> },
     #[error("the cluster accepted no write within {0:?} of its start; see the logs in nodes/")]
     NotReady(Duration),
+    #[error("the cluster accepted no write within {0:?} of its start\n{1}\nthe whole logs are in nodes/")]
+    NoFirstWrite(Duration, String),
     #[error(
-        "the cluster accepted no write within {0:?} after its connections had been led through proxies; check that it \
+        "the cluster accepted no write within {0:?} after its connections had been led through proxies\n{1}\ncheck that it \
          accepts some without a run, name a login with `token_file` if it needs one, and see the logs on its hosts"
     )]
-    NotServing(Duration),
+    NotServing(Duration, String),
     #[error(
         "cannot serve the proxies' HTTP API on {0}: {1}; choose another --proxy-api, or port 0 for any free port"
     )]

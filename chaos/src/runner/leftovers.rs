@@ -194,6 +194,7 @@ pub async fn heal(run: &Path) -> Result<Healed, HealError> {
         let run = run.to_owned();
         return Err(HealError::GoesOn { run, process });
     }
+    stores::target::PlainFolder::remove_abandoned();
     leftovers.remove(run).await
 }
 

@@ -463,12 +463,15 @@ fn leaders_replaced(windows: &mut [FaultWindow], plan: &[PlannedFault], samples:
 
 fn final_write(record: &RunRecord) -> Option<Check> {
     let (status, detail) = if record.final_write_acknowledged? {
-        (CheckStatus::Pass, "a write after the run was acknowledged".to_owned())
+        (
+            CheckStatus::Pass,
+            "a write after the run was acknowledged".to_owned(),
+        )
     } else {
         (
             CheckStatus::Liveness,
             "the write after the run was not acknowledged, although all faults were over".to_owned()
- + &liveness::last_error::of_last_writes(&record.events),
+                + &liveness::last_error::of_last_writes(&record.events),
         )
     };
     Some(CheckName::ServesAgain.check(status, detail))

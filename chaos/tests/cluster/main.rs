@@ -12,6 +12,7 @@ mod compat;
 mod end_to_end;
 mod episodes;
 mod etcd;
+mod every_store;
 mod foreign;
 mod groups;
 mod machine_faults;

@@ -1,22 +1,14 @@
 //! Runs of the `chaos` program on PostgreSQL with Patroni.
 
-use std::fs::{self, Permissions};
-use std::os::unix::fs::PermissionsExt;
+use std::fs;
 
 use crate::runs::{Scratch, text};
 use reports::record::CheckStatus;
 
-/// As root, PostgreSQL runs as another user, who must be able to enter the directory.
-fn open_scratch() -> Scratch {
-    let scratch = Scratch::new();
-    fs::set_permissions(scratch.folder.path(), Permissions::from_mode(0o755)).unwrap();
-    scratch
-}
-
 #[test]
 #[ignore = "needs PostgreSQL, Patroni and etcd (Debian: postgresql patroni etcd-server python3-etcd)"]
 fn no_transaction_is_lost_with_the_leader_in_synchronous_mode() {
-    let scratch = open_scratch();
+    let scratch = Scratch::new();
     let path = scratch.folder.path().join("scenario.yaml");
     fs::write(
         &path,

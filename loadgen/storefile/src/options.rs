@@ -58,7 +58,10 @@ impl Definition {
     /// Whether this line of a node's log says that one of these settings is not in force.
     pub fn ignores_setting(&self, settings: &Settings, line: &str) -> bool {
         self.options.values().any(|options| {
-            let found = options.ignored.as_ref().and_then(|pattern| pattern.regex().captures(line)?.get(1));
+            let found = options
+                .ignored
+                .as_ref()
+                .and_then(|pattern| pattern.regex().captures(line)?.get(1));
             found.is_some_and(|name| {
                 let mut passed = self.passed(options, settings);
                 passed.any(|setting| setting.name.eq_ignore_ascii_case(name.as_str()))
@@ -227,7 +230,10 @@ client: { builtin: redis }
     fn a_log_only_counts_against_settings_that_were_given() {
         let values = values(&[("db.a", "1"), ("sync", "on")]).unwrap();
         let ignores = |line| values.file.ignores_setting(&values.settings, line);
-        assert_eq!(["dropped a", "dropped b", "dropped sync", "took a"].map(ignores), [true, false, false, false]);
+        assert_eq!(
+            ["dropped a", "dropped b", "dropped sync", "took a"].map(ignores),
+            [true, false, false, false]
+        );
     }
 
     #[test]

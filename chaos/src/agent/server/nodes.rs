@@ -8,6 +8,7 @@ use std::path::PathBuf;
 
 use hosts::process::ProcessGroups;
 use loadgen::target::node_name;
+use stores::target::PlainFolder;
 use tokio::sync::{mpsc, oneshot};
 
 use super::gateway::NodePorts;
@@ -29,6 +30,8 @@ pub(super) struct Nodes {
     ports: NodePorts,
     /// By number.
     nodes: BTreeMap<usize, Box<dyn Node>>,
+    /// `folder` as child nodes are told it; it comes with the first of them.
+    plain: Option<PlainFolder>,
 }
 
 impl Nodes {
@@ -41,6 +44,7 @@ impl Nodes {
             freezer,
             ports,
             nodes: BTreeMap::new(),
+            plain: None,
         }
     }
 
@@ -81,7 +85,9 @@ impl Nodes {
                 tracing::warn!("{error}");
             }
         }
-        ProcessGroups::kill_all(&self.folder).await
+        let killed = ProcessGroups::kill_all(&self.folder).await;
+        self.plain = None;
+        killed
     }
 
     async fn prepare(&mut self, number: usize, config: &NodeConfig) -> Result<(), NodeError> {
@@ -95,7 +101,12 @@ impl Nodes {
         let node: Box<dyn Node> = match &config.external {
             Some(store) => Box::new(ExternalNode::prepare(store.clone(), config, number).await?),
             None => {
-                let (kind, plan) = (config.kind(self.command.clone())?, config.plan(&self.folder));
+                let kind = config.kind(self.command.clone())?;
+                let plain = match self.plain.take() {
+                    Some(plain) => plain,
+                    None => PlainFolder::create(&self.folder, kind.startup().map(|startup| startup.file()))?,
+                };
+                let plan = self.plain.insert(plain).apply(config.plan(&self.folder));
                 let child = ChildNode::prepare(&kind, config.peer_ports(), &plan, number)?;
                 self.freezer.add(&child.shared_pid());
                 Box::new(child)

@@ -3,6 +3,7 @@
 mod agreement;
 mod connections;
 mod failover;
+mod first_write;
 mod own_store;
 mod settings;
 mod settle;
@@ -464,13 +465,6 @@ impl Driver<'_> {
 /// Waits until the cluster serves. If it is external, and the faults would end a majority at once, first finds out whether
 /// its members can be started again.
 async fn prepare(run: &Run<'_>, testbed: &mut Processes, client: &Client, key: &str) -> Result<(), Failure> {
-    let not_ready = |limit| {
-        if run.is_external() {
-            Failure::NotServing(limit)
-        } else {
-            Failure::NotReady(limit)
-        }
-    };
     if run.is_external() && needs_trial_restarts(run.scenario) {
         let what =
             "the faults end a majority at once, so each member is restarted once before, to try `restart`"
@@ -485,9 +479,7 @@ async fn prepare(run: &Run<'_>, testbed: &mut Processes, client: &Client, key: &
     started.await.map_err(Failure::ClientProgram)?;
     let file = run.scenario.cluster.target.file();
     let limit = file.map_or(READY_TIMEOUT, |file| file.starts_within());
-    wait_until_ready(run.scenario, testbed, client, key, limit)
-        .await
-        .map_err(not_ready)?;
+    first_write::wait(run, testbed, (client, key), limit).await?;
     adapter::guard(run, testbed).await
 }
 

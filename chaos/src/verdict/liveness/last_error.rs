@@ -9,7 +9,12 @@ const CHARS_MAX: usize = 300;
 
 /// The end of a finding about reads, or about writes: their last error in `period`. Empty if they got no answer at all.
 pub(super) fn during(events: &[Event], period: Period, of_reads: bool) -> String {
-    let silences = [OutcomeKind::TimeoutClient, OutcomeKind::Unfinished, OutcomeKind::Shed].map(words);
+    let silences = [
+        OutcomeKind::TimeoutClient,
+        OutcomeKind::Unfinished,
+        OutcomeKind::Shed,
+    ]
+    .map(words);
     let error = events
         .iter()
         .rev()
@@ -18,7 +23,10 @@ pub(super) fn during(events: &[Event], period: Period, of_reads: bool) -> String
         .filter_map(|event| event.error.as_deref())
         .find(|error| *error != MISMATCH && !silences.iter().any(|silence| error.starts_with(silence)));
     error.map_or_else(String::new, |error| {
-        format!("; the last error: {}", error.chars().take(CHARS_MAX).collect::<String>())
+        format!(
+            "; the last error: {}",
+            error.chars().take(CHARS_MAX).collect::<String>()
+        )
     })
 }
 
@@ -26,7 +34,14 @@ pub(super) fn during(events: &[Event], period: Period, of_reads: bool) -> String
 pub(in crate::verdict) fn of_last_writes(events: &[Event]) -> String {
     let is_acknowledged = |event: &&Event| event.kind == EventKind::Ok && event.f != Function::Read;
     let from = events.iter().rfind(is_acknowledged).map_or(0, |event| event.time);
-    during(events, Period { from, until: u64::MAX }, false)
+    during(
+        events,
+        Period {
+            from,
+            until: u64::MAX,
+        },
+        false,
+    )
 }
 
 #[cfg(test)]
@@ -48,7 +63,10 @@ mod tests {
         assert_eq!(of_last_writes(&events), "");
         events.push(write(3, EventKind::Info, Some("database space exceeded")));
         events.push(write(4, EventKind::Info, Some(words(OutcomeKind::TimeoutClient))));
-        assert_eq!(of_last_writes(&events), "; the last error: database space exceeded");
+        assert_eq!(
+            of_last_writes(&events),
+            "; the last error: database space exceeded"
+        );
         assert_eq!(during(&events, Period { from: 0, until: 9 }, true), "");
     }
 }

@@ -107,7 +107,12 @@ impl ProcessGroups {
 
 /// The nodes below this directory, and what they have started.
 fn processes_of(nodes: &Path) -> Vec<i32> {
-    let variable = [NODES_VARIABLE.as_bytes(), b"=", nodes.as_os_str().as_encoded_bytes()].concat();
+    let variable = [
+        NODES_VARIABLE.as_bytes(),
+        b"=",
+        nodes.as_os_str().as_encoded_bytes(),
+    ]
+    .concat();
     let groups = ProcessGroups::of(nodes);
     let pids = all_processes().into_iter();
     pids.filter(|pid| has_variable(*pid, &variable) || groups.contain(*pid))
@@ -117,9 +122,7 @@ fn processes_of(nodes: &Path) -> Vec<i32> {
 /// Whether the environment of a process contains this `NAME=value`.
 fn has_variable(pid: i32, variable: &[u8]) -> bool {
     let environment = fs::read(format!("/proc/{pid}/environ")).unwrap_or_default();
-    environment
-        .split(|byte| *byte == 0)
-        .any(|one| one == variable)
+    environment.split(|byte| *byte == 0).any(|one| one == variable)
 }
 
 #[cfg(test)]

@@ -77,10 +77,16 @@ fn replace_process(args: &ExecArgs) -> io::Result<Infallible> {
     let search_path = std::env::var_os("PATH");
     let why = match why_not_runnable(program, search_path.as_deref()) {
         Some(why) => why,
-        None if error.kind() == io::ErrorKind::NotFound && find_program(program, search_path.as_deref()).is_some() => {
-            "its interpreter or its dynamic loader does not exist; it may have been built for another system".to_owned()
+        None if error.kind() == io::ErrorKind::NotFound
+            && find_program(program, search_path.as_deref()).is_some() =>
+        {
+            "its interpreter or its dynamic loader does not exist; it may have been built for another system"
+                .to_owned()
         }
         None => error.to_string(),
     };
-    Err(io::Error::other(format!("cannot run {}: {why}", program.display())))
+    Err(io::Error::other(format!(
+        "cannot run {}: {why}",
+        program.display()
+    )))
 }

@@ -5,6 +5,7 @@
 use std::io;
 use std::path::Path;
 use std::process::{Child, Command, ExitCode};
+use std::time::{Duration, Instant};
 
 use clap::Args;
 use nix::errno::Errno;
@@ -21,6 +22,9 @@ use crate::proc::{ProcessStat, process_tree};
 
 /// Exit code of a program that was ended by a signal, plus the signal's number, as in a shell.
 const ENDED_BY_SIGNAL: u8 = 128;
+/// Time for killed processes to disappear.
+const KILL_TIMEOUT: Duration = Duration::from_secs(2);
+const POLL_INTERVAL: Duration = Duration::from_millis(2);
 
 /// Run several programs as one node. They end with the first of them, with this process, and with its parent.
 #[derive(Debug, Args)]
@@ -196,6 +200,11 @@ fn kill_children() {
         };
         // An error means that it has just ended.
         let _ = tree.signal(Signal::SIGKILL);
+    }
+    // A process that is still exiting would be taken for one that has outlived its node.
+    let deadline = Instant::now() + KILL_TIMEOUT;
+    while !children().is_empty() && Instant::now() < deadline {
+        std::thread::sleep(POLL_INTERVAL);
     }
 }
 

@@ -75,6 +75,9 @@ impl<'a> Check<'a> {
             self.refuse_cycle(name, self.source.key(choice, name));
         }
         for (name, options) in &file.options {
+            if let Some(pattern) = &options.ignored {
+                self.pattern(pattern);
+            }
             if options.each.is_none() && options.arguments.is_empty() {
                 let advice = "as in `each: '{name} = {value}'` or `arguments: ['--{name}={value}']`";
                 self.refuse(

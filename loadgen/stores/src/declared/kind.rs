@@ -85,7 +85,8 @@ pub(crate) fn store_kind(
         &Placeholders::without_nodes(file, &options.settings),
         &commands,
     );
-    found.map_err(|programs::MissingProgram { name, advice, .. }| StoreError::NotInstalled { name, advice })?;
+    found
+        .map_err(|programs::MissingProgram { name, advice, .. }| StoreError::NotInstalled { name, advice })?;
     let launcher = Launcher {
         file,
         settings: parts::checked(file, &options.settings).map_err(StoreError::Setting)?,

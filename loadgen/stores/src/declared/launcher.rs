@@ -12,7 +12,10 @@ use storefile::{ARGUMENTS, NodeValues, Placeholders, StoreFile, template};
 
 use super::{Step, programs};
 use crate::store::{Settings, full_path};
-use crate::target::{BoxFuture, Installed, LocalError, Log, NodeSpec, Plan, StartOrder, Started, Startup, aliases_of, has_plain_characters, other_user, plain_here};
+use crate::target::{
+    BoxFuture, Installed, LocalError, Log, NodeSpec, Plan, StartOrder, Started, Startup, aliases_of,
+    has_plain_characters, other_user, plain_here,
+};
 
 /// The mode of a file that begins with `#!`.
 const EXECUTABLE: u32 = 0o755;
@@ -148,12 +151,7 @@ impl Launcher {
         let commands = self.filled(values, node, texts).into_iter();
         let mut commands: Vec<Vec<String>> =
             commands.map(|words| self.located(values, node, words)).collect();
-        commands[0] = as_user(
-            other_user(self.file),
-            (plan, values),
-            node,
-            commands[0].clone(),
-        );
+        commands[0] = as_user(other_user(self.file), (plan, values), node, commands[0].clone());
         let mut process = match commands[0].split_first() {
             Some((program, arguments)) if self.file.node.single_process => {
                 let mut process = self.installed.run(Path::new(program));
@@ -190,7 +188,11 @@ impl Launcher {
         }
         let nodes = fs::canonicalize(&plan.folder).ok();
         // A process learns the real path of its working directory. Without a locale, Java cannot decode accents in it.
-        let mut real = nodes.iter().cloned().chain(std::env::current_dir()).chain([self.file.here().to_owned()]);
+        let mut real = nodes
+            .iter()
+            .cloned()
+            .chain(std::env::current_dir())
+            .chain([self.file.here().to_owned()]);
         if real.any(|path| !path.as_os_str().is_ascii()) {
             process.env("LC_ALL", "C.UTF-8");
         }
@@ -207,9 +209,13 @@ impl Startup for Launcher {
     }
 
     fn check_log(&self, log: &Log) -> Result<(), String> {
-        let ignored = log.lines().find(|line| self.file.ignores_setting(&self.settings, line));
+        let ignored = log
+            .lines()
+            .find(|line| self.file.ignores_setting(&self.settings, line));
         ignored.map_or(Ok(()), |line| {
-            Err(format!("a setting is not in force; correct it, or leave it out. From the log: {line}"))
+            Err(format!(
+                "a setting is not in force; correct it, or leave it out. From the log: {line}"
+            ))
         })
     }
 
@@ -263,12 +269,7 @@ impl Startup for Launcher {
                 return Ok(());
             };
             let ran = self
-                .step_with(
-                    other_user(self.file),
-                    (plan, &self.values(plan)),
-                    node,
-                    command,
-                )
+                .step_with(other_user(self.file), (plan, &self.values(plan)), node, command)
                 .succeed(self.file.starts_within())
                 .await;
             ran.map(drop)
@@ -310,7 +311,15 @@ impl Startup for Launcher {
 
 /// The working directory of the commands of a node.
 fn directory(values: &Placeholders, node: usize) -> String {
-    values.fill(node, values.file.node.directory.as_ref().map_or("{folder}", |directory| directory.as_str()))
+    values.fill(
+        node,
+        values
+            .file
+            .node
+            .directory
+            .as_ref()
+            .map_or("{folder}", |directory| directory.as_str()),
+    )
 }
 
 /// The command that runs these words as `user`.

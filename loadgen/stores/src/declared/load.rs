@@ -89,7 +89,11 @@ impl Launch for FileLaunch {
         let checked = parts::checked(self.file, &self.settings);
         let checked = checked.and_then(|checked| self.file.settings_with(&checked));
         let size_error = || (parts::manual(self.file)?.size_error)(&self.settings, nodes.try_into().ok()?);
-        self.settings.iter().find_map(malformed).or(checked.err()).or_else(size_error)
+        self.settings
+            .iter()
+            .find_map(malformed)
+            .or(checked.err())
+            .or_else(size_error)
     }
 
     fn software(&self, probed: &NodeStatus) -> String {

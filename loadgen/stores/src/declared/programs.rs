@@ -124,14 +124,27 @@ pub(super) fn find(installed: &Installed, values: &Placeholders, node: usize, na
 }
 
 /// The path or the mere name of a program, and the `PATH` of the node.
-fn lookup(installed: &Installed, values: &Placeholders, node: usize, name: &str) -> (OsString, Option<OsString>) {
+fn lookup(
+    installed: &Installed,
+    values: &Placeholders,
+    node: usize,
+    name: &str,
+) -> (OsString, Option<OsString>) {
     if name.contains('/') {
         // As a text, `{here}` has lost the bytes that are not UTF-8.
         let below = Path::new(name).strip_prefix(values.here.display().to_string());
         return (values.here.join(below.unwrap_or(Path::new(name))).into(), None);
     }
-    let own = values.file.node.env.get("PATH").map(|path| values.fill(node, path).into());
-    (name.into(), own.or_else(|| installed.search_path().map(OsString::from)))
+    let own = values
+        .file
+        .node
+        .env
+        .get("PATH")
+        .map(|path| values.fill(node, path).into());
+    (
+        name.into(),
+        own.or_else(|| installed.search_path().map(OsString::from)),
+    )
 }
 
 /// What the command `version` prints. `None` if there is none, or if it fails. Blocks until it has ended.

@@ -40,7 +40,7 @@ impl Launcher {
             };
             found.iter().any(fits)
         };
-        let probed = self.probed_ports();
+        let probed = self.probed_ports(plan.seats.len());
         if !probed.is_empty() && ready.is_none_or(|ready| !ready.has_sign()) {
             for (number, protocol) in probed {
                 let (name, port) = (ports[number].name, node_spec.ports[number]);
@@ -99,12 +99,15 @@ impl Launcher {
     }
 
     /// The ports at which its `observer` can tell that a node has started: those for other nodes, which respond without a quorum.
-    fn probed_ports(&self) -> Vec<(usize, Protocol)> {
+    /// A single node may not open those, so its port for clients is probed instead.
+    fn probed_ports(&self, nodes: usize) -> Vec<(usize, Protocol)> {
         let all = self.file.ports.len();
-        let numbers = all - self.file.ports_for_peers().len()..all;
-        numbers
-            .filter_map(|number| Some((number, parts::protocol(self.file, number)?)))
-            .collect()
+        let probed = |number| Some((number, parts::protocol(self.file, number)?));
+        let first_for_peers = all - self.file.ports_for_peers().len();
+        match probed(0) {
+            Some(for_clients) if nodes == 1 && first_for_peers > 0 => vec![for_clients],
+            _ => (first_for_peers..all).filter_map(probed).collect(),
+        }
     }
 
     /// Sends a request of `ready` or `setup` to a node, and demands that it succeeds.

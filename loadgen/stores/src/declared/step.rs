@@ -68,7 +68,9 @@ impl Step {
             Some(exit) => format!("ended with {exit}"),
             None => format!("did not end within {}", humantime::format_duration(limit)),
         };
-        let printed = [&ran.output, &ran.errors].map(|text| Log::new(text).excerpt()).concat();
+        let printed = [&ran.output, &ran.errors]
+            .map(|text| Log::new(text).excerpt())
+            .concat();
         Err(if printed.is_empty() {
             format!("{shown} {how}, and printed nothing")
         } else {

@@ -17,7 +17,10 @@ const MODES: &str = "https://patroni.readthedocs.io/en/latest/replication_modes.
 const WRITE_AHEAD_LOG: &str = "https://www.postgresql.org/docs/current/runtime-config-wal.html";
 
 /// `guarantees_of: postgres`.
-pub(crate) const MANUAL: Manual = Manual::new(of, durability);
+pub(crate) const MANUAL: Manual = Manual {
+    size_error: super::settings::size_error,
+    ..Manual::new(of, durability)
+};
 
 fn of(setup: &Setup<'_>) -> Guarantees {
     let settings = setup.settings;

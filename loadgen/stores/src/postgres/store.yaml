@@ -17,6 +17,7 @@ options:
       maximum_lag_on_failover, ttl, loop_wait, retry_timeout]
     each: '    {name}: {value.typed}'
     switches: ['true', 'false']
+    ignored: 'WARNING: (?:.*Adjusting )?(\w+)(?:=\d+ can.t be smaller| from \d)'
   parameters:
     prefix: postgresql.
     each: '        "{name.json}": {value.typed}'

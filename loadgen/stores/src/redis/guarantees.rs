@@ -157,7 +157,17 @@ fn durability(settings: &Settings) -> &'static str {
 }
 
 fn size_error(settings: &Settings, nodes: u32) -> Option<String> {
-    let wait: u32 = settings.get("wait")?.parse().ok()?;
     let replicas = record::format::count(nodes.saturating_sub(1), "replica");
-    (wait >= nodes).then(|| format!("`wait: {wait}` can never be met by {replicas}; lower it, or add nodes"))
+    settings.iter().find_map(|(name, value)| match name.to_lowercase().as_str() {
+        "wait" | "min-replicas-to-write" | "min-slaves-to-write" if value.parse::<u32>().is_ok_and(|needed| needed >= nodes) => {
+            Some(format!("`{name}: {value}` can never be met by {replicas}; lower it, or add nodes"))
+        }
+        "masterauth" | "primaryauth" if nodes > 1 && !value.is_empty() => {
+            Some(format!("the primary has no password, and refuses replicas with `{name}`; leave it out"))
+        }
+        "cluster-enabled" | "tls-replication" if switch_of(settings, name) == Some(true) => Some(format!(
+            "`{name}: {value}` cannot work: the run starts one primary with its replicas, without TLS; leave it out"
+        )),
+        _ => None,
+    })
 }

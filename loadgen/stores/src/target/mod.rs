@@ -28,12 +28,12 @@ use crate::wire::{Carrier, Codec, CodecError, Method, RpcStatus};
 
 pub use cluster_view::{ClientBreak, ClusterView, NodeView};
 pub use connection::{NodeConnection, encode};
-pub(crate) use local::{aliases_of, has_plain_characters, other_user, plain_here};
 pub use local::{
     Attempts, BoxFuture, Description, Exit, Installed, Launch, LocalCluster, LocalError, LocalNode,
-    LocalOptions, Log, NodeCommand, NodeSpec, Package, PlainFolder, Plan, Ports, Program, StartOrder, Started, StartingNodes,
-    Startup, TemporaryFolder, node_name, stop_all,
+    LocalOptions, Log, NodeCommand, NodeSpec, Package, PlainFolder, Plan, Ports, Program, StartOrder,
+    Started, StartingNodes, Startup, TemporaryFolder, node_name, stop_all,
 };
+pub(crate) use local::{aliases_of, has_plain_characters, other_user, plain_here};
 #[doc(hidden)]
 pub use sharding::{Shard, ShardNode, Sharding, SlotRedirect};
 

@@ -15,6 +15,7 @@ pub(crate) const MANUAL: Manual = Manual {
             .collect()
     },
     usual_name: |name| names::usual(name).to_owned(),
+    size_error: names::size_error,
     setting_warning: names::warning,
     ..Manual::new(of, durability)
 };

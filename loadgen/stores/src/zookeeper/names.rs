@@ -69,15 +69,16 @@ pub(super) fn warning(name: &str, value: &str) -> Option<String> {
 /// Why a cluster of this size cannot run with these settings.
 pub(super) fn size_error(settings: &Settings, nodes: u32) -> Option<String> {
     settings.iter().find_map(|(name, value)| match usual(name) {
-        "dataLogDir" if nodes > 1 => {
-            Some("all nodes would write their logs into the one `dataLogDir`; leave it out, or use one node".to_owned())
-        }
-        "4lw.commands.whitelist" if !value.contains('*') && !value.contains("hash") => {
-            Some("the nodes are observed with the command `hash`; add it to `4lw.commands.whitelist`".to_owned())
-        }
-        member if member.starts_with("server.") => {
-            Some(format!("`{name}` cannot be set: the run chooses the members and their addresses; leave it out"))
-        }
+        "dataLogDir" if nodes > 1 => Some(
+            "all nodes would write their logs into the one `dataLogDir`; leave it out, or use one node"
+                .to_owned(),
+        ),
+        "4lw.commands.whitelist" if !value.contains('*') && !value.contains("hash") => Some(
+            "the nodes are observed with the command `hash`; add it to `4lw.commands.whitelist`".to_owned(),
+        ),
+        member if member.starts_with("server.") => Some(format!(
+            "`{name}` cannot be set: the run chooses the members and their addresses; leave it out"
+        )),
         _ => None,
     })
 }

@@ -18,15 +18,33 @@ const LINE_CHARS_MAX: usize = 300;
 const GAP: &str = "…";
 
 /// The levels of log lines, as they are spelled.
-const QUIET: [&str; 10] = ["INFO", "INF", "info", "DEBUG", "DBG", "debug", "TRACE", "LOG", "NOTICE", "Note"];
+const QUIET: [&str; 10] = [
+    "INFO", "INF", "info", "DEBUG", "DBG", "debug", "TRACE", "LOG", "NOTICE", "Note",
+];
 /// These and the following ones count in any case of letters.
 const WARNINGS: [&str; 3] = ["warn", "warning", "wrn"];
 const ERRORS: [&str; 4] = ["error", "err", "severe", "exception"];
 const FATAL: [&str; 6] = ["fatal", "ftl", "panic", "panicked", "critical", "emerg"];
 /// What a line without a level may say.
 const COMPLAINTS: [&str; 18] = [
-    "cannot", "can't", "could not", "unable", "failed", "invalid", "unknown", "unrecognized", "unexpected", "bad ", "missing",
-    "denied", "refused", "not defined", "not found", "no such", "already in use", "must be",
+    "cannot",
+    "can't",
+    "could not",
+    "unable",
+    "failed",
+    "invalid",
+    "unknown",
+    "unrecognized",
+    "unexpected",
+    "bad ",
+    "missing",
+    "denied",
+    "refused",
+    "not defined",
+    "not found",
+    "no such",
+    "already in use",
+    "must be",
 ];
 /// The fields of a JSON line that come first, and those that explain nothing.
 const LEADING_FIELDS: [&str; 5] = ["level", "msg", "message", "error", "err"];
@@ -67,8 +85,15 @@ impl Log {
         let (mut lines, mut is_usage) = (Vec::new(), false);
         for raw in text.lines().map(without_colours) {
             let (is_indented, text) = (raw.starts_with([' ', '\t']), readable(raw.trim()));
-            let severity = if is_indented { Severity::Plain } else { severity(&text) };
-            let is_frame = is_indented && ["at ", "File \"", "... ", "^"].iter().any(|start| text.starts_with(start));
+            let severity = if is_indented {
+                Severity::Plain
+            } else {
+                severity(&text)
+            };
+            let is_frame = is_indented
+                && ["at ", "File \"", "... ", "^"]
+                    .iter()
+                    .any(|start| text.starts_with(start));
             let is_dull = text.is_empty() || is_frame || (is_usage && severity < Severity::Complaint);
             is_usage |= text.to_lowercase().starts_with("usage:") || text.starts_with("Usage of ");
             if !is_dull {
@@ -107,7 +132,9 @@ impl Log {
 
     /// For nodes that run but do not serve, each given with its name: a sentence with the errors of the first one that has the worst.
     pub fn worst<'a>(logs: impl IntoIterator<Item = (&'a str, Log)>) -> Option<String> {
-        let (name, log) = logs.into_iter().min_by_key(|(_, log)| std::cmp::Reverse(log.severity()))?;
+        let (name, log) = logs
+            .into_iter()
+            .min_by_key(|(_, log)| std::cmp::Reverse(log.severity()))?;
         let errors = log.shown(&log.errors());
         (!errors.is_empty()).then(|| format!("from the log of {name}: {}", errors.join(" | ")))
     }
@@ -126,13 +153,25 @@ impl Log {
             .filter(|number| self.lines[*number].severity >= least)
             .filter(|number| seen.insert(self.lines[*number].text.replace(char::is_numeric, "")))
             .collect();
-        let fatal = errors.iter().find(|number| self.lines[**number].severity == Severity::Fatal);
+        let fatal = errors
+            .iter()
+            .find(|number| self.lines[**number].severity == Severity::Fatal);
         let mut chosen = BTreeSet::new();
-        for (number, continued) in [(errors.first(), 1), (errors.get(1), 0), (fatal, 3), (errors.last(), 1)] {
+        for (number, continued) in [
+            (errors.first(), 1),
+            (errors.get(1), 0),
+            (fatal, 3),
+            (errors.last(), 1),
+        ] {
             let Some(&number) = number else { continue };
-            let continues = |next: &usize| matches!(self.lines[*next].severity, Severity::Plain | Severity::Complaint);
+            let continues =
+                |next: &usize| matches!(self.lines[*next].severity, Severity::Plain | Severity::Complaint);
             chosen.insert(number);
-            chosen.extend((number + 1..self.lines.len()).take(continued).take_while(continues));
+            chosen.extend(
+                (number + 1..self.lines.len())
+                    .take(continued)
+                    .take_while(continues),
+            );
         }
         chosen
     }
@@ -165,7 +204,10 @@ fn both_ends(path: &Path, from: u64) -> io::Result<Vec<u8>> {
 fn without_colours(line: &str) -> String {
     let mut parts = line.split("\u{1b}[");
     let first = parts.next().unwrap_or_default();
-    let rest = parts.map(|part| part.split_once(char::is_alphabetic).map_or(part, |(_, text)| text));
+    let rest = parts.map(|part| {
+        part.split_once(char::is_alphabetic)
+            .map_or(part, |(_, text)| text)
+    });
     std::iter::once(first).chain(rest).collect()
 }
 
@@ -174,10 +216,21 @@ fn readable(line: &str) -> String {
     let Ok(mut fields) = serde_json::from_str::<serde_json::Map<String, serde_json::Value>>(line) else {
         return line.to_owned();
     };
-    let text = |value: serde_json::Value| value.as_str().map_or_else(|| value.to_string(), |text| text.replace('\n', " "));
+    let text = |value: serde_json::Value| {
+        value
+            .as_str()
+            .map_or_else(|| value.to_string(), |text| text.replace('\n', " "))
+    };
     fields.retain(|name, _| !DULL_FIELDS.contains(&name.as_str()));
-    let mut parts: Vec<String> = LEADING_FIELDS.iter().filter_map(|name| fields.remove(*name)).map(text).collect();
-    let others: Vec<String> = fields.into_iter().map(|(name, value)| format!("{name}={}", text(value))).collect();
+    let mut parts: Vec<String> = LEADING_FIELDS
+        .iter()
+        .filter_map(|name| fields.remove(*name))
+        .map(text)
+        .collect();
+    let others: Vec<String> = fields
+        .into_iter()
+        .map(|(name, value)| format!("{name}={}", text(value)))
+        .collect();
     parts.extend((!others.is_empty()).then(|| others.join(" ")));
     parts.join(": ")
 }
@@ -190,9 +243,14 @@ fn severity(line: &str) -> Severity {
             (QUIET.contains(&word), Severity::Quiet),
             (is_in(&WARNINGS), Severity::Warning),
             (is_in(&FATAL), Severity::Fatal),
-            (is_in(&ERRORS) || word.ends_with("Exception") || word.ends_with("Error"), Severity::Error),
+            (
+                is_in(&ERRORS) || word.ends_with("Exception") || word.ends_with("Error"),
+                Severity::Error,
+            ),
         ];
-        levels.into_iter().find_map(|(holds, severity)| holds.then_some(severity))
+        levels
+            .into_iter()
+            .find_map(|(holds, severity)| holds.then_some(severity))
     };
     let mut words = line.split(|character: char| !character.is_ascii_alphanumeric());
     words.find_map(level).unwrap_or_else(|| {
@@ -227,7 +285,10 @@ mod tests {
             "flag provided but not defined: -heartbeat_interval\nUsage:\n\n  etcd [flags]\nMember:\n  --name 'default'\n    Fatal if unknown.",
             "not defined: -heartbeat_interval",
         ),
-        ("usage: store [-h]\n   [--port PORT]\nstore: error: unrecognized arguments: -x", "unrecognized arguments: -x"),
+        (
+            "usage: store [-h]\n   [--port PORT]\nstore: error: unrecognized arguments: -x",
+            "unrecognized arguments: -x",
+        ),
         (
             "*** FATAL CONFIG FILE ERROR (Redis 7.0.15) ***\nReading the configuration file, at line 2\n>>> 'foo bar'\nBad directive",
             ">>> 'foo bar' | Bad directive",
@@ -237,17 +298,26 @@ mod tests {
              Caused by: java.lang.NumberFormatException: For input string: \"x\"\n\t... 2 more",
             "For input string: \"x\"",
         ),
-        ("0 [Warning] failed to set a limit\n0 [ERROR] mariadbd: unknown variable 'a=1'\n0 [ERROR] Aborting", "variable 'a=1'"),
+        (
+            "0 [Warning] failed to set a limit\n0 [ERROR] mariadbd: unknown variable 'a=1'\n0 [ERROR] Aborting",
+            "variable 'a=1'",
+        ),
         (
             "UTC [7] FATAL:  could not access file \"a\"\nTraceback (most recent call last):\n  File \"a.py\"\n    raise A()\nPatroniFatalException: 'Failed'",
             "could not access file \"a\"",
         ),
-        ("nats-server: nats.conf:2:2: unknown field \"foo\"", "unknown field \"foo\""),
+        (
+            "nats-server: nats.conf:2:2: unknown field \"foo\"",
+            "unknown field \"foo\"",
+        ),
         (
             r#"{"level":"fatal","ts":"1","caller":"a.go:1","msg":"discovery failed","error":"address already in use","stacktrace":"a\nb"}"#,
             "fatal: discovery failed: address already in use |",
         ),
-        ("thread 'main' panicked at a.rs:1:1:\nthe term went back", "a.rs:1:1: | the term went back"),
+        (
+            "thread 'main' panicked at a.rs:1:1:\nthe term went back",
+            "a.rs:1:1: | the term went back",
+        ),
         ("\u{1b}[31mERROR\u{1b}[0m no licence", "ERROR no licence"),
     ];
 
@@ -267,10 +337,16 @@ mod tests {
     fn a_log_without_errors_is_shown_by_its_ends() {
         assert_eq!(Log::new("\n").cause(), "(empty)");
         assert_eq!(Log::new("1\n2\n\n3\n4\n5\n6\n").cause(), "1 | 2 | 3 | 4 | 5 | 6");
-        assert_eq!(Log::new("1\n2\n3\n4\n5\n6\n7\n").cause(), "1 | … | 3 | 4 | 5 | 6 | 7");
+        assert_eq!(
+            Log::new("1\n2\n3\n4\n5\n6\n7\n").cause(),
+            "1 | … | 3 | 4 | 5 | 6 | 7"
+        );
         let logs = |last| [("n1", Log::new("up")), ("n2", Log::new(last))];
         assert_eq!(Log::worst(logs("WARN slow")), None);
-        assert_eq!(Log::worst(logs("ERROR full")).unwrap(), "from the log of n2: ERROR full");
+        assert_eq!(
+            Log::worst(logs("ERROR full")).unwrap(),
+            "from the log of n2: ERROR full"
+        );
     }
 
     #[test]
@@ -279,6 +355,9 @@ mod tests {
         let (earlier, long) = ("FATAL earlier\n", "x".repeat(3 * PART_BYTES as usize));
         std::fs::write(&file, format!("{earlier}ERROR first\n{long}\nlast\n")).unwrap();
         let cause = Log::read(file.path(), earlier.len() as u64).cause();
-        assert!(cause.starts_with("ERROR first") && cause.ends_with("last") && cause.len() < 700, "{cause}");
+        assert!(
+            cause.starts_with("ERROR first") && cause.ends_with("last") && cause.len() < 700,
+            "{cause}"
+        );
     }
 }

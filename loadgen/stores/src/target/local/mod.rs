@@ -193,7 +193,10 @@ impl LocalCluster {
         let client = target.for_cluster(&ClusterView::of_plan(&plan, &endpoints, installed.clone()));
         let client = client.unwrap_or_else(|| Arc::clone(target));
         let probe = ReadinessProbe::new(&client, launch, &plan);
-        let status = probe.wait(&supervisor, startup.as_deref()).await.map_err(of_program)?;
+        let status = probe
+            .wait(&supervisor, startup.as_deref())
+            .await
+            .map_err(of_program)?;
         let (filesystem, in_memory) = filesystem(&folder);
         Ok(LocalCluster {
             target: client,

@@ -91,7 +91,10 @@ impl Drop for Supervisor {
 
 impl Supervisor {
     /// A supervisor without processes. The directory and its alias end with it.
-    pub(super) fn new(temporary: Option<TemporaryFolder>, plain: PlainFolder) -> Result<Supervisor, LocalError> {
+    pub(super) fn new(
+        temporary: Option<TemporaryFolder>,
+        plain: PlainFolder,
+    ) -> Result<Supervisor, LocalError> {
         let (requests, received) = mpsc::channel();
         SUPERVISORS
             .lock()
