@@ -71,10 +71,10 @@ guarantees_of: zookeeper
 episodes:
   settings:
     timeouts: [{ tickTime: 150, syncLimit: 3 }, { tickTime: 200, syncLimit: 5 }]
-    # A follower that lags gets the missing writes from the leader's memory, from its log, or in a snapshot. Old snapshots stay, so more
-    # frequent ones would fill the disk.
+    # A follower that lags gets the missing writes from the leader's memory, from its log, or in a snapshot. Old snapshots are deleted
+    # only at a start and once an hour, so more frequent ones would fill the disk.
     snapshots:
-      - { preAllocSize: 1024, snapCount: 500, commitLogCount: 500 }
+      - { preAllocSize: 1024, snapCount: 1000, autopurge.purgeInterval: 1 }
       - { preAllocSize: 1024, snapCount: 2000 }
       - { preAllocSize: 1024 }
     batches: [{ maxBatchSize: 1 }, {}, {}]
