@@ -11,8 +11,8 @@ use std::time::Duration;
 use engine::ProbeError;
 use nix::sys::resource::{Resource, getrlimit, setrlimit};
 use reports::with_causes;
-use stores::target::ClusterView;
-use stores::wire::{CallError, ConnectRefusal, speaks_tls};
+use stores::target::{ClusterView, NodeConnection};
+use stores::wire::{CallError, ConnectRefusal, Options, Security, speaks_tls};
 use thiserror::Error;
 use tokio::net::lookup_host;
 
@@ -258,7 +258,8 @@ impl Session {
         };
         let mut known = self.endpoints.target().credential_errors().iter();
         known.any(|known| status.message.contains(known)).then(|| {
-            format!("endpoint {endpoint} requires a valid token ({error}); pass a new one with --token-file")
+            let login = self.endpoints.target().login().map_or("", |_| ", or user:password there or in the URL");
+            format!("endpoint {endpoint} requires a valid token ({error}); pass a new one with --token-file{login}")
         })
     }
 
@@ -301,16 +302,32 @@ impl Session {
             // Such a store does not understand the question below.
             return (refusal == Some(ConnectRefusal::Tls)).then(|| tls_failed(endpoint, reason));
         }
-        match (self.uses_tls, speaks_tls(endpoint, STATUS_TIMEOUT).await?) {
+        let speaks_tls = match speaks_tls(endpoint, STATUS_TIMEOUT).await {
+            None if self.uses_tls && self.answers_without_tls(endpoint).await => false,
+            answer => answer?,
+        };
+        match (self.uses_tls, speaks_tls) {
             (false, true) => Some(format!(
-                "endpoint {endpoint} requires TLS ({reason}); pass the CA certificate with --tls-ca"
+                "endpoint {endpoint} requires TLS ({reason}); pass the CA certificate with --tls-ca, or `--tls-ca system`"
             )),
             (true, true) => Some(tls_failed(endpoint, reason)),
             (true, false) => Some(format!(
-                "endpoint {endpoint} does not speak TLS ({reason}); leave out --tls-ca, or enable TLS on the node"
+                "endpoint {endpoint} does not speak TLS ({reason}); leave out --tls-ca and TLS in the URL, or enable TLS on the node"
             )),
             (false, false) => None,
         }
+    }
+
+    /// Redis takes a handshake for the beginning of a command, and waits for the rest. This asks without the credential.
+    async fn answers_without_tls(&self, endpoint: &str) -> bool {
+        let options = Options {
+            connect_timeout: STATUS_TIMEOUT,
+            keep_alive: STATUS_TIMEOUT,
+            waiting_max: 1,
+        };
+        let connection = NodeConnection::new(self.client.target(), endpoint, options, Security::default());
+        let answer = connection.status(STATUS_TIMEOUT).await;
+        matches!(answer, Ok(_) | Err(CallError::Status(_))) || connection.refusal().is_some()
     }
 }
 
@@ -380,7 +397,7 @@ fn missing_leader(target: &dyn Target, answers: &[&NodeStatus], dials_hints: boo
 fn tls_failed(endpoint: &str, reason: &str) -> String {
     format!(
         "endpoint {endpoint} speaks TLS, but the connection failed ({reason}); check --tls-ca, and pass --tls-cert and \
-         --tls-key if the node requires a client certificate"
+         --tls-key if the node requires a client certificate. `?sslmode=verify-ca` accepts a certificate for another name"
     )
 }
 

@@ -20,6 +20,7 @@ mod run;
 mod run_outputs;
 mod run_totals;
 mod sampling;
+mod secrets;
 mod self_test;
 mod shards;
 mod sql_tls;

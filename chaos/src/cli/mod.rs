@@ -167,7 +167,7 @@ const EXIT_FAILED: u8 = 5;
 
 /// Runs the program from the process's own arguments.
 pub fn main() -> ExitCode {
-    edges::arguments::main(|cli: Cli| dispatch(cli.command))
+    stores::arguments::main(|cli: Cli| dispatch(cli.command))
 }
 
 fn dispatch(command: Command) -> ExitCode {

@@ -65,7 +65,7 @@ fn parse_store(text: &str) -> Result<Choice, String> {
         Ok(Choice::Scheme(Arc::clone(endpoints.target())))
     } else {
         Err(format!(
-            "name a store that can be started, such as etcd, not {text}"
+            "name a store that can be started, such as etcd, not {endpoints}"
         ))
     }
 }

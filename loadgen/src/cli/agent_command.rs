@@ -94,8 +94,8 @@ fn is_local(address: IpAddr) -> bool {
 
 /// Parses the arguments of a run that several agents share.
 pub(super) fn shared_arguments(arguments: &[String]) -> Result<RunArgs, String> {
-    let command = RunArgs::augment_args(clap::Command::new("run").no_binary_name(true));
-    let parsed = command.try_get_matches_from(arguments);
+    let mut command = RunArgs::augment_args(clap::Command::new("run").no_binary_name(true));
+    let parsed = stores::arguments::matches(&mut command, arguments);
     let matches = parsed.map_err(|error| error.to_string().trim_end().to_owned())?;
     let output = OutputArgs::augment_args(clap::Command::new("output"));
     for argument in output.get_arguments() {

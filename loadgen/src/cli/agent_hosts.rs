@@ -99,7 +99,7 @@ pub(super) fn check_target(run: &SharedRun) -> Result<(), CommandError> {
 }
 
 /// Whether an address, as host:port, leads every machine to itself.
-fn is_own_address(address: &str) -> bool {
+pub(super) fn is_own_address(address: &str) -> bool {
     let host = address.rsplit_once(':').map_or(address, |(host, _)| host);
     let host = host.trim_matches(['[', ']']);
     match host.parse::<IpAddr>().map(|ip| ip.to_canonical()) {

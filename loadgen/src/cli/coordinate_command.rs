@@ -13,6 +13,7 @@ use engine::clock::{RunClock, nanos};
 use engine::run::{LoadConfig, stop_signal};
 use engine::run_data::RunData;
 use engine::writer::INTERVALS_KEPT_MAX;
+use hosts::security::client::Sources;
 use reports::detail::OperationCollector;
 use reports::duration;
 use reports::record::{EndpointLoad, NodeInfo, RunFolder, drawn_seed, unix_time_ms};
@@ -20,7 +21,7 @@ use serde_json::{Value, json};
 
 use super::CommandError;
 use super::agent_command::{shared_arguments, shared_run};
-use super::agent_hosts::{AgentHosts, check_target};
+use super::agent_hosts::{AgentHosts, check_target, is_own_address};
 use super::args::{OutputArgs, RunArgs};
 use super::base36::base36;
 use super::interrupt::Interrupts;
@@ -28,7 +29,9 @@ use super::probing::block_on;
 use super::recording::{configuration, create_folder, manifest, write_documents, write_streams};
 use super::run_command::{Recorded, check_thresholds, finish_run};
 use super::write_errors::WriteErrors;
-use crate::agents::{ClockOffset, CoordinateError, Coordinated, HostAgents, SharedPlan, coordinate};
+use crate::agents::{
+    ClockOffset, CoordinateError, Coordinated, HostAgents, SharedPlan, SharedRun, coordinate,
+};
 use crate::threshold;
 
 /// Lower limit of `--interval`: the agents' interval logs have a resolution of one millisecond.
@@ -58,7 +61,7 @@ pub(super) struct CoordinateArgs {
     #[arg(long, conflicts_with = "agents", value_name = "N")]
     hosts: Option<NonZeroUsize>,
     /// Running agents, as comma-separated host:port.
-    #[arg(long, value_delimiter = ',', value_name = "HOST:PORT,…")]
+    #[arg(long, value_delimiter = ',', value_parser = agent, value_name = "HOST:PORT,…")]
     agents: Vec<String>,
     /// Record individual operations of several agents. Their clocks differ, so the linearizability checker may reject a
     /// correct history if the clock error exceeds the gaps between operations.
@@ -85,6 +88,7 @@ pub(super) fn run(args: &CoordinateArgs) -> Result<u8, CommandError> {
     let now_ms = unix_time_ms();
     let seed = run.load.seed.unwrap_or_else(drawn_seed);
     let shared = shared_run(&run, &base36(now_ms), seed)?;
+    check_password(&shared, &args.agents)?;
     check_intervals(&shared.load)?;
     check_thresholds(&args.output, &shared.load, None)?;
     let hosts = match &args.on {
@@ -104,6 +108,26 @@ pub(super) fn run(args: &CoordinateArgs) -> Result<u8, CommandError> {
         },
     };
     block_on(measure(args, &run, plan, hosts.as_ref(), now_ms))
+}
+
+fn agent(text: &str) -> Result<String, &'static str> {
+    match text.trim() {
+        "" => Err("it is empty; remove the extra comma"),
+        address if address.contains(char::is_whitespace) => Err("separate agents by commas"),
+        address => Ok(address.to_owned()),
+    }
+}
+
+/// A password that is in no file travels to the agents, and the connections of `--agents` are not encrypted.
+fn check_password(run: &SharedRun, agents: &[String]) -> Result<(), CommandError> {
+    let has_password = Sources::from(run.client.security.clone()).password.is_some();
+    match agents.iter().find(|agent| !is_own_address(agent)) {
+        Some(agent) if has_password => Err(CommandError::usage(format!(
+            "the password would travel unencrypted to agent {agent}: put it into a file on each machine, and name that with \
+             --token-file; or start the agents with --on"
+        ))),
+        _ => Ok(()),
+    }
 }
 
 /// Rejects intervals that are too short or too many to merge.

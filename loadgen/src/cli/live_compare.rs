@@ -8,7 +8,7 @@ use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 use std::rc::Rc;
 
-use clap::Parser;
+use clap::{CommandFactory, FromArgMatches};
 use reports::record::{DEFAULT_RUNS_ROOT, default_run_path, drawn_seed, unix_time_ms};
 use serde_json::Value;
 
@@ -110,9 +110,12 @@ impl LiveSide {
         seed: u64,
     ) -> Result<LiveSide, CommandError> {
         let command = ["loadgen", "run", "--target", target].map(str::to_owned);
-        let cli = Cli::try_parse_from(command.iter().chain(options)).map_err(|error| {
-            CommandError::usage(format!("invalid options of `loadgen run` after `--`: {error}"))
-        })?;
+        let matches = stores::arguments::matches(&mut Cli::command(), &[&command[..], options].concat());
+        let cli = matches
+            .and_then(|matches| Cli::from_arg_matches(&matches))
+            .map_err(|error| {
+                CommandError::usage(format!("invalid options of `loadgen run` after `--`: {error}"))
+            })?;
         let Command::Run(mut args) = cli.command else {
             return Err(CommandError::usage(
                 "only options of `loadgen run` may follow `--`",
@@ -127,6 +130,9 @@ impl LiveSide {
         args.output.no_history = true;
         args.output.quiet = true;
         let target = args.target.endpoints().map_err(CommandError::usage)?;
+        args.target
+            .client_options(&target, args.load.timeout)
+            .map_err(CommandError::usage)?;
         let (target, config) = (target.to_string(), config(&args, 0)?);
         // Whether all nodes answer is only known later, from the records of the trials.
         let configuration = configuration(&args.target, &target, &config, false, None);

@@ -57,7 +57,7 @@ const INTERRUPTED: u8 = 130;
 
 /// Runs the command line and returns its exit code.
 pub fn main() -> ExitCode {
-    edges::arguments::main(run)
+    stores::arguments::main(run)
 }
 
 fn run(cli: Cli) -> ExitCode {

@@ -7,6 +7,7 @@ use std::sync::mpsc::{Receiver, Sender, channel};
 use engine::run::LoadConfig;
 use engine::run_data::RunData;
 use engine::writer::{HistoryTarget, IntervalSink, Outputs};
+use hosts::security::client::Sources;
 use reports::detail::{OperationCollector, Operations};
 use reports::record::{
     DEFAULT_RUNS_ROOT, Event, HISTORY_FILE, HistoryWriter, LATENCY_FILE, Machine, Manifest, NodeInfo,
@@ -18,7 +19,7 @@ use serde_json::{Value, json};
 use super::CommandError;
 use super::args::{OutputArgs, TargetArgs};
 use super::write_errors::{BestEffortFile, WriteErrors, free_disk_space};
-use crate::client::{Client, Reads, SecurityFiles};
+use crate::client::{Client, Reads};
 
 pub(super) fn create_folder(args: &OutputArgs, now_ms: u64) -> Result<RunFolder, CommandError> {
     let path = match &args.out {
@@ -85,10 +86,10 @@ pub(super) fn configuration(
     if let Some(client) = client {
         let delays = [client.pause_first, client.pause_max];
         let delays = delays.map(|delay| humantime::format_duration(delay).to_string());
-        let security = SecurityFiles::from(client.security);
+        let security = Sources::from(client.security);
         document["retry_delay"] = delays.join(",").into();
-        document["tls"] = security.ca.is_some().into();
-        document["token"] = security.token.is_some().into();
+        document["tls"] = security.files.ca.is_some().into();
+        document["token"] = (security.files.token.is_some() || security.password.is_some()).into();
     }
     // Tells whether `allow_unreachable` made a difference.
     if let Some(unreachable) = unreachable {

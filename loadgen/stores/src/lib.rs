@@ -8,6 +8,7 @@
 //! |---|---|---|
 //! | `store.yaml` | its ports, settings, files and commands | |
 //! | `client` | its protocol: a [`Target`], with a [`wire::Codec`] unless it speaks gRPC | `client: { builtin: NAME }` |
+//! | `mod` | the `Dialect` of its URLs, for [`endpoints`] | |
 //! | `mod`, `observe` | what else is asked of its nodes: probes, samples, whether the cluster has settled, the settings in force | `observer: NAME` |
 //! | `guarantees` | what its manual guarantees, where that has to be computed from settings | `guarantees_of: NAME` |
 //!
@@ -34,6 +35,7 @@
 //! status of a node. For requests, a gRPC store has `method`, `encode` and `probe`, and any other store has a `codec`. Name the errors
 //! after which an operation was certainly not executed in `disposition`.
 
+pub mod arguments;
 pub mod builtin;
 pub mod call;
 pub mod command;

@@ -2,8 +2,10 @@
 
 use std::fs::{self, File};
 use std::path::Path;
-use std::time::Duration;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
 
+use loadgen::client::{Client, ClientOptions, SecurityFiles};
 use loadgen::target::{Etcd, Installed, Launch, Plan, Ports};
 use loadgen::wire::{CallError, Connection, Method, Options, Security};
 use prost::Message;
@@ -15,6 +17,11 @@ use crate::common::{TEST_TIMEOUT, loadgen, words};
 use crate::local_clusters::EXECUTABLE;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(25);
+const OPTIONS: Options = Options {
+    connect_timeout: TEST_TIMEOUT,
+    keep_alive: TEST_TIMEOUT,
+    waiting_max: 1,
+};
 const TLS: &str = "--tls-ca cert --tls-cert cert --tls-key key";
 
 /// The needed part of the requests of the service `Auth`.
@@ -39,6 +46,7 @@ struct Member {
     _process: Child,
     address: String,
     connection: Connection,
+    security: Security,
     folder: TempDir,
     _ports: Ports,
 }
@@ -65,15 +73,11 @@ impl Member {
         command
             .current_dir(&folder)
             .stderr(File::create(file("log")).unwrap());
-        let options = Options {
-            connect_timeout: TEST_TIMEOUT,
-            keep_alive: TEST_TIMEOUT,
-            waiting_max: 1,
-        };
         let security = Security::default().with_tls(&cert, Some((&cert, &key))).unwrap();
         let member = Member {
             _process: command.kill_on_drop(true).spawn().unwrap(),
-            connection: Connection::secured(&address, options, security),
+            connection: Connection::secured(&address, OPTIONS, security.clone()),
+            security,
             address,
             folder,
             _ports: ports,
@@ -112,6 +116,21 @@ impl Member {
         ] {
             self.call(method, name, argument).await.expect(method);
         }
+        self.token().await
+    }
+
+    async fn end_tokens(&self) {
+        let security = self.security.clone().with_credential("token", self.token().await);
+        let connection = Connection::secured(&self.address, OPTIONS, security);
+        let disable = Method::new("/etcdserverpb.Auth/AuthDisable");
+        connection
+            .call(disable, Some(TEST_TIMEOUT), |_| {})
+            .await
+            .unwrap();
+        self.call("/etcdserverpb.Auth/AuthEnable", "", "").await.unwrap();
+    }
+
+    async fn token(&self) -> String {
         let answer = self
             .call("/etcdserverpb.Auth/Authenticate", "root", "secret")
             .await;
@@ -120,8 +139,13 @@ impl Member {
 
     /// Runs `loadgen` in its directory. Returns the exit code and the messages.
     async fn run(&self, options: &str) -> (Option<i32>, String) {
+        self.run_as("", options).await
+    }
+
+    /// The same with a login in the URL.
+    async fn run_as(&self, login: &str, options: &str) -> (Option<i32>, String) {
         let line = format!(
-            "run --target etcd://{} --rate 50 --arrival constant --duration 1s --timeout 1m --drain 1m \
+            "run --target etcd://{login}{} --rate 50 --arrival constant --duration 1s --timeout 1m --drain 1m \
              --threshold errors:count<1 --no-report {options}",
             self.address
         );
@@ -176,5 +200,44 @@ async fn etcd_works_with_a_token_and_no_run_starts_without() {
     etcd.accepts("--tls-ca cert --token-file token").await;
     for options in ["--tls-ca cert", "--tls-ca cert --token-file wrong"] {
         etcd.refuses(options, "pass a new one with --token-file").await;
+    }
+}
+
+/// etcd forgets all tokens when authentication is disabled.
+#[tokio::test]
+#[ignore = "needs etcd (Debian: etcd-server)"]
+async fn a_token_that_has_ended_is_replaced_by_a_login_or_from_its_file() {
+    let etcd = Member::start(&[]).await;
+    let file = |name| etcd.folder.path().join(name);
+    fs::write(file("token"), etcd.demand_tokens().await).unwrap();
+    fs::write(file("login"), "root:secret").unwrap();
+    let (code, printed) = etcd.run_as("root:secret@", "--tls-ca cert").await;
+    assert!(code == Some(0) && !printed.contains("secret"), "{printed}");
+    let (code, printed) = etcd.run_as("root:other@", "--tls-ca cert").await;
+    assert!(
+        code == Some(5) && printed.contains("invalid user ID or password"),
+        "{printed}"
+    );
+
+    let clients = ["token", "login"].map(|name| {
+        let files = SecurityFiles {
+            ca: Some(file("cert")),
+            token: Some(file(name)),
+            ..SecurityFiles::default()
+        };
+        let options = ClientOptions {
+            connections: 1,
+            security: files.try_into().unwrap(),
+            ..ClientOptions::default()
+        };
+        Client::of(Arc::new(Etcd), &[&etcd.address], options).unwrap()
+    });
+    for round in 0..3 {
+        for client in &clients {
+            let result = client.put("k", "v", Instant::now() + TEST_TIMEOUT).await;
+            assert!(result.is_ok() && (round == 0 || result.retries > 0), "{result:?}");
+        }
+        etcd.end_tokens().await;
+        fs::write(file("token"), etcd.token().await).unwrap();
     }
 }

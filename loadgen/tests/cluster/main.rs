@@ -16,3 +16,4 @@ mod sql_servers;
 mod target_local;
 mod target_sql;
 mod target_stores;
+mod urls;

@@ -10,6 +10,7 @@
 
 pub mod records;
 pub mod runs;
+pub mod secrets;
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::net::SocketAddr;

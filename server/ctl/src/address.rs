@@ -1,5 +1,6 @@
 //! Names and addresses of nodes on a command line.
 
+use std::net::Ipv6Addr;
 use std::str::FromStr;
 
 /// Checks the name of a node: up to 64 letters, digits, `.`, `_` and `-`.
@@ -29,14 +30,23 @@ impl FromStr for PeerAddress {
 
     fn from_str(text: &str) -> Result<PeerAddress, String> {
         let (name, address) = match text.split_once('=') {
-            Some((name, address)) => (Some(node_name(name)?), address),
-            None => (None, text),
+            Some((name, address)) => (Some(node_name(name.trim())?), address.trim()),
+            None => (None, text.trim()),
         };
+        if address.is_empty() {
+            return Err("an address is empty; remove the extra comma".to_owned());
+        }
+        if address.contains(char::is_whitespace) || address.contains(';') {
+            return Err("separate addresses by commas".to_owned());
+        }
         let expected = "expected host:port, such as localhost:50052";
         let (host, port) = address
             .rsplit_once(':')
             .ok_or_else(|| format!("{expected}: the port is missing"))?;
-        if host.is_empty() || host.contains("//") || !host.is_ascii() {
+        if host.parse::<Ipv6Addr>().is_ok() {
+            return Err(format!("an IPv6 address needs brackets, as in [{host}]:{port}"));
+        }
+        if host.is_empty() || host.contains(['/', '@', '"', '\'']) || !host.is_ascii() {
             return Err(format!("{expected}: {host:?} is no host"));
         }
         match port.parse::<u16>() {
@@ -45,6 +55,28 @@ impl FromStr for PeerAddress {
                 address: address.to_owned(),
             }),
             _ => Err(format!("{expected}: {port:?} is no port")),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn blanks_around_an_address_do_not_count() {
+        let parse = |text: &str| text.parse().map(|peer: PeerAddress| (peer.name, peer.address));
+        assert_eq!(parse(" a:1\n"), Ok((None, "a:1".to_owned())));
+        assert_eq!(
+            parse(" n2 = [::1]:1"),
+            Ok((Some("n2".to_owned()), "[::1]:1".to_owned()))
+        );
+        for (text, advice) in [
+            ("a:1 b:2", "by commas"),
+            (" ", "extra comma"),
+            ("::1:5", "[::1]:5"),
+        ] {
+            assert!(parse(text).is_err_and(|error| error.contains(advice)), "{text}");
         }
     }
 }

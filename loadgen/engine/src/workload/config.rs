@@ -66,8 +66,9 @@ impl Default for WorkloadConfig {
 impl WorkloadConfig {
     /// Validates the configuration. Returns the size of the smallest value that has room for a header with checksum.
     pub(super) fn check(&self) -> Result<usize, WorkloadError> {
-        check_text("key prefix", &self.key_prefix)?;
-        check_text("tag", &self.tag)?;
+        check_text("key prefix", &self.key_prefix, "")?;
+        // A colon ends the name of a value.
+        check_text("tag", &self.tag, ":")?;
         let longest = self.longest_key()?;
         self.key_choice.check()?;
         if !(0.0..=1.0).contains(&self.entropy) {
@@ -151,7 +152,7 @@ pub enum WorkloadError {
     },
     /// The prefix or the tag contains invalid characters.
     #[error(
-        "the {what} `{text}` may contain only printable ASCII characters except `:`, quotes, backslash and space"
+        "the {what} `{text}` may contain only printable ASCII characters except quotes, backslash and space, and a tag no `:`"
     )]
     BadText {
         /// Name of the setting.
@@ -189,8 +190,8 @@ pub enum WorkloadError {
     },
 }
 
-fn check_text(what: &'static str, text: &str) -> Result<(), WorkloadError> {
-    let allowed = |c: char| c.is_ascii_graphic() && !matches!(c, ':' | '"' | '\'' | '\\');
+fn check_text(what: &'static str, text: &str, reserved: &str) -> Result<(), WorkloadError> {
+    let allowed = |c: char| c.is_ascii_graphic() && !matches!(c, '"' | '\'' | '\\') && !reserved.contains(c);
     if text.chars().all(allowed) {
         Ok(())
     } else {
@@ -224,7 +225,7 @@ mod tests {
             (|c| c.value_size = ValueSize::Range(64, 32), "smaller size"),
             (|c| c.keys = 0, "at least one key"),
             (|c| c.keys = (1 << 53) + 1, "use at most"),
-            (|c| c.key_prefix = "a:b".into(), "key prefix `a:b`"),
+            (|c| c.tag = "a:b".into(), "tag `a:b`"),
             (|c| c.key_prefix = "a b".into(), "key prefix"),
             (|c| c.key_prefix = "ä".into(), "key prefix"),
             (|c| c.tag = "\"".into(), "the tag"),

@@ -5,6 +5,7 @@ use std::path::Path;
 use rustls::pki_types::ServerName;
 use serde::Deserialize;
 
+use crate::security::SYSTEM;
 use crate::security::client::{Security, SecurityFiles};
 use crate::security::wire::WireSecurityError;
 use crate::yaml::{Location, Problem, Spanned};
@@ -52,8 +53,12 @@ impl Tls {
             return Err(problem.note("name both files of the client certificate, or none"));
         }
         let path = |file: &Spanned<String>| folder.join(&file.value);
+        let ca = match path(&self.ca) {
+            file if self.ca.value == SYSTEM && !file.is_file() => SYSTEM.into(),
+            file => file,
+        };
         let files = SecurityFiles {
-            ca: Some(path(&self.ca)),
+            ca: Some(ca),
             certificate: self.cert.as_ref().map(path),
             key: self.key.as_ref().map(path),
             token: None,

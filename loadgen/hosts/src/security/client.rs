@@ -1,19 +1,20 @@
-//! TLS certificates and tokens of a client, read from files.
+//! TLS certificates and tokens of a client.
 
 use std::fmt;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
+use std::sync::Arc;
 
-use record::text_file;
 use rustls::pki_types::ServerName;
 use serde::{Deserialize, Serialize};
 
 use super::wire::{self, WireSecurityError};
+use super::{Renewal, Secret, Token, Verify};
 
 /// Paths of certificates and tokens; none by default.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct SecurityFiles {
-    /// CA certificate (PEM) that signed the nodes' certificates; enables TLS.
+    /// CA certificate (PEM) that signed the nodes' certificates, or `system` for the authorities of the system; enables TLS.
     pub ca: Option<PathBuf>,
     /// Client certificate (PEM), for nodes that demand one.
     pub certificate: Option<PathBuf>,
@@ -23,25 +24,50 @@ pub struct SecurityFiles {
     pub token: Option<PathBuf>,
 }
 
-/// The contents of [`SecurityFiles`]. Only the paths are serialized, and the receiver reads its own files, so secrets
-/// never leave a machine.
+/// All that a [`Security`] is made from: its files, and what a URL adds to them.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Sources {
+    /// The files.
+    #[serde(flatten)]
+    pub files: SecurityFiles,
+    /// What is verified of the nodes' certificates, if not everything.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub verify: Option<Verify>,
+    /// Who logs in.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub user: Option<String>,
+    /// The password or token, if there is no file with it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub password: Option<Secret>,
+}
+
+/// The contents of [`SecurityFiles`]. Only the paths are serialized, and the receiver reads its own files, so their secrets
+/// never leave a machine. A password from a URL has no file, and is serialized.
 #[derive(Clone, Default, Serialize, Deserialize)]
-#[serde(try_from = "SecurityFiles", into = "SecurityFiles")]
+#[serde(try_from = "Sources", into = "Sources")]
 pub struct Security {
-    files: SecurityFiles,
+    sources: Sources,
     wire: wire::Security,
-    token: Option<String>,
+    token: Option<Arc<Token>>,
 }
 
 impl fmt::Debug for Security {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.files.fmt(f)
+        self.sources.fmt(f)
     }
 }
 
 impl From<Security> for SecurityFiles {
     fn from(security: Security) -> SecurityFiles {
-        security.files
+        security.sources.files
+    }
+}
+
+#[doc(hidden)]
+impl From<Security> for Sources {
+    fn from(security: Security) -> Sources {
+        security.sources
     }
 }
 
@@ -49,15 +75,33 @@ impl TryFrom<SecurityFiles> for Security {
     type Error = WireSecurityError;
 
     fn try_from(files: SecurityFiles) -> Result<Security, WireSecurityError> {
+        Security::try_from(Sources {
+            files,
+            ..Sources::default()
+        })
+    }
+}
+
+#[doc(hidden)]
+impl TryFrom<Sources> for Security {
+    type Error = WireSecurityError;
+
+    fn try_from(sources: Sources) -> Result<Security, WireSecurityError> {
+        let (files, user) = (&sources.files, sources.user.as_deref());
         let identity = files.certificate.as_deref().zip(files.key.as_deref());
         let wire = wire::Security::default();
+        let token = match (&files.token, &sources.password) {
+            (Some(file), _) => Some(Token::read(file, user)?),
+            (None, Some(password)) => Some(Token::given(user, password.expose())),
+            (None, None) => user.map(|user| Token::given(Some(user), "")),
+        };
         Ok(Security {
             wire: match &files.ca {
-                Some(ca) => wire.with_tls(ca, identity)?,
+                Some(ca) => wire.verifying(sources.verify.unwrap_or_default(), ca, identity)?,
                 None => wire,
             },
-            token: files.token.as_deref().map(token).transpose()?,
-            files,
+            token: token.map(Arc::new),
+            sources,
         })
     }
 }
@@ -77,11 +121,11 @@ impl Security {
 
     /// Whether connections use TLS.
     pub fn uses_tls(&self) -> bool {
-        self.files.ca.is_some()
+        self.sources.files.ca.is_some()
     }
 }
 
-/// The settings for connections to a store. `credential` makes the name and value of its metadata field from a token.
+/// The settings for the connections to one node. `credential` makes the name and value of its metadata field from a token.
 pub fn with_token(
     security: &Security,
     credential: &dyn Fn(&str) -> (&'static str, String),
@@ -89,25 +133,12 @@ pub fn with_token(
     let wire = security.wire.clone();
     match &security.token {
         Some(token) => {
-            let (name, value) = credential(token);
-            wire.with_credential(name, value)
+            let (name, value) = credential(token.current().expose());
+            let mut wire = wire.with_credential(name, value);
+            wire.renewal = Some(Arc::new(Renewal::new(token)));
+            wire
         }
         None => wire,
-    }
-}
-
-/// Reads a token: one line of visible ASCII, so that it is a valid header value.
-fn token(file: &Path) -> Result<String, WireSecurityError> {
-    let invalid = |reason: String| WireSecurityError::Token {
-        file: file.to_owned(),
-        reason,
-    };
-    let text = text_file::read(file).map_err(|error| invalid(error.to_string()))?;
-    let token = text.trim();
-    if !token.is_empty() && token.bytes().all(|byte| byte.is_ascii_graphic()) {
-        Ok(token.to_owned())
-    } else {
-        Err(invalid("not one line of visible ASCII characters".to_owned()))
     }
 }
 
@@ -137,6 +168,6 @@ mod tests {
         };
         let security = Security::try_from(files).unwrap();
         assert!(security.uses_tls());
-        assert_eq!(security.token.as_deref(), Some("secret"));
+        assert_eq!(security.token.unwrap().current().expose(), "secret");
     }
 }

@@ -9,8 +9,13 @@ use std::sync::Arc;
 use record::text_file;
 use rustls::pki_types::pem::PemObject as _;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName};
-use rustls::{ClientConfig, RootCertStore};
+use rustls::sign::{CertifiedKey, SingleCertAndKey};
+use rustls::{ClientConfig, InconsistentKeys};
 use thiserror::Error;
+
+use super::certificate::Certificate;
+use super::trust::{Trust, is_system};
+use super::{Renewal, Secret, Verify};
 
 /// ALPN identifier of HTTP/2 over TLS (RFC 9113, section 3.2).
 pub const ALPN_HTTP2: &[u8] = b"h2";
@@ -22,7 +27,10 @@ pub struct Security {
     pub tls: Option<Arc<ClientConfig>>,
     /// A metadata field sent with every call.
     #[doc(hidden)]
-    pub credential: Option<(&'static str, String)>,
+    pub credential: Option<(&'static str, Secret)>,
+    /// Where later values of that field come from.
+    #[doc(hidden)]
+    pub renewal: Option<Arc<Renewal>>,
     /// By address, the names of servers that are reached at other addresses than their own.
     server_names: BTreeMap<String, ServerName<'static>>,
 }
@@ -64,26 +72,45 @@ impl fmt::Debug for Security {
 }
 
 impl Security {
-    /// Enables TLS with servers whose certificates are signed by `ca`. `identity` is a client certificate and its key,
-    /// for servers that demand one.
+    /// Enables TLS with servers whose certificates are signed by `ca`, or are in that file. `system` stands for the
+    /// authorities of the system. `identity` is a client certificate and its key, for servers that demand one.
     pub fn with_tls(
-        mut self,
+        self,
         ca: &Path,
         identity: Option<(&Path, &Path)>,
     ) -> Result<Security, WireSecurityError> {
-        let mut roots = RootCertStore::empty();
-        for certificate in certificates(ca)? {
-            roots.add(certificate)?;
-        }
+        self.verifying(Verify::Full, ca, identity)
+    }
+
+    pub(super) fn verifying(
+        mut self,
+        verify: Verify,
+        ca: &Path,
+        identity: Option<(&Path, &Path)>,
+    ) -> Result<Security, WireSecurityError> {
+        let trust = if is_system(ca) {
+            Trust::in_system(verify)?
+        } else {
+            Trust::in_certificates(certificates(ca)?, verify)?
+        };
         let provider = Arc::new(rustls::crypto::ring::default_provider());
-        let config = ClientConfig::builder_with_provider(provider)
+        let config = ClientConfig::builder_with_provider(Arc::clone(&provider))
             .with_safe_default_protocol_versions()?
-            .with_root_certificates(roots);
+            .dangerous()
+            .with_custom_certificate_verifier(Arc::new(trust));
         let mut config = match identity {
             None => config.with_no_client_auth(),
             Some((certificate, key)) => {
-                let secret = private_key(key)?;
-                config.with_client_auth_cert(certificates(certificate)?, secret)?
+                let key = provider.key_provider.load_private_key(private_key(key)?)?;
+                let chain = certificates(certificate)?;
+                // The check of `rustls` refuses version 1.
+                let own = Certificate::read(&chain[0]);
+                let own = own.ok_or_else(|| invalid_file(certificate, "certificate", &"it is not X.509"))?;
+                if key.public_key().is_some_and(|public| *public != *own.key_info) {
+                    return Err(rustls::Error::from(InconsistentKeys::KeyMismatch).into());
+                }
+                let identity = SingleCertAndKey::from(CertifiedKey::new(chain, key));
+                config.with_client_cert_resolver(Arc::new(identity))
             }
         };
         config.alpn_protocols = vec![ALPN_HTTP2.to_vec()];
@@ -129,14 +156,15 @@ impl Security {
 
     /// Adds a metadata field to every call, such as `authorization`.
     pub fn with_credential(mut self, name: &'static str, value: String) -> Security {
-        self.credential = Some((name, value));
+        self.credential = Some((name, Secret::new(value)));
+        self.renewal = None;
         self
     }
 
     /// The value of the credential, if there is one.
     #[doc(hidden)]
     pub fn credential(&self) -> Option<&str> {
-        self.credential.as_ref().map(|(_, value)| value.as_str())
+        self.credential.as_ref().map(|(_, value)| value.expose())
     }
 }
 

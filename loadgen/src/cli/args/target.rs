@@ -2,15 +2,16 @@
 
 use std::fmt;
 use std::path::PathBuf;
+use std::sync::OnceLock;
 use std::time::Duration;
 
 use clap::{ArgGroup, Args};
+use edges::say;
 use stores::endpoints::schemes;
 
 use super::super::units;
 use crate::client::{ClientOptions, Reads, Route, Security, SecurityFiles};
 use crate::target::{Endpoints, InvalidEndpoints};
-use crate::wire::WireSecurityError;
 
 /// The node that an operation tries first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -57,23 +58,26 @@ pub(in super::super) struct TargetArgs {
     /// nodes of a Redis Cluster are always followed.
     #[arg(long, hide_short_help = true)]
     pub(in super::super) dial_hints: bool,
-    /// CA certificate (PEM) that signed the node certificates; enables TLS.
+    /// CA certificate (PEM) that signed the node certificates, or `system` for the authorities of this system; enables TLS.
     #[arg(long, value_name = "FILE", hide_short_help = true)]
     tls_ca: Option<PathBuf>,
     /// Client certificate (PEM), for nodes that require one.
-    #[arg(long, value_name = "FILE", requires_all = ["tls_key", "tls_ca"], hide_short_help = true)]
+    #[arg(long, value_name = "FILE", requires = "tls_key", hide_short_help = true)]
     tls_cert: Option<PathBuf>,
     /// Private key of the client certificate (PEM).
     #[arg(long, value_name = "FILE", requires = "tls_cert", hide_short_help = true)]
     tls_key: Option<PathBuf>,
-    /// File with a token to send with every request; for etcd, one issued by `Auth/Authenticate`. For stores with a login, it
-    /// holds the password or `user:password`.
+    /// File with a token, a password or `user:password`. If the URL names the user, it holds only the password. It is read again
+    /// for each new connection, and when a token is refused.
     #[arg(long, value_name = "FILE", hide_short_help = true)]
     token_file: Option<PathBuf>,
     /// Start even if some nodes are unreachable, as long as one answers. A node that answers and refuses, for example the
     /// password, is an error nevertheless.
     #[arg(long, hide_short_help = true)]
     pub(in super::super) allow_unreachable: bool,
+    /// Made once: a file may be a pipe.
+    #[arg(skip)]
+    security: OnceLock<Result<Security, String>>,
 }
 
 /// Backoff range between attempts.
@@ -107,7 +111,7 @@ impl TargetArgs {
         endpoints: &Endpoints,
         timeout: Duration,
     ) -> Result<ClientOptions, String> {
-        let security = self.security(endpoints)?;
+        let security = self.security.get_or_init(|| self.security(endpoints)).clone()?;
         Ok(ClientOptions {
             connections: usize::try_from(self.connections.unwrap_or(0)).unwrap_or(usize::MAX),
             timeout,
@@ -128,20 +132,17 @@ impl TargetArgs {
 
     /// The TLS and token settings of the client.
     fn security(&self, endpoints: &Endpoints) -> Result<Security, String> {
-        if endpoints.addresses().is_empty() && (self.tls_ca.is_some() || self.token_file.is_some()) {
-            return Err(format!(
-                "--tls-ca and --token-file need an existing cluster, and {endpoints} names no nodes"
-            ));
-        }
         let files = SecurityFiles {
             ca: self.tls_ca.clone(),
             certificate: self.tls_cert.clone(),
             key: self.tls_key.clone(),
             token: self.token_file.clone(),
         };
-        files
-            .try_into()
-            .map_err(|error: WireSecurityError| error.to_string())
+        let security = endpoints.security(files)?;
+        for warning in endpoints.warnings(&security) {
+            say!("warning: {warning}");
+        }
+        Ok(security)
     }
 }
 
@@ -185,7 +186,9 @@ fn target_help() -> String {
         "URL such as etcd://HOST:PORT,…; raft:// starts a local cluster.\n\nOne of {}. echo:// is a bare gRPC echo, and null:// a no-op \
          in this process. Without nodes, as in etcd://, a fresh local cluster is started, and stopped at the end. \
          A store file does the same for any other store: my-store.yaml, my-store.yaml?NAME=VALUE, or my-store.yaml@HOST:PORT,… for \
-         nodes that are running.",
+         nodes that are running.\n\nRunning nodes may be named as the store's own tools do it: \
+         postgres://user:password@host/database?sslmode=verify-full, rediss://:password@host/2, nats://a,nats://b, https://host:2379 for etcd. \
+         A password is shown as *** everywhere, but your shell knows it: prefer --token-file.",
         schemes()
     )
 }

@@ -9,6 +9,7 @@ use std::sync::{Arc, LazyLock};
 
 use storefile::StoreFile;
 
+use crate::store::dialect::Dialect;
 use crate::store::{Inspector, Manual};
 use crate::target::Target;
 use crate::{etcd, galera, nats, postgres, redis, zookeeper};
@@ -19,6 +20,8 @@ pub(crate) struct Builtin {
     pub(crate) file: &'static LazyLock<&'static StoreFile>,
     /// `client: { builtin: NAME }`, and the target `NAME://`.
     pub(crate) client: fn() -> Arc<dyn Target>,
+    /// The URLs of its own tools.
+    pub(crate) dialect: &'static Dialect,
     /// `observer: NAME`.
     pub(crate) inspector: &'static dyn Inspector,
     /// `guarantees_of: NAME`, unless its file says all.
@@ -30,6 +33,7 @@ pub(crate) static ALL: &[Builtin] = &[
         name: "etcd",
         file: &etcd::FILE,
         client: || Arc::new(etcd::client::Etcd),
+        dialect: &etcd::DIALECT,
         inspector: &etcd::Members,
         manual: None,
     },
@@ -37,6 +41,7 @@ pub(crate) static ALL: &[Builtin] = &[
         name: "redis",
         file: &redis::FILE,
         client: || Arc::new(redis::client::Redis::REDIS),
+        dialect: &redis::DIALECT,
         inspector: &redis::Servers,
         manual: Some(&redis::MANUAL),
     },
@@ -44,6 +49,7 @@ pub(crate) static ALL: &[Builtin] = &[
         name: "valkey",
         file: &redis::VALKEY_FILE,
         client: || Arc::new(redis::client::Redis::VALKEY),
+        dialect: &redis::VALKEY_DIALECT,
         inspector: &redis::Servers,
         manual: Some(&redis::VALKEY_MANUAL),
     },
@@ -51,6 +57,7 @@ pub(crate) static ALL: &[Builtin] = &[
         name: "postgres",
         file: &postgres::FILE,
         client: || Arc::new(postgres::client::Postgres::DEFAULT),
+        dialect: &postgres::DIALECT,
         inspector: &postgres::Patronis,
         manual: Some(&postgres::MANUAL),
     },
@@ -58,6 +65,7 @@ pub(crate) static ALL: &[Builtin] = &[
         name: "galera",
         file: &galera::FILE,
         client: || Arc::new(galera::client::Galera::DEFAULT),
+        dialect: &galera::DIALECT,
         inspector: &galera::Nodes,
         manual: Some(&galera::MANUAL),
     },
@@ -65,6 +73,7 @@ pub(crate) static ALL: &[Builtin] = &[
         name: "nats",
         file: &nats::FILE,
         client: || Arc::new(nats::client::Nats::default()),
+        dialect: &nats::DIALECT,
         inspector: &nats::Servers,
         manual: Some(&nats::MANUAL),
     },
@@ -72,6 +81,7 @@ pub(crate) static ALL: &[Builtin] = &[
         name: "zookeeper",
         file: &zookeeper::FILE,
         client: || Arc::new(zookeeper::client::Zookeeper::default()),
+        dialect: &zookeeper::DIALECT,
         inspector: &zookeeper::Ensemble,
         manual: Some(&zookeeper::MANUAL),
     },

@@ -14,7 +14,7 @@ use crate::store::Settings;
 use crate::target::{
     BoxFuture, ClientBreak, ClusterView, Launch, Malformed, NodeStatus, Reply, Sharding, Target,
 };
-use crate::wire::{Carrier, Codec, Method, RpcStatus};
+use crate::wire::{Carrier, Codec, Login, Method, RpcStatus};
 
 /// The client of a store file, with these settings. Fails if one is unknown or invalid.
 pub fn target(file: &'static StoreFile, settings: &Settings) -> Result<Arc<dyn Target>, String> {
@@ -157,6 +157,10 @@ impl Target for Declared {
 
     fn credential(&self, token: &str) -> (&'static str, String) {
         self.client.credential(token)
+    }
+
+    fn login(&self) -> Option<&'static Login> {
+        self.client.login()
     }
 
     fn credential_errors(&self) -> &'static [&'static str] {

@@ -19,6 +19,7 @@ use record::CheckName;
 use serde::Deserialize;
 use storefile::StoreFile;
 
+use crate::store::dialect::{Dialect, Login};
 use crate::store::http::Http;
 use crate::store::{
     Answer, Attempt, Inspector, Introduction, Observer, Protocol, QuotaGauge, SAMPLE_TIMEOUT, Settings,
@@ -34,6 +35,16 @@ const NO_FSYNC: &str = "unsafe-no-fsync";
 /// Its store file.
 pub(crate) static FILE: LazyLock<&StoreFile> =
     LazyLock::new(|| StoreFile::built_in("etcd", include_str!("store.yaml")));
+
+/// The endpoints of `etcdctl`. No other built-in store has URLs with `http`.
+pub(crate) const DIALECT: Dialect = Dialect {
+    schemes: &["http"],
+    tls_schemes: &["https"],
+    default_port: Some(2379),
+    login: Login::UserAlways,
+    password_variable: Some("ETCDCTL_PASSWORD"),
+    ..Dialect::PLAIN
+};
 
 /// `observer: etcd`.
 #[derive(Debug)]

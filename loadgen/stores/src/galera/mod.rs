@@ -17,10 +17,12 @@ use hosts::security::client::Security;
 use record::CheckName;
 use storefile::StoreFile;
 
+use crate::store::dialect::{Dialect, HOST, Login, PORT, Rule};
 use crate::store::probe::pingable;
 use crate::store::{
     Answer, Formation, Inspector, Observer, Protocol, Settings, StoreInfo, credential, observe_each,
 };
+use crate::target::sql::DATABASE;
 use client::connection::Connection;
 pub(crate) use guarantees::MANUAL;
 use observe::{NodeObserver, Status};
@@ -35,6 +37,53 @@ const SNAPSHOT_ISOLATION: &str = "innodb_snapshot_isolation";
 /// Its store file.
 pub(crate) static FILE: LazyLock<&StoreFile> =
     LazyLock::new(|| StoreFile::built_in("galera", include_str!("store.yaml")));
+
+/// The URLs of MySQL Shell, and the parameters of JDBC and other drivers.
+pub(crate) const DIALECT: Dialect = Dialect {
+    schemes: &["mysql", "mariadb", "mysql2"],
+    tls_schemes: &[],
+    default_port: Some(3306),
+    path: Some(DATABASE),
+    login: Login::UserFirst,
+    password_variable: Some("MYSQL_PWD"),
+    parameters: &[
+        (&["host"], Rule::Is(HOST)),
+        (&["port"], Rule::Is(PORT)),
+        (&["db", "dbname", "schema"], Rule::Is(DATABASE)),
+        (
+            &[
+                "charset",
+                "characterencoding",
+                "encoding",
+                "collation",
+                "useunicode",
+            ],
+            Rule::NoEffect("the keys and values of a load are ASCII"),
+        ),
+        (
+            &[
+                "servertimezone",
+                "connectiontimezone",
+                "timezone",
+                "parsetime",
+                "loc",
+            ],
+            Rule::NoEffect("the table has no times"),
+        ),
+        (
+            &[
+                "allowpublickeyretrieval",
+                "autoreconnect",
+                "reconnect",
+                "rewritebatchedstatements",
+                "cacheprepstmts",
+                "useserverprepstmts",
+                "createdatabaseifnotexist",
+            ],
+            Rule::NoEffect("it is an option of another client"),
+        ),
+    ],
+};
 
 /// `observer: galera`.
 #[derive(Debug)]

@@ -18,6 +18,7 @@ use hosts::security::client::Security;
 use record::CheckName;
 use storefile::StoreFile;
 
+use crate::store::dialect::{Dialect, Login};
 use crate::store::http::Http;
 use crate::store::probe::pingable;
 use crate::store::terms::ObservedTerm;
@@ -36,6 +37,15 @@ const ALWAYS: &str = "always";
 /// Its store file.
 pub(crate) static FILE: LazyLock<&StoreFile> =
     LazyLock::new(|| StoreFile::built_in("nats", include_str!("store.yaml")));
+
+/// The URLs of `nats --server`.
+pub(crate) const DIALECT: Dialect = Dialect {
+    tls_schemes: &["tls"],
+    default_port: Some(4222),
+    login: Login::SecretFirst,
+    password_variable: Some("NATS_PASSWORD"),
+    ..Dialect::PLAIN
+};
 
 /// `observer: nats`.
 #[derive(Debug)]

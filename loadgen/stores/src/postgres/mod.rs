@@ -15,7 +15,9 @@ use hosts::security::client::Security;
 use record::CheckName;
 use storefile::StoreFile;
 
+use crate::store::dialect::{Dialect, HOST, Login, PORT, Rule};
 use crate::store::{Answer, Formation, Inspector, Observer, Protocol, Settings, credential, observe_each};
+use crate::target::sql::DATABASE;
 pub(crate) use guarantees::MANUAL;
 use observe::PatroniObserver;
 
@@ -25,6 +27,82 @@ const PATRONI: &str = "patroni";
 /// Its store file.
 pub(crate) static FILE: LazyLock<&StoreFile> =
     LazyLock::new(|| StoreFile::built_in("postgres", include_str!("store.yaml")));
+
+/// The URLs of libpq, and the parameters of JDBC and Prisma.
+pub(crate) const DIALECT: Dialect = Dialect {
+    schemes: &["postgresql", "pgsql"],
+    tls_schemes: &[],
+    default_port: Some(5432),
+    path: Some(DATABASE),
+    login: Login::UserFirst,
+    password_variable: Some("PGPASSWORD"),
+    parameters: &[
+        (&["host", "hostaddr"], Rule::Is(HOST)),
+        (&["port"], Rule::Is(PORT)),
+        (&["dbname"], Rule::Is(DATABASE)),
+        (
+            &["applicationname", "fallbackapplicationname"],
+            Rule::Is(client::APPLICATION_NAME),
+        ),
+        (
+            &["targetsessionattrs", "targetservertype"],
+            Rule::Only(
+                &["any", "read-write", "primary", "master", "preferprimary"],
+                "the client finds the primary among the nodes, and `--reads serializable` reads from all of them",
+            ),
+        ),
+        (
+            &["loadbalancehosts"],
+            Rule::Only(&["disable", "false"], "--route chooses among the nodes"),
+        ),
+        (
+            &["clientencoding"],
+            Rule::Only(&["utf8", "utf-8", "auto"], "the client uses UTF-8, so remove it"),
+        ),
+        (
+            &["channelbinding"],
+            Rule::Only(
+                &["disable", "prefer"],
+                "remove it, and use sslmode=verify-full, which also keeps others from posing as the server",
+            ),
+        ),
+        (
+            &["gssencmode"],
+            Rule::Only(&["disable", "prefer"], "encrypt with sslmode instead of GSSAPI"),
+        ),
+        (
+            &["sslnegotiation"],
+            Rule::Only(
+                &["postgres"],
+                "remove it: PostgreSQL also takes the usual request for TLS",
+            ),
+        ),
+        (
+            &["sslsni"],
+            Rule::Only(&["1"], "the name of the host is always sent, so remove it"),
+        ),
+        (
+            &["schema", "currentschema", "searchpath"],
+            Rule::Only(
+                &["public"],
+                "the table is in the first schema of the search path: write options=-csearch_path%3DNAME",
+            ),
+        ),
+        (
+            &["service"],
+            Rule::Only(&[], "write the host, user and database of the service in the URL"),
+        ),
+        (
+            &[
+                "pgbouncer",
+                "preparethreshold",
+                "statementcachesize",
+                "rewritebatchedinserts",
+            ],
+            Rule::NoEffect("it is an option of another client"),
+        ),
+    ],
+};
 
 /// `observer: postgres`.
 #[derive(Debug)]

@@ -15,6 +15,7 @@ use hosts::security::client::Security;
 use record::CheckName;
 use storefile::StoreFile;
 
+use crate::store::dialect::{Dialect, Login, Rule};
 use crate::store::probe::pingable;
 use crate::store::terms::ObservedTerm;
 use crate::store::{Answer, Formation, Inspector, Observer, Protocol, Settings, credential, observe_each};
@@ -32,6 +33,33 @@ pub(crate) static VALKEY_FILE: LazyLock<&StoreFile> = LazyLock::new(|| {
     let text = text.replace("redis-cli", "valkey-cli");
     StoreFile::built_in("valkey", &text.replace(": redis", ": valkey"))
 });
+
+/// The URLs of `redis-cli -u`, and the parameters of redis-py and go-redis.
+pub(crate) const DIALECT: Dialect = Dialect {
+    schemes: &[],
+    tls_schemes: &["rediss"],
+    default_port: Some(6379),
+    path: Some(client::DB),
+    login: Login::SecretFirst,
+    password_variable: Some("REDISCLI_AUTH"),
+    parameters: &[
+        (&["database"], Rule::Is(client::DB)),
+        (
+            &["protocol"],
+            Rule::Only(&["2", "resp2"], "the client speaks RESP2, so remove it"),
+        ),
+        (
+            &["clientname", "decoderesponses"],
+            Rule::NoEffect("it is an option of another client"),
+        ),
+    ],
+};
+
+/// Those of `valkey-cli -u`.
+pub(crate) const VALKEY_DIALECT: Dialect = Dialect {
+    tls_schemes: &["valkeys"],
+    ..DIALECT
+};
 
 /// `observer: redis`.
 #[derive(Debug)]

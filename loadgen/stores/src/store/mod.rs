@@ -2,6 +2,7 @@
 
 mod capability;
 pub(crate) mod connect;
+pub(crate) mod dialect;
 mod feature;
 pub(crate) mod guarantees;
 pub(crate) mod http;

@@ -9,7 +9,7 @@ use super::{NodeStatus, Shard, Target};
 use crate::call::Call;
 use crate::wire::{
     Answer, CallError, CallId, Carrier, Completions, ConnectRefusal, Connection, NewCodec, Options, Request,
-    Security,
+    Security, Tokens,
 };
 
 /// Speaks the protocol of the target, gRPC or another one.
@@ -40,12 +40,24 @@ impl NodeConnection {
         let more_status = more_status
             .map(|codec| Connection::with_codec(address, options.clone(), security.clone(), codec));
         let wire = if has_codec {
-            let target = Arc::clone(target);
+            let (target, renewal) = (Arc::clone(target), security.renewal.clone());
             let codec = NewCodec::new(move || {
-                let codec = target.codec(credential.as_deref());
+                // The file may have been rotated.
+                let token = renewal.as_ref().map(|renewal| renewal.token.current());
+                let renewed = token.map(|token| target.credential(token.expose()).1);
+                let codec = target.codec(renewed.as_deref().or(credential.as_deref()));
                 codec.expect("a target always speaks the same protocol")
             });
             Connection::with_codec(address, options, security, codec)
+        } else if let Some(renewal) = security.renewal.clone() {
+            let store = Arc::clone(target);
+            let tokens = Tokens {
+                renewal,
+                login: target.login(),
+                field: Box::new(move |token| store.credential(token)),
+                errors: target.credential_errors(),
+            };
+            Connection::with_tokens(address, options, security, tokens)
         } else {
             Connection::secured(address, options, security)
         };

@@ -24,7 +24,7 @@ use thiserror::Error;
 
 use crate::call::Call;
 use crate::outcome::{Answer, Disposition, Obstacle};
-use crate::wire::{Carrier, Codec, CodecError, Method, RpcStatus};
+use crate::wire::{Carrier, Codec, CodecError, Login, Method, RpcStatus};
 
 pub use cluster_view::{ClientBreak, ClusterView, NodeView};
 pub use connection::{NodeConnection, encode};
@@ -178,6 +178,12 @@ pub trait Target: fmt::Debug + Send + Sync + 'static {
     /// Name and value of the metadata field that carries an authentication token.
     fn credential(&self, token: &str) -> (&'static str, String) {
         ("authorization", format!("Bearer {token}"))
+    }
+
+    /// How a gRPC store issues a token for `user:password`, if it does.
+    #[doc(hidden)]
+    fn login(&self) -> Option<&'static Login> {
+        None
     }
 
     /// The messages with which nodes refuse a wrong or missing token, for a store that may answer the probe without one. If

@@ -15,13 +15,14 @@ use tokio::net::TcpStream;
 use tokio::sync::{Notify, oneshot};
 use tokio::time::{sleep_until, timeout};
 
-use super::codec::{CodecError, NewCodec, Request};
+use super::codec::{NewCodec, Request};
 use super::core::{Cancelled, Core};
 use super::keep_alive::{Action, KeepAlive};
 use super::machine::Machine;
 use super::pipeline::Pipeline;
-use super::socket::{Socket, TlsError, closed};
-use super::{Answer, CallError, Carrier, Completion, Completions, Method, Options, Security};
+use super::socket::{Socket, closed};
+use super::tokens::{Lease, Tokens};
+use super::{Answer, CallError, Carrier, Completion, Completions, ConnectRefusal, Method, Options, Security};
 
 /// Size of the read buffer.
 const READ_BYTES: usize = 128 << 10;
@@ -39,6 +40,8 @@ struct Shared {
     security: Security,
     /// `None` for gRPC.
     codec: Option<NewCodec>,
+    /// For gRPC, in place of the fixed token in `security`.
+    tokens: Option<Arc<Tokens>>,
     current: Mutex<Option<Arc<Link>>>,
 }
 
@@ -55,25 +58,7 @@ struct State {
     /// No new calls will use this link.
     closing: bool,
     refusal: Option<ConnectRefusal>,
-}
-
-/// Why a connection failed although its server can be reached.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum ConnectRefusal {
-    /// See [`CodecError::Settings`].
-    Settings,
-    /// The server speaks TLS, but not with this client.
-    Tls,
-}
-
-impl ConnectRefusal {
-    fn of(error: &io::Error) -> Option<ConnectRefusal> {
-        let cause = error.get_ref()?;
-        match cause.downcast_ref() {
-            Some(CodecError::Settings(_)) => Some(ConnectRefusal::Settings),
-            _ => cause.is::<TlsError>().then_some(ConnectRefusal::Tls),
-        }
-    }
+    lease: Option<Lease>,
 }
 
 /// Where the result of a call goes.
@@ -121,13 +106,23 @@ impl Connection {
 
     /// Like [`Connection::new`], with TLS or a token.
     pub fn secured(address: &str, options: Options, security: Security) -> Connection {
-        Connection::open_later(address, options, security, None)
+        Connection::open_later(address, options, security, None, None)
+    }
+
+    /// Like [`Connection::secured`], with a token that is replaced when it ends.
+    pub(crate) fn with_tokens(
+        address: &str,
+        options: Options,
+        security: Security,
+        tokens: Tokens,
+    ) -> Connection {
+        Connection::open_later(address, options, security, None, Some(Arc::new(tokens)))
     }
 
     /// A connection that speaks another protocol than gRPC: use [`Connection::submit_request`] and
     /// [`Connection::request`].
     pub fn with_codec(address: &str, options: Options, security: Security, codec: NewCodec) -> Connection {
-        Connection::open_later(address, options, security.without_http2(), Some(codec))
+        Connection::open_later(address, options, security.without_http2(), Some(codec), None)
     }
 
     fn open_later(
@@ -135,6 +130,7 @@ impl Connection {
         options: Options,
         security: Security,
         codec: Option<NewCodec>,
+        tokens: Option<Arc<Tokens>>,
     ) -> Connection {
         Connection {
             shared: Arc::new(Shared {
@@ -142,6 +138,7 @@ impl Connection {
                 options,
                 security,
                 codec,
+                tokens,
                 current: Mutex::new(None),
             }),
         }
@@ -156,9 +153,7 @@ impl Connection {
     /// Whether the next call will use an existing link, which may still be connecting.
     pub fn is_open(&self) -> bool {
         let current = self.shared.current.lock().unwrap_or_else(PoisonError::into_inner);
-        current
-            .as_ref()
-            .is_some_and(|link| !link.state().machine.is_spent())
+        current.as_ref().is_some_and(|link| !link.state().is_spent())
     }
 
     /// Why the server has refused the latest link, if it has. Known before the calls of that link end.
@@ -211,7 +206,7 @@ impl Connection {
         loop {
             let link = self.link();
             let mut state = link.state();
-            if state.closing || state.machine.is_spent() {
+            if state.is_spent() {
                 // The link ended between lookup and locking; the next lookup creates another one.
                 continue;
             }
@@ -237,7 +232,7 @@ impl Connection {
     fn link(&self) -> Arc<Link> {
         let mut current = self.shared.current.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some(link) = &*current
-            && !link.state().machine.is_spent()
+            && !link.state().is_spent()
         {
             return Arc::clone(link);
         }
@@ -248,6 +243,7 @@ impl Connection {
                 wake_sent: false,
                 closing: false,
                 refusal: None,
+                lease: None,
             }),
             wake: Notify::new(),
         });
@@ -259,6 +255,7 @@ impl Connection {
             shared.address.clone(),
             shared.options.clone(),
             shared.security.clone(),
+            shared.tokens.clone(),
         ));
         link
     }
@@ -269,11 +266,13 @@ impl Shared {
     fn machine(&self) -> Machine<Reply> {
         let waiting_max = self.options.waiting_max;
         match &self.codec {
-            None => Machine::Grpc(Box::new(Core::secured(
-                &self.address,
-                waiting_max,
-                &self.security,
-            ))),
+            None => {
+                let mut core = Core::secured(&self.address, waiting_max, &self.security);
+                if self.tokens.is_some() {
+                    core.wait_for_token();
+                }
+                Machine::Grpc(Box::new(core))
+            }
             Some(codec) => {
                 let mut codec = codec.create();
                 codec.connects_to(&self.address);
@@ -373,6 +372,10 @@ impl Link {
 }
 
 impl State {
+    fn is_spent(&self) -> bool {
+        self.closing || self.machine.is_spent()
+    }
+
     fn wake(&mut self, link: &Link) {
         if !std::mem::replace(&mut self.wake_sent, true) {
             link.wake.notify_one();
@@ -401,8 +404,27 @@ impl Drop for CloseOnDrop {
 }
 
 /// Connects a link and serves it until it ends.
-async fn run_link(link: CloseOnDrop, address: String, options: Options, security: Security) {
+async fn run_link(
+    link: CloseOnDrop,
+    address: String,
+    options: Options,
+    security: Security,
+    tokens: Option<Arc<Tokens>>,
+) {
     let link = &link.0;
+    if let Some(tokens) = tokens {
+        match tokens.lease(&address, &options, &security).await {
+            Ok(lease) => {
+                let mut state = link.state();
+                state.machine.use_token(lease.field());
+                state.lease = Some(lease);
+            }
+            Err(error) => {
+                link.state().refusal = ConnectRefusal::of(&error);
+                return link.close(&error.to_string());
+            }
+        }
+    }
     loop {
         let connecting = connect(link, &address, &security);
         let mut socket = match timeout(options.connect_timeout, connecting).await {
@@ -548,14 +570,24 @@ async fn drain_reads(link: &Link, socket: &mut Socket, buffer: &mut [u8]) -> io:
 
 /// Processes bytes that were read at `at`.
 fn receive(link: &Link, bytes: &[u8], at: Instant) -> io::Result<()> {
-    let mut ended = |reply: Reply, result| reply.send(result, at);
+    let mut state = link.state();
+    let State {
+        machine,
+        closing,
+        lease,
+        ..
+    } = &mut *state;
+    let mut ended = |reply: Reply, mut result: Result<Answer, CallError>| {
+        *closing |= lease.as_ref().is_some_and(|lease| lease.has_ended(&mut result));
+        reply.send(result, at);
+    };
     if bytes.is_empty() {
-        link.state().machine.end_of_stream(&mut ended);
+        machine.end_of_stream(&mut ended);
         return Err(io::Error::new(
             io::ErrorKind::UnexpectedEof,
             "the server closed the connection",
         ));
     }
-    let received = link.state().machine.receive(bytes, &mut ended);
+    let received = machine.receive(bytes, &mut ended);
     received.map_err(|reason| io::Error::new(io::ErrorKind::InvalidData, reason))
 }

@@ -90,12 +90,11 @@ const TIMEOUT_REPEATS_MIN: u32 = 4;
 const TIMEOUTS_MAX: usize = 8;
 
 /// Encodes the headers of requests.
-#[derive(Debug)]
 pub(super) struct Encoder {
     scheme: u8,
     authority: String,
     /// A field sent with every call.
-    credential: Option<(&'static str, String)>,
+    pub(super) credential: Option<super::tokens::Field>,
     /// The server's dynamic table, oldest entry first.
     entries: Vec<(&'static str, String)>,
     entries_bytes: usize,
@@ -158,7 +157,7 @@ impl Encoder {
         self.field("te", "trailers", out);
         self.field("user-agent", USER_AGENT, out);
         if let Some((name, value)) = self.credential.take() {
-            self.field(name, &value, out);
+            self.field(name, value.expose(), out);
             self.credential = Some((name, value));
         }
         if let Some(timeout) = timeout {

@@ -3,6 +3,7 @@
 use super::codec::CodecError;
 use super::core::{Cancelled, Core, Sink};
 use super::pipeline::Pipeline;
+use super::tokens::Field;
 
 /// One of the two state machines, which have the same interface towards the socket.
 #[derive(Debug)]
@@ -35,6 +36,13 @@ impl<R> Machine<R> {
         match self {
             Machine::Grpc(_) => Ok(Some(0)),
             Machine::Codec(pipeline) => pipeline.before_tls_records(received),
+        }
+    }
+
+    /// See [`Core::use_token`].
+    pub(super) fn use_token(&mut self, field: Option<Field>) {
+        if let Machine::Grpc(core) = self {
+            core.use_token(field);
         }
     }
 

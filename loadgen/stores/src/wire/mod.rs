@@ -20,9 +20,11 @@ mod huffman;
 mod keep_alive;
 mod machine;
 mod pipeline;
+mod refusal;
 mod response;
 mod socket;
 mod tls_check;
+mod tokens;
 
 use std::fmt;
 use std::time::Duration;
@@ -31,9 +33,12 @@ pub use self::core::{Cancelled, Core, Sink, StreamId};
 pub use carrier::Carrier;
 pub use codec::{Codec, CodecError, NewCodec, Received, Request};
 pub use completions::{Completion, Completions};
-pub use connection::{CallId, ConnectRefusal, Connection, Reply};
+pub use connection::{CallId, Connection, Reply};
 pub use hosts::security::wire::{Security, WireSecurityError};
+pub use refusal::ConnectRefusal;
 pub use tls_check::speaks_tls;
+pub use tokens::Login;
+pub(crate) use tokens::Tokens;
 
 /// An RPC method.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -21,6 +21,7 @@ use record::CheckName;
 use storefile::StoreFile;
 use tokio::time::timeout;
 
+use crate::store::dialect::{Dialect, Login};
 use crate::store::probe::pingable;
 use crate::store::{Answer, Formation, Inspector, Observer, Protocol, observe_each};
 pub(crate) use guarantees::MANUAL;
@@ -29,6 +30,15 @@ use observe::{NodeObserver, Status, agree};
 /// Its store file.
 pub(crate) static FILE: LazyLock<&StoreFile> =
     LazyLock::new(|| StoreFile::built_in("zookeeper", include_str!("store.yaml")));
+
+/// The connection strings of `zkCli.sh`, after the schemes that its users give them.
+pub(crate) const DIALECT: Dialect = Dialect {
+    schemes: &["zk"],
+    default_port: Some(2181),
+    path: Some(client::CHROOT),
+    login: Login::UserAlways,
+    ..Dialect::PLAIN
+};
 
 /// `observer: zookeeper`.
 #[derive(Debug)]

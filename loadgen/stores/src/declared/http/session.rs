@@ -7,6 +7,8 @@ use std::time::{Duration, Instant};
 
 use storefile::model::Operation;
 
+use hosts::security::Secret;
+
 use super::Purpose;
 use super::conversation::{Answered, Conversation, exchange_of, value_in_call};
 use super::response::{Reader, Response};
@@ -37,7 +39,7 @@ impl Reuse {
 #[derive(Debug)]
 pub(super) struct Session {
     shared: Arc<Shared>,
-    authorization: Option<String>,
+    authorization: Option<Secret>,
     address: String,
     in_flight: Option<InFlight>,
     /// When the last response arrived on the current socket.
@@ -68,7 +70,7 @@ impl Session {
     pub(super) fn new(shared: Arc<Shared>, authorization: Option<&str>) -> Session {
         Session {
             shared,
-            authorization: authorization.map(str::to_owned),
+            authorization: authorization.map(Secret::new),
             address: String::new(),
             in_flight: None,
             responded: None,
@@ -121,7 +123,12 @@ impl Session {
         out: &mut Vec<u8>,
     ) -> Result<(), String> {
         let values = |name: &str| self.value(&subject, name);
-        let reader = conversation.write(&self.address, self.authorization.as_deref(), &values, out)?;
+        let reader = conversation.write(
+            &self.address,
+            self.authorization.as_ref().map(Secret::expose),
+            &values,
+            out,
+        )?;
         self.in_flight = Some(InFlight {
             number,
             subject,

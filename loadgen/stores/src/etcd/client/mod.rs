@@ -21,7 +21,7 @@ use crate::call::Call;
 use crate::outcome::{Answer, Disposition};
 use crate::target::protobuf::{Fields, put_bytes, put_message, put_number, put_number_always, put_text};
 use crate::target::{Launch, Malformed, NodeStatus, Reply, Target};
-use crate::wire::{Method, RpcStatus};
+use crate::wire::{Login, Method, RpcStatus};
 
 /// Most keys returned by a scan, as in the reference store. Without a limit, etcd sends the whole range.
 const SCAN_KEYS_MAX: u32 = 1000;
@@ -34,6 +34,24 @@ const PUT: Method = Method::new("/etcdserverpb.KV/Put");
 const RANGE: Method = Method::new("/etcdserverpb.KV/Range");
 const TXN: Method = Method::new("/etcdserverpb.KV/Txn");
 const DELETE_RANGE: Method = Method::new("/etcdserverpb.KV/DeleteRange");
+
+const LOGIN: Login = Login {
+    method: Method::new("/etcdserverpb.Auth/Authenticate"),
+    encode: |user, password, body| {
+        put_text(1, user, body);
+        put_text(2, password, body);
+    },
+    token: |body| {
+        let mut fields = Fields::of(body);
+        loop {
+            if let (2, token) = fields.next().ok()?? {
+                return token.text().ok().map(str::to_owned);
+            }
+        }
+    },
+    refused: "authentication failed",
+    not_needed: "authentication is not enabled",
+};
 
 /// `Compare.CompareTarget.VALUE`. `VERSION` and the result `EQUAL` are 0, the default, and so are not encoded.
 const TARGET_VALUE: u64 = 3;
@@ -132,9 +150,19 @@ impl Target for Etcd {
         ("token", token.to_owned())
     }
 
-    /// etcd 3.4 tells its status to anybody.
+    fn login(&self) -> Option<&'static Login> {
+        Some(&LOGIN)
+    }
+
+    /// etcd 3.4 tells its status to anybody. A JWT also ends with any change of users or roles, which is checked instead of applying a
+    /// write; 3.4 has its own words for that.
     fn credential_errors(&self) -> &'static [&'static str] {
-        &["etcdserver: invalid auth token", "etcdserver: user name is empty"]
+        &[
+            "etcdserver: invalid auth token",
+            "etcdserver: user name is empty",
+            "etcdserver: revision of auth store is old",
+            "auth: revision in header is old",
+        ]
     }
 
     fn probe(&self) -> Method {

@@ -1,5 +1,6 @@
 //! What a server says first, and how the client introduces itself.
 
+use hosts::security::split_login;
 use serde::Deserialize;
 use serde_json::json;
 
@@ -69,11 +70,11 @@ impl Server {
             for (name, value) in fields.ok_or_else(|| refused("the checksum of the NKey's seed is wrong"))? {
                 options[name] = value.into();
             }
-        } else if let Some((user, password)) = credential.split_once(':') {
+        } else if let (Some(user), password) = split_login(credential) {
             options["user"] = user.into();
             options["pass"] = password.into();
         } else if !credential.is_empty() {
-            options["auth_token"] = credential.into();
+            options["auth_token"] = split_login(credential).1.into();
         }
         Ok(format!("CONNECT {options}\r\n"))
     }

@@ -31,6 +31,10 @@ use crate::target::{Launch, Malformed, NodeStatus, Reply, Target};
 use crate::wire::{Codec, RpcStatus};
 use session::Session;
 
+/// Settings of clients that the server gets in the first message.
+pub(super) const APPLICATION_NAME: &str = "application_name";
+const OPTIONS: &str = "options";
+
 /// The target `postgres://`.
 #[derive(Debug, Clone)]
 pub struct Postgres {
@@ -70,12 +74,14 @@ impl Target for Postgres {
     }
 
     fn client_settings(&self) -> &'static [&'static str] {
-        &[sql::USER, sql::DATABASE]
+        &[sql::USER, sql::DATABASE, APPLICATION_NAME, OPTIONS]
     }
 
     fn codec(&self, credential: Option<&str>) -> Option<Box<dyn Codec>> {
         let login = Login::new(credential, &self.settings, default_login());
-        Some(Box::new(Session::new(login)))
+        let setting = |name| self.settings.get(name).cloned();
+        let session = Session::new(login).with_startup(setting(APPLICATION_NAME), setting(OPTIONS));
+        Some(Box::new(session))
     }
 
     fn asks_for_tls(&self) -> bool {
@@ -202,7 +208,7 @@ mod tests {
         assert!(
             with("fsync")
                 .unwrap_err()
-                .ends_with("postgresql.*; the client takes user, database")
+                .ends_with("postgresql.*; the client takes user, database, application_name, options")
         );
     }
 }

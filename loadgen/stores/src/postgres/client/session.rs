@@ -29,6 +29,9 @@ const OF_POOLER: &str = "08P01";
 #[derive(Debug)]
 pub(super) struct Session {
     login: Login,
+    application_name: Option<String>,
+    /// Arguments for the server's process, such as `-c search_path=mine`.
+    options: Option<String>,
     with_tls: bool,
     stage: Stage,
     /// The server's process, as the login has named it.
@@ -60,6 +63,8 @@ impl Session {
     pub(super) fn new(login: Login) -> Session {
         Session {
             login,
+            application_name: None,
+            options: None,
             with_tls: false,
             stage: Stage::LoggingIn(Authentication::default()),
             process: None,
@@ -70,6 +75,14 @@ impl Session {
             preparing: None,
             running: None,
             buffer: BytesMut::new(),
+        }
+    }
+
+    pub(super) fn with_startup(self, application_name: Option<String>, options: Option<String>) -> Session {
+        Session {
+            application_name,
+            options,
+            ..self
         }
     }
 
@@ -210,12 +223,16 @@ impl Codec for Session {
     }
 
     fn open(&mut self, out: &mut Vec<u8>) -> bool {
-        let parameters = [
+        let mut parameters = vec![
             ("user", &*self.login.user),
             ("database", &self.login.database),
-            ("application_name", "whitewater"),
+            (
+                "application_name",
+                self.application_name.as_deref().unwrap_or("whitewater"),
+            ),
             ("client_encoding", "UTF8"),
         ];
+        parameters.extend(self.options.as_deref().map(|options| ("options", options)));
         message::startup(&parameters, &mut self.buffer, out);
         true
     }

@@ -8,7 +8,7 @@
 //! * With `?wait=N`, a write counts as acknowledged only if `WAIT` then says that N replicas have it. Otherwise its outcome
 //!   is unknown, because it is not taken back.
 //!
-//! Any other setting is one of the server's configuration file, for a local cluster: `?appendonly=yes`.
+//! `?db=N` selects a database. Any other setting is one of the server's configuration file, for a local cluster: `?appendonly=yes`.
 
 mod cluster;
 pub(super) mod connection;
@@ -27,8 +27,9 @@ use crate::target::{Launch, Malformed, NodeStatus, Reply, Sharding, Target};
 use crate::wire::{Codec, RpcStatus};
 use resp::{Resp, Value};
 
-/// The setting that belongs to clients.
+/// The settings that belong to clients.
 const WAIT: &str = "wait";
+pub(super) const DB: &str = "db";
 
 /// The targets `redis://` and `valkey://`.
 #[derive(Debug, Clone)]
@@ -36,6 +37,8 @@ pub struct Redis {
     kind: Kind,
     /// The number of replicas that must have a write before it counts as acknowledged.
     wait: Option<u32>,
+    /// The number of the database.
+    db: u32,
     /// Whether each operation follows `ASKING`.
     is_asking: bool,
     /// All settings, for a local cluster.
@@ -58,6 +61,7 @@ impl Redis {
         Redis {
             kind,
             wait: None,
+            db: 0,
             is_asking: false,
             settings: BTreeMap::new(),
         }
@@ -77,11 +81,12 @@ impl Target for Redis {
     }
 
     fn client_settings(&self) -> &'static [&'static str] {
-        &[WAIT]
+        &[WAIT, DB]
     }
 
     fn codec(&self, credential: Option<&str>) -> Option<Box<dyn Codec>> {
-        Some(Box::new(Resp::new(credential, self.wait).asking(self.is_asking)))
+        let codec = Resp::new(credential, self.wait).in_database(self.db);
+        Some(Box::new(codec.asking(self.is_asking)))
     }
 
     /// A password, or `user:password`.
@@ -162,9 +167,14 @@ impl Redis {
             )),
             Ok(replicas) => Ok(replicas),
         });
+        let db = settings.get(DB).map_or(Ok(0), |db| {
+            db.parse()
+                .map_err(|_| format!("`{db}` is no database: expected a number, as in redis://host:6379/2"))
+        });
         Ok(Redis {
             kind: self.kind,
             wait: wait.transpose()?,
+            db: db?,
             is_asking: false,
             settings: settings.clone(),
         })

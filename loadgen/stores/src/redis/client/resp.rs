@@ -6,6 +6,8 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
+use hosts::security::{Secret, split_login};
+
 use super::cluster;
 use super::status::Survey;
 use crate::call::Call;
@@ -41,10 +43,12 @@ const DEPTH_MAX: usize = 8;
 #[derive(Debug)]
 pub(super) struct Resp {
     /// A password, or `user:password`.
-    credential: Option<String>,
+    credential: Option<Secret>,
     wait: Option<u32>,
     /// Whether the answer to AUTH is still missing.
     authenticating: bool,
+    /// The database, until the answer to SELECT has arrived. A connection begins in number 0.
+    selecting: Option<u32>,
     /// Of the node, as `host:port`.
     address: String,
     /// Whether each operation follows `ASKING`, for a slot that the node is importing.
@@ -82,15 +86,21 @@ enum Purpose {
 impl Resp {
     pub(super) fn new(credential: Option<&str>, wait: Option<u32>) -> Resp {
         Resp {
-            credential: credential.map(str::to_owned),
+            credential: credential.map(Secret::new),
             wait,
             authenticating: false,
+            selecting: None,
             address: String::new(),
             is_asking: false,
             reads_at_replica: false,
             is_turned_away: false,
             pending: VecDeque::new(),
         }
+    }
+
+    pub(super) fn in_database(self, db: u32) -> Resp {
+        let selecting = (db > 0).then_some(db);
+        Resp { selecting, ..self }
     }
 
     pub(super) fn asking(self, is_asking: bool) -> Resp {
@@ -205,15 +215,17 @@ impl Resp {
 
 impl Codec for Resp {
     fn open(&mut self, out: &mut Vec<u8>) -> bool {
-        let Some(credential) = &self.credential else {
-            return false;
-        };
-        match credential.split_once(':') {
-            Some((user, password)) => command(&["AUTH", user, password], out),
-            None => command(&["AUTH", credential], out),
+        if let Some(credential) = &self.credential {
+            match split_login(credential.expose()) {
+                (Some(user), password) => command(&["AUTH", user, password], out),
+                (None, password) => command(&["AUTH", password], out),
+            }
+            self.authenticating = true;
         }
-        self.authenticating = true;
-        true
+        if let Some(db) = self.selecting {
+            command(&["SELECT", &db.to_string()], out);
+        }
+        self.authenticating || self.selecting.is_some()
     }
 
     fn connects_to(&mut self, address: &str) {
@@ -249,8 +261,23 @@ impl Codec for Resp {
         if std::mem::take(&mut self.authenticating) {
             return match value {
                 Value::Error(reason) => Err(CodecError::Settings(format!(
-                    "the server refuses the password: {}; check --token-file",
+                    "the server refuses the password: {}; check --token-file or the URL",
                     words_of(reason)
+                ))),
+                _ if self.selecting.is_some() => Ok(Some((length, Received::Nothing))),
+                _ => Ok(Some((length, Received::Ready))),
+            };
+        }
+        if let Some(db) = self.selecting.take() {
+            return match value {
+                Value::Error(reason) => Err(CodecError::Settings(format!(
+                    "the server refuses database {db}: {}; {}",
+                    words_of(reason),
+                    if reason.starts_with(b"NOAUTH") {
+                        "pass the password with --token-file"
+                    } else {
+                        "correct or remove the number in the URL"
+                    }
                 ))),
                 _ => Ok(Some((length, Received::Ready))),
             };

@@ -8,6 +8,8 @@ mod exchange;
 
 use std::collections::BTreeMap;
 
+use hosts::security::split_login;
+
 use super::{Malformed, Reply};
 use crate::call::Call;
 use crate::outcome::Answer;
@@ -15,7 +17,7 @@ use crate::wire::CodecError;
 
 pub(crate) use exchange::{Exchange, MISSING, Report, Step};
 
-/// The setting for the user, if the credential names none.
+/// The setting for the user.
 pub(crate) const USER: &str = "user";
 /// The setting for the database.
 pub(crate) const DATABASE: &str = "database";
@@ -34,7 +36,7 @@ pub(crate) fn refusal(report: &Report, login_codes: &[&str], with_tls: bool) -> 
     let tls = if with_tls {
         "--tls-cert and --tls-key if the server demands a certificate"
     } else {
-        "--tls-ca if the server demands TLS"
+        "--tls-ca if the server demands TLS, or `?sslmode=require`"
     };
     CodecError::Settings(format!(
         "{refused}; check user and password (--token-file), and pass {tls}"
@@ -51,22 +53,26 @@ pub(crate) struct Login {
 }
 
 impl Login {
-    /// The credential is a password or `user:password`. What neither it nor a setting says is as in `default`.
+    /// The credential is a password or `user:password`. If a setting names the user, it is the whole password, unless it begins with that
+    /// very name. What neither says is as in `default`.
     pub(crate) fn new(
         credential: Option<&str>,
         settings: &BTreeMap<String, String>,
         default: Login,
     ) -> Login {
-        let setting = |name: &str| settings.get(name).cloned();
         let credential = credential.unwrap_or_default();
-        let (user, password) = match credential.split_once(':') {
-            Some((user, password)) => (Some(user.to_owned()), password),
-            None => (None, credential),
+        let (user, password) = match settings.get(USER) {
+            Some(user) => {
+                let after_user = credential.strip_prefix(user.as_str());
+                let password = after_user.and_then(|rest| rest.strip_prefix(':'));
+                (Some(user.as_str()), password.unwrap_or(credential))
+            }
+            None => split_login(credential),
         };
         Login {
-            user: user.or_else(|| setting(USER)).unwrap_or(default.user),
+            user: user.map_or(default.user, str::to_owned),
             password: password.to_owned(),
-            database: setting(DATABASE).unwrap_or(default.database),
+            database: settings.get(DATABASE).cloned().unwrap_or(default.database),
         }
     }
 }
@@ -176,7 +182,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_credential_goes_before_settings_and_defaults() {
+    fn the_credential_names_the_user_unless_a_setting_does() {
         let default = Login {
             user: "root".into(),
             password: String::new(),
@@ -189,7 +195,9 @@ mod tests {
         };
         assert_eq!(of(None, &BTreeMap::new()), "root  test");
         assert_eq!(of(Some("secret"), &settings), "me secret mine");
-        assert_eq!(of(Some("you:sec:ret"), &settings), "you sec:ret mine");
+        assert_eq!(of(Some("sec:ret"), &settings), "me sec:ret mine");
+        assert_eq!(of(Some("me:sec:ret"), &settings), "me sec:ret mine");
+        assert_eq!(of(Some("you:sec:ret"), &BTreeMap::new()), "you sec:ret test");
     }
 
     #[test]

@@ -14,6 +14,7 @@ use std::time::Duration;
 use super::frame::{self, Head, code, flag, kind, setting};
 use super::hpack::Encoder;
 use super::response::{Headers, Reading};
+use super::tokens::Field;
 use super::{Answer, CallError, Method, Security};
 
 /// Flow-control window of each stream; larger than any answer, so it never needs an update.
@@ -88,7 +89,6 @@ struct Open<R> {
 }
 
 /// The state machine. `R` identifies a call in its completion.
-#[derive(Debug)]
 pub struct Core<R> {
     encoder: Encoder,
     timeout_text: (Option<Duration>, String),
@@ -122,6 +122,16 @@ pub struct Core<R> {
     going_away: bool,
     /// Error code and debug data of the server's GOAWAY frame.
     goaway_error: Option<String>,
+}
+
+/// Without its buffers, which hold the token.
+impl<R: std::fmt::Debug> std::fmt::Debug for Core<R> {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("Core")
+            .field("active", &self.active)
+            .field("waiting", &self.waiting)
+            .finish_non_exhaustive()
+    }
 }
 
 /// Stream identifier of a call.
@@ -173,6 +183,18 @@ impl<R> Core<R> {
         let mut core = Core::new(authority, waiting_max);
         core.encoder = core.encoder.secured(security);
         core
+    }
+
+    /// Queues all calls until [`Core::use_token`].
+    pub(super) fn wait_for_token(&mut self) {
+        self.streams_max = 0;
+    }
+
+    /// Starts the queued calls. They and all later ones have this field.
+    pub(super) fn use_token(&mut self, field: Option<Field>) {
+        self.encoder.credential = field;
+        self.streams_max = STREAMS_DEFAULT;
+        self.update_streams();
     }
 
     /// Whether new calls need another connection.

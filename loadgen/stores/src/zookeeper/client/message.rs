@@ -3,7 +3,7 @@
 
 use crate::target::Malformed;
 
-/// The parent of all keys.
+/// The parent of all keys, below the chroot.
 pub(super) const PARENT: &str = "/whitewater";
 /// The version that stands for any.
 pub(super) const ANY_VERSION: i32 = -1;
@@ -101,8 +101,8 @@ pub(super) fn write_credential(credential: &str, out: &mut Vec<u8>) {
 }
 
 /// The path of a key. A percent sign and two digits stand for every byte that may be invalid in the name of a node.
-pub(super) fn path(key: &str) -> String {
-    let mut path = format!("{PARENT}/");
+pub(super) fn path(parent: &str, key: &str) -> String {
+    let mut path = format!("{parent}/");
     if key.is_empty() {
         path.push('%');
     }
@@ -289,7 +289,7 @@ mod tests {
 
         #[test]
         fn every_key_has_a_valid_path_of_its_own(given in prop_oneof![".*", "[./%a]{0,4}"]) {
-            let path = path(&given);
+            let path = path(PARENT, &given);
             let name = path.strip_prefix("/whitewater/").unwrap();
             prop_assert!(!name.is_empty() && !name.starts_with('.'));
             prop_assert!(name.bytes().all(|byte| byte.is_ascii_graphic() && byte != b'/'));

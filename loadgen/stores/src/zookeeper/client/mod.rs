@@ -14,7 +14,7 @@
 //! * All nodes accept all operations. A value may have almost 1 MiB (`jute.maxbuffer`); a node closes the connection on
 //!   which it receives a longer one.
 //!
-//! Any other setting is one of the server's configuration file, for a local cluster: `?forceSync=no`.
+//! `?chroot=a/b` keeps the keys below `/a/b`, which is created if it is missing. Any other setting is one of the server's configuration file, for a local cluster: `?forceSync=no`.
 
 mod errors;
 mod message;
@@ -31,13 +31,16 @@ use crate::target::{Launch, Malformed, NodeStatus, Reply, Target};
 use crate::wire::{Codec, RpcStatus};
 use session::{BeforeRead, Response, Session};
 
-/// The setting that belongs to clients.
+/// The settings that belong to clients.
 const SYNC: &str = "sync";
+pub(super) const CHROOT: &str = "chroot";
 
 /// The target `zookeeper://`.
 #[derive(Debug, Clone, Default)]
 pub struct Zookeeper {
     before_read: BeforeRead,
+    /// Empty, or an absolute path.
+    chroot: String,
     /// All settings, for a local cluster.
     pub(crate) settings: BTreeMap<String, String>,
 }
@@ -56,16 +59,23 @@ impl Target for Zookeeper {
         };
         Ok(Arc::new(Zookeeper {
             before_read,
+            chroot: settings
+                .get(CHROOT)
+                .map(|path| chroot(path))
+                .transpose()?
+                .unwrap_or_default(),
             settings: settings.clone(),
         }))
     }
 
     fn client_settings(&self) -> &'static [&'static str] {
-        &[SYNC]
+        &[SYNC, CHROOT]
     }
 
     fn codec(&self, credential: Option<&str>) -> Option<Box<dyn Codec>> {
-        Some(Box::new(Session::new(credential, self.before_read)))
+        Some(Box::new(
+            Session::new(credential, self.before_read).below(&self.chroot),
+        ))
     }
 
     /// `user:password`, for the scheme `digest`.
@@ -125,6 +135,17 @@ impl Target for Zookeeper {
 
     fn launch(&self) -> Option<&dyn Launch> {
         Some(self)
+    }
+}
+
+fn chroot(given: &str) -> Result<String, String> {
+    let path = given.strip_prefix('/').unwrap_or(given);
+    match path.split('/').find(|name| ["", ".", ".."].contains(name)) {
+        _ if path.is_empty() => Ok(String::new()),
+        Some(name) => Err(format!(
+            "`/{path}` is no path of ZooKeeper: a node cannot be named {name:?}"
+        )),
+        None => Ok(format!("/{path}")),
     }
 }
 

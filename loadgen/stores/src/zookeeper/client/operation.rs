@@ -1,13 +1,13 @@
 //! The messages that one operation takes.
 //!
-//! * A put changes the node, or creates it if there is none, and the parent as well if necessary.
+//! * A put changes the node, or creates it if there is none, and its ancestors as well if necessary.
 //! * A compare-and-swap or deletion reads the node and then changes the version that it has read. If another client was
 //!   faster, it begins again.
 //! * One that would change nothing must not rely on a read, which may be old. It first attempts a write that is always
 //!   refused. The refusal has its place among the writes of all clients, so a read after it is not too old.
 
 use super::errors::{BAD_VERSION, NO_NODE, NODE_EXISTS, OK};
-use super::message::{ANY_VERSION, Answer, Message, PARENT, path};
+use super::message::{ANY_VERSION, Answer, Message, path};
 use crate::call::Call;
 use crate::target::Malformed;
 
@@ -31,7 +31,8 @@ enum Step {
     /// Change the node with this version.
     Change(i32),
     Create,
-    CreateParent,
+    /// Create the ancestor whose path has this length.
+    CreateParent(usize),
 }
 
 /// What follows an answer.
@@ -48,7 +49,7 @@ pub(super) enum Next {
 }
 
 impl Operation {
-    pub(super) fn new(call: &Call) -> Operation {
+    pub(super) fn new(parent: &str, call: &Call) -> Operation {
         let (key, step) = match call {
             Call::Put { key, .. } => (key, Step::Change(ANY_VERSION)),
             Call::Get { key } | Call::Cas { key, .. } | Call::Delete { key } => (key, Step::Read),
@@ -56,7 +57,7 @@ impl Operation {
             Call::Scan { start, .. } => (start, Step::Read),
         };
         Operation {
-            path: path(key),
+            path: path(parent, key),
             step,
             is_current: false,
             call: call.clone(),
@@ -74,8 +75,8 @@ impl Operation {
             Step::Read => Message::Get { path },
             Step::Change(version) => Message::Set { path, value, version },
             Step::Create => Message::Create { path, value },
-            Step::CreateParent => Message::Create {
-                path: PARENT,
+            Step::CreateParent(length) => Message::Create {
+                path: &path[..length],
                 value: None,
             },
         }
@@ -103,8 +104,12 @@ impl Operation {
                 self.is_current = true;
                 Step::Read
             }
-            (Step::Create, NO_NODE) => Step::CreateParent,
-            (Step::CreateParent, OK | NODE_EXISTS) => Step::Create,
+            (Step::Create, NO_NODE) => Step::CreateParent(self.path.rfind('/').unwrap_or_default()),
+            (Step::CreateParent(length), NO_NODE) => match self.path[..length].rfind('/') {
+                Some(shorter @ 1..) => Step::CreateParent(shorter),
+                _ => return Ok(Next::Failed(NO_NODE)),
+            },
+            (Step::CreateParent(_), OK | NODE_EXISTS) => Step::Create,
             (_, error) => return Ok(Next::Failed(error)),
         };
         Ok(Next::Send)

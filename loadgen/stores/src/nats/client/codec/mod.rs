@@ -7,6 +7,8 @@ use std::collections::HashMap;
 
 use serde_json::json;
 
+use hosts::security::Secret;
+
 use super::entry::Entry;
 use super::greeting::{Server, Tls, refusal};
 use super::jetstream::{
@@ -36,7 +38,7 @@ const NOBODY: u64 = u64::MAX;
 #[derive(Debug)]
 pub(super) struct Nats {
     /// A token, `user:password`, or an NKey.
-    credential: Option<String>,
+    credential: Option<Secret>,
     tls: Tls,
     replicas: Option<u8>,
     server: Server,
@@ -66,7 +68,7 @@ enum Step {
 impl Nats {
     pub(super) fn new(credential: Option<&str>, replicas: Option<u8>) -> Nats {
         Nats {
-            credential: credential.map(str::to_owned),
+            credential: credential.map(Secret::new),
             tls: Tls::Off,
             replicas,
             server: Server::default(),
@@ -198,7 +200,9 @@ impl Nats {
     fn greet(&mut self, about: &str, out: &mut Vec<u8>) -> Result<(), CodecError> {
         self.server = Server::read(about, self.tls)?;
         self.inbox = format!("_INBOX.{}.{}", self.server.server_id, self.server.client_id);
-        let connect = self.server.connect(self.credential.as_deref())?;
+        let connect = self
+            .server
+            .connect(self.credential.as_ref().map(Secret::expose))?;
         out.extend_from_slice(format!("{connect}SUB {}.* 1\r\nPING\r\n", self.inbox).as_bytes());
         Ok(())
     }

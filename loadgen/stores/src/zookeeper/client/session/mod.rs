@@ -4,6 +4,8 @@
 
 use std::collections::VecDeque;
 
+use hosts::security::Secret;
+
 use super::errors::{self, BAD_VERSION, NO_NODE, OK};
 use super::message::{self, Answer, Message, PARENT};
 use super::operation::{NO_VERSION, Next, Operation};
@@ -16,7 +18,9 @@ use crate::wire::{Codec, CodecError, NewCodec, Received, Request, RpcStatus};
 #[derive(Debug)]
 pub(super) struct Session {
     /// `user:password`.
-    credential: Option<String>,
+    credential: Option<Secret>,
+    /// Of all keys.
+    parent: String,
     before_read: BeforeRead,
     phase: Phase,
     /// The number of the server.
@@ -68,7 +72,8 @@ enum Purpose {
 impl Session {
     pub(super) fn new(credential: Option<&str>, before_read: BeforeRead) -> Session {
         Session {
-            credential: credential.map(str::to_owned),
+            credential: credential.map(Secret::new),
+            parent: PARENT.to_owned(),
             before_read,
             phase: Phase::Connecting,
             server: 0,
@@ -78,13 +83,19 @@ impl Session {
         }
     }
 
+    /// Keeps all nodes below this path.
+    pub(super) fn below(self, chroot: &str) -> Session {
+        let parent = format!("{chroot}{PARENT}");
+        Session { parent, ..self }
+    }
+
     fn send(&mut self, purpose: Purpose, out: &mut Vec<u8>) {
         // Negative numbers have a special meaning.
         self.last = self.last.checked_add(1).unwrap_or(1);
         let message = match &purpose {
             Purpose::Status(_) | Purpose::Sync => Message::Sync,
             Purpose::RefusedWrite => Message::Set {
-                path: PARENT,
+                path: &self.parent,
                 value: None,
                 version: NO_VERSION,
             },
@@ -103,7 +114,7 @@ impl Session {
             self.phase = Phase::Open;
             return Ok(Received::Ready);
         };
-        message::write_credential(credential, out);
+        message::write_credential(credential.expose(), out);
         self.phase = Phase::Authenticating;
         Ok(Received::Nothing)
     }
@@ -175,7 +186,7 @@ impl Codec for Session {
                         BeforeRead::RefusedWrite => self.send(Purpose::RefusedWrite, out),
                     }
                 }
-                Purpose::Operation(number, Operation::new(call))
+                Purpose::Operation(number, Operation::new(&self.parent, call))
             }
         };
         self.send(purpose, out);

@@ -1,0 +1,313 @@
+//! Which certificates of servers a client accepts.
+//!
+//! The authorities of the system count by the rules of the Web PKI. A file that the user names counts as it does for OpenSSL, and so for
+//! the stores' own tools: a certificate may itself be in the file, may have version 1, and without alternative names its common name counts.
+
+use std::path::{Path, PathBuf};
+
+use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
+use rustls::client::{verify_server_cert_signed_by_trust_anchor, verify_server_name};
+use rustls::crypto::{self, WebPkiSupportedAlgorithms};
+use rustls::pki_types::pem::PemObject as _;
+use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
+use rustls::server::ParsedCertificate;
+use rustls::{CertificateError, DigitallySignedStruct, Error, RootCertStore, SignatureScheme};
+use serde::{Deserialize, Serialize};
+
+use super::certificate::Certificate;
+
+/// In place of a file: the certificate authorities of the system.
+pub const SYSTEM: &str = "system";
+
+/// What is verified of a server's certificate.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Verify {
+    /// Its authority, and that it names the host.
+    #[default]
+    Full,
+    /// Only its authority.
+    Authority,
+    /// Nothing: the connection is encrypted, but anybody may be at its other end.
+    Nothing,
+}
+
+#[derive(Debug)]
+pub(super) struct Trust {
+    verify: Verify,
+    roots: RootCertStore,
+    /// The certificates of the user's file.
+    own: Vec<CertificateDer<'static>>,
+    algorithms: WebPkiSupportedAlgorithms,
+}
+
+impl Trust {
+    pub(super) fn in_certificates(own: Vec<CertificateDer<'static>>, verify: Verify) -> Result<Trust, Error> {
+        let mut roots = RootCertStore::empty();
+        for certificate in &own {
+            roots.add(certificate.clone())?;
+        }
+        Ok(Trust::new(verify, roots, own))
+    }
+
+    /// In the authorities that OpenSSL would find.
+    pub(super) fn in_system(verify: Verify) -> Result<Trust, Error> {
+        let mut roots = RootCertStore::empty();
+        if verify != Verify::Nothing {
+            let files = system_files().into_iter();
+            let found = files.filter_map(|file| CertificateDer::pem_file_iter(file).ok());
+            roots.add_parsable_certificates(found.flat_map(|file| file.map_while(Result::ok)));
+            if roots.is_empty() {
+                return Err(Error::General(
+                    "this system has no certificate authorities; install ca-certificates, or name a file with --tls-ca"
+                        .to_owned(),
+                ));
+            }
+        }
+        Ok(Trust::new(verify, roots, Vec::new()))
+    }
+
+    fn new(verify: Verify, roots: RootCertStore, own: Vec<CertificateDer<'static>>) -> Trust {
+        Trust {
+            verify,
+            roots,
+            own,
+            algorithms: crypto::ring::default_provider().signature_verification_algorithms,
+        }
+    }
+
+    fn check_authority(
+        &self,
+        (der, shown): (&CertificateDer<'_>, &Certificate<'_>),
+        intermediates: &[CertificateDer<'_>],
+        now: UnixTime,
+    ) -> Result<(), Error> {
+        if self.own.iter().any(|own| **own == **der) {
+            return Ok(shown.check_time(now)?);
+        }
+        if shown.is_version_1 {
+            let mut own = self.own.iter().filter_map(|own| Certificate::read(own));
+            let issuer = own.find(|own| own.has_issued(shown, self.algorithms.all));
+            issuer.ok_or(CertificateError::UnknownIssuer)?.check_time(now)?;
+            return Ok(shown.check_time(now)?);
+        }
+        let parsed = ParsedCertificate::try_from(der)?;
+        let all = self.algorithms.all;
+        match verify_server_cert_signed_by_trust_anchor(&parsed, &self.roots, intermediates, now, all) {
+            // That it calls itself an authority is not what the user has to mend.
+            Err(Error::InvalidCertificate(CertificateError::Other(_))) if shown.is_self_issued() => {
+                Err(CertificateError::UnknownIssuer.into())
+            }
+            result => result,
+        }
+    }
+
+    fn check_name(
+        &self,
+        (der, shown): (&CertificateDer<'_>, &Certificate<'_>),
+        name: &ServerName<'_>,
+    ) -> Result<(), Error> {
+        if shown.has_alternative_names || self.own.is_empty() {
+            verify_server_name(&ParsedCertificate::try_from(der)?, name)
+        } else if shown.has_common_name(name) {
+            Ok(())
+        } else {
+            Err(CertificateError::NotValidForName.into())
+        }
+    }
+}
+
+impl ServerCertVerifier for Trust {
+    fn verify_server_cert(
+        &self,
+        der: &CertificateDer<'_>,
+        intermediates: &[CertificateDer<'_>],
+        name: &ServerName<'_>,
+        _: &[u8],
+        now: UnixTime,
+    ) -> Result<ServerCertVerified, Error> {
+        let shown = Certificate::read(der).ok_or(CertificateError::BadEncoding)?;
+        if self.verify != Verify::Nothing {
+            self.check_authority((der, &shown), intermediates, now)?;
+        }
+        if self.verify == Verify::Full {
+            self.check_name((der, &shown), name)?;
+        }
+        Ok(ServerCertVerified::assertion())
+    }
+
+    fn verify_tls12_signature(
+        &self,
+        message: &[u8],
+        der: &CertificateDer<'_>,
+        signed: &DigitallySignedStruct,
+    ) -> Result<HandshakeSignatureValid, Error> {
+        let Some(shown) = Certificate::read(der).filter(|shown| shown.is_version_1) else {
+            return crypto::verify_tls12_signature(message, der, signed, &self.algorithms);
+        };
+        let schemes = self.algorithms.mapping.iter();
+        let of_scheme = schemes.filter(|(scheme, _)| *scheme == signed.scheme);
+        let mut algorithms = of_scheme.flat_map(|(_, algorithms)| algorithms.iter());
+        if algorithms.any(|algorithm| shown.has_signed(message, signed.signature(), *algorithm)) {
+            Ok(HandshakeSignatureValid::assertion())
+        } else {
+            Err(CertificateError::BadSignature.into())
+        }
+    }
+
+    fn verify_tls13_signature(
+        &self,
+        message: &[u8],
+        der: &CertificateDer<'_>,
+        signed: &DigitallySignedStruct,
+    ) -> Result<HandshakeSignatureValid, Error> {
+        match Certificate::read(der).filter(|shown| shown.is_version_1) {
+            Some(shown) => {
+                let key = shown.key_info.into();
+                crypto::verify_tls13_signature_with_raw_key(message, &key, signed, &self.algorithms)
+            }
+            None => crypto::verify_tls13_signature(message, der, signed, &self.algorithms),
+        }
+    }
+
+    fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
+        self.algorithms.supported_schemes()
+    }
+}
+
+/// Whether this is [`SYSTEM`], and no file has that name.
+pub(super) fn is_system(ca: &Path) -> bool {
+    ca == Path::new(SYSTEM) && !ca.is_file()
+}
+
+/// The bundle of the system or `SSL_CERT_FILE`, and the files in `SSL_CERT_DIR`. The system's own directories repeat its bundle.
+fn system_files() -> Vec<PathBuf> {
+    let found = openssl_probe::probe();
+    let folders = match std::env::var_os(openssl_probe::ENV_CERT_DIR) {
+        Some(folders) => std::env::split_paths(&folders).collect(),
+        None if found.cert_file.is_none() => found.cert_dir,
+        None => Vec::new(),
+    };
+    let entries = folders.into_iter().filter_map(|folder| folder.read_dir().ok());
+    let files = entries.flatten().flatten().map(|entry| entry.path());
+    let files = found.cert_file.into_iter().chain(files);
+    files.filter(|file| file.is_file()).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used)]
+
+    use std::time::Duration;
+
+    use super::*;
+
+    /// Made by the commands in PostgreSQL's manual, with OpenSSL 3.0, and valid for a century: a self-signed certificate for
+    /// `CN=db.example`, an authority, a certificate of version 1 from it for `CN=*.example`, and another authority of the same name.
+    const PEM: &[u8] = include_bytes!("test_certificates.pem");
+    const SELF_SIGNED: usize = 0;
+    const AUTHORITY: usize = 1;
+    const VERSION_1: usize = 2;
+    const IMPOSTOR: usize = 3;
+
+    fn certificate(number: usize) -> CertificateDer<'static> {
+        CertificateDer::pem_slice_iter(PEM).nth(number).unwrap().unwrap()
+    }
+
+    fn verdict(trust: &Trust, shown: &CertificateDer<'_>, name: &str, year: u64) -> String {
+        let now = UnixTime::since_unix_epoch(Duration::from_secs((year - 1970) * 365 * 86_400));
+        match trust.verify_server_cert(shown, &[], &name.try_into().unwrap(), &[], now) {
+            Ok(_) => "accepted".to_owned(),
+            Err(error) => format!("{error:?}"),
+        }
+    }
+
+    #[test]
+    fn a_file_of_the_user_counts_as_it_does_for_openssl() {
+        use Verify::{Authority, Full, Nothing};
+        assert!(Certificate::read(&certificate(VERSION_1)).unwrap().is_version_1);
+        for (own, verify, shown, name, year, expected) in [
+            (SELF_SIGNED, Full, SELF_SIGNED, "DB.example", 2040, "accepted"),
+            (
+                SELF_SIGNED,
+                Full,
+                SELF_SIGNED,
+                "other.example",
+                2040,
+                "NotValidForName",
+            ),
+            (SELF_SIGNED, Authority, SELF_SIGNED, "other", 2040, "accepted"),
+            (SELF_SIGNED, Full, SELF_SIGNED, "db.example", 2200, "Expired"),
+            (SELF_SIGNED, Full, SELF_SIGNED, "db.example", 2000, "NotValidYet"),
+            (
+                AUTHORITY,
+                Authority,
+                SELF_SIGNED,
+                "db.example",
+                2040,
+                "UnknownIssuer",
+            ),
+            (AUTHORITY, Nothing, SELF_SIGNED, "other", 2200, "accepted"),
+            (AUTHORITY, Full, VERSION_1, "db.example", 2040, "accepted"),
+            (
+                AUTHORITY,
+                Full,
+                VERSION_1,
+                "a.db.example",
+                2040,
+                "NotValidForName",
+            ),
+            (AUTHORITY, Full, VERSION_1, "db.example", 2200, "Expired"),
+            (
+                IMPOSTOR,
+                Authority,
+                VERSION_1,
+                "db.example",
+                2040,
+                "UnknownIssuer",
+            ),
+        ] {
+            let trust = Trust::in_certificates(vec![certificate(own)], verify).unwrap();
+            let found = verdict(&trust, &certificate(shown), name, year);
+            assert!(found.contains(expected), "{own} {shown} {name} {year}: {found}");
+        }
+    }
+
+    #[test]
+    fn alternative_names_replace_the_common_name() {
+        let mut parameters = rcgen::CertificateParams::new(["db1".to_owned()]).unwrap();
+        parameters
+            .distinguished_name
+            .push(rcgen::DnType::CommonName, "db2");
+        let issued = parameters
+            .self_signed(&rcgen::KeyPair::generate().unwrap())
+            .unwrap();
+        let trust = Trust::in_certificates(vec![issued.der().clone()], Verify::Full).unwrap();
+        assert_eq!(verdict(&trust, issued.der(), "db1", 2040), "accepted");
+        assert!(verdict(&trust, issued.der(), "db2", 2040).contains("NotValidForName"));
+    }
+
+    #[test]
+    fn no_damaged_certificate_is_accepted() {
+        let trust = Trust::in_certificates(vec![certificate(AUTHORITY)], Verify::Full).unwrap();
+        let whole = certificate(VERSION_1).to_vec();
+        let signed = Certificate::read(&whole)
+            .unwrap()
+            .key_info
+            .as_ptr_range()
+            .end
+            .addr()
+            - whole.as_ptr().addr();
+        for at in 0..whole.len() {
+            assert_ne!(
+                verdict(&trust, &whole[..at].into(), "db.example", 2040),
+                "accepted"
+            );
+            let mut flipped = whole.clone();
+            flipped[at] ^= 0x81;
+            let found = verdict(&trust, &flipped.into(), "db.example", 2040);
+            // The tags around the signed part carry no meaning.
+            assert!(found != "accepted" || at == 0 || at == signed, "{at}");
+        }
+    }
+}

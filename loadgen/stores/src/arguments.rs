@@ -1,0 +1,147 @@
+//! Keeps the passwords in a command line out of the process list, of records and of errors.
+//!
+//! A program that finds one replaces itself at once with a copy whose arguments are masked, and hands the real ones over in a pipe. From
+//! then on, [`std::env::args`] has no secret, and neither has the environment that children inherit.
+
+use std::ffi::OsString;
+use std::io::{self, Write};
+use std::os::fd::{AsRawFd, RawFd};
+use std::os::unix::ffi::{OsStrExt, OsStringExt};
+use std::os::unix::process::CommandExt;
+use std::process::ExitCode;
+use std::{env, fs, process};
+
+use clap::error::ErrorKind;
+use clap::{ArgMatches, Command, Parser};
+use edges::say;
+use nix::fcntl::{FcntlArg, FdFlag, OFlag, fcntl};
+
+use crate::endpoints::{mask, mask_text};
+
+/// `PID:FD`: the pipe with the real arguments, and the process for which they are meant.
+const PIPE_VARIABLE: &str = "WHITEWATER_ARGUMENTS";
+/// The options whose value is a target.
+const TARGET_OPTIONS: [&str; 2] = ["--target", "--endpoints"];
+/// The other options whose value may be a URL.
+const URL_OPTIONS: [&str; 2] = ["--node-arg", "--new-node-arg"];
+/// The exit code for wrong arguments.
+const USAGE: u8 = 2;
+
+/// [`edges::arguments::main`] for a program that takes targets. Call it before anything else, because the program may start again.
+pub fn main<P: Parser>(run: impl FnOnce(P) -> ExitCode) -> ExitCode {
+    let (mut command, shown) = (P::command(), Vec::from_iter(env::args_os()));
+    let subcommand = shown.get(1).and_then(|name| command.find_subcommand(name));
+    // Those that users do not call pass command lines on, which have to stay as they are.
+    if subcommand.is_some_and(Command::is_hide_set) {
+        return edges::arguments::main(run);
+    }
+    match real(shown) {
+        Ok(None) => edges::arguments::main(run),
+        // The masked arguments are checked first.
+        Ok(Some(real)) => edges::arguments::main(|_: P| {
+            match matches(&mut command, &real).and_then(|found| P::from_arg_matches(&found)) {
+                Ok(arguments) => run(arguments),
+                Err(error) => {
+                    say!("{}", error.to_string().trim_end());
+                    ExitCode::from(USAGE)
+                }
+            }
+        }),
+        Err(error) => {
+            say!("error: cannot hide a password from the process list ({error}); pass it with --token-file");
+            ExitCode::from(USAGE)
+        }
+    }
+}
+
+/// [`Command::try_get_matches_from`] with errors that have no secret: they are those of the masked arguments.
+///
+/// # Errors
+/// If the arguments are invalid.
+pub fn matches(
+    command: &mut Command,
+    arguments: &[impl Into<OsString> + Clone],
+) -> Result<ArgMatches, clap::Error> {
+    let arguments: Vec<OsString> = arguments.iter().cloned().map(Into::into).collect();
+    let masked = masked(&arguments);
+    if masked == arguments {
+        return command.try_get_matches_from_mut(arguments);
+    }
+    command.try_get_matches_from_mut(arguments).map_err(|_| {
+        let of_masked = command.try_get_matches_from_mut(masked).err();
+        of_masked.unwrap_or_else(|| {
+            let text = format!("{}\n", crate::endpoints::INVALID_SECRET);
+            clap::Error::raw(ErrorKind::ValueValidation, text)
+        })
+    })
+}
+
+/// The arguments that the user has given, if others are shown. Does not return if they have a secret that the process list shows.
+fn real(shown: Vec<OsString>) -> io::Result<Option<Vec<OsString>>> {
+    if let Some(pipe) = own_pipe() {
+        let handed = fs::read(format!("/dev/fd/{pipe}"))?;
+        nix::unistd::close(pipe)?;
+        let handed = handed.split(|byte| *byte == 0).chain(std::iter::repeat(&[][..]));
+        let restored = shown.into_iter().zip(handed).map(|(shown, handed)| match handed {
+            [] => shown,
+            real => OsString::from_vec(real.to_vec()),
+        });
+        return Ok(Some(restored.collect()));
+    }
+    let masked = masked(&shown);
+    if masked == shown {
+        return Ok(None);
+    }
+    let (reader, mut writer) = io::pipe()?;
+    // Nobody reads yet, so what does not fit has to be an error.
+    fcntl(&writer, FcntlArg::F_SETFL(OFlag::O_NONBLOCK))?;
+    fcntl(&reader, FcntlArg::F_SETFD(FdFlag::empty()))?;
+    for (at, real) in shown.iter().enumerate() {
+        if *real != masked[at] && !is_stray_url(&shown, at) {
+            writer.write_all(real.as_bytes())?;
+        }
+        writer.write_all(&[0])?;
+    }
+    drop(writer);
+    Err(process::Command::new(env::current_exe()?)
+        .arg0(&shown[0])
+        .args(&masked[1..])
+        .env(PIPE_VARIABLE, format!("{}:{}", process::id(), reader.as_raw_fd()))
+        .exec())
+}
+
+fn own_pipe() -> Option<RawFd> {
+    let variable = env::var(PIPE_VARIABLE).ok()?;
+    let (pid, pipe) = variable.split_once(':')?;
+    pipe.parse().ok().filter(|_| pid.parse() == Ok(process::id()))
+}
+
+fn masked(arguments: &[OsString]) -> Vec<OsString> {
+    let one = |(at, argument): (usize, &OsString)| {
+        let text = argument.to_string_lossy();
+        let masked = match text.split_once('=') {
+            _ if follows(arguments, at, &TARGET_OPTIONS) => mask(&text),
+            Some((option, value)) if TARGET_OPTIONS.contains(&option) => format!("{option}={}", mask(value)),
+            _ => mask_text(&text),
+        };
+        if masked == text {
+            argument.clone()
+        } else {
+            masked.into()
+        }
+    };
+    arguments.iter().enumerate().map(one).collect()
+}
+
+/// Whether a URL stands where none belongs, such as in place of a run. It stays masked, because an error will repeat it.
+fn is_stray_url(arguments: &[OsString], at: usize) -> bool {
+    let text = arguments[at].to_string_lossy();
+    let is_url = text
+        .split_once("://")
+        .is_some_and(|(before, _)| !before.contains('='));
+    is_url && !follows(arguments, at, &TARGET_OPTIONS) && !follows(arguments, at, &URL_OPTIONS)
+}
+
+fn follows(arguments: &[OsString], at: usize, options: &[&str]) -> bool {
+    at > 0 && options.iter().any(|option| arguments[at - 1] == *option)
+}

@@ -1,0 +1,214 @@
+//! Splits a target into its parts, and finds the secrets among them. Any text can be split, so a malformed URL keeps its secrets too.
+
+use hosts::security::MASK;
+
+use super::scheme;
+use crate::store::dialect::{Login, spelling};
+
+/// `scheme://login@nodes/path?query`, not decoded.
+#[derive(Debug, Default, Clone, Copy)]
+pub(super) struct Url<'a> {
+    pub(super) scheme: Option<&'a str>,
+    pub(super) login: Option<&'a str>,
+    pub(super) nodes: &'a str,
+    /// Without the first slash.
+    pub(super) path: &'a str,
+    pub(super) query: &'a str,
+}
+
+/// The URLs in a list such as `nats://a,nats://b`; at least one. `etcd://https://a` is two, of which the first is empty.
+pub(super) fn split(given: &str) -> Vec<Url<'_>> {
+    let (mut urls, mut rest) = (Vec::new(), given);
+    loop {
+        if let Some((outer, inner)) = rest.split_once("://")
+            && begins_with_scheme(rest)
+            && begins_with_scheme(inner)
+        {
+            urls.push(Url {
+                scheme: Some(outer),
+                ..Url::default()
+            });
+            rest = inner;
+        }
+        let mut commas = rest.match_indices(',').map(|(at, _)| at);
+        let next = commas.find(|at| begins_with_scheme(rest[at + 1..].trim_start()));
+        // Without nodes, such a list is the value of a setting.
+        let Some(at) = next.filter(|_| !Url::of(rest).nodes.is_empty()) else {
+            urls.push(Url::of(rest));
+            return urls;
+        };
+        urls.push(Url::of(rest[..at].trim_end()));
+        rest = rest[at + 1..].trim_start();
+    }
+}
+
+impl<'a> Url<'a> {
+    /// People do not encode passwords, so the login ends at the last `@` before the query, whatever it contains.
+    fn of(text: &'a str) -> Url<'a> {
+        let (scheme, rest) = match text.split_once("://") {
+            Some((scheme, rest)) if !scheme.contains(['@', '?']) => (Some(scheme), rest),
+            _ => (None, text),
+        };
+        let mut marks = rest
+            .match_indices('?')
+            .map(|(at, _)| (&rest[..at], &rest[at + 1..]));
+        let query = marks.find(|(before, after)| {
+            !after.contains('@') || (ends_with_nodes(before) && begins_with_parameter(after))
+        });
+        let (rest, query) = query.unwrap_or((rest, ""));
+        let (login, rest) = match rest.rsplit_once('@') {
+            Some((login, rest)) => (Some(login), rest),
+            None => (None, rest),
+        };
+        let (nodes, path) = rest.split_once('/').unwrap_or((rest, ""));
+        Url {
+            scheme,
+            login,
+            nodes,
+            path,
+            query,
+        }
+    }
+
+    fn secrets(&self) -> Vec<&'a str> {
+        let nodes = self.nodes.split(',');
+        let mut secrets: Vec<&str> = nodes.filter_map(instead_of_port).collect();
+        let store = self.scheme.and_then(scheme::find);
+        let is_user =
+            store.is_some_and(|store| matches!(store.dialect.login, Login::UserFirst | Login::UserAlways));
+        secrets.extend(self.login.and_then(|login| match login.split_once(':') {
+            Some((_, password)) => Some(password),
+            None => (!is_user).then_some(login),
+        }));
+        secrets
+    }
+}
+
+fn begins_with_scheme(text: &str) -> bool {
+    let after = text.trim_start_matches(|c: char| c.is_ascii_alphanumeric() || c == '+');
+    after.len() < text.len() && after.starts_with("://")
+}
+
+fn is_in_name(c: char) -> bool {
+    c.is_ascii_alphanumeric() || "_-.".contains(c)
+}
+
+fn begins_with_parameter(text: &str) -> bool {
+    let after = text.trim_start_matches(is_in_name);
+    after.len() < text.len() && after.starts_with('=')
+}
+
+fn ends_with_nodes(text: &str) -> bool {
+    let after_login = text.rsplit('@').next().unwrap_or_default();
+    let mut nodes = after_login.split('/').next().unwrap_or_default().split(',');
+    nodes.all(|node| !node.starts_with(':') && !node.ends_with(':') && instead_of_port(node).is_none())
+}
+
+/// What follows the colon if that is no port: it may be the password of a URL that has lost its host.
+fn instead_of_port(node: &str) -> Option<&str> {
+    let (_, port) = node.trim().split_once(':')?;
+    let after_digits = port.trim_start_matches(|c: char| c.is_ascii_digit());
+    let is_number = after_digits.is_empty() || (after_digits != port && after_digits.starts_with([' ', ';']));
+    let is_ipv6 = port.contains(':') && node.trim().chars().all(|c| c.is_ascii_hexdigit() || c == ':');
+    let is_placeholder = port.starts_with('{') || port.starts_with("${");
+    (!is_number && !is_ipv6 && !is_placeholder && !node.trim().starts_with('[')).then_some(port)
+}
+
+fn is_secret(name: &str) -> bool {
+    let name = spelling(name);
+    let others = [
+        "pass",
+        "passwd",
+        "pwd",
+        "token",
+        "authtoken",
+        "secret",
+        "requirepass",
+        "masterauth",
+    ];
+    name.ends_with("password") || others.contains(&name.as_str())
+}
+
+/// A secret value ends only where another parameter begins.
+fn secret_value(text: &str) -> &str {
+    let mut ends = text.match_indices('&').map(|(at, _)| at);
+    let end = ends.find(|at| begins_with_parameter(&text[at + 1..]));
+    &text[..end.unwrap_or(text.len())]
+}
+
+/// Each `name=value` of a query.
+pub(super) fn parameters(query: &str) -> Vec<&str> {
+    let (mut parameters, mut rest) = (Vec::new(), query);
+    while !rest.is_empty() {
+        let end = match rest.split_once('=') {
+            Some((name, value)) if is_secret(name) && !name.contains('&') => {
+                name.len() + 1 + secret_value(value).len()
+            }
+            _ => rest.find('&').unwrap_or(rest.len()),
+        };
+        parameters.extend((end > 0).then(|| &rest[..end]));
+        rest = rest.get(end + 1..).unwrap_or_default();
+    }
+    parameters
+}
+
+/// The path and the nodes of a target that names a store file.
+pub fn split_file(given: &str) -> Option<(&str, &str)> {
+    let is_path = |path: &&str| (path.ends_with(".yaml") || path.ends_with(".yml")) && !path.contains("://");
+    let given = given.split('?').next()?;
+    let whole = Some((given, "")).filter(|(path, _)| is_path(path));
+    whole.or(given.rsplit_once('@').filter(|(path, _)| is_path(path)))
+}
+
+/// A target with [`MASK`] in place of each password and token.
+pub fn mask(target: &str) -> String {
+    let mut secrets = named_secrets(target);
+    let queries = match split_file(target) {
+        Some(_) => Vec::from_iter(target.split_once('?').map(|(_, query)| query)),
+        None => {
+            let urls = split(target);
+            secrets.extend(urls.iter().flat_map(Url::secrets));
+            urls.iter().map(|url| url.query).collect()
+        }
+    };
+    // A setting may be a URL itself.
+    let values = queries.into_iter().flat_map(parameters);
+    let values = values.filter_map(|parameter| Some(parameter.split_once('=')?.1));
+    let urls = values.filter(|value| value.contains("://")).flat_map(split);
+    secrets.extend(urls.flat_map(|url| url.secrets()));
+    replaced(target, secrets)
+}
+
+/// The same for a text that need not be a target: a login counts only after a scheme.
+pub fn mask_text(text: &str) -> String {
+    if text.contains("://") {
+        mask(text)
+    } else {
+        replaced(text, named_secrets(text))
+    }
+}
+
+/// The values in `password=…`, also in the connection strings of libpq and ADO.NET.
+fn named_secrets(text: &str) -> Vec<&str> {
+    let signs = text
+        .match_indices('=')
+        .map(|(at, _)| (text[..at].trim_end(), &text[at + 1..]));
+    let named = signs.filter(|(before, _)| is_secret(&before[before.trim_end_matches(is_in_name).len()..]));
+    named.map(|(_, after)| secret_value(after)).collect()
+}
+
+/// `secrets` are slices of `text`, and may overlap.
+fn replaced(text: &str, mut secrets: Vec<&str>) -> String {
+    secrets.retain(|secret| !secret.is_empty());
+    secrets.sort_by_key(|secret| secret.as_ptr());
+    let (mut masked, mut done) = (String::new(), 0);
+    for secret in secrets {
+        let start = secret.as_ptr().addr() - text.as_ptr().addr();
+        if start >= done {
+            masked += &text[done..start];
+            masked += MASK;
+        }
+        done = done.max(start + secret.len());
+    }
+    masked + &text[done..]
+}
