@@ -101,11 +101,13 @@ impl Keys {
         let keys: Arc<[String]> = load.chain(sessions).chain([self.probe.clone()]).collect();
         let limit = DELETE_TIMEOUT + Duration::from_secs(self.count() / KEYS_PER_SECOND);
         let deadline = Instant::now() + limit;
+        let mut is_repeated = false;
         while Instant::now() < deadline {
             // A write without a response may take effect after the first round.
-            if were_gone(client, &keys, deadline).await {
+            if were_gone(client, &keys, deadline, is_repeated).await {
                 return None;
             }
+            is_repeated = true;
             sleep(SAMPLE_INTERVAL).await;
         }
         Some(format!(
@@ -114,8 +116,9 @@ impl Keys {
     }
 }
 
-/// Deletes keys. Returns whether none of them was there.
-async fn were_gone(client: &Client, keys: &Arc<[String]>, deadline: Instant) -> bool {
+/// Deletes keys. Returns whether none of them was there. The client of a store file never says so: in a repeated round, it is enough if
+/// a read finds none afterwards.
+async fn were_gone(client: &Client, keys: &Arc<[String]>, deadline: Instant, is_repeated: bool) -> bool {
     let mut deleters = JoinSet::new();
     for first in 0..DELETES_CONCURRENT_MAX {
         let (client, keys) = (client.clone(), Arc::clone(keys));
@@ -124,7 +127,14 @@ async fn were_gone(client: &Client, keys: &Arc<[String]>, deadline: Instant) -> 
             for key in keys.iter().skip(first).step_by(DELETES_CONCURRENT_MAX) {
                 let until = deadline.min(Instant::now() + DELETE_ATTEMPT_TIMEOUT);
                 let result = client.delete(key, until.into()).await;
-                were_gone &= matches!(result.answer(), Some(Answer::Deleted { existed: false, .. }));
+                were_gone &= match result.answer() {
+                    Some(Answer::Deleted { existed: false, .. }) => true,
+                    Some(Answer::Deleted { .. }) if is_repeated => {
+                        let read = client.get(key, until.into()).await;
+                        matches!(read.answer(), Some(Answer::Read { value: None, .. }))
+                    }
+                    _ => false,
+                };
             }
             were_gone
         });

@@ -103,8 +103,10 @@ fn check_coverage(
 
 /// The command that creates the table, in one line. Its first chain redirects new connections, and the second one resets those from before.
 fn table(name: &str, redirects: &[Redirect]) -> String {
-    let mut redirecting = format!("meta mark {OWN_MARK} accept; ");
-    let mut resetting = redirecting.clone();
+    // The other end has to learn that a connection was reset. Otherwise PostgreSQL keeps its replication slot in use, and NATS refuses the
+    // new route as a duplicate. So its packets are not redirected, and its RST passes.
+    let mut redirecting = format!("meta mark {OWN_MARK} accept; tcp flags & syn == 0 accept; ");
+    let mut resetting = format!("meta mark {OWN_MARK} accept; tcp flags & rst == rst accept; ");
     for Redirect { to, port, proxy } in redirects {
         let addresses: Vec<String> = to.iter().map(Ipv4Addr::to_string).collect();
         let connections = format!("ip daddr {{ {} }} tcp dport {port}", addresses.join(", "));
@@ -227,10 +229,10 @@ mod tests {
             &[redirect(&OTHERS, 7777), redirect(&OTHERS[..1], 8888)],
         );
         let expected = "table ip whitewater-1 { flags owner; \
-             chain redirects { type nat hook output priority -100; meta mark 119 accept; \
+             chain redirects { type nat hook output priority -100; meta mark 119 accept; tcp flags & syn == 0 accept; \
              ip daddr { 10.9.0.2, 10.9.0.3 } tcp dport 2380 counter redirect to :7777; \
              ip daddr { 10.9.0.2 } tcp dport 2380 counter redirect to :8888; }; \
-             chain others { type filter hook output priority 0; meta mark 119 accept; \
+             chain others { type filter hook output priority 0; meta mark 119 accept; tcp flags & rst == rst accept; \
              ip daddr { 10.9.0.2, 10.9.0.3 } tcp dport 2380 ct status ! dnat counter reject with tcp reset; \
              ip daddr { 10.9.0.2 } tcp dport 2380 ct status ! dnat counter reject with tcp reset; }; }";
         assert_eq!(table, expected);
