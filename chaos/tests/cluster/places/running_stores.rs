@@ -5,7 +5,8 @@ use super::running::RUNNING;
 use super::scenario;
 use crate::runs::{Scratch, text};
 
-const LOAD: &str = "workload: { keys: 4, clients: 4, rate: 30/s }\n";
+/// Without compare-and-swap, in which NATS 2.9 has a race.
+const LOAD: &str = "workload: { mix: { put: 1, get: 1 }, keys: 4, clients: 4, rate: 30/s }\n";
 const FAULTS: &str = "duration: 24s
 faults:
   - partition: { shape: isolate, mode: drop, target: n2, at: 1s, for: 3s }
