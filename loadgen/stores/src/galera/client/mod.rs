@@ -6,7 +6,7 @@
 //!   waits, except the one that tells why a write has changed nothing.
 //! * A compare-and-swap is one `UPDATE` with a condition. With `?cas=transaction`, it is a transaction in which the client reads,
 //!   compares and writes (`transaction.rs`), as applications do. Whether that loses updates depends on the isolation of the server.
-//! * MariaDB without Galera and MySQL work as well. A server with `read_only` then counts as a replica: it serves only serializable reads.
+//! * MariaDB without Galera and MySQL work as well. A server with `read_only` then counts as a replica: its reads are not linearizable.
 //! * There is no index and no term: they are 0 and absent.
 //!
 //! `?user=…&database=…` say who logs in and where: by default `root` without a password, and `test`, which is created if it

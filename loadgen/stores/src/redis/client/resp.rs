@@ -55,7 +55,7 @@ pub(super) struct Resp {
     is_asking: bool,
     /// Whether `READONLY` was sent, after which a replica in a cluster serves reads.
     reads_at_replica: bool,
-    /// Whether the server has closed the connection without reading from it.
+    /// Whether the server has answered the first pending command by refusing the connection.
     is_turned_away: bool,
     pending: VecDeque<Pending>,
 }
@@ -239,8 +239,12 @@ impl Codec for Resp {
         }
     }
 
-    fn has_only_read(&self, _number: u64) -> bool {
-        self.is_turned_away
+    /// A proxy may pass that error on for one command, and have others executed.
+    fn has_only_read(&self, number: u64) -> bool {
+        let is_refused = |first: &Pending| {
+            first.number == number && !matches!(first.purpose, Purpose::Wait(_) | Purpose::Preparation)
+        };
+        self.is_turned_away && self.pending.front().is_some_and(is_refused)
     }
 
     with_text_error!(receive);
@@ -521,12 +525,13 @@ mod tests {
     }
 
     #[test]
-    fn a_full_server_has_executed_nothing() {
+    fn a_full_server_has_not_executed_the_command_that_it_answers() {
         let mut codec = Resp::new(None, None);
         codec.request(0, &put(), &mut Vec::new());
-        assert!(!codec.has_only_read(0));
+        codec.request(1, &put(), &mut Vec::new());
         let refused = codec.receive(b"-ERR max number of clients reached\r\n", &mut Vec::new());
         assert!(refused.unwrap_err().contains("max number of clients") && codec.has_only_read(0));
+        assert!(!codec.has_only_read(1));
     }
 
     #[test]

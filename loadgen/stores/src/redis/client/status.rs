@@ -161,7 +161,7 @@ fn shard_line(range: &Value<'_>, asked: &str) -> Option<String> {
         let address = cluster::address(&text(host), u16::try_from(*port).ok()?, asked)?;
         Some(format!(" {}@{address}", short(&text(id))))
     };
-    let replicas: String = replicas.iter().filter_map(&node).collect();
+    let replicas: String = replicas.iter().filter_map(node).collect();
     Some(format!("\n{SHARD}:{first}-{last}{}{replicas}", node(primary)?))
 }
 
