@@ -2,7 +2,6 @@
 
 use std::collections::BTreeSet;
 use std::error::Error;
-use std::io::{self, Write};
 use std::net::SocketAddr;
 use std::path::Path;
 use std::sync::Arc;
@@ -95,8 +94,7 @@ impl Session {
             }
         }
         if let Some(cluster) = &session.cluster {
-            // Ignore write errors on standard error.
-            let _ = writeln!(io::stderr(), "started {}", cluster.description());
+            edges::say!("started {}", cluster.description());
         }
         Ok(session)
     }
@@ -224,10 +222,7 @@ impl Session {
                     "endpoint {endpoint} does not answer ({reason}); start the node or correct --endpoints{alternative}"
                 )));
             }
-            let _ = writeln!(
-                io::stderr(),
-                "warning: endpoint {endpoint} does not answer ({reason}); starting without it"
-            );
+            edges::say!("warning: endpoint {endpoint} does not answer ({reason}); starting without it");
         }
 
         if let Some(answering) = answers.iter().position(Result::is_ok) {
@@ -235,7 +230,7 @@ impl Session {
         }
         let statuses: Vec<&NodeStatus> = answers.iter().flatten().collect();
         if let Some(warning) = missing_leader(&**self.endpoints.target(), &statuses, self.dials_hints) {
-            let _ = writeln!(io::stderr(), "warning: {warning}");
+            edges::say!("warning: {warning}");
         }
         Ok(answers.len() - statuses.len())
     }
@@ -352,8 +347,7 @@ fn node_count(endpoints: &Endpoints) -> usize {
 async fn warn_of_unused_addresses(endpoint: &str) {
     let addresses = lookup_host(endpoint).await.into_iter().flatten();
     if let Some(warning) = unused_addresses(endpoint, addresses) {
-        // Ignore write errors on standard error.
-        let _ = writeln!(io::stderr(), "warning: {warning}");
+        edges::say!("warning: {warning}");
     }
 }
 

@@ -332,6 +332,31 @@ fn records_and_pages_know_no_network_and_no_async() {
     }
 }
 
+/// The macros of the standard library panic on a closed or full stream, and nothing else keeps a store's text from the terminal.
+#[test]
+fn programs_print_through_edges() {
+    for path in files("rs") {
+        let name = path.to_str().unwrap();
+        let is_test = name.contains("test") || name.ends_with("differential.rs");
+        if !name.contains("/src/") || name.starts_with("proto/") || is_test {
+            continue;
+        }
+        let code: String = without_tests(&read(&path)).split_whitespace().collect();
+        let code = code.replace("std::", "");
+        for way in [
+            "print!(",
+            "println!(",
+            "writeln!(io::stderr()",
+            "io::stderr().write",
+        ] {
+            assert!(
+                !code.contains(way),
+                "{name} has {way}: use `edges::say!` or `edges::streams::print`"
+            );
+        }
+    }
+}
+
 /// It is the one library for strangers, who build all that it needs.
 #[test]
 fn the_checker_builds_at_most_26_crates() {

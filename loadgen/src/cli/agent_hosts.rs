@@ -1,6 +1,5 @@
 //! `--on`: the hosts on which `coordinate` starts its agents.
 
-use std::io::{self, Write};
 use std::net::IpAddr;
 use std::path::Path;
 
@@ -51,8 +50,7 @@ impl AgentHosts {
     pub(super) async fn prepare(&self, quiet: bool) -> Result<Vec<HostPipe>, CommandError> {
         let tell = |what: String| {
             if !quiet {
-                // Ignore write errors on standard error.
-                let _ = writeln!(io::stderr(), "{what}");
+                edges::say!("{what}");
             }
         };
         let prepared = self.inventory.prepare(PROGRAM, self.count, &tell).await;

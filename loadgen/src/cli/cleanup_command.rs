@@ -1,6 +1,5 @@
 //! `loadgen cleanup` and `loadgen run --cleanup`: delete what a load has written.
 
-use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
@@ -132,8 +131,7 @@ pub(super) async fn after_run(
     };
     let failure = match cleaned.await {
         Ok(results) => results.iter().find_map(|(prefix, cleaned)| {
-            // Ignore write errors on standard error.
-            let _ = writeln!(io::stderr(), "cleanup: {}", describe(prefix, cleaned));
+            edges::say!("cleanup: {}", describe(prefix, cleaned));
             failure(cleaned)
         })?,
         Err(error) => error.to_string(),

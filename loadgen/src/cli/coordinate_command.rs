@@ -3,7 +3,6 @@
 //! A record that is not marked as partial contains the whole plan exactly once.
 
 use std::fs;
-use std::io::{self, Write};
 use std::num::NonZeroUsize;
 use std::path::PathBuf;
 use std::time::SystemTime;
@@ -182,8 +181,7 @@ async fn measure(
         }
     };
     if !args.output.quiet {
-        // Ignore write errors on standard error.
-        let _ = io::stderr().write_all(agent_lines(&coordinated).as_bytes());
+        edges::streams::say(agent_lines(&coordinated).trim_end());
     }
     let clock_info = clock_info(&plan, &coordinated);
     let lost = coordinated.lost.clone();

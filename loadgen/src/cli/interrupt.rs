@@ -1,7 +1,6 @@
 //! Ctrl-C, SIGTERM and SIGHUP: the first ends the run gracefully, the second ends the process.
 
 use std::fs;
-use std::io::{self, Write};
 
 use engine::run::stop_signal;
 use stores::target::stop_all;
@@ -38,14 +37,13 @@ impl Interrupts {
                 };
                 match (sender.send_replace(true), hung_up) {
                     (false, _) => {
-                        let _ = writeln!(
-                            io::stderr(),
+                        edges::say!(
                             "interrupted: waiting for operations in flight (press Ctrl-C again to quit now)"
                         );
                     }
                     (true, true) => {}
                     (true, false) => {
-                        let _ = writeln!(io::stderr(), "interrupted again: the record is incomplete");
+                        edges::say!("interrupted again: the record is incomplete");
                         stop_all();
                         std::process::exit(i32::from(INTERRUPTED));
                     }

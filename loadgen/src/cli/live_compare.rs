@@ -4,7 +4,6 @@
 //! of both sides has the same seed, and therefore the same operations at the same times. Nothing is written to disk
 //! before the trials begin.
 
-use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 use std::rc::Rc;
 
@@ -81,8 +80,7 @@ pub(super) fn trials(sides: Sides, trials: usize) -> Result<Folders, CommandErro
                 SideName::Base => "base",
                 SideName::New => "new",
             };
-            // Ignore write errors on standard error.
-            let _ = writeln!(io::stderr(), "trial {} of {trials}, {name}", number + 1);
+            edges::say!("trial {} of {trials}, {name}", number + 1);
         };
         interleave(&mut base, &mut new, trials, watch).await
     })?;

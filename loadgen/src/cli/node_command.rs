@@ -23,7 +23,7 @@ pub fn echo(args: &EchoArgs) -> ExitCode {
     match serve(args.port) {
         Ok(()) => ExitCode::SUCCESS,
         Err(failure) => {
-            let _ = writeln!(io::stderr(), "error: {failure}");
+            edges::say!("error: {failure}");
             ExitCode::from(ENVIRONMENT)
         }
     }

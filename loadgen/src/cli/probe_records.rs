@@ -1,6 +1,5 @@
 //! The record of a search or a sweep: its result, and every probe as a run of its own.
 
-use std::io::{self, Write};
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -98,11 +97,7 @@ impl ProbeRecords {
             return code;
         };
         let folder = self.folder.path().display();
-        // Ignore write errors on standard error.
-        let _ = writeln!(
-            io::stderr(),
-            "error: the record in {folder} is incomplete: {write_errors}"
-        );
+        edges::say!("error: the record in {folder} is incomplete: {write_errors}");
         match code {
             0 => ENVIRONMENT,
             code => code,

@@ -2,7 +2,6 @@
 
 use std::fs;
 use std::future::Future;
-use std::io::{self, Write};
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -153,8 +152,7 @@ impl ProbeArgs {
                 }
                 Step::Ended(record) => format!("  {}", probe_line(record)),
             };
-            // Ignore write errors on standard error.
-            let _ = writeln!(io::stderr(), "{line}");
+            edges::say!("{line}");
         }
     }
 }
@@ -181,8 +179,8 @@ impl Probing {
     ) -> Result<Probed<T>, CommandError> {
         let closed = self.session.close().await;
         if let Err(error) = &closed {
-            // This must not lose the results. Ignore write errors on standard error.
-            let _ = writeln!(io::stderr(), "error: {error}");
+            // This must not lose the results.
+            edges::say!("error: {error}");
         }
         let (seed, records) = (self.seed, self.prober.records);
         let error = match result {

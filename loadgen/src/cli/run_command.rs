@@ -1,7 +1,6 @@
 //! `loadgen run`: one measured run, from its directory to its summary.
 
 use std::fs;
-use std::io::{self, Write};
 use std::num::NonZeroU64;
 use std::path::PathBuf;
 
@@ -41,8 +40,7 @@ pub(super) fn run(args: &RunArgs) -> Result<u8, CommandError> {
     let now_ms = unix_time_ms();
     let config = config(args, now_ms)?;
     if let Some(warning) = too_thin(&config, args.load.operations) {
-        // Ignore write errors on standard error.
-        let _ = writeln!(io::stderr(), "warning: {warning}");
+        edges::say!("warning: {warning}");
     }
     block_on(async {
         let stop = first_interrupt()?;
@@ -197,7 +195,7 @@ pub(super) async fn measure(
     {
         let data = recorded.as_ref().ok().map(|recorded| &recorded.data);
         if let Some(failure) = cleanup_command::after_run(args, config, data, &folder).await {
-            let _ = writeln!(io::stderr(), "error: {failure}");
+            edges::say!("error: {failure}");
             has_left_keys = true;
         }
     }
@@ -316,8 +314,7 @@ async fn load(
         .operations
         .filter(|wanted| planned < wanted.get() && !data.stopped)
     {
-        let _ = writeln!(
-            io::stderr(),
+        edges::say!(
             "warning: the time of the run was over after {planned} of {operations} operations: use a longer --duration or plan"
         );
     }
@@ -333,10 +330,7 @@ async fn sampler(args: &RunArgs, session: &Session, clock: RunClock) -> Option<S
     let started = Sampler::start_elsewhere(move || Sampler::start(processes(), clock, period)).await;
     started
         .inspect_err(|error| {
-            let _ = writeln!(
-                io::stderr(),
-                "warning: CPU, memory and disk are not sampled: {error}"
-            );
+            edges::say!("warning: CPU, memory and disk are not sampled: {error}");
         })
         .ok()
 }
@@ -384,8 +378,7 @@ pub(super) fn finish_run(output: &OutputArgs, recorded: &mut Recorded) -> Result
         (code, Ok(())) => Ok(code),
         (0, Err(error)) => Err(error),
         (code, Err(error)) => {
-            // Ignore write errors on standard error.
-            let _ = writeln!(io::stderr(), "error: {error}");
+            edges::say!("error: {error}");
             Ok(code)
         }
     }

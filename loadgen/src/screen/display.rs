@@ -1,6 +1,6 @@
 //! Displays the progress of a run on standard error.
 
-use std::io::{self, Write};
+use std::io;
 use std::time::Duration;
 
 use engine::run::Progress;
@@ -41,10 +41,7 @@ impl Display {
             DisplayMode::Screen { color } => match Live::on_terminal(Picture::default(), color) {
                 Ok(live) => Kind::Screen(live),
                 Err(error) => {
-                    let _ = writeln!(
-                        io::stderr(),
-                        "no live screen: {error}; use --screen off to avoid this message"
-                    );
+                    edges::say!("no live screen: {error}; use --screen off to avoid this message");
                     Kind::Bar(bar(total))
                 }
             },
@@ -86,8 +83,7 @@ impl Display {
             }
             Kind::Lines { next } => {
                 if progress.elapsed >= *next {
-                    // Ignore write errors on standard error.
-                    let _ = writeln!(io::stderr(), "{}", line(progress));
+                    edges::say!("{}", line(progress));
                     while *next <= progress.elapsed {
                         *next += LINE_EVERY;
                     }

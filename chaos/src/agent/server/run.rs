@@ -2,7 +2,7 @@
 
 use std::error::Error;
 use std::fs;
-use std::io::{self, Write};
+use std::io;
 use std::path::PathBuf;
 use std::process::ExitCode;
 use std::sync::Arc;
@@ -42,7 +42,7 @@ pub(crate) fn main(
     };
     result.unwrap_or_else(|error| {
         // Nobody may be there any more to read this.
-        let _ = writeln!(io::stderr(), "error: {}", with_causes(&*error));
+        edges::say!("error: {}", with_causes(&*error));
         ExitCode::FAILURE
     })
 }

@@ -2,7 +2,7 @@
 
 use std::convert::Infallible;
 use std::ffi::OsString;
-use std::io::{self, Write};
+use std::io;
 use std::os::unix::process::CommandExt;
 use std::path::Path;
 use std::process::{Command, ExitCode};
@@ -54,7 +54,7 @@ pub fn exec(args: &ExecArgs) -> ExitCode {
 }
 
 pub(crate) fn fail(failure: &io::Error) -> ExitCode {
-    let _ = writeln!(io::stderr(), "error: {failure}");
+    edges::say!("error: {failure}");
     ExitCode::from(ENVIRONMENT)
 }
 
