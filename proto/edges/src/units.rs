@@ -73,9 +73,9 @@ pub fn bytes(text: &str) -> Result<u64, String> {
     let factor = match (unit, unit.to_ascii_lowercase().as_str()) {
         ("" | "B", _) => 1,
         ("k" | "K" | "Ki" | "KiB", _) => 1 << 10,
-        ("M" | "Mi" | "MiB", _) => 1 << 20,
-        ("G" | "Gi" | "GiB", _) => 1 << 30,
-        (_, "m" | "g" | "kb" | "mb" | "gb") => {
+        ("m" | "M" | "Mi" | "MiB", _) => 1 << 20,
+        ("g" | "G" | "Gi" | "GiB", _) => 1 << 30,
+        (_, "kb" | "mb" | "gb") => {
             let why = format!(
                 "other tools read {unit} in different ways; write KiB, MiB or GiB for powers of 1024, or the number of bytes"
             );
@@ -250,7 +250,7 @@ mod tests {
             ("1M", 1 << 20),
             ("2Gi", 2 << 30),
         ];
-        let ambiguous = ["1m", "1Mb", "1MB", "1kB", "1kb", "1g"].map(|text| (text, "ambiguous"));
+        let ambiguous = ["1Mb", "1MB", "1kB", "1kb", "1gb"].map(|text| (text, "ambiguous"));
         check(bytes, &read, &ambiguous);
         check(
             bytes,

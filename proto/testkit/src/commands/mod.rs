@@ -173,7 +173,7 @@ impl Check<'_> {
             ],
             "BYTES" | "SIZE" => &[
                 ("64KiB", None),
-                ("1m", Some("ambiguous")),
+                ("1kB", Some("ambiguous")),
                 ("1Mb", Some("ambiguous")),
             ],
             _ => &[],
