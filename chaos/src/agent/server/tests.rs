@@ -264,7 +264,7 @@ async fn an_external_store_is_not_looked_for_without_consent() {
     with_agent(async |mut client, _| {
         let request = Request::FindStore(ExternalStore {
             ports: vec![1],
-            installation: crate::store::Store::Etcd.info().installation(),
+            installation: crate::store::Store::Raft.info().installation(),
             takes_probes: true,
             restart: None,
             is_out_of_reach: false,

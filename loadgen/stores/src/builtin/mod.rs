@@ -1,8 +1,6 @@
 //! The list of the built-in stores. Each is a store file, and the parts in Rust that any file may select by its name.
 
 #[cfg(test)]
-mod durability;
-#[cfg(test)]
 mod tests;
 
 use std::sync::{Arc, LazyLock};

@@ -6,8 +6,9 @@ use std::path::Path;
 use storefile::model::BUILTIN_CLIENTS;
 
 use super::*;
+use crate::call::Reads;
 use crate::declared::{self, Launcher};
-use crate::store::{NodeOptions, StoreError, settings};
+use crate::store::{Allows, NodeOptions, Setup, StoreError, settings};
 use crate::target::{Installed, Launch, Package, Plan};
 
 type Pairs = &'static [(&'static str, &'static str)];
@@ -194,4 +195,61 @@ fn variables_that_would_change_a_store_are_withheld() {
     let withheld =
         ["ETCD_NAME", "ETCD_UNSUPPORTED_ARCH", "PGPORT", "PATH"].map(|name| postgres::FILE.withholds(name));
     assert_eq!(withheld, [true, false, true, false]);
+}
+
+/// Settings that decide when a store syncs.
+fn sync_settings(store: &str) -> &'static [Pairs] {
+    match store {
+        "etcd" => &[&[("unsafe-no-fsync", "true")]],
+        "redis" | "valkey" => &[
+            &[("appendonly", "yes")],
+            &[("appendonly", "yes"), ("appendfsync", "always")],
+            &[("appendonly", "yes"), ("appendfsync", "no")],
+            &[("appendonly", "yes"), ("appendfsync", "no"), ("wait", "1")],
+            &[
+                ("appendonly", "yes"),
+                ("appendfsync", "always"),
+                ("no-appendfsync-on-rewrite", "yes"),
+            ],
+            &[("appendfsync", "always")],
+        ],
+        "postgres" => &[
+            &[("synchronous_mode", "true")],
+            &[("postgresql.fsync", "off")],
+            &[("postgresql.synchronous_commit", "off")],
+        ],
+        "galera" => &[&[("innodb_flush_log_at_trx_commit", "2")]],
+        "nats" => &[&[("sync_interval", "Always")], &[("sync_interval", "1s")]],
+        "zookeeper" => &[&[("forceSync", "no")]],
+        other => panic!("list the settings of {other} that decide its durability"),
+    }
+}
+
+#[test]
+fn no_store_is_said_to_sync_earlier_than_its_manual_guarantees() {
+    for name in names() {
+        let file = file(name).unwrap();
+        for pairs in sync_settings(name).iter().copied().chain([&[][..]]) {
+            let settings = settings::of(pairs);
+            let target = declared::target(file, &settings).unwrap();
+            let said = target.launch().unwrap().durability();
+            let setup = Setup {
+                settings: &settings,
+                nodes: 3,
+                reads: Reads::Linearizable,
+            };
+            let allowances = declared::guarantees(file, &setup).allowances;
+            let ages = allowances.iter().filter_map(|allowance| match allowance.allows {
+                Allows::LossInCrash { faults, age, .. } if faults.contains(&"power-loss") => Some(age),
+                _ => None,
+            });
+            let ages: Vec<_> = ages.collect();
+            let syncs_at_once = said.contains("is synced on");
+            assert_eq!(syncs_at_once, ages.is_empty(), "{name} {pairs:?}: {said}");
+            assert!(
+                !(said.contains("later") && ages.contains(&None)),
+                "{name} {pairs:?}: {said}"
+            );
+        }
+    }
 }
