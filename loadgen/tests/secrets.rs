@@ -131,3 +131,18 @@ async fn a_record_masks_a_token_and_its_command_asks_for_it() {
     let (code, printed) = run(&commands()[0], &url.replace(PASSWORD, "***"), folder.path()).await;
     assert!(code == Some(2) && printed.contains("--token-file"), "{printed}");
 }
+
+#[tokio::test]
+async fn no_password_is_sent_unencrypted_if_the_environment_demands_tls() {
+    let folder = tempfile::tempdir().unwrap();
+    let line = format!("run --target postgres://me:{PASSWORD}@127.0.0.1:1 {LOAD}");
+    let mut command = loadgen(&words(&line));
+    let output = command
+        .env("PGSSLMODE", "verify-full")
+        .current_dir(&folder)
+        .output();
+    let output = timeout(TEST_TIMEOUT, output).await.unwrap().unwrap();
+    let printed = String::from_utf8_lossy(&output.stderr);
+    assert_eq!(output.status.code(), Some(2), "{printed}");
+    assert!(printed.contains("add `sslmode=verify-full`"), "{printed}");
+}

@@ -24,6 +24,8 @@ const PIPE_VARIABLE: &str = "WHITEWATER_ARGUMENTS";
 const TARGET_OPTIONS: [&str; 2] = ["--target", "--endpoints"];
 /// The other options whose value may be a URL.
 const URL_OPTIONS: [&str; 2] = ["--node-arg", "--new-node-arg"];
+/// The options whose value is a text of the user, however much it looks like a URL.
+const TEXT_OPTIONS: [&str; 2] = ["--key-prefix", "--name"];
 /// The exit code for wrong arguments.
 const USAGE: u8 = 2;
 
@@ -122,6 +124,8 @@ fn masked(arguments: &[OsString]) -> Vec<OsString> {
         let masked = match text.split_once('=') {
             _ if follows(arguments, at, &TARGET_OPTIONS) => mask(&text),
             Some((option, value)) if TARGET_OPTIONS.contains(&option) => format!("{option}={}", mask(value)),
+            _ if follows(arguments, at, &TEXT_OPTIONS) => return argument.clone(),
+            Some((option, _)) if TEXT_OPTIONS.contains(&option) => return argument.clone(),
             _ => mask_text(&text),
         };
         if masked == text {
@@ -144,4 +148,15 @@ fn is_stray_url(arguments: &[OsString], at: usize) -> bool {
 
 fn follows(arguments: &[OsString], at: usize, options: &[&str]) -> bool {
     at > 0 && options.iter().any(|option| arguments[at - 1] == *option)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_text_that_looks_like_a_secret_stays_as_it_is() {
+        let texts = ["run", "--key-prefix", "cache://tenant:blue/", "--name=token=a"].map(OsString::from);
+        assert_eq!(masked(&texts), texts);
+    }
 }

@@ -102,6 +102,9 @@ impl Endpoints {
                 "`{SSL_CERT}` and `{SSL_KEY}` need each other: name both files, or none"
             ));
         }
+        if files.ca.is_none() && self.mode().is_none() {
+            self.refuse_tls_of_environment()?;
+        }
         let (verify, user) = (self.settle_tls(&mut files)?, self.setting(USER));
         let sources = Sources {
             password: self.password(files.token.is_some(), user.is_some())?,
@@ -141,6 +144,19 @@ impl Endpoints {
 
     fn mode(&self) -> Option<Mode> {
         self.setting(SSL_MODE).and_then(Mode::named)
+    }
+
+    /// The environment does not change a run, but a password must not go unencrypted where the store's own tools would refuse that.
+    fn refuse_tls_of_environment(&self) -> Result<(), String> {
+        let demand = self.dialect.tls_variable.and_then(|variable| {
+            let mode = Mode::named(&std::env::var(variable).ok()?)?;
+            (!matches!(mode, Mode::Disable | Mode::Prefer)).then_some((variable, mode.name()))
+        });
+        demand.map_or(Ok(()), |(variable, mode)| {
+            Err(format!(
+                "{variable} demands TLS, and {self} has none: add `{SSL_MODE}={mode}` to the URL, or `{SSL_MODE}=disable`"
+            ))
+        })
     }
 
     /// Leaves an authority in `files` exactly if TLS is used. Returns what is verified, if that is not everything.

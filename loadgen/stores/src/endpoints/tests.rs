@@ -189,6 +189,9 @@ fn only_secrets_are_masked() {
             "a:b/my.yaml@c:1?dsn=mysql://me:word@c&x=1",
             "a:b/my.yaml@c:1?dsn=mysql://me:***@c&x=1",
         ),
+        ("redis://app:2024?Sec=ret@a:1", "redis://app:***@a:1"),
+        ("redis://app:one@two?x=y@a:1", "redis://app:***@a:1"),
+        ("redis://a?auth=word", "redis://a?auth=***"),
         ("a:6379,password=word,ssl=true", "a:6379,password=***"),
     ] {
         assert_eq!(mask(given), masked);

@@ -53,7 +53,10 @@ impl<'a> Url<'a> {
             .match_indices('?')
             .map(|(at, _)| (&rest[..at], &rest[at + 1..]));
         let query = marks.find(|(before, after)| {
-            !after.contains('@') || (ends_with_nodes(before) && begins_with_parameter(after))
+            !after.contains('@')
+                || (ends_with_nodes(before)
+                    && begins_with_parameter(after)
+                    && (before.is_empty() || is_query(scheme, after)))
         });
         let (rest, query) = query.unwrap_or((rest, ""));
         let (login, rest) = match rest.rsplit_once('@') {
@@ -98,6 +101,14 @@ fn begins_with_parameter(text: &str) -> bool {
     after.len() < text.len() && after.starts_with('=')
 }
 
+/// Whether a text with an `@` is a query rather than the rest of a password: the store knows the parameter that has it.
+fn is_query(scheme: Option<&str>, text: &str) -> bool {
+    let holder = parameters(text).into_iter().find(|one| one.contains('@'));
+    let (name, value) = holder.and_then(|one| one.split_once('=')).unwrap_or_default();
+    let store = scheme.and_then(scheme::find);
+    value.contains("://") || is_secret(name) || store.is_none_or(|store| store.dialect.rule(name).is_some())
+}
+
 fn ends_with_nodes(text: &str) -> bool {
     let after_login = text.rsplit('@').next().unwrap_or_default();
     let mut nodes = after_login.split('/').next().unwrap_or_default().split(',');
@@ -117,6 +128,7 @@ fn instead_of_port(node: &str) -> Option<&str> {
 fn is_secret(name: &str) -> bool {
     let name = spelling(name);
     let others = [
+        "auth",
         "pass",
         "passwd",
         "pwd",

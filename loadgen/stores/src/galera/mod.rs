@@ -46,6 +46,7 @@ pub(crate) const DIALECT: Dialect = Dialect {
     path: Some(DATABASE),
     login: Login::UserFirst,
     password_variable: Some("MYSQL_PWD"),
+    tls_variable: None,
     parameters: &[
         (&["host"], Rule::Is(HOST)),
         (&["port"], Rule::Is(PORT)),

@@ -36,6 +36,7 @@ pub(crate) const DIALECT: Dialect = Dialect {
     path: Some(DATABASE),
     login: Login::UserFirst,
     password_variable: Some("PGPASSWORD"),
+    tls_variable: Some("PGSSLMODE"),
     parameters: &[
         (&["host", "hostaddr"], Rule::Is(HOST)),
         (&["port"], Rule::Is(PORT)),

@@ -42,6 +42,7 @@ pub(crate) const DIALECT: Dialect = Dialect {
     path: Some(client::DB),
     login: Login::SecretFirst,
     password_variable: Some("REDISCLI_AUTH"),
+    tls_variable: None,
     parameters: &[
         (&["database"], Rule::Is(client::DB)),
         (

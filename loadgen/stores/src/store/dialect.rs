@@ -25,6 +25,8 @@ pub(crate) struct Dialect {
     pub(crate) login: Login,
     /// The environment variable in which its tools expect the password.
     pub(crate) password_variable: Option<&'static str>,
+    /// The one with which they demand TLS.
+    pub(crate) tls_variable: Option<&'static str>,
     /// Besides [`COMMON`], and the settings of its client.
     pub(crate) parameters: &'static [Parameter],
 }
@@ -67,6 +69,7 @@ impl Dialect {
         path: None,
         login: Login::Token,
         password_variable: None,
+        tls_variable: None,
         parameters: &[],
     };
 

@@ -226,9 +226,9 @@ mod tests {
                 "{wrong}"
             );
         }
-        assert!(with("wsrep_on", "1").is_ok());
+        assert!(with("wsrep_retry_autocommit", "1").is_ok());
         assert!(with("Bind-Address", "::1").unwrap_err().contains("cannot be set"));
-        let external = "galera://a:1?wsrep_on=1".parse::<crate::endpoints::Endpoints>();
+        let external = "galera://a:1?wsrep_retry_autocommit=1".parse::<crate::endpoints::Endpoints>();
         assert!(
             external
                 .unwrap_err()
