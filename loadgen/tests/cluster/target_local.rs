@@ -140,7 +140,6 @@ async fn clusters_that_cannot_start_give_a_descriptive_error() {
     // Directories and files without execute permission are not programs.
     std::fs::create_dir_all(empty.path().join("a").join("etcd")).unwrap();
     std::fs::create_dir_all(empty.path().join("b")).unwrap();
-    std::fs::write(empty.path().join("b").join("etcd"), "").unwrap();
     let mut options = options();
     options.search_path = Some(std::env::join_paths(["a", "b"].map(|name| empty.path().join(name))).unwrap());
     let error = start("etcd://", &options).await.unwrap_err().to_string();
@@ -148,6 +147,10 @@ async fn clusters_that_cannot_start_give_a_descriptive_error() {
         error.contains("etcd is not installed") && error.contains("apt-get install etcd-server"),
         "{error}"
     );
+    std::fs::write(empty.path().join("b").join("etcd"), "").unwrap();
+    let error = start("etcd://", &options).await.unwrap_err();
+    let cause = std::error::Error::source(&error).unwrap().to_string();
+    assert!(cause.contains("is not executable"), "{error}: {cause}");
 
     options.nodes = Some(0);
     let error = start("raft://", &options).await.unwrap_err().to_string();

@@ -65,10 +65,12 @@ async fn every_command_and_flag_copes() {
     assert!(restored.status.success(), "{}", said(&restored));
 
     // Half a backup is no success.
+    let (reader, writer) = std::io::pipe().unwrap();
+    drop(reader);
     let mut cut = Command::new(server_program());
     let cut = cut
         .args(ctl("backup", "-").split(' '))
-        .stdout(std::io::pipe().unwrap().1)
+        .stdout(writer)
         .output()
         .unwrap();
     assert_eq!(cut.status.code(), Some(5), "{}", said(&cut));
