@@ -48,7 +48,7 @@ pub fn say_whole(document: impl Display) {
     let _ = Blocking(io::stderr().lock()).write_all(text.as_bytes());
 }
 
-/// A message as [`say`] shows it.
+/// A message as [`say!`] shows it.
 pub(crate) fn brief(message: &str) -> String {
     let short = |line: &str| {
         for_terminal(
