@@ -17,6 +17,7 @@ use tokio::time::{sleep, timeout};
 use super::ExternalNode;
 use super::listener::Listener;
 use crate::node::{ExternalStore, NodeAddresses, NodeConfig};
+use crate::store::Store;
 
 /// In case that nobody ends it.
 const LIFETIME: Duration = Duration::from_secs(5 * 60);
@@ -97,9 +98,10 @@ impl FakeStore {
 
     /// What an agent is told about it.
     pub(crate) fn config(&self, restart: Option<String>, is_out_of_reach: bool) -> NodeConfig {
+        let imitated: Store = "etcd".parse().unwrap();
         let store = ExternalStore {
             ports: self.ports.clone(),
-            installation: crate::store::Store::Etcd.info().installation(),
+            installation: imitated.info().installation(),
             takes_probes: true,
             restart,
             is_out_of_reach,
@@ -110,7 +112,7 @@ impl FakeStore {
             proxies: Default::default(),
         };
         NodeConfig {
-            store: "etcd".parse().unwrap(),
+            store: imitated,
             arguments: Vec::new(),
             fault_injection: false,
             settings: Default::default(),
