@@ -16,7 +16,6 @@ mod commands;
 mod faults_stop;
 mod ops_backup;
 mod ops_contradictions;
-mod ops_h2load;
 mod ops_members;
 mod ops_metrics;
 mod ops_restore;

@@ -1,0 +1,40 @@
+"""The reference store against etcd and a bare gRPC server, under the load of `loadgen`."""
+
+from collections.abc import Callable, Iterator
+from functools import partial
+from typing import Any
+
+from programs import Programs, Store, version
+from trials import Plan, Row
+
+RAFT = Store("raft", "raft", {})
+OPERATIONS = {"put": "puts", "get": "linearizable reads"}
+IN_FLIGHT = 256
+
+# Of the summary of a run with one kind of operation.
+MEASURES: dict[str, Callable[[Any, str], float]] = {
+    "operations/s": lambda summary, _: summary["load"]["ok_rate"],
+    "p99, ms": lambda summary, operation: summary["load"]["operations"][operation]["service"]["p99"] / 1e6,
+    "servers' CPU, µs/op": lambda summary, _: summary["cpu_us_per_ok"]["servers"],
+}
+
+
+class Stores:
+    def __init__(self, programs: Programs, plan: Plan) -> None:
+        self.programs, self.plan = programs, plan
+        self.peers = [programs.current_etcd(), Store(f"etcd {version('etcd')}", "etcd", {}), Store("echo", "echo", {})]
+
+    def rows(self) -> Iterator[Row]:
+        for operation, name in OPERATIONS.items():
+            load = f"{name}, {IN_FLIGHT} in flight"
+            done = self.plan.in_turns(load, {store.name: partial(self.trial, store, operation) for store in [RAFT, *self.peers]})
+            for measure, read in MEASURES.items():
+                ours, *peers = ((side, [read(summary, operation) for summary in trials]) for side, trials in done.items())
+                yield from (Row(load, measure, *ours, *peer) for peer in peers)
+
+    def trial(self, store: Store, operation: str) -> Any:
+        """On a new cluster, whose nodes reach each other directly."""
+        milliseconds = round(self.plan.seconds * 1000)
+        options = [f"--target={store.scheme}://", f"--clients={IN_FLIGHT}", f"--mix={operation}=1", "--preload"]
+        times = [f"--warmup={milliseconds // 3}ms", f"--duration={milliseconds}ms"]
+        return self.programs.load([*options, *times, "--no-history", "--no-report"], store.variables)[0]
