@@ -8,7 +8,7 @@ use stores::outcome::{Disposition, Failure, OperationResult};
 use stores::wire::{CallId, Cancelled, Completion, Completions};
 
 use super::endpoint::{AttemptReason, Endpoint};
-use super::idle::Lease;
+use super::occupancy::Lease;
 use super::retry_loop::{AttemptResult, OnRefusal, RetryLoop, is_claimed};
 use super::{AttemptError, Call, Client, Reads};
 
@@ -18,7 +18,7 @@ pub(crate) struct FirstAttempt {
     index: usize,
     endpoint: Arc<Endpoint>,
     id: CallId,
-    /// Keeps its connection from counting as idle.
+    /// Counts it as a request on its connection.
     _lease: Option<Lease>,
     pub(crate) began: Instant,
     deadline: Instant,

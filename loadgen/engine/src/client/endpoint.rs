@@ -10,7 +10,7 @@ use stores::wire::{CallError, ConnectRefusal, Options};
 use tokio::sync::Mutex;
 use tonic::codegen::http::Uri;
 
-use super::idle::{IdleConnections, Lease};
+use super::occupancy::{Lease, Occupancy};
 use super::{ClientError, ClientOptions};
 use crate::clock::nanos;
 
@@ -34,8 +34,8 @@ pub(super) struct Endpoint {
     /// Name of the node in results, overriding the one that it reports.
     given_name: Option<Arc<str>>,
     connections: Vec<NodeConnection>,
-    /// The idle connections, if requests on a connection wait for each other.
-    idle: Option<Arc<IdleConnections>>,
+    /// If requests on a connection wait for each other.
+    occupancy: Option<Arc<Occupancy>>,
     next_connection: AtomicUsize,
     /// For keys of slots that are being migrated to this node.
     importing: Option<NodeConnection>,
@@ -100,7 +100,7 @@ impl Endpoint {
             given_name: name.map(Into::into),
             connections: (0..count).map(|_| connect(target)).collect(),
             importing: target.sharding().map(|sharding| connect(&sharding.importing())),
-            idle: is_ordered.then(|| IdleConnections::new(count)),
+            occupancy: is_ordered.then(|| Occupancy::new(count)),
             next_connection: AtomicUsize::new(0),
             node_id: RwLock::new(None),
             suspect: AtomicBool::new(false),
@@ -112,12 +112,11 @@ impl Endpoint {
         })
     }
 
-    /// The connection for the next request. If requests wait for each other, it is an idle one, which counts as busy until
-    /// the lease is dropped. Otherwise, and if none is idle, it is the next in turn.
+    /// The connection for the next request. If requests wait for each other, it is one with the fewest, and the request counts
+    /// until the lease is dropped. Otherwise it is the next in turn.
     pub(super) fn connection(&self) -> (&NodeConnection, Option<Lease>) {
-        if let Some(idle) = &self.idle
-            && let Some(lease) = idle.lease(|number| self.connections[number].is_idle())
-        {
+        if let Some(occupancy) = &self.occupancy {
+            let lease = occupancy.lease(|number| self.connections[number].is_idle());
             return (&self.connections[lease.number], Some(lease));
         }
         let next_connection = self.next_connection.fetch_add(1, Ordering::Relaxed);

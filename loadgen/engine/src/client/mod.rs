@@ -12,7 +12,7 @@ mod attempt;
 mod backoff;
 mod direct;
 pub(crate) mod endpoint;
-mod idle;
+mod occupancy;
 #[cfg(test)]
 mod refusals;
 mod retry_loop;
