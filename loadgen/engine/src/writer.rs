@@ -94,6 +94,8 @@ enum Batch {
 #[derive(Debug)]
 pub(crate) struct Writer {
     batches: SyncSender<Batch>,
+    /// A batch of events that was written. It takes megabytes, and new ones would cost a page fault for every 20 events.
+    emptied: Receiver<Vec<Event>>,
     done: oneshot::Receiver<io::Result<WriterResult>>,
 }
 
@@ -115,6 +117,7 @@ impl Writer {
         intervals: u64,
     ) -> io::Result<Writer> {
         let (batches, inbox) = sync_channel(QUEUED_BATCHES_MAX);
+        let (give_back, emptied) = sync_channel(1);
         let (report, done) = oneshot::channel();
         let base_time = SystemTime::now() - Duration::from_nanos(clock.now());
         thread::Builder::new()
@@ -122,9 +125,18 @@ impl Writer {
             .spawn(move || {
                 // The receiver is gone if the run was dropped.
                 let latencies = KeptLatencies::new(base_time, headline, intervals);
-                let _ = report.send(write_all(outputs, latencies, inbox));
+                let _ = report.send(write_all(outputs, latencies, inbox, &give_back));
             })?;
-        Ok(Writer { batches, done })
+        Ok(Writer {
+            batches,
+            emptied,
+            done,
+        })
+    }
+
+    /// For the next events.
+    pub(crate) fn empty_batch(&self) -> Vec<Event> {
+        self.emptied.try_recv().unwrap_or_default()
     }
 
     pub(crate) fn events(&self, events: Vec<Event>) -> Result<(), WriterError> {
@@ -187,6 +199,7 @@ fn write_all(
     mut outputs: Outputs,
     mut latencies: KeptLatencies,
     inbox: Receiver<Batch>,
+    give_back: &SyncSender<Vec<Event>>,
 ) -> io::Result<WriterResult> {
     let mut history = Vec::new();
     let kept = &latencies.kept;
@@ -194,11 +207,15 @@ fn write_all(
     let mut log = outputs.latency_log.take().map(begin).transpose()?;
     for batch in inbox {
         match batch {
-            Batch::Events(events) => match &mut outputs.history {
-                HistoryTarget::Discard => {}
-                HistoryTarget::Memory => history.extend(events),
-                HistoryTarget::Stream(sink) => events.iter().try_for_each(sink)?,
-            },
+            Batch::Events(mut events) => {
+                match &mut outputs.history {
+                    HistoryTarget::Discard => events.clear(),
+                    HistoryTarget::Memory => history.append(&mut events),
+                    HistoryTarget::Stream(sink) => events.drain(..).try_for_each(|event| sink(&event))?,
+                }
+                // One is enough.
+                let _ = give_back.try_send(events);
+            }
             Batch::Interval(interval) => {
                 if let Some(sink) = &mut outputs.intervals {
                     sink(&interval);

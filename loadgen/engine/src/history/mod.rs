@@ -101,7 +101,15 @@ impl HistoryLog {
 
     /// Removes and returns the events appended so far.
     pub fn take(&self) -> Vec<Event> {
-        std::mem::take(&mut self.state.lock().unwrap_or_else(PoisonError::into_inner).events)
+        self.exchange(Vec::new())
+    }
+
+    /// Like [`HistoryLog::take`]. Further events go into `empty`.
+    pub(crate) fn exchange(&self, empty: Vec<Event>) -> Vec<Event> {
+        std::mem::replace(
+            &mut self.state.lock().unwrap_or_else(PoisonError::into_inner).events,
+            empty,
+        )
     }
 }
 

@@ -479,7 +479,8 @@ impl Driver {
         if let Some(grouped) = &mut self.grouped {
             grouped.follow_leader();
         }
-        self.writer.events(self.history.take())?;
+        self.writer
+            .events(self.history.exchange(self.writer.empty_batch()))?;
         let closed = self.recorder.close_intervals(self.noticed_until);
         self.unwritten.extend(closed);
         // One slow operation can hold back many intervals, which then complete all at once.
