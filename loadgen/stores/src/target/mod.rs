@@ -241,3 +241,10 @@ impl From<Malformed> for CodecError {
         CodecError::Protocol(malformed.0)
     }
 }
+
+/// A value that was read. Bytes that are not UTF-8 are replaced, so that it counts as corrupt. For valid text, this is several times as
+/// fast as [`String::from_utf8_lossy`].
+pub(crate) fn value_text(value: impl Into<Vec<u8>>) -> String {
+    String::from_utf8(value.into())
+        .unwrap_or_else(|error| String::from_utf8_lossy(error.as_bytes()).into_owned())
+}

@@ -33,7 +33,12 @@ impl Completions {
 
     /// Moves all completions to the end of `out`.
     pub fn take_into(&self, out: &mut Vec<Completion>) {
-        out.append(&mut self.arrived.lock().unwrap_or_else(PoisonError::into_inner));
+        let mut arrived = self.arrived.lock().unwrap_or_else(PoisonError::into_inner);
+        if out.is_empty() {
+            std::mem::swap(out, &mut arrived);
+        } else {
+            out.append(&mut arrived);
+        }
     }
 
     /// Waits until a completion has arrived since the last wait. Cancel safe.

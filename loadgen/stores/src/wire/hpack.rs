@@ -78,6 +78,7 @@ pub(super) const STATIC: [(&str, &str); 61] = [
 const METHOD_POST: u8 = 0x80 | 3;
 const SCHEME_HTTP: u8 = 0x80 | 6;
 const SCHEME_HTTPS: u8 = 0x80 | 7;
+const TIMEOUT: &str = "grpc-timeout";
 const USER_AGENT: &str = concat!("loadgen/", env!("CARGO_PKG_VERSION"));
 /// Default size of the dynamic table.
 const TABLE_SIZE_DEFAULT: usize = 4096;
@@ -94,7 +95,7 @@ pub(super) struct Encoder {
     scheme: u8,
     authority: String,
     /// A field sent with every call.
-    pub(super) credential: Option<super::tokens::Field>,
+    credential: Option<super::tokens::Field>,
     /// The server's dynamic table, oldest entry first.
     entries: Vec<(&'static str, String)>,
     entries_bytes: usize,
@@ -104,6 +105,8 @@ pub(super) struct Encoder {
     announce_empty: bool,
     /// The last `grpc-timeout` that was not in the table, and the number of consecutive calls with it.
     unindexed_timeout: (String, u32),
+    /// Blocks that stay the same until the table or the credential changes, by method and timeout.
+    blocks: Vec<(Method, Option<String>, Vec<u8>)>,
 }
 
 impl Encoder {
@@ -117,6 +120,7 @@ impl Encoder {
             table_bytes: TABLE_SIZE_DEFAULT,
             announce_empty: false,
             unindexed_timeout: (String::new(), 0),
+            blocks: Vec::new(),
         }
     }
 
@@ -132,17 +136,40 @@ impl Encoder {
         }
     }
 
+    pub(super) fn use_credential(&mut self, field: Option<super::tokens::Field>) {
+        self.credential = field;
+        self.blocks.clear();
+    }
+
     /// Handles the table size in the server's settings. A table smaller than the default is not used at all.
     pub(super) fn table_size(&mut self, bytes: usize) {
         if bytes < TABLE_SIZE_DEFAULT && self.table_bytes > 0 {
             self.table_bytes = 0;
             self.entries.clear();
+            self.blocks.clear();
             self.announce_empty = true;
         }
     }
 
     /// Appends the headers of a request. Returns whether later blocks depend on this one.
     pub(super) fn request(&mut self, method: Method, timeout: Option<&str>, out: &mut Vec<u8>) -> bool {
+        let mut blocks = self.blocks.iter();
+        if let Some((.., block)) = blocks.find(|(m, t, _)| *m == method && t.as_deref() == timeout) {
+            out.extend_from_slice(block);
+            return false;
+        }
+        let start = out.len();
+        let changes_table = self.encode(method, timeout, out);
+        if changes_table {
+            self.blocks.clear();
+        } else if timeout.is_none_or(|timeout| self.timeouts().any(|known| known == timeout)) {
+            self.blocks
+                .push((method, timeout.map(str::to_owned), out[start..].to_vec()));
+        }
+        changes_table
+    }
+
+    fn encode(&mut self, method: Method, timeout: Option<&str>, out: &mut Vec<u8>) -> bool {
         let before = (self.entries.len(), self.announce_empty);
         if std::mem::take(&mut self.announce_empty) {
             out.push(0x20);
@@ -166,12 +193,16 @@ impl Encoder {
         before != (self.entries.len(), false)
     }
 
+    /// The timeouts in the table.
+    fn timeouts(&self) -> impl Iterator<Item = &str> {
+        let timeouts = self.entries.iter().filter(|(name, _)| *name == TIMEOUT);
+        timeouts.map(|(_, value)| value.as_str())
+    }
+
     /// Adds the first timeout to the table at once, and others after some repetitions, up to a limit.
     fn timeout(&mut self, value: &str, out: &mut Vec<u8>) {
-        const NAME: &str = "grpc-timeout";
-        let kept = self.entries.iter().filter(|(name, _)| *name == NAME);
-        let (known, kept) = (kept.clone().any(|(_, v)| v == value), kept.count());
-        if !known {
+        if self.timeouts().all(|known| known != value) {
+            let kept = self.timeouts().count();
             let (last, times) = &mut self.unindexed_timeout;
             if last == value {
                 *times += 1;
@@ -181,11 +212,11 @@ impl Encoder {
                 *times = 1;
             }
             if kept > 0 && (*times < TIMEOUT_REPEATS_MIN || kept >= TIMEOUTS_MAX) {
-                literal(0x00, NAME, value, out);
+                literal(0x00, TIMEOUT, value, out);
                 return;
             }
         }
-        self.field(NAME, value, out);
+        self.field(TIMEOUT, value, out);
     }
 
     fn field(&mut self, name: &'static str, value: &str, out: &mut Vec<u8>) {

@@ -120,8 +120,12 @@ impl<R> Pipeline<R> {
     /// Queues a request and returns its number.
     pub(super) fn submit(&mut self, request: Request, reply: R) -> u64 {
         let number = self.next + self.waiting.len() as u64;
-        self.waiting.push_back((request, Some(reply)));
-        self.encode_waiting();
+        if self.waiting.is_empty() && self.has_room() {
+            self.encode(&request, Some(reply));
+        } else {
+            self.waiting.push_back((request, Some(reply)));
+            self.encode_waiting();
+        }
         number
     }
 
@@ -158,9 +162,12 @@ impl<R> Pipeline<R> {
         if self.has_left_socket {
             return Ok(());
         }
-        let mut received = std::mem::take(&mut self.partial);
-        received.extend_from_slice(bytes);
-        let mut rest = &received[..];
+        let mut joined = std::mem::take(&mut self.partial);
+        let mut rest = bytes;
+        if !joined.is_empty() {
+            joined.extend_from_slice(bytes);
+            rest = &joined;
+        }
         let mut encoded = self.out.len();
         while let Some((length, meaning)) = self.codec.decode(rest, &mut self.out)? {
             rest = &rest[length..];
@@ -176,11 +183,12 @@ impl<R> Pipeline<R> {
                 "a message is longer than {MESSAGE_BYTES_MAX} bytes"
             )));
         }
-        let decoded = received.len() - rest.len();
-        received.drain(..decoded);
-        if !received.is_empty() {
-            self.partial = received;
-        }
+        // A long message is not copied again with each of its parts.
+        self.partial = if rest.len() == joined.len() && !joined.is_empty() {
+            joined
+        } else {
+            rest.to_vec()
+        };
         self.encode_waiting();
         Ok(())
     }
@@ -236,32 +244,37 @@ impl<R> Pipeline<R> {
         }
     }
 
-    /// Encodes queued requests as far as the server and the unwritten bytes allow.
-    fn encode_waiting(&mut self) {
-        while self.ready
+    /// Whether the server and the unwritten bytes allow another request.
+    fn has_room(&self) -> bool {
+        self.ready
             && self.sent.len() < self.codec.pipeline_max()
             && self.out.len() - self.written < OUTGOING_BYTES_MAX
+    }
+
+    fn encode_waiting(&mut self) {
+        while self.has_room()
+            && let Some((request, reply)) = self.waiting.pop_front()
         {
-            let Some((request, reply)) = self.waiting.pop_front() else {
-                return;
-            };
-            let number = self.next;
-            self.next += 1;
-            // Cancelled while it was waiting.
-            let Some(reply) = reply else { continue };
+            self.encode(&request, reply);
+        }
+    }
+
+    /// Encodes the next request. One without a reply was cancelled while it was waiting, and only uses up its number.
+    fn encode(&mut self, request: &Request, reply: Option<R>) {
+        let number = self.next;
+        self.next += 1;
+        if reply.is_some() {
             let from = self.written_before + self.out.len() as u64;
-            self.codec.request(number, &request, &mut self.out);
-            self.sent.push_back(Sent {
-                number,
-                from,
-                reply: Some(reply),
-            });
+            self.codec.request(number, request, &mut self.out);
+            self.sent.push_back(Sent { number, from, reply });
         }
     }
 
     fn finish(&mut self, number: u64, result: Result<Vec<u8>, super::RpcStatus>, sink: &mut impl Sink<R>) {
-        let position = self.sent.iter().position(|sent| sent.number == number);
-        let sent = position.and_then(|position| self.sent.remove(position));
+        let sent = match self.sent.iter().position(|sent| sent.number == number) {
+            Some(0) => self.sent.pop_front(),
+            position => position.and_then(|position| self.sent.remove(position)),
+        };
         if let Some(reply) = sent.and_then(|sent| sent.reply) {
             sink.done(
                 reply,

@@ -29,7 +29,7 @@ use record::OutcomeKind;
 
 use crate::call::Call;
 use crate::outcome::{Answer, Disposition, Obstacle};
-use crate::target::{Launch, Malformed, NodeStatus, Reply, Target};
+use crate::target::{Launch, Malformed, NodeStatus, Reply, Target, value_text};
 use crate::wire::{Codec, RpcStatus};
 use entry::Entry;
 
@@ -86,7 +86,7 @@ impl Target for Nats {
             value,
         } = Entry::decode(body)?;
         let existed = value.is_some();
-        let value = value.map(|value| String::from_utf8_lossy(&value).into_owned());
+        let value = value.map(value_text);
         let answer = match (call, written) {
             (Call::Put { .. }, true) => Answer::Written { index },
             (Call::Get { .. }, false) => Answer::Read { value, index },

@@ -164,7 +164,7 @@ impl Session {
             Message::ParseComplete => self.prepared.extend(self.preparing.take()),
             Message::DataRow(row) => exchange.returned(Returned::Value(message::first_column(row)?)),
             Message::CommandComplete(complete) => match complete.tag() {
-                Ok(tag) if tag.starts_with("SELECT") => exchange.needs_row(standby()),
+                Ok(tag) if tag.starts_with("SELECT") => exchange.needs_row(standby),
                 // Such as `INSERT 0 1`.
                 Ok(tag) => exchange.returned(Returned::Changed(!tag.ends_with(" 0"))),
                 Err(_) => return Err(CodecError::protocol("the tag of a command is no text")),

@@ -23,7 +23,7 @@ use storefile::StoreFile;
 
 use crate::call::Call;
 use crate::outcome::{Answer, Disposition};
-use crate::target::{Launch, Malformed, NodeStatus, Reply, Sharding, Target};
+use crate::target::{Launch, Malformed, NodeStatus, Reply, Sharding, Target, value_text};
 use crate::wire::{Codec, RpcStatus};
 use resp::{Resp, Value};
 
@@ -96,7 +96,7 @@ impl Target for Redis {
 
     fn answer<'a>(&self, call: &Call, body: &'a [u8]) -> Result<Reply<'a>, Malformed> {
         let index = 0;
-        let text = |value: Option<&[u8]>| value.map(|value| String::from_utf8_lossy(value).into_owned());
+        let text = |value: Option<&[u8]>| value.map(value_text);
         let answer = match (call, Value::parse(body)?) {
             (Call::Put { .. }, Value::Simple(b"OK")) => Answer::Written { index },
             (Call::Get { .. }, Value::Bulk(value)) => Answer::Read {

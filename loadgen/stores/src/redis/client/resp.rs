@@ -345,9 +345,15 @@ fn write_call(call: &Call, serializable: bool, out: &mut Vec<u8>) {
 
 /// Appends a command: a list of strings.
 pub fn command(parts: &[&str], out: &mut Vec<u8>) {
-    out.extend_from_slice(format!("*{}\r\n", parts.len()).as_bytes());
+    let length = |kind, length: usize, out: &mut Vec<u8>| {
+        out.push(kind);
+        // For a few bytes, a loop is faster than a call of `memcpy`.
+        out.extend(itoa::Buffer::new().format(length).bytes());
+        out.extend_from_slice(b"\r\n");
+    };
+    length(b'*', parts.len(), out);
     for part in parts {
-        out.extend_from_slice(format!("${}\r\n", part.len()).as_bytes());
+        length(b'$', part.len(), out);
         out.extend_from_slice(part.as_bytes());
         out.extend_from_slice(b"\r\n");
     }

@@ -103,9 +103,9 @@ impl Exchange {
     }
 
     /// The statement was a read, and has failed if it returned no row.
-    pub(crate) fn needs_row(&mut self, error: Report) {
+    pub(crate) fn needs_row(&mut self, error: impl FnOnce() -> Report) {
         if self.returned.is_none() {
-            self.failed(error);
+            self.failed(error());
         }
     }
 

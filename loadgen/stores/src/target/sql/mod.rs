@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 
 use hosts::security::split_login;
 
-use super::{Malformed, Reply};
+use super::{Malformed, Reply, value_text};
 use crate::call::Call;
 use crate::outcome::Answer;
 use crate::wire::CodecError;
@@ -136,7 +136,7 @@ pub(crate) fn answer<'a>(call: &Call, body: &[u8]) -> Result<Reply<'a>, Malforme
     let answer = match (call, Returned::of_body(body)?) {
         (Call::Put { .. }, Returned::Changed(true)) => Answer::Written { index },
         (Call::Get { .. }, Returned::Value(value)) => Answer::Read {
-            value: value.map(text),
+            value: value.map(value_text),
             index,
         },
         (Call::Delete { .. }, Returned::Changed(true)) => Answer::Deleted { index, existed: true },
@@ -146,7 +146,7 @@ pub(crate) fn answer<'a>(call: &Call, body: &[u8]) -> Result<Reply<'a>, Malforme
         },
         (Call::Cas { .. }, Returned::Changed(true)) => Answer::Swapped { index },
         (Call::Cas { .. }, Returned::Value(value)) => Answer::Mismatch {
-            current: value.map(text),
+            current: value.map(value_text),
             index,
         },
         (_, other) => return Err(Malformed(format!("unexpected result {other:?}"))),
@@ -161,7 +161,7 @@ pub(crate) fn answer<'a>(call: &Call, body: &[u8]) -> Result<Reply<'a>, Malforme
 /// The text that a request for the status returned.
 pub(crate) fn status(body: &[u8]) -> Result<String, Malformed> {
     match Returned::of_body(body)? {
-        Returned::Value(Some(value)) => Ok(text(value)),
+        Returned::Value(Some(value)) => Ok(value_text(value)),
         _ => Err(Malformed("the status is missing".into())),
     }
 }
@@ -169,10 +169,6 @@ pub(crate) fn status(body: &[u8]) -> Result<String, Malformed> {
 /// The value that a statement returned; `None` for NULL, and for a statement without rows.
 pub(crate) fn value(body: &[u8]) -> Option<String> {
     status(body).ok()
-}
-
-fn text(value: Vec<u8>) -> String {
-    String::from_utf8(value).unwrap_or_else(|error| String::from_utf8_lossy(error.as_bytes()).into_owned())
 }
 
 #[cfg(test)]

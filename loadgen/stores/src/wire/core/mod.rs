@@ -192,7 +192,7 @@ impl<R> Core<R> {
 
     /// Starts the queued calls. They and all later ones have this field.
     pub(super) fn use_token(&mut self, field: Option<Field>) {
-        self.encoder.credential = field;
+        self.encoder.use_credential(field);
         self.streams_max = STREAMS_DEFAULT;
         self.update_streams();
     }

@@ -27,7 +27,7 @@ use std::sync::Arc;
 
 use crate::call::Call;
 use crate::outcome::{Answer, Disposition};
-use crate::target::{Launch, Malformed, NodeStatus, Reply, Target};
+use crate::target::{Launch, Malformed, NodeStatus, Reply, Target, value_text};
 use crate::wire::{Codec, RpcStatus};
 use session::{BeforeRead, Response, Session};
 
@@ -90,7 +90,7 @@ impl Target for Zookeeper {
             index,
             term,
         } = Response::parse(body)?;
-        let value = value.map(|value| String::from_utf8_lossy(value).into_owned());
+        let value = value.map(value_text);
         let answer = match (call, is_write) {
             (Call::Put { .. }, true) => Answer::Written { index },
             (Call::Get { .. }, false) => Answer::Read { value, index },
