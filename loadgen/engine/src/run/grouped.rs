@@ -138,7 +138,7 @@ impl Driver {
                 is_expected_refusal: false,
             })),
         };
-        self.in_flight.insert(token, pending);
+        self.in_flight.insert(token, Box::new(pending));
         self.send_attempt(token);
         true
     }

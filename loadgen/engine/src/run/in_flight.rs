@@ -1,7 +1,7 @@
 //! The operations in flight.
 //!
-//! A token is never reused, so a late result of an abandoned operation finds nothing. Once the table has grown to the
-//! number of operations in flight, adding one allocates nothing.
+//! A token is never reused, so a late result of an abandoned operation finds nothing. Operations are boxed: they are
+//! too large to be moved cheaply.
 
 use std::collections::VecDeque;
 use std::time::Instant;
@@ -65,7 +65,7 @@ pub(super) enum Part {
 #[derive(Debug, Default)]
 struct Slot {
     generation: u32,
-    pending: Option<Pending>,
+    pending: Option<Box<Pending>>,
 }
 
 /// The operations in flight, with their deadlines in order.
@@ -96,7 +96,7 @@ impl InFlight {
     }
 
     /// Puts an operation into its reserved slot. Cheap as long as deadlines do not decrease.
-    pub(super) fn insert(&mut self, token: u64, pending: Pending) {
+    pub(super) fn insert(&mut self, token: u64, pending: Box<Pending>) {
         self.add_deadline(token, pending.deadline);
         self.slots[index(token)].pending = Some(pending);
     }
@@ -122,14 +122,14 @@ impl InFlight {
     pub(super) fn get_mut(&mut self, token: u64) -> Option<&mut Pending> {
         let slot = self.slots.get_mut(index(token))?;
         if slot.generation == generation(token) {
-            slot.pending.as_mut()
+            slot.pending.as_deref_mut()
         } else {
             None
         }
     }
 
     /// Removes an operation and invalidates its token.
-    pub(super) fn take(&mut self, token: u64) -> Option<Pending> {
+    pub(super) fn take(&mut self, token: u64) -> Option<Box<Pending>> {
         let slot = self.slots.get_mut(index(token))?;
         if slot.generation != generation(token) {
             return None;
@@ -195,8 +195,8 @@ mod tests {
 
     use super::*;
 
-    fn pending(number: u64, deadline: Instant) -> Pending {
-        Pending {
+    fn pending(number: u64, deadline: Instant) -> Box<Pending> {
+        Box::new(Pending {
             number,
             operation: Operation::Get,
             key: 0,
@@ -211,7 +211,7 @@ mod tests {
             part: Part::Whole,
             read: None,
             group: None,
-        }
+        })
     }
 
     #[test]

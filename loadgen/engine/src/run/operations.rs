@@ -48,7 +48,7 @@ impl Driver {
         if measured && self.config.arrivals.is_open() {
             self.recorder.queued(now.saturating_sub(noticed_at));
         }
-        let pending = Pending {
+        let pending = Box::new(Pending {
             number,
             operation,
             key,
@@ -63,7 +63,7 @@ impl Driver {
             part,
             read: None,
             group: None,
-        };
+        });
         self.send(pending, began);
     }
 
@@ -87,7 +87,7 @@ impl Driver {
     }
 
     /// Sends an operation, or one part of it.
-    fn send(&mut self, mut pending: Pending, began: Instant) {
+    fn send(&mut self, mut pending: Box<Pending>, began: Instant) {
         if let Some(template) = &pending.template {
             self.history.append(template.invocation());
         }
@@ -209,13 +209,13 @@ impl Driver {
             None => self.is_intact(&pending.call, &result),
         };
         if let (Part::Read, true, true) = (pending.part, result.is_ok(), intact) {
-            self.write_after_read(pending, result);
+            self.write_after_read(*pending, result);
             return;
         }
         self.processes.give_back(pending.process, &result.outcome);
         let ended = self.measurement(&pending, &mut result, intact);
         if let Some((part, grouped)) = group.zip(self.grouped.as_mut()) {
-            grouped.ended(&part, pending, result.outcome, ended.done);
+            grouped.ended(&part, *pending, result.outcome, ended.done);
             if part.is_expected_refusal {
                 self.recorder.withdraw(ended.planned);
             } else {
@@ -270,7 +270,7 @@ impl Driver {
             read: Some(Box::new(read)),
             ..pending
         };
-        self.send(next, began);
+        self.send(Box::new(next), began);
     }
 
     fn measurement(&self, pending: &Pending, result: &mut OperationResult, intact: bool) -> Ended {
