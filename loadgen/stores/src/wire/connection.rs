@@ -6,13 +6,14 @@
 use std::fmt;
 use std::future::poll_fn;
 use std::io;
+use std::pin::pin;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use std::task::Poll;
+use std::task::{Context, Poll, Waker, ready};
 use std::time::{Duration, Instant};
 
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
-use tokio::sync::{Notify, oneshot};
+use tokio::sync::oneshot;
 use tokio::time::{sleep_until, timeout};
 
 use super::codec::{NewCodec, Request};
@@ -46,15 +47,12 @@ struct Shared {
 }
 
 /// One socket in the life of a connection.
-struct Link {
-    state: Mutex<State>,
-    wake: Notify,
-}
+struct Link(Mutex<State>);
 
 struct State {
     machine: Machine<Reply>,
-    /// The task has been notified that there are bytes to write.
-    wake_sent: bool,
+    /// The task, unless it has yet to look at this state.
+    task: Option<Waker>,
     /// No new calls will use this link.
     closing: bool,
     refusal: Option<ConnectRefusal>,
@@ -201,13 +199,16 @@ impl Connection {
         finished(call, answer).await
     }
 
-    /// Hands a call to the state machine of the current link. `submit` returns its number.
+    /// Hands a call to the state machine of the current link, or of a new one. `submit` returns its number.
     fn begin(&self, reply: Reply, submit: impl FnOnce(&mut Machine<Reply>, Reply) -> u64) -> CallId {
+        let mut current = self.shared.current.lock().unwrap_or_else(PoisonError::into_inner);
         loop {
-            let link = self.link();
+            let link = current.get_or_insert_with(|| self.new_link());
             let mut state = link.state();
             if state.is_spent() {
-                // The link ended between lookup and locking; the next lookup creates another one.
+                state.retire();
+                drop(state);
+                *current = None;
                 continue;
             }
             if state.machine.is_full() {
@@ -219,37 +220,23 @@ impl Connection {
                 };
             }
             let number = submit(&mut state.machine, reply);
-            state.wake(&link);
-            drop(state);
+            state.wake();
             return CallId {
-                holder: Holder::Link(link),
+                holder: Holder::Link(Arc::clone(link)),
                 number,
             };
         }
     }
 
-    /// The current link, or a new one.
-    fn link(&self) -> Arc<Link> {
-        let mut current = self.shared.current.lock().unwrap_or_else(PoisonError::into_inner);
-        if let Some(link) = &*current
-            && !link.state().is_spent()
-        {
-            return Arc::clone(link);
-        }
+    fn new_link(&self) -> Arc<Link> {
         let shared = &self.shared;
-        let link = Arc::new(Link {
-            state: Mutex::new(State {
-                machine: shared.machine(),
-                wake_sent: false,
-                closing: false,
-                refusal: None,
-                lease: None,
-            }),
-            wake: Notify::new(),
-        });
-        if let Some(previous) = current.replace(Arc::clone(&link)) {
-            previous.retire();
-        }
+        let link = Arc::new(Link(Mutex::new(State {
+            machine: shared.machine(),
+            task: None,
+            closing: false,
+            refusal: None,
+            lease: None,
+        })));
         tokio::spawn(run_link(
             CloseOnDrop(Arc::clone(&link)),
             shared.address.clone(),
@@ -290,7 +277,7 @@ impl Drop for Shared {
             .unwrap_or_else(PoisonError::into_inner)
             .take()
         {
-            link.retire();
+            link.state().retire();
         }
     }
 }
@@ -348,20 +335,14 @@ impl CallId {
         };
         let mut state = link.state();
         let cancelled = state.machine.cancel(self.number);
-        state.wake(link);
+        state.wake();
         cancelled
     }
 }
 
 impl Link {
     fn state(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    /// Accepts no more calls, and closes the link once it is idle.
-    fn retire(&self) {
-        self.state().closing = true;
-        self.wake.notify_one();
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     fn close(&self, reason: &str) {
@@ -376,9 +357,15 @@ impl State {
         self.closing || self.machine.is_spent()
     }
 
-    fn wake(&mut self, link: &Link) {
-        if !std::mem::replace(&mut self.wake_sent, true) {
-            link.wake.notify_one();
+    /// Accepts no more calls, and closes the link once it is idle.
+    fn retire(&mut self) {
+        self.closing = true;
+        self.wake();
+    }
+
+    fn wake(&mut self) {
+        if let Some(task) = self.task.take() {
+            task.wake();
         }
     }
 }
@@ -492,61 +479,57 @@ async fn ask_for_tls(link: &Link, stream: &mut TcpStream) -> io::Result<()> {
 async fn serve(link: &Link, socket: &mut Socket, keep_alive: Duration) -> io::Result<()> {
     let mut buffer = vec![0; READ_BYTES];
     let mut keep_alive_state = KeepAlive::new(keep_alive, Instant::now());
-    let alarm = sleep_until(keep_alive_state.due().into());
-    tokio::pin!(alarm);
-    loop {
-        let blocked = match flush(link, socket) {
-            Ok(blocked) => blocked,
-            Err(error) => {
-                drain_reads(link, socket, &mut buffer).await?;
-                return Err(error);
-            }
-        };
-        {
+    let mut alarm = pin!(sleep_until(keep_alive_state.due().into()));
+    let serving = poll_fn(|context| {
+        loop {
             let mut state = link.state();
+            let blocked = match flush(&mut state.machine, socket) {
+                Ok(blocked) => blocked,
+                Err(error) => {
+                    drop(state);
+                    return Poll::Ready(drain_reads(link, socket, &mut buffer, context).and(Err(error)));
+                }
+            };
             if let Some(reason) = state.machine.unwritable() {
-                return Err(io::Error::other(reason));
+                return Poll::Ready(Err(io::Error::other(reason)));
             }
             let idle = state.machine.is_idle();
             if state.machine.has_left_socket()
                 || (state.closing && idle && state.machine.outgoing().is_empty())
             {
-                return Ok(());
+                return Poll::Ready(Ok(()));
             }
+            state.task.get_or_insert_with(|| context.waker().clone());
+            drop(state);
             keep_alive_state.set_pending(!idle, Instant::now);
-        }
-        tokio::select! {
-            biased;
-            bytes = poll_fn(|context| socket.poll(blocked, &mut buffer, context)) => {
-                if let Some(bytes) = bytes? {
+            if let Poll::Ready(bytes) = socket.poll(blocked, &mut buffer, context)? {
+                if let Some(bytes) = bytes {
                     let now = Instant::now();
                     keep_alive_state.received(now);
                     receive(link, &buffer[..bytes], now)?;
                 }
+                continue;
             }
-            () = link.wake.notified() => {}
-            () = &mut alarm => {
-                match keep_alive_state.check(Instant::now()) {
-                    Action::Wait => {}
-                    Action::Ping => link.state().machine.ping(),
-                    Action::Close => {
-                        let reason = format!("no data received for {:?}", keep_alive * 2);
-                        return Err(io::Error::new(io::ErrorKind::TimedOut, reason));
-                    }
+            ready!(alarm.as_mut().poll(context));
+            match keep_alive_state.check(Instant::now()) {
+                Action::Wait => {}
+                Action::Ping => link.state().machine.ping(),
+                Action::Close => {
+                    let reason = format!("no data received for {:?}", keep_alive * 2);
+                    return Poll::Ready(Err(io::Error::new(io::ErrorKind::TimedOut, reason)));
                 }
-                alarm.as_mut().reset(keep_alive_state.due().into());
             }
+            alarm.as_mut().reset(keep_alive_state.due().into());
         }
-    }
+    });
+    serving.await
 }
 
 /// Writes the pending bytes. Returns whether some must wait until the socket is writable.
-fn flush(link: &Link, socket: &mut Socket) -> io::Result<bool> {
-    let mut state = link.state();
-    state.wake_sent = false;
-    while !state.machine.outgoing().is_empty() {
-        match socket.write(state.machine.outgoing()) {
-            Ok(written) => state.machine.handed_over(written),
+fn flush(machine: &mut Machine<Reply>, socket: &mut Socket) -> io::Result<bool> {
+    while !machine.outgoing().is_empty() {
+        match socket.write(machine.outgoing()) {
+            Ok(written) => machine.handed_over(written),
             Err(error) if error.kind() == io::ErrorKind::WouldBlock => return Ok(true),
             Err(error) => return Err(error),
         }
@@ -555,17 +538,16 @@ fn flush(link: &Link, socket: &mut Socket) -> io::Result<bool> {
 }
 
 /// Reads what arrived before a write failed: answers, and possibly a GOAWAY with the reason.
-async fn drain_reads(link: &Link, socket: &mut Socket, buffer: &mut [u8]) -> io::Result<()> {
-    loop {
-        let read = poll_fn(|context| match socket.poll(false, buffer, context) {
-            Poll::Ready(Ok(Some(bytes))) => Poll::Ready(bytes),
-            _ => Poll::Ready(0),
-        });
-        match read.await {
-            0 => return Ok(()),
-            bytes => receive(link, &buffer[..bytes], Instant::now())?,
-        }
+fn drain_reads(
+    link: &Link,
+    socket: &mut Socket,
+    buffer: &mut [u8],
+    context: &mut Context<'_>,
+) -> io::Result<()> {
+    while let Poll::Ready(Ok(Some(bytes @ 1..))) = socket.poll(false, buffer, context) {
+        receive(link, &buffer[..bytes], Instant::now())?;
     }
+    Ok(())
 }
 
 /// Processes bytes that were read at `at`.

@@ -55,12 +55,12 @@ impl KeepAlive {
         self.due
     }
 
-    /// Sets whether calls are pending. `now` is called only if that has changed.
+    /// Sets whether calls are pending. `now` is called only if there were none.
     pub(super) fn set_pending(&mut self, pending: bool, now: impl FnOnce() -> Instant) {
-        if pending != self.has_pending_calls {
-            self.has_pending_calls = pending;
+        if pending && !self.has_pending_calls {
             (self.since, self.ping_pending) = (now(), false);
         }
+        self.has_pending_calls = pending;
     }
 
     /// Data was received.

@@ -252,7 +252,8 @@ impl<R> Pipeline<R> {
     }
 
     fn encode_waiting(&mut self) {
-        while self.has_room()
+        while !self.waiting.is_empty()
+            && self.has_room()
             && let Some((request, reply)) = self.waiting.pop_front()
         {
             self.encode(&request, reply);
