@@ -12,6 +12,7 @@ use std::time::{Duration, Instant};
 use hosts::proc::{MachineStat, machine_time, process_cpu};
 use record::{Counts, EndpointLoad, Measure, Nanos};
 use stores::wire::{Completion, Completions};
+use tokio::sync::{mpsc, oneshot};
 use tokio::task::JoinSet;
 use tokio::time::{MissedTickBehavior, interval, sleep_until};
 
@@ -19,14 +20,13 @@ use super::grouped::{GroupLoad, Grouped};
 use super::in_flight::InFlight;
 use super::operations::{KnownKeys, RetryResult};
 use super::source::{Source, plan_length};
-use super::{LoadConfig, LoadError, OnProgress, Overflow, Progress};
+use super::{LoadConfig, LoadError, Overflow, Progress};
 use crate::client::Client;
 use crate::clock::{RunClock, nanos};
 use crate::history::{HistoryLog, Processes};
 use crate::pacer::Pacer;
 use crate::preload::preload;
 use crate::recorder::{IntervalHistograms, Recorder};
-use crate::run_data::RunData;
 use crate::workload::Workload;
 use crate::writer::{HistoryTarget, Outputs, Writer, WriterError};
 
@@ -209,23 +209,23 @@ impl Driver {
         self
     }
 
-    pub(super) async fn drive(
-        mut self,
-        progress: &mut OnProgress<'_>,
-        stop: &mut (impl Future<Output = ()> + Send + Unpin),
-    ) -> Result<RunData, LoadError> {
-        progress(&self.report());
+    /// Runs the plan and the drain, unless the outputs fail.
+    pub(super) async fn run_plan(
+        &mut self,
+        reports: mpsc::Sender<Progress>,
+        mut stop: oneshot::Receiver<()>,
+    ) -> Result<(), WriterError> {
         let mut pacer = Pacer::new(Instant::now());
         let mut ticks = interval(TICK);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         let completions = Arc::clone(&self.completions);
         let boundary = sleep_until(self.next_boundary().into());
         tokio::pin!(boundary);
-        let writer_error = loop {
+        loop {
             while !self.notice() {
                 tokio::select! {
                     biased;
-                    () = &mut *stop, if !self.stopped => self.stop(),
+                    _ = &mut stop, if !self.stopped => self.stop(),
                     () = tokio::task::yield_now() => {}
                 }
             }
@@ -237,10 +237,11 @@ impl Driver {
             let more = self.start_due();
             self.end_if_counted();
             if self.is_over() {
-                break None;
+                return Ok(());
             }
+            // The earliest deadline moves on with nearly every answer. A timer that is early costs less than following it.
             let next = self.next_boundary().into();
-            if boundary.deadline() != next {
+            if next < boundary.deadline() || boundary.is_elapsed() {
                 boundary.as_mut().reset(next);
             }
             let due = self.next_due();
@@ -249,21 +250,16 @@ impl Driver {
                 () = completions.ready() => {}
                 () = pacer.wait_until(due), if due.is_some() => {}
                 Some(ended) = self.retries.join_next() => self.retry_ended(ended),
-                () = &mut *stop, if !self.stopped => self.stop(),
+                _ = &mut stop, if !self.stopped => self.stop(),
                 () = &mut boundary => self.expire(),
                 _ = ticks.tick() => {
-                    if let Err(writer_error) = self.flush(progress) {
-                        break Some(writer_error);
-                    }
+                    self.flush()?;
+                    // The receiver is gone if the run was dropped.
+                    let _ = reports.send(self.report()).await;
                 }
                 // More operations can start at once, but the connections share this thread and need their turn first.
                 () = tokio::task::yield_now(), if more => {}
             }
-        };
-        self.abandon_open().await;
-        match writer_error {
-            None => self.finish(progress).await,
-            Some(writer_error) => Err(self.output_error(writer_error).await),
         }
     }
 
@@ -474,7 +470,7 @@ impl Driver {
         }
     }
 
-    fn flush(&mut self, progress: &mut OnProgress<'_>) -> Result<(), WriterError> {
+    fn flush(&mut self) -> Result<(), WriterError> {
         self.sample_backlog();
         if let Some(grouped) = &mut self.grouped {
             grouped.follow_leader();
@@ -493,7 +489,6 @@ impl Driver {
         if self.unwritten.len() > UNWRITTEN_INTERVALS_MAX {
             return Err(WriterError::Behind);
         }
-        progress(&self.report());
         Ok(())
     }
 

@@ -12,6 +12,7 @@ mod grouped;
 mod in_flight;
 mod operations;
 mod source;
+mod task;
 
 use std::future::Future;
 use std::io;
