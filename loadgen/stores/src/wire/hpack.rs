@@ -355,6 +355,7 @@ impl Reader<'_> {
 mod tests {
     #![allow(clippy::unwrap_used)]
 
+    use hosts::security::Secret;
     use proptest::prelude::*;
 
     use super::*;
@@ -506,6 +507,32 @@ mod tests {
         #[test]
         fn arbitrary_bytes_do_not_panic(block: Vec<u8>) {
             let _ = read(&block);
+        }
+
+        #[test]
+        fn a_kept_block_is_what_would_be_encoded(steps in prop::collection::vec((0..60_usize, 0..6_usize, 1..40), 0..60)) {
+            let (mut keeping, mut plain) = (Encoder::new("a:1"), Encoder::new("a:1"));
+            for (step, choice, times) in steps {
+                match step {
+                    0 => [&mut keeping, &mut plain].into_iter().for_each(|encoder| encoder.table_size(0)),
+                    1..5 => {
+                        // The longer ones do not fit into the table.
+                        let field = (choice > 0).then(|| ("token", Secret::new("t".repeat(choice * 1000))));
+                        keeping.use_credential(field.clone());
+                        plain.use_credential(field);
+                    }
+                    _ => for _ in 0..times {
+                        let method = [PUT, GET][step % 2];
+                        let timeout = (choice > 0).then(|| format!("{choice}S"));
+                        let (mut kept, mut encoded) = (vec![0], vec![0]);
+                        prop_assert_eq!(
+                            keeping.request(method, timeout.as_deref(), &mut kept),
+                            plain.encode(method, timeout.as_deref(), &mut encoded)
+                        );
+                        prop_assert_eq!(kept, encoded);
+                    },
+                }
+            }
         }
     }
 }
