@@ -8,8 +8,8 @@ use tokio::time::timeout;
 use super::{NodeStatus, Shard, Target};
 use crate::call::Call;
 use crate::wire::{
-    Answer, CallError, CallId, Carrier, Completions, ConnectRefusal, Connection, NewCodec, Options, Request,
-    Security, Tokens,
+    Answer, CallError, CallId, Carrier, Completions, ConnectRefusal, Connection, NewCodec, Options, Reply,
+    Request, Security, Tokens,
 };
 
 /// Speaks the protocol of the target, gRPC or another one.
@@ -97,8 +97,9 @@ impl NodeConnection {
         } else if let Some(carrier) = &self.carrier {
             carrier.submit_request(request(call, serializable), timeout, token, completions)
         } else {
+            let reply = Reply::Queue(token, Arc::clone(completions));
             self.wire
-                .submit_request(request(call, serializable), token, completions)
+                .submit_call(call, serializable && !call.is_write(), reply)
         }
     }
 
@@ -181,8 +182,5 @@ pub fn encode(target: &dyn Target, call: &Call, serializable: bool, body: &mut V
 }
 
 fn request(call: &Call, serializable: bool) -> Request {
-    Request::Call {
-        call: call.clone(),
-        serializable: serializable && !call.is_write(),
-    }
+    Request::of(call, serializable && !call.is_write())
 }

@@ -23,6 +23,13 @@ pub enum Request {
     Status,
 }
 
+impl Request {
+    pub(crate) fn of(call: &Call, serializable: bool) -> Request {
+        let call = call.clone();
+        Request::Call { call, serializable }
+    }
+}
+
 /// What a message from the server means.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Received {
@@ -92,6 +99,12 @@ pub trait Codec: fmt::Debug + Send {
 
     /// Appends request number `number`. Numbers increase from 0.
     fn request(&mut self, number: u64, request: &Request, out: &mut Vec<u8>);
+
+    /// Like [`Codec::request`]. A codec that overrides it saves a copy of the operation.
+    #[doc(hidden)]
+    fn call(&mut self, number: u64, call: &Call, serializable: bool, out: &mut Vec<u8>) {
+        self.request(number, &Request::of(call, serializable), out);
+    }
 
     /// Reads the message at the beginning of `received`. Returns its length and its meaning, or `None` if it is
     /// incomplete.

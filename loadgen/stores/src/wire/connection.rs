@@ -24,6 +24,7 @@ use super::pipeline::Pipeline;
 use super::socket::{Socket, closed};
 use super::tokens::{Lease, Tokens};
 use super::{Answer, CallError, Carrier, Completion, Completions, ConnectRefusal, Method, Options, Security};
+use crate::call::Call;
 
 /// Size of the read buffer.
 const READ_BYTES: usize = 128 << 10;
@@ -192,6 +193,13 @@ impl Connection {
         self.begin(reply, codec_request(request))
     }
 
+    /// Like [`Connection::submit_request`], without a copy of the operation.
+    pub(crate) fn submit_call(&self, call: &Call, serializable: bool, reply: Reply) -> CallId {
+        self.begin(reply, |machine, reply| {
+            machine.pipeline().submit_call(call, serializable, reply)
+        })
+    }
+
     /// Like [`Connection::call`], for a connection with a codec.
     pub async fn request(&self, request: Request) -> Result<Answer, CallError> {
         let (reply, answer) = oneshot::channel();
@@ -294,10 +302,7 @@ fn grpc_call(
 }
 
 fn codec_request(request: Request) -> impl FnOnce(&mut Machine<Reply>, Reply) -> u64 {
-    move |machine, reply| match machine {
-        Machine::Codec(pipeline) => pipeline.submit(request, reply),
-        Machine::Grpc(_) => panic!("a request without a method on a gRPC connection"),
-    }
+    move |machine, reply| machine.pipeline().submit(request, reply)
 }
 
 /// Waits for the answer to a call, which is cancelled if the future is dropped.

@@ -46,6 +46,14 @@ impl<R> Machine<R> {
         }
     }
 
+    /// The state machine that takes requests without a method.
+    pub(super) fn pipeline(&mut self) -> &mut Pipeline<R> {
+        match self {
+            Machine::Codec(pipeline) => pipeline,
+            Machine::Grpc(_) => panic!("a request without a method on a gRPC connection"),
+        }
+    }
+
     /// Whether new calls need another connection.
     pub(super) fn is_spent(&self) -> bool {
         either!(self, inner => inner.is_spent())

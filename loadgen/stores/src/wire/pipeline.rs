@@ -6,6 +6,7 @@ use std::collections::VecDeque;
 
 use super::codec::{Codec, CodecError, Received, Request};
 use super::{Answer, CallError, Cancelled, Sink};
+use crate::call::Call;
 
 /// Unwritten bytes up to which requests are encoded. The others wait in a queue, from which they can be cancelled.
 const OUTGOING_BYTES_MAX: usize = 64 << 10;
@@ -120,12 +121,18 @@ impl<R> Pipeline<R> {
     /// Queues a request and returns its number.
     pub(super) fn submit(&mut self, request: Request, reply: R) -> u64 {
         let number = self.next + self.waiting.len() as u64;
-        if self.waiting.is_empty() && self.has_room() {
-            self.encode(&request, Some(reply));
-        } else {
-            self.waiting.push_back((request, Some(reply)));
-            self.encode_waiting();
+        self.waiting.push_back((request, Some(reply)));
+        self.encode_waiting();
+        number
+    }
+
+    /// Like [`Pipeline::submit`]. The operation is copied only if it has to wait.
+    pub(super) fn submit_call(&mut self, call: &Call, serializable: bool, reply: R) -> u64 {
+        if !self.waiting.is_empty() || !self.has_room() {
+            return self.submit(Request::of(call, serializable), reply);
         }
+        let number = self.add_sent(reply);
+        self.codec.call(number, call, serializable, &mut self.out);
         number
     }
 
@@ -256,19 +263,23 @@ impl<R> Pipeline<R> {
             && self.has_room()
             && let Some((request, reply)) = self.waiting.pop_front()
         {
-            self.encode(&request, reply);
+            if let Some(reply) = reply {
+                let number = self.add_sent(reply);
+                self.codec.request(number, &request, &mut self.out);
+            } else {
+                // It was cancelled while it was waiting.
+                self.next += 1;
+            }
         }
     }
 
-    /// Encodes the next request. One without a reply was cancelled while it was waiting, and only uses up its number.
-    fn encode(&mut self, request: &Request, reply: Option<R>) {
-        let number = self.next;
+    /// Notes the request that is about to be encoded, and returns its number.
+    fn add_sent(&mut self, reply: R) -> u64 {
+        let (number, reply) = (self.next, Some(reply));
         self.next += 1;
-        if reply.is_some() {
-            let from = self.written_before + self.out.len() as u64;
-            self.codec.request(number, request, &mut self.out);
-            self.sent.push_back(Sent { number, from, reply });
-        }
+        let from = self.written_before + self.out.len() as u64;
+        self.sent.push_back(Sent { number, from, reply });
+        number
     }
 
     fn finish(&mut self, number: u64, result: Result<Vec<u8>, super::RpcStatus>, sink: &mut impl Sink<R>) {
@@ -386,6 +397,31 @@ mod tests {
             [('b', Err(refused)), ('c', answer("z"))]
         );
         assert!(pipeline.is_idle());
+    }
+
+    #[test]
+    fn an_operation_by_reference_waits_like_any_request() {
+        let call = Call::Get { key: "k".into() };
+        let run = |submit: &dyn Fn(&mut Pipeline<char>, char) -> u64| {
+            let mut pipeline = Pipeline::new(Box::new(Lines::default()), 10);
+            let mut seen = Vec::new();
+            for (replies, received) in [("a", "hello\n"), ("bcd", "1\n2\n"), ("", "3\n4\n"), ("e", "5\n")] {
+                let numbers: Vec<_> = replies
+                    .chars()
+                    .map(|reply| submit(&mut pipeline, reply))
+                    .collect();
+                seen.push((
+                    numbers,
+                    write_all(&mut pipeline),
+                    receive(&mut pipeline, received),
+                ));
+            }
+            seen
+        };
+        assert_eq!(
+            run(&|pipeline, reply| pipeline.submit_call(&call, false, reply)),
+            run(&|pipeline, reply| pipeline.submit(Request::of(&call, false), reply))
+        );
     }
 
     #[test]

@@ -81,7 +81,7 @@ impl Session {
     /// Sends any statement. Its result is that of a request for the status: nothing follows it, not even if the table is missing.
     pub(super) fn query(&mut self, sql: &str, out: &mut Vec<u8>) {
         packet::query(sql, out);
-        (self.running, self.transaction) = (Some(Exchange::new(0, &Request::Status)), None);
+        (self.running, self.transaction) = (Some(Exchange::new(0, Request::Status)), None);
     }
 
     /// Reads a packet before the first request.
@@ -268,7 +268,7 @@ impl Codec for Session {
     }
 
     fn request(&mut self, number: u64, request: &Request, out: &mut Vec<u8>) {
-        self.run(Exchange::new(number, request), out);
+        self.run(Exchange::new(number, request.clone()), out);
     }
 
     with_text_error!(receive);

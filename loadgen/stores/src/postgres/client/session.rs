@@ -12,6 +12,7 @@ use postgres_protocol::message::backend::Message;
 use super::authentication::Authentication;
 use super::message;
 use super::statement::{ABOUT_SESSION, SHOW_WARNINGS, Statement};
+use crate::call::Call;
 use crate::compat::with_text_error;
 use crate::target::sql::{Exchange, Login, REFUSED_BEFORE_TLS, Report, Returned, refusal};
 use crate::wire::{Codec, CodecError, Received, Request};
@@ -114,7 +115,7 @@ impl Session {
     pub(super) fn show(&mut self, name: &str, out: &mut Vec<u8>) {
         message::parse("", "SELECT current_setting($1)", &mut self.buffer, out);
         message::execute("", &[name.as_bytes()], &mut self.buffer, out);
-        (self.running, self.preparing) = (Some(Exchange::new(0, &Request::Status)), None);
+        (self.running, self.preparing) = (Some(Exchange::new(0, Request::Status)), None);
     }
 
     /// The server has accepted the login.
@@ -242,7 +243,11 @@ impl Codec for Session {
     }
 
     fn request(&mut self, number: u64, request: &Request, out: &mut Vec<u8>) {
-        self.run(Exchange::new(number, request), out);
+        self.run(Exchange::new(number, request.clone()), out);
+    }
+
+    fn call(&mut self, number: u64, call: &Call, serializable: bool, out: &mut Vec<u8>) {
+        self.run(Exchange::new(number, Request::of(call, serializable)), out);
     }
 
     with_text_error!(receive);
@@ -318,7 +323,6 @@ mod tests {
     use proptest::prelude::*;
 
     use super::*;
-    use crate::call::Call;
 
     /// A message of the server.
     fn message(kind: u8, body: &str) -> Vec<u8> {

@@ -117,31 +117,6 @@ impl Resp {
         self.pending.push_back(Pending { number, purpose });
     }
 
-    fn send_call(&mut self, number: u64, call: &Call, serializable: bool, out: &mut Vec<u8>) {
-        if self.is_asking {
-            command(&["ASKING"], out);
-            self.expect(number, Purpose::Preparation);
-        }
-        let replicas = self.wait.filter(|_| call.is_write());
-        match call {
-            Call::Delete { key } if replicas.is_some() => {
-                command(&["EVAL", DELETE_AND_REPLICATE, "1", key], out)
-            }
-            _ => write_call(call, serializable, out),
-        }
-        let purpose = match (replicas, call) {
-            (Some(replicas), _) => {
-                command(&["WAIT", &replicas.to_string(), WAIT_MILLISECONDS], out);
-                Purpose::Write
-            }
-            (None, Call::Get { key }) if serializable && !self.reads_at_replica => {
-                Purpose::LocalRead(Arc::clone(key))
-            }
-            (None, _) => Purpose::Result,
-        };
-        self.expect(number, purpose);
-    }
-
     /// Takes the answer to a command, which is `bytes` as it has arrived. Returns the result of the request once that is known.
     fn answered(
         &mut self,
@@ -159,7 +134,7 @@ impl Resp {
                 self.reads_at_replica = true;
                 command(&["READONLY"], out);
                 self.expect(number, Purpose::Preparation);
-                self.send_call(number, &Call::Get { key }, true, out);
+                self.call(number, &Call::Get { key }, true, out);
                 None
             }
             (Purpose::Result | Purpose::LocalRead(_), _) => Some(result(&self.address)),
@@ -235,8 +210,33 @@ impl Codec for Resp {
     fn request(&mut self, number: u64, request: &Request, out: &mut Vec<u8>) {
         match request {
             Request::Status => self.expect(number, Purpose::Status(Survey::begin(out))),
-            Request::Call { call, serializable } => self.send_call(number, call, *serializable, out),
+            Request::Call { call, serializable } => self.call(number, call, *serializable, out),
         }
+    }
+
+    fn call(&mut self, number: u64, call: &Call, serializable: bool, out: &mut Vec<u8>) {
+        if self.is_asking {
+            command(&["ASKING"], out);
+            self.expect(number, Purpose::Preparation);
+        }
+        let replicas = self.wait.filter(|_| call.is_write());
+        match call {
+            Call::Delete { key } if replicas.is_some() => {
+                command(&["EVAL", DELETE_AND_REPLICATE, "1", key], out)
+            }
+            _ => write_call(call, serializable, out),
+        }
+        let purpose = match (replicas, call) {
+            (Some(replicas), _) => {
+                command(&["WAIT", &replicas.to_string(), WAIT_MILLISECONDS], out);
+                Purpose::Write
+            }
+            (None, Call::Get { key }) if serializable && !self.reads_at_replica => {
+                Purpose::LocalRead(Arc::clone(key))
+            }
+            (None, _) => Purpose::Result,
+        };
+        self.expect(number, purpose);
     }
 
     /// A proxy may pass that error on for one command, and have others executed.

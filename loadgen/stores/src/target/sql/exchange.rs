@@ -80,10 +80,10 @@ pub(crate) struct Exchange {
 }
 
 impl Exchange {
-    pub(crate) fn new(number: u64, request: &Request) -> Exchange {
+    pub(crate) fn new(number: u64, request: Request) -> Exchange {
         Exchange {
             number,
-            request: request.clone(),
+            request,
             step: Step::Operation,
             returned: None,
             trouble: None,
@@ -175,7 +175,7 @@ mod tests {
             call,
             serializable: false,
         };
-        Exchange::new(7, &request)
+        Exchange::new(7, request)
     }
 
     fn swap() -> Exchange {
