@@ -230,7 +230,7 @@ fn index_in<T: PartialEq>(all: &[T], one: T) -> u64 {
 #[derive(Debug, Default)]
 struct Names {
     names: Vec<String>,
-    indices: HashMap<String, u32>,
+    indices: HashMap<String, u32, foldhash::fast::RandomState>,
 }
 
 impl Names {

@@ -9,6 +9,9 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use flate2::{Compression, GzBuilder};
 
+/// Most bytes that get the best compression. For more, it would take longer than all the rest of a page.
+const THOROUGH_BYTES_MAX: usize = 32 << 10;
+
 /// Encodes integers.
 #[derive(Debug, Default)]
 pub(super) struct Packer(Vec<u8>);
@@ -24,8 +27,13 @@ impl Packer {
 
     /// The base64 text.
     pub(super) fn finish(self) -> String {
+        let level = if self.0.len() <= THOROUGH_BYTES_MAX {
+            Compression::best()
+        } else {
+            Compression::new(2)
+        };
         // No timestamp or file name in the header, so that the output is reproducible.
-        let mut gzip = GzBuilder::new().write(Vec::new(), Compression::best());
+        let mut gzip = GzBuilder::new().write(Vec::new(), level);
         gzip.write_all(&self.0).expect("writing to memory cannot fail");
         STANDARD.encode(gzip.finish().expect("writing to memory cannot fail"))
     }

@@ -195,7 +195,7 @@ impl RunFolder {
 
     /// Creates `history.jsonl`, which must not exist.
     pub fn history_writer(&self) -> Result<HistoryWriter, RecordError> {
-        HistoryWriter::create(&self.file(HISTORY_FILE))
+        HistoryWriter::of_events(&self.file(HISTORY_FILE))
     }
 
     /// Reads `history.jsonl` event by event, if there is one.

@@ -33,6 +33,16 @@ pub struct LineWriter<T> {
     serialize: fn(&mut Vec<u8>, &T) -> serde_json::Result<()>,
 }
 
+impl HistoryWriter {
+    /// Like [`LineWriter::create`], with a faster way to the same lines.
+    pub(super) fn of_events(path: &Path) -> Result<HistoryWriter, RecordError> {
+        Ok(LineWriter {
+            serialize: super::event_line::write,
+            ..LineWriter::create(path)?
+        })
+    }
+}
+
 impl<T: Serialize> LineWriter<T> {
     /// Creates a file, which must not exist.
     pub fn create(path: &Path) -> Result<LineWriter<T>, RecordError> {

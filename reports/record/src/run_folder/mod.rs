@@ -3,6 +3,7 @@
 mod anomaly;
 mod digest;
 mod error;
+mod event_line;
 mod folder;
 mod gallery;
 mod hunt;
