@@ -4,11 +4,15 @@
 //! exactly if the format says that their values are. Texts, which are all that our own histories have, need no copy.
 
 use std::borrow::Cow;
+use std::cmp::Ordering;
 
 use super::{Event, Value};
 
 /// Starts a marked literal. JSON has to escape it, so the scanner of JSON lines never finds it in a text.
 pub(super) const MARK: char = '\u{1}';
+
+/// The marked `nil` within a collection.
+pub(super) const NIL: &str = "\u{1}nil";
 
 /// Comes before a text that starts with [`MARK`] itself. No literal starts with a quote.
 const ESCAPE: &str = "\u{1}\"";
@@ -103,9 +107,9 @@ pub(super) fn in_namespace(namespace: &str, marked: &str) -> String {
     }
 }
 
-/// Marks `nil` within a collection.
-pub(super) fn nil() -> String {
-    literal("nil")
+/// The order of the marked elements of a set. Shorter ones come first, which puts integers in their order.
+pub(super) fn set_order(one: &str, other: &str) -> Ordering {
+    (one.len(), one).cmp(&(other.len(), other))
 }
 
 /// Marks a sequence of marked elements.

@@ -64,24 +64,39 @@ impl Clock {
     ) -> Result<Option<Nanos>, ParseError> {
         let given = fields.time.and_then(|time| time.number());
         let (trust, has_times) = *self.first.get_or_insert((trust, given.is_some()));
-        if trust == Trust::Times {
-            return match fields.time {
-                Some(time) if given.is_none() && (has_times || time.source != "-1") => {
-                    Err(time.unexpected("a non-negative integer"))
-                }
-                _ if given.is_some() != has_times => Err(ParseError::new(fields.at, MIXED_TIMES)),
-                _ => Ok(given),
-            };
+        if trust == Trust::Times
+            && let Some(time) = fields.time
+            && given.is_none()
+            && (has_times || time.source != "-1")
+        {
+            return Err(time.unexpected("a non-negative integer"));
         }
-        if !has_times {
-            return Ok(None);
+        if !self.accepts(given) {
+            return Err(ParseError::new(fields.at, MIXED_TIMES));
+        }
+        Ok(self.accepted(process, kind, given))
+    }
+
+    /// Whether there was an event, and the next one may have this time.
+    #[inline]
+    pub(super) fn accepts(&self, given: Option<Nanos>) -> bool {
+        self.first
+            .is_some_and(|(trust, has_times)| trust != Trust::Times || given.is_some() == has_times)
+    }
+
+    /// The time of the next event, whose own one the clock [accepts](Clock::accepts).
+    #[inline]
+    pub(super) fn accepted(&mut self, process: u64, kind: EventKind, given: Option<Nanos>) -> Option<Nanos> {
+        let (trust, has_times) = self.first?;
+        if trust == Trust::Times || !has_times {
+            return given.filter(|_| has_times);
         }
         let given = given.filter(|time| *time <= TIME_MAX);
         let in_order = self.in_order(kind, given.unwrap_or(0));
-        Ok(Some(match trust {
+        Some(match trust {
             Trust::Either => self.undecided.time(process, kind, given, in_order),
             Trust::Order | Trust::Times => in_order,
-        }))
+        })
     }
 
     /// Whether events have times, and these are the clock.

@@ -26,7 +26,7 @@ impl Collector {
     /// Adds a line.
     pub(super) fn push(&mut self, number: u64, line: &str) -> Result<(), ParseError> {
         self.lines = LineCounter::default();
-        if self.at == self.text.len() {
+        if self.is_idle() {
             self.text.clear();
             (self.at, self.line) = (0, number);
         } else {
@@ -42,6 +42,12 @@ impl Collector {
         }
         self.text.push_str(line);
         Ok(())
+    }
+
+    /// Whether no event has begun, so that the next line need not be added if it is a whole one.
+    #[inline]
+    pub(super) fn is_idle(&self) -> bool {
+        self.at == self.text.len()
     }
 
     /// The start and end of the next complete event: its map, including brackets.

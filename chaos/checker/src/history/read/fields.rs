@@ -4,6 +4,66 @@ use super::error::ParseError;
 use super::form::{Form, Kind};
 use super::syntax::Syntax;
 
+/// A name that has a meaning.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Field {
+    Process,
+    Kind,
+    F,
+    Key,
+    Value,
+    Time,
+    Error,
+    Exception,
+    Index,
+    RaftIndex,
+    Term,
+    Node,
+    Found,
+    Delete,
+    CapitalProcess,
+    CapitalKind,
+    CapitalF,
+    CapitalKey,
+    CapitalValue,
+    CapitalTime,
+}
+
+impl Field {
+    #[inline(always)]
+    pub(super) fn named(name: &str) -> Option<Field> {
+        Some(match name {
+            "process" => Field::Process,
+            "type" => Field::Kind,
+            "f" => Field::F,
+            "key" => Field::Key,
+            "value" => Field::Value,
+            "time" => Field::Time,
+            "error" => Field::Error,
+            "exception" | "reason" | "cause" => Field::Exception,
+            "index" => Field::Index,
+            "raft-index" => Field::RaftIndex,
+            "term" => Field::Term,
+            "node" => Field::Node,
+            "found" => Field::Found,
+            "delete" => Field::Delete,
+            "Process" => Field::CapitalProcess,
+            "Type" => Field::CapitalKind,
+            "F" => Field::CapitalF,
+            "Key" => Field::CapitalKey,
+            "Value" => Field::CapitalValue,
+            "Time" => Field::CapitalTime,
+            _ => return None,
+        })
+    }
+
+    /// Its bit in a set of fields.
+    #[inline]
+    pub(super) fn bit(self) -> u32 {
+        1 << self as u32
+    }
+}
+
 /// The fields of an event that have a meaning. All others are skipped, whatever they hold.
 #[derive(Default)]
 pub(super) struct Fields<'a> {
@@ -50,31 +110,31 @@ impl<'a> Fields<'a> {
             let Some(form) = forms.next()? else {
                 return Err(ParseError::new(name.at, format!("{} has no value", name.source)));
             };
-            let field = match name.name() {
-                "process" => &mut fields.process,
-                "type" => &mut fields.kind,
-                "f" => &mut fields.f,
-                "key" => &mut fields.key,
-                "value" => &mut fields.value,
-                "time" => &mut fields.time,
-                "error" => &mut fields.error,
-                "exception" | "reason" | "cause" => {
+            let field = match Field::named(name.name()) {
+                Some(Field::Process) => &mut fields.process,
+                Some(Field::Kind) => &mut fields.kind,
+                Some(Field::F) => &mut fields.f,
+                Some(Field::Key) => &mut fields.key,
+                Some(Field::Value) => &mut fields.value,
+                Some(Field::Time) => &mut fields.time,
+                Some(Field::Error) => &mut fields.error,
+                Some(Field::Exception) => {
                     fields.exception = fields.exception.or(form.present());
                     continue;
                 }
-                "index" => &mut fields.index,
-                "raft-index" => &mut fields.raft_index,
-                "term" => &mut fields.term,
-                "node" => &mut fields.node,
-                "found" => &mut fields.found,
-                "delete" => &mut fields.delete,
-                "Process" => &mut process,
-                "Type" => &mut kind,
-                "F" => &mut f,
-                "Key" => &mut key,
-                "Value" => &mut value,
-                "Time" => &mut time,
-                _ => continue,
+                Some(Field::Index) => &mut fields.index,
+                Some(Field::RaftIndex) => &mut fields.raft_index,
+                Some(Field::Term) => &mut fields.term,
+                Some(Field::Node) => &mut fields.node,
+                Some(Field::Found) => &mut fields.found,
+                Some(Field::Delete) => &mut fields.delete,
+                Some(Field::CapitalProcess) => &mut process,
+                Some(Field::CapitalKind) => &mut kind,
+                Some(Field::CapitalF) => &mut f,
+                Some(Field::CapitalKey) => &mut key,
+                Some(Field::CapitalValue) => &mut value,
+                Some(Field::CapitalTime) => &mut time,
+                None => continue,
             };
             if field.replace(form).is_some() {
                 let problem = format!("duplicate field {}", name.source);

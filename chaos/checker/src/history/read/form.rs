@@ -128,7 +128,7 @@ impl<'a> Form<'a> {
 
     fn marked_within(&self, depth: usize) -> Result<Cow<'a, str>, ParseError> {
         let marked = match (self.kind, self.syntax) {
-            (Kind::Nil, _) => scalar::nil().into(),
+            (Kind::Nil, _) => scalar::NIL.into(),
             (Kind::Text, _) => scalar::text(self.unescaped()?),
             (Kind::Keyword | Kind::Atom, Syntax::Edn) => scalar::edn_literal(self.source).into(),
             (Kind::Keyword | Kind::Atom, Syntax::Json) => scalar::json_literal(self.source).into(),
@@ -167,8 +167,7 @@ impl<'a> Form<'a> {
             elements.push(form.marked_within(depth)?);
         }
         if self.kind == Kind::Set {
-            // Shorter ones first, which puts integers in their order.
-            elements.sort_unstable_by(|one, other| (one.len(), one).cmp(&(other.len(), other)));
+            elements.sort_unstable_by(|one, other| scalar::set_order(one, other));
         }
         Ok(elements)
     }

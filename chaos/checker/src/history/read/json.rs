@@ -1,7 +1,7 @@
 //! Validates JSON, and splits what is not one event per line: an array of events, or pretty-printed events.
 //!
-//! The faster parser in `scan` handles lines in exactly the form of our own writer. All others come here, for example with fields in
-//! another order, whitespace, escapes or unknown fields. Both ways give the same event for the same line.
+//! The faster parsers in `scan` and `split` handle the usual lines. All others come here, for example those with escapes or nested
+//! values. All ways give the same event for the same line.
 
 use std::borrow::Cow;
 
@@ -36,6 +36,12 @@ pub(super) fn validate(text: &str) -> Result<(), ParseError> {
         Ok(_) => Ok(()),
         Err(error) => Err(ParseError::json(text, &error)),
     }
+}
+
+/// The length of the value at the start of a text, if it is valid.
+pub(super) fn value_length(text: &str) -> Option<usize> {
+    let mut values = Deserializer::from_str(text).into_iter::<IgnoredAny>();
+    values.next()?.ok().map(|_| values.byte_offset())
 }
 
 /// A text for validation, in which Python's words for numbers that JSON lacks are other values of the same length.

@@ -1,6 +1,6 @@
 //! Reads lines ahead in another thread.
 //!
-//! The thread reads, decompresses, splits the text into lines, and scans the events in the form of our own writer. It is at most a few
+//! The thread reads, decompresses, splits the text into lines, and finds the events that need no parser. It is at most a few
 //! chunks ahead, so memory does not grow with the file. A read error is returned after the lines before it.
 
 use std::char::REPLACEMENT_CHARACTER;
@@ -9,7 +9,9 @@ use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
 use std::thread;
 
 use super::input::{Input, Progress};
+use super::plain::{PlainEvent, Scalars, Source};
 use super::scan::{ScannedEvent, scan};
+use super::split::split;
 
 /// The maximum number of chunks that are read ahead.
 const CHUNKS_AHEAD_MAX: usize = 4;
@@ -30,6 +32,7 @@ pub(super) struct Lines {
 struct Chunk {
     text: String,
     lines: Vec<Line>,
+    scalars: Scalars,
     /// Whether the last line has a line end.
     terminated: bool,
     /// Whether bytes that are not UTF-8 have been replaced by U+FFFD.
@@ -40,7 +43,14 @@ struct Chunk {
 struct Line {
     begin: usize,
     end: usize,
-    event: Option<ScannedEvent>,
+    content: Content,
+}
+
+/// What the reading thread has found in a line.
+enum Content {
+    Scanned(ScannedEvent),
+    Plain(PlainEvent),
+    Other,
 }
 
 impl Lines {
@@ -83,8 +93,23 @@ impl Lines {
 
     /// The event in the current line with the text that it refers to, if the line has the form of our own writer.
     pub(super) fn scanned(&self) -> Option<(&ScannedEvent, &str)> {
-        let event = self.chunk.lines.get(self.next.checked_sub(1)?)?.event.as_ref()?;
-        Some((event, &self.chunk.text))
+        match &self.current()?.content {
+            Content::Scanned(event) => Some((event, &self.chunk.text)),
+            _ => None,
+        }
+    }
+
+    /// The event in the current line with what it refers to, if it is plain.
+    pub(super) fn plain(&self) -> Option<(&PlainEvent, Source<'_>)> {
+        let Chunk { text, scalars, .. } = &self.chunk;
+        match &self.current()?.content {
+            Content::Plain(event) => Some((event, Source { text, scalars })),
+            _ => None,
+        }
+    }
+
+    fn current(&self) -> Option<&Line> {
+        self.chunk.lines.get(self.next.checked_sub(1)?)
     }
 
     /// The number of the line, counted from one.
@@ -108,8 +133,8 @@ impl Lines {
 
     /// The current line without its line end.
     pub(super) fn line(&self) -> &str {
-        let line = self.next.checked_sub(1).and_then(|at| self.chunk.lines.get(at));
-        line.map_or("", |line| &self.chunk.text[line.begin..line.end])
+        self.current()
+            .map_or("", |line| &self.chunk.text[line.begin..line.end])
     }
 }
 
@@ -149,49 +174,51 @@ impl Chunk {
                 (text, !is_truncated)
             }
         };
-        let mut lines = Vec::with_capacity(text.len() / 80);
+        let mut chunk = Chunk {
+            text: String::new(),
+            lines: Vec::with_capacity(text.len() / 80),
+            scalars: Scalars::default(),
+            terminated: text.ends_with(['\n', '\r']) || text.is_empty(),
+            has_invalid_text,
+        };
         let mut begin = 0;
         for end in memchr::memchr_iter(b'\n', text.as_bytes()) {
             let is_pair = text.as_bytes()[begin..end].ends_with(b"\r");
-            lines.push(Line::at(&text, begin, end - usize::from(is_pair)));
-            split_last(&mut lines, &text);
+            chunk.push(&text, begin, end - usize::from(is_pair));
             begin = end + 1;
         }
-        let rest = &text[begin..];
-        let terminated = rest.is_empty() || rest.ends_with('\r');
-        if !rest.is_empty() {
-            lines.push(Line::at(&text, begin, text.len() - usize::from(terminated)));
-            split_last(&mut lines, &text);
+        if begin < text.len() {
+            chunk.push(&text, begin, text.len() - usize::from(chunk.terminated));
         }
+        Chunk { text, ..chunk }
+    }
+
+    /// Adds a line, or several where it contains the line end of old Macs, a `\r` alone. The events that need no parser contain none, so
+    /// they need no search.
+    fn push(&mut self, text: &str, mut begin: usize, end: usize) {
+        loop {
+            let content = self.content(text, begin, end);
+            let length = match content {
+                Content::Other => memchr::memchr(b'\r', &text.as_bytes()[begin..end]),
+                _ => None,
+            };
+            let Some(length) = length else {
+                return self.lines.push(Line { begin, end, content });
+            };
+            self.push(text, begin, begin + length);
+            begin += length + 1;
+        }
+    }
+
+    #[inline]
+    fn content(&mut self, text: &str, begin: usize, end: usize) -> Content {
         // Only the parser tells whether such bytes matter.
-        if has_invalid_text {
-            lines.iter_mut().for_each(|line| line.event = None);
+        if self.has_invalid_text {
+            return Content::Other;
         }
-        Chunk {
-            text,
-            lines,
-            terminated,
-            has_invalid_text,
+        if let Some(event) = scan(text, begin, end) {
+            return Content::Scanned(event);
         }
-    }
-}
-
-/// Splits the last line where it contains the line end of old Macs, a `\r` alone. Events in the form of our own writer contain none, so
-/// they need no search.
-fn split_last(lines: &mut Vec<Line>, text: &str) {
-    while let Some(last) = lines.last_mut()
-        && last.event.is_none()
-        && let Some(length) = memchr::memchr(b'\r', &text.as_bytes()[last.begin..last.end])
-    {
-        let (begin, end) = (last.begin, last.end);
-        *last = Line::at(text, begin, begin + length);
-        lines.push(Line::at(text, begin + length + 1, end));
-    }
-}
-
-impl Line {
-    fn at(text: &str, begin: usize, end: usize) -> Line {
-        let event = scan(text, begin, end);
-        Line { begin, end, event }
+        split(text, begin, end, &mut self.scalars).map_or(Content::Other, Content::Plain)
     }
 }

@@ -2,9 +2,11 @@
 //!
 //! ```text
 //!  folder ──► input     plain, gzip or zstd, detected by content
-//!               └─► lines, scan     on another thread; scan has the events of our own writer
-//!                     ├─► json ─────┐
-//!                     ├─► collect ──┼─► fields of forms ──► operation, with subject and clock
+//!               └─► lines           on another thread, with scan and split
+//!                     ├─► scan      the events of our own writer
+//!                     ├─► split ──────► plain events ─────┐
+//!                     ├─► json ─────┐                     │
+//!                     ├─► collect ──┼─► fields of forms ──┴─► operation, with subject and clock
 //!                     └─► log ──────┘
 //! ```
 //!
@@ -25,12 +27,16 @@ mod json;
 mod lines;
 mod log;
 mod operation;
+mod plain;
 mod scan;
+mod split;
 mod subject;
 mod summary;
 mod syntax;
 mod zstd;
 
+#[cfg(test)]
+mod same_events;
 #[cfg(test)]
 mod same_verdict;
 #[cfg(test)]
@@ -193,6 +199,34 @@ impl Reader {
             self.summary.events += 1;
             return event.with_event(text, |event| take(number, event));
         }
+        if let Some((plain, source)) = self.lines.plain()
+            && self.expects(plain.syntax)
+            && let Some(event) = self.interpreter.plain_event(plain, source)
+        {
+            self.summary.lines += 1;
+            self.summary.events += 1;
+            return take(number, event);
+        }
+        self.parse_line(take)
+    }
+
+    /// Whether an event in this syntax may begin with the current line.
+    #[inline]
+    fn expects(&self, syntax: Syntax) -> bool {
+        match self.format {
+            Some(Format::Jsonl) => syntax == Syntax::Json,
+            Some(Format::Edn | Format::Porcupine) => syntax == Syntax::Edn && self.collector.is_idle(),
+            Some(Format::Log) | None => false,
+        }
+    }
+
+    /// Takes a line of any content.
+    #[inline(never)]
+    fn parse_line<E: From<ReadError>>(
+        &mut self,
+        take: &mut impl FnMut(u64, Event<'_>) -> Result<(), E>,
+    ) -> Result<(), E> {
+        let number = self.lines.number();
         let text = self.lines.line();
         if self.lines.has_invalid_text() {
             self.interpreter.has_invalid_text = true;

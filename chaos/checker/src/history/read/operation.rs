@@ -15,6 +15,7 @@ use super::clock::{Clock, Trust};
 use super::error::{ParseError, excerpt};
 use super::fields::Fields;
 use super::form::{Form, Kind};
+use super::plain::{PlainEvent, Source};
 use super::subject::{Subjects, side, without_key};
 use crate::history::event::kind_named;
 use crate::history::{Event, Function, Value};
@@ -142,6 +143,36 @@ impl Interpreter {
                 .or(subject.error)
                 .or_else(|| words(fields.exception)),
         }))
+    }
+
+    /// Interprets the next event as [`Interpreter::event`] would, if the events before it have settled all conventions and it is valid.
+    /// Otherwise nothing changes.
+    #[inline]
+    pub(super) fn plain_event<'a>(&mut self, plain: &PlainEvent, source: Source<'a>) -> Option<Event<'a>> {
+        let is_numbered = self.is_numbered?;
+        if self.has_invalid_text || !self.clock.accepts(plain.time) {
+            return None;
+        }
+        let (key, mut value) = self.subjects.of_plain(plain, source)?;
+        if let Some(found) = plain
+            .found
+            .filter(|_| is_numbered && plain.kind == EventKind::Fail)
+            && let Value::Pair(expected, _) = &mut value
+        {
+            *expected = source.present(found).map(Cow::Borrowed);
+        }
+        Some(Event {
+            process: plain.process,
+            kind: plain.kind,
+            f: plain.f,
+            key,
+            value,
+            time: self.clock.accepted(plain.process, plain.kind, plain.time),
+            index: plain.index.filter(|_| !is_numbered).or(plain.raft_index),
+            term: plain.term,
+            node: plain.node.map(|node| node.of(source.text)),
+            error: plain.error.map(|error| error.of(source.text)),
+        })
     }
 
     /// Counts an event and passes it on, as soon as its key is certain.

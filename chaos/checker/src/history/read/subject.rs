@@ -17,6 +17,7 @@ use record::EventKind;
 use super::error::ParseError;
 use super::fields::Fields;
 use super::form::{Form, Kind};
+use super::plain::{PlainEvent, ScalarKind, Shape, Source};
 use crate::history::{Function, Value, scalar};
 
 /// How the events so far have their keys and values.
@@ -34,14 +35,16 @@ pub(super) struct Subjects {
     versioned: Option<bool>,
     /// The open operations without a field `key`, by process.
     open: HashMap<u64, Invocation, DefaultHashBuilder>,
+    /// Completed ones, whose memory is used again.
+    spare: Vec<Invocation>,
 }
 
 /// What a completion may omit or replace.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 struct Invocation {
     key: String,
-    /// The value as it is written, if it is a keyword or text.
-    word: Option<String>,
+    /// The value as it is written, if it is a keyword or text; otherwise empty.
+    word: String,
 }
 
 /// What an event is about. The key and the values are marked.
@@ -89,11 +92,10 @@ impl Subjects {
         let form = self.without_version(f, form, may_differ)?;
         let word = form.filter(|form| matches!(form.kind, Kind::Keyword | Kind::Text));
         if kind == EventKind::Invoke && !self.has_key_field {
-            let (key, word) = (key.to_string(), word.map(|word| word.source.to_owned()));
-            self.open.insert(process, Invocation { key, word });
+            self.invoke(process, &key, word.map_or("", |word| word.source));
         }
         let is_error = |word: &Form<'_>| match &invocation {
-            Some(invocation) => invocation.word.as_deref() != Some(word.source),
+            Some(invocation) => invocation.word != word.source,
             None => word.kind == Kind::Keyword,
         };
         let (value, error) = match word.filter(|word| has_failed(kind) && is_error(word)) {
@@ -102,6 +104,65 @@ impl Subjects {
             None => (value(f, form)?, None),
         };
         Ok(Subject { key, value, error })
+    }
+
+    /// The key and value of the next event, as [`Subjects::of`] would find them. `None`, and nothing has changed, if the event might
+    /// decide something about the history, be invalid, or have an error in place of its value.
+    #[inline]
+    pub(super) fn of_plain<'a>(
+        &mut self,
+        event: &PlainEvent,
+        source: Source<'a>,
+    ) -> Option<(&'a str, Value<'a>)> {
+        if self.is_uncertain || self.versioned != Some(false) {
+            return None;
+        }
+        let is_invocation = event.kind == EventKind::Invoke;
+        let key_field = event.key.and_then(|key| source.present(key));
+        let (key, shape) = if self.has_key_in_value && self.keyed == Some(true) {
+            let (key, value) = event.value.pair()?;
+            (source.marked(key), value)
+        } else {
+            let has_no_keys = key_field.is_none() && self.keyed == Some(false);
+            let may_have_key = is_invocation && event.f == Function::Read && event.value.pair().is_some();
+            if may_have_key || !(self.has_key_field || has_no_keys) {
+                return None;
+            }
+            (key_field.unwrap_or_default(), event.value)
+        };
+        let value = source.value(event.f, shape)?;
+        let word = match shape {
+            Shape::One(one) => Some(source.scalar(one)),
+            _ => None,
+        };
+        let word = word.filter(|word| matches!(word.kind, ScalarKind::Keyword | ScalarKind::Text));
+        if let Some(word) = word.filter(|_| has_failed(event.kind)) {
+            let is_value = match self.open.get(&event.process) {
+                Some(invocation) => invocation.word == word.source.of(source.text),
+                None => word.kind == ScalarKind::Text,
+            };
+            is_value.then_some(())?;
+        }
+        if !is_invocation {
+            self.spare.extend(self.open.remove(&event.process));
+        } else if !self.has_key_field {
+            self.invoke(
+                event.process,
+                key,
+                word.map_or("", |word| word.source.of(source.text)),
+            );
+        }
+        Some((key, value))
+    }
+
+    #[inline]
+    fn invoke(&mut self, process: u64, key: &str, word: &str) {
+        let invocation = self
+            .open
+            .entry(process)
+            .or_insert_with(|| self.spare.pop().unwrap_or_default());
+        key.clone_into(&mut invocation.key);
+        word.clone_into(&mut invocation.word);
     }
 
     /// Whether values are `[version value]`.
@@ -152,7 +213,7 @@ impl Subjects {
 
 /// The value of an event that was taken for `[key value]` in error.
 pub(super) fn without_key<'a>(kind: EventKind, first: Cow<'a, str>, rest: Value<'a>) -> Value<'a> {
-    let or_nil = |side: Option<Cow<'a, str>>| side.unwrap_or_else(|| scalar::nil().into());
+    let or_nil = |side: Option<Cow<'a, str>>| side.unwrap_or_else(|| scalar::NIL.into());
     match rest {
         // The value of the invocation applies.
         _ if has_failed(kind) => Value::Absent,

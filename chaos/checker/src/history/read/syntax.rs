@@ -218,7 +218,8 @@ const ENDS_ATOM: [bool; 256] = table(b" ,\t\r\n;\"()[]{}\xC2");
 /// Which bytes affect where a form ends.
 const DELIMITERS: [bool; 256] = table(b"\n;\"\\()[]{}");
 
-const fn table(bytes: &[u8]) -> [bool; 256] {
+/// Which bytes are among these.
+pub(super) const fn table(bytes: &[u8]) -> [bool; 256] {
     let mut table = [false; 256];
     let mut at = 0;
     while at < bytes.len() {
