@@ -44,6 +44,8 @@ mod differential;
 #[doc = include_str!("../README.md")]
 struct Readme;
 
+use std::thread::{self, ScopedJoinHandle};
+
 use record::{CheckName, Event, Nanos, Observation};
 
 use crate::history::History;
@@ -64,6 +66,9 @@ pub const DATA_TYPES: &[&str] = models::NAMES;
 
 /// The default of [`Options::search_budget`].
 pub const SEARCH_BUDGET: usize = 10_000_000;
+
+/// The number of operations from which a check is worth a thread of its own.
+const LONG_HISTORY: usize = 10_000;
 
 /// What to check in a history.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -167,27 +172,28 @@ pub fn check(history: &History, options: &Options) -> Vec<Check> {
         .as_ref()
         .and_then(|given| history.initial_value(given));
     let initial = initial.as_deref();
-    let mut checks = Vec::new();
-    if options.linearizable {
-        let parameters = Parameters {
-            data_type,
-            initial,
-            budget: options.search_budget,
-        };
-        checks.push(linearizable::check(history, parameters));
-    }
-    // Both assume that every change replaces the whole value.
-    if data_type == "register" {
-        let from = options.final_reads_from;
+    let parameters = Parameters {
+        data_type,
+        initial,
+        budget: options.search_budget,
+    };
+    // The other checks assume that every change replaces the whole value.
+    let is_register = data_type == "register";
+    let index_order = || (is_register && options.index_order).then(|| index::check(history, initial));
+    thread::scope(|scope| {
+        // This one takes the longest, and cannot use several processors.
+        let is_long = history.operations().len() >= LONG_HISTORY;
+        let beside = is_long.then(|| scope.spawn(index_order));
+        let mut checks = Vec::new();
+        if options.linearizable {
+            checks.push(linearizable::check(history, parameters));
+        }
+        let from = options.final_reads_from.filter(|_| is_register);
         checks.extend(from.map(|from| lost::check(history, from, initial)));
-        checks.extend(
-            options
-                .index_order
-                .then(|| index::check(history, initial))
-                .flatten(),
-        );
-    }
-    checks
+        let joined = |thread: ScopedJoinHandle<'_, _>| thread.join().expect("a check does not panic");
+        checks.extend(beside.map_or_else(index_order, joined).flatten());
+        checks
+    })
 }
 
 /// The most severe outcome of the checks that were not skipped; inconclusive if there are none.

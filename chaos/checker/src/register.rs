@@ -2,6 +2,7 @@
 
 use std::collections::HashMap;
 
+use foldhash::fast::FixedState;
 use record::{EventKind, Function};
 
 use crate::general::Call;
@@ -89,7 +90,7 @@ pub(super) struct Register {
     /// The number of distinct values, including [`ABSENT`].
     pub(super) values: u32,
     /// The values of failed writes, each with the number of its operation in the history.
-    pub(super) failed: HashMap<ValueId, u32>,
+    pub(super) failed: HashMap<ValueId, u32, FixedState>,
 }
 
 /// The operations of each key.
@@ -201,7 +202,7 @@ impl Register {
         let mut register = Register {
             ops: Vec::with_capacity(operations.len()),
             values: 0,
-            failed: HashMap::new(),
+            failed: HashMap::default(),
         };
         let all = history.operations();
         // A register with an initial value that is never deleted is never absent, so nil means that the result was not recorded.

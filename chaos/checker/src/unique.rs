@@ -273,7 +273,7 @@ mod tests {
         Register {
             ops: ops.collect(),
             values: 3,
-            failed: HashMap::new(),
+            failed: HashMap::default(),
         }
     }
 
@@ -309,7 +309,7 @@ mod tests {
             let register = Register {
                 ops,
                 values: 3,
-                failed: HashMap::new(),
+                failed: HashMap::default(),
             };
             zones::check(&unique_writes(&register).unwrap()).is_ok()
         };

@@ -1,6 +1,7 @@
 //! A string interner.
 
 use std::hash::BuildHasher as _;
+use std::sync::OnceLock;
 
 use hashbrown::{DefaultHashBuilder, HashTable};
 
@@ -9,12 +10,24 @@ use hashbrown::{DefaultHashBuilder, HashTable};
 pub(crate) struct Interner {
     text: String,
     ends: Vec<u64>,
-    /// Pairs of hash and number. The hash is stored so that growing the table does not have to read the strings.
-    numbers: HashTable<(u32, u32)>,
+    /// Pairs of hash and number. The hash is stored so that growing the table does not have to read the strings. It is
+    /// built when it is first needed.
+    numbers: OnceLock<HashTable<(u32, u32)>>,
     hasher: DefaultHashBuilder,
 }
 
 impl Interner {
+    /// Numbers strings that are known to be distinct. That is much faster than to look each one up.
+    pub(super) fn of_distinct(texts: impl ExactSizeIterator<Item = impl AsRef<str>>) -> Interner {
+        let mut all = Interner::default();
+        all.ends.reserve_exact(texts.len());
+        for text in texts {
+            all.text.push_str(text.as_ref());
+            all.ends.push(all.text.len() as u64);
+        }
+        all
+    }
+
     /// The number of a string. Adds it if it is new.
     ///
     /// # Panics
@@ -22,12 +35,7 @@ impl Interner {
     /// With more than 2³² distinct strings.
     pub(crate) fn number(&mut self, text: &str) -> u32 {
         let hash = self.hasher.hash_one(text) as u32;
-        let Interner {
-            text: all,
-            ends,
-            numbers,
-            ..
-        } = self;
+        let (all, ends, numbers) = self.parts();
         let same = |(other, number): &(u32, u32)| *other == hash && at(all, ends, *number) == text;
         if let Some((_, number)) = numbers.find(spread(hash), same) {
             return *number;
@@ -43,7 +51,7 @@ impl Interner {
     pub(super) fn find(&self, text: &str) -> Option<u32> {
         let hash = self.hasher.hash_one(text) as u32;
         let same = |(other, number): &(u32, u32)| *other == hash && self.get(*number) == text;
-        self.numbers.find(spread(hash), same).map(|(_, number)| *number)
+        self.numbers().find(spread(hash), same).map(|(_, number)| *number)
     }
 
     /// Whether any string has this character.
@@ -53,10 +61,10 @@ impl Interner {
 
     /// Reserves memory: `missing` returns the expected number of additional elements for a current number. Failures are ignored.
     pub(crate) fn reserve(&mut self, missing: impl Fn(usize) -> usize) {
-        let _ = self.text.try_reserve_exact(missing(self.text.len()));
-        let _ = self.ends.try_reserve_exact(missing(self.ends.len()));
-        let more = missing(self.numbers.len());
-        let _ = self.numbers.try_reserve(more, |(hash, _)| spread(*hash));
+        let (all, ends, numbers) = self.parts();
+        let _ = all.try_reserve_exact(missing(all.len()));
+        let _ = ends.try_reserve_exact(missing(ends.len()));
+        let _ = numbers.try_reserve(missing(numbers.len()), |(hash, _)| spread(*hash));
     }
 
     pub(crate) fn get(&self, number: u32) -> &str {
@@ -66,8 +74,28 @@ impl Interner {
     pub(crate) fn len(&self) -> usize {
         self.ends.len()
     }
+
+    #[inline]
+    fn numbers(&self) -> &HashTable<(u32, u32)> {
+        self.numbers.get_or_init(|| {
+            let mut numbers = HashTable::with_capacity(self.len());
+            for number in 0..self.len() as u32 {
+                let hash = self.hasher.hash_one(self.get(number)) as u32;
+                numbers.insert_unique(spread(hash), (hash, number), |(hash, _)| spread(*hash));
+            }
+            numbers
+        })
+    }
+
+    #[inline]
+    fn parts(&mut self) -> (&mut String, &mut Vec<u64>, &mut HashTable<(u32, u32)>) {
+        self.numbers();
+        let numbers = self.numbers.get_mut().expect("the table has been built");
+        (&mut self.text, &mut self.ends, numbers)
+    }
 }
 
+#[inline]
 fn at<'a>(all: &'a str, ends: &[u64], number: u32) -> &'a str {
     let number = number as usize;
     let start = if number == 0 { 0 } else { ends[number - 1] };
@@ -94,5 +122,16 @@ mod tests {
         }
         assert_eq!(texts.number(""), 3000);
         assert_eq!(texts.get(3000), "");
+    }
+
+    #[test]
+    fn distinct_strings_are_found_later() {
+        let distinct = || Interner::of_distinct(["a", "", "bc"].into_iter());
+        assert_eq!(
+            ["bc", "", "b"].map(|text| distinct().find(text)),
+            [Some(2), Some(1), None]
+        );
+        let mut texts = distinct();
+        assert_eq!(["b", "a", "b"].map(|text| texts.number(text)), [3, 0, 3]);
     }
 }

@@ -19,7 +19,8 @@ pub mod write;
 #[cfg(test)]
 mod round_trip;
 
-use std::collections::HashMap;
+use std::cmp::Reverse;
+use std::collections::{BinaryHeap, HashMap};
 
 use hashbrown::DefaultHashBuilder;
 use record::{EventKind, MISMATCH, Nanos};
@@ -305,20 +306,20 @@ impl History {
     pub(crate) fn in_order(&self) -> impl Iterator<Item = (u32, bool)> {
         let all = &self.operations;
         let start = |number: &u32| all[*number as usize].start;
-        let end = |number: &u32| all[*number as usize].end;
         let mut starts: Vec<u32> = (0..all.len() as u32).collect();
         if !starts.is_sorted_by_key(start) {
             starts.sort_by_key(start);
         }
-        let mut ends: Vec<u32> = (0..all.len() as u32)
-            .filter(|number| end(number) != NONE)
-            .collect();
-        ends.sort_by_key(end);
-        let (mut starts, mut ends) = (starts.into_iter().peekable(), ends.into_iter().peekable());
-        std::iter::from_fn(move || match (starts.peek(), ends.peek()) {
-            (Some(next), Some(last)) if start(next) > end(last) => Some((ends.next()?, true)),
-            (Some(_), _) => Some((starts.next()?, false)),
-            (None, _) => Some((ends.next()?, true)),
+        let mut starts = starts.into_iter().peekable();
+        // No operation ends before it starts, so the next completion is that of an open one.
+        let mut open = BinaryHeap::new();
+        std::iter::from_fn(move || {
+            let first_end = open.peek().map_or(NONE, |Reverse((end, _))| *end);
+            let Some(number) = starts.next_if(|next| start(next) <= first_end) else {
+                return open.pop().map(|Reverse((_, number))| (number, true));
+            };
+            open.extend(all[number as usize].end().map(|end| Reverse((end, number))));
+            Some((number, false))
         })
     }
 }

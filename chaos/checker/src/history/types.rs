@@ -35,13 +35,18 @@ impl Types {
             has_literals,
             has_quotes: false,
         };
-        for number in 0..types.marked.len() as u32 {
+        let mut has_quotes = false;
+        *strings = Interner::of_distinct((0..types.marked.len() as u32).map(|number| {
             let one = Scalar::of(types.marked.get(number));
             let name = types.name(one);
-            types.has_quotes |= name != one.untyped();
-            let named = strings.number(&name);
-            debug_assert_eq!(named, number, "two values are named {name}");
-        }
+            has_quotes |= name.len() != one.untyped().len();
+            name
+        }));
+        types.has_quotes = has_quotes;
+        debug_assert!(
+            (0..strings.len() as u32).all(|number| strings.find(strings.get(number)) == Some(number)),
+            "two values have the same name"
+        );
         types
     }
 

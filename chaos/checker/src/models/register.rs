@@ -2,6 +2,8 @@
 
 use std::collections::HashSet;
 
+use foldhash::fast::FixedState;
+
 use super::{Interner, RecordedCall, UnsupportedOperation};
 use crate::general::{self, Call, Kind, Model, SearchResult};
 use crate::register::{ABSENT, Action};
@@ -53,7 +55,7 @@ fn unobserved(calls: &[Call<Action>]) -> Vec<bool> {
         Action::Write(_) | Action::Mismatch(_) => None,
     };
     let known = calls.iter().filter(|call| !call.is_unknown());
-    let mut all_seen: HashSet<u32> = known.filter_map(seen).collect();
+    let mut all_seen: HashSet<u32, FixedState> = known.filter_map(seen).collect();
     let mut unobserved: Vec<bool> = calls.iter().map(Call::is_unknown).collect();
     loop {
         let before = all_seen.len();

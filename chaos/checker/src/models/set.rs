@@ -5,6 +5,8 @@
 
 use std::collections::{BTreeSet, HashMap};
 
+use foldhash::fast::FixedState;
+
 use super::{Interner, RecordedCall, UnsupportedOperation};
 use crate::general::{self, Call, Kind, Model, SearchResult};
 
@@ -80,7 +82,7 @@ fn grows(calls: &[Call<Op>], time: i64) -> bool {
     }
     reads.sort_by_key(|(seen, _)| seen.len());
     // For each element, the start of the first add and the earliest end of any.
-    let mut adds: HashMap<u32, (i64, i64)> = HashMap::new();
+    let mut adds: HashMap<u32, (i64, i64), FixedState> = HashMap::default();
     for call in calls.iter().filter(|call| call.start <= time) {
         if let Op::Add(element) = call.op {
             let end = if call.end <= time {
