@@ -24,6 +24,13 @@ pub(super) struct Map {
 }
 
 impl Map {
+    pub(super) fn of(keys: BTreeMap<String, Versioned>) -> Map {
+        Map {
+            keys: Arc::new(keys),
+            ..Map::default()
+        }
+    }
+
     pub(super) fn get(&self, key: &str) -> Option<&Versioned> {
         match self.overlay.get(key) {
             Some(version) => version.as_ref(),

@@ -381,11 +381,18 @@ impl Store {
             history: History::starting_after(applied),
             ..Store::default()
         };
-        for (key, version) in keys {
-            if !(mutant!(M33) && version.index == applied) {
-                store.put_version(key, version);
+        // From keys that are sorted already, the map is built without a search.
+        let keys = keys
+            .into_iter()
+            .filter(|(_, version)| !(mutant!(M33) && version.index == applied));
+        let keys: BTreeMap<String, Versioned> = keys.collect();
+        for (key, version) in &keys {
+            store.map_digest = store.map_digest.wrapping_add(fingerprint(key, version));
+            if version.value.is_none() {
+                store.tombstones.insert(version.index, key.clone());
             }
         }
+        (store.keys, store.map) = (keys.len() as u64, Map::of(keys));
         for (id, session) in sessions.into_iter().filter(|_| !mutant!(M44)) {
             store.sessions.restore(id, session);
         }

@@ -3,11 +3,21 @@
 use super::membership::Configuration;
 use super::types::NodeId;
 
+/// With fewer voters than this, nothing is allocated.
+const VOTERS_ON_STACK: usize = 8;
+
 /// The largest value that a quorum has reached: a majority of the voters and, in a joint configuration, also a majority of the
 /// outgoing voters (§6 of the Raft paper). Learners do not count.
 pub(crate) fn reached_by_quorum(configuration: &Configuration, reached: impl Fn(NodeId) -> u64) -> u64 {
     let by_majority_of = |voters: &mut dyn Iterator<Item = NodeId>| {
-        let mut values: Vec<u64> = voters.map(&reached).collect();
+        let (mut few, mut count) = ([0; VOTERS_ON_STACK], 0);
+        for (value, voter) in few.iter_mut().zip(&mut *voters) {
+            (*value, count) = (reached(voter), count + 1);
+        }
+        if count < VOTERS_ON_STACK {
+            return reached_by_majority(&mut few[..count], count);
+        }
+        let mut values: Vec<u64> = few.into_iter().chain(voters.map(&reached)).collect();
         let voters = values.len();
         reached_by_majority(&mut values, voters)
     };

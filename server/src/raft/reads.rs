@@ -225,6 +225,11 @@ impl Core {
 
     /// Answers the reads whose round a quorum has confirmed.
     pub(super) fn finish_reads(&mut self) {
+        match &self.role {
+            Role::Leader(leadership)
+                if !leadership.reads.is_empty() || !leadership.lease_rounds.is_empty() => {}
+            _ => return,
+        }
         let confirmed = if mutant!(M37) {
             u64::MAX
         } else {

@@ -19,6 +19,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use prost::Message as _;
+use prost::encoding::encoded_len_varint;
 use proto::storage::{
     self, SnapshotChunk, SnapshotHead, SnapshotKey, SnapshotReply, SnapshotSession, snapshot_reply,
 };
@@ -32,6 +33,12 @@ const CHUNK_HEADER_BYTES: usize = 20;
 const HEAD: u32 = 1;
 const CHUNK: u32 = 2;
 const END: u32 = 3;
+
+/// Field number and wire type of [`SnapshotChunk::keys`], and of the fields of a [`SnapshotKey`].
+const KEYS_TAG: u8 = 1 << 3 | 2;
+const KEY_TAG: u8 = 1 << 3 | 2;
+const VALUE_TAG: u8 = 2 << 3 | 2;
+const INDEX_TAG: u8 = 3 << 3;
 
 /// A chunk ends once it reaches this size.
 const CHUNK_BYTES: usize = 256 << 10;
@@ -77,37 +84,41 @@ pub(crate) fn encode<E>(
     mut write: impl FnMut(&[u8]) -> Result<(), E>,
 ) -> Result<(u64, u64), E> {
     let (mut id, mut total, mut number) = (Id::EMPTY, 0, 0);
-    let mut put = |kind: Option<u32>, payload: &[u8]| {
-        let mut piece = Vec::with_capacity(CHUNK_HEADER_BYTES + payload.len());
+    // The payload of a chunk follows the room for its header, so that it is not copied.
+    let mut put = |kind: Option<u32>, piece: &mut Vec<u8>| {
         if let Some(kind) = kind {
-            piece.extend_from_slice(&header(kind, number, payload));
+            let (room, payload) = piece.split_at_mut(CHUNK_HEADER_BYTES);
+            room.copy_from_slice(&header(kind, number, payload));
             number += 1;
         }
-        piece.extend_from_slice(payload);
         total += piece.len() as u64;
-        id = id.and(&piece);
-        write(&piece).map(|()| (id, total, number))
+        id = id.and(piece);
+        write(piece)?;
+        piece.truncate(CHUNK_HEADER_BYTES);
+        Ok((id, total, number))
     };
-    put(None, &MAGIC)?;
-    put(Some(HEAD), &head(state, meta).encode_to_vec())?;
-    let mut chunk = SnapshotChunk::default();
+    put(None, &mut MAGIC.to_vec())?;
+    let mut chunk = vec![0; CHUNK_HEADER_BYTES];
+    chunk.extend(head(state, meta).encode_to_vec());
+    put(Some(HEAD), &mut chunk)?;
     let mut bytes = 0;
     for (key, version) in state.keys.iter() {
         bytes += key.len() + version.value.as_ref().map_or(0, Bytes::len) + 16;
-        chunk.keys.push(key_to_wire(key, version));
+        append_key(&mut chunk, key, version);
         if bytes >= CHUNK_BYTES {
-            put(Some(CHUNK), &chunk.encode_to_vec())?;
-            (chunk, bytes) = (SnapshotChunk::default(), 0);
+            put(Some(CHUNK), &mut chunk)?;
+            bytes = 0;
         }
     }
     for (session_id, session) in &state.sessions {
-        chunk.sessions.push(session_to_wire(*session_id, session));
-        if chunk.encoded_len() >= CHUNK_BYTES {
-            put(Some(CHUNK), &chunk.encode_to_vec())?;
-            chunk = SnapshotChunk::default();
+        // Messages that follow each other are read as one.
+        let (keys, sessions) = (Vec::new(), vec![session_to_wire(*session_id, session)]);
+        chunk.extend(SnapshotChunk { keys, sessions }.encode_to_vec());
+        if chunk.len() - CHUNK_HEADER_BYTES >= CHUNK_BYTES {
+            put(Some(CHUNK), &mut chunk)?;
         }
     }
-    let (id, total, number) = put(Some(CHUNK), &chunk.encode_to_vec())?;
+    let (id, total, number) = put(Some(CHUNK), &mut chunk)?;
     let total_with_end = total + CHUNK_HEADER_BYTES as u64 + 16;
     let mut end = id.number().to_le_bytes().to_vec();
     end.extend_from_slice(&total_with_end.to_le_bytes());
@@ -139,6 +150,39 @@ fn head(state: &Frozen, meta: &SnapshotMeta) -> SnapshotHead {
         sessions: state.sessions.len() as u64,
         cluster_id: state.cluster_id,
     }
+}
+
+/// Appends the encoding of a [`SnapshotChunk`] with one key. Building that message first would copy the key, and take three times as long.
+fn append_key(chunk: &mut Vec<u8>, key: &str, version: &Versioned) {
+    let key = (!key.is_empty()).then_some(key.as_bytes());
+    let fields = [(KEY_TAG, key), (VALUE_TAG, version.value.as_deref())];
+    let index = (version.index != 0).then_some(version.index);
+    let field_bytes = |field: &[u8]| 1 + encoded_len_varint(field.len() as u64) + field.len();
+    let len = fields
+        .iter()
+        .filter_map(|(_, field)| field.map(field_bytes))
+        .sum::<usize>()
+        + index.map_or(0, |index| 1 + encoded_len_varint(index));
+    append_number(chunk, KEYS_TAG, len as u64);
+    for (tag, field) in fields {
+        if let Some(field) = field {
+            append_number(chunk, tag, field.len() as u64);
+            chunk.extend_from_slice(field);
+        }
+    }
+    if let Some(index) = index {
+        append_number(chunk, INDEX_TAG, index);
+    }
+}
+
+/// Appends a tag and a varint.
+fn append_number(chunk: &mut Vec<u8>, tag: u8, mut number: u64) {
+    chunk.push(tag);
+    while number >= 0x80 {
+        chunk.push(number as u8 | 0x80);
+        number >>= 7;
+    }
+    chunk.push(number as u8);
 }
 
 fn key_to_wire(key: &str, version: &Versioned) -> SnapshotKey {
@@ -433,5 +477,26 @@ impl Reader {
         } else {
             Err(invalid("a chunk is damaged", at).into())
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn keys_are_encoded_as_their_message_is() {
+        let (mut chunk, mut message) = (Vec::new(), SnapshotChunk::default());
+        for key in [0, 1, 127, 128].map(|len| "k".repeat(len)) {
+            for len in [None, Some(0), Some(120), Some(20_000)] {
+                for index in [0, 127, 128, u64::MAX] {
+                    let value = len.map(|len| vec![7; len].into());
+                    let version = Versioned { value, index };
+                    append_key(&mut chunk, &key, &version);
+                    message.keys.push(key_to_wire(&key, &version));
+                }
+            }
+        }
+        assert!(chunk == message.encode_to_vec());
     }
 }
