@@ -234,13 +234,18 @@ impl Groups {
 
     /// When [`Groups::start`] is to be called next; it may have passed. It changes with every other call.
     pub fn next_due(&self) -> Option<Nanos> {
-        let due = self.pools.iter().filter_map(|pool| pool.due(self.acknowledged));
-        due.min()
+        self.pools.iter().fold(None, |first, pool| match first {
+            Some(time) if time <= pool.earliest() => first,
+            _ => first.into_iter().chain(pool.due(self.acknowledged)).min(),
+        })
     }
 
     /// Starts an operation that is due. If it returns none, nothing is due any more at `now`.
     pub fn start(&mut self, workload: &Workload, now: Nanos) -> Option<(Started, Call)> {
-        (0..self.pools.len()).find_map(|pool| self.start_in(pool, workload, now))
+        (0..self.pools.len()).find_map(|pool| {
+            let may_be_due = self.pools[pool].earliest() <= now;
+            may_be_due.then(|| self.start_in(pool, workload, now))?
+        })
     }
 
     fn start_in(&mut self, index: usize, workload: &Workload, now: Nanos) -> Option<(Started, Call)> {

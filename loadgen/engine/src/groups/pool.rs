@@ -92,6 +92,11 @@ impl Pool {
         due.into_iter().flatten().min()
     }
 
+    /// It is not [due](Self::due) before this time, which is much faster to tell.
+    pub(super) fn earliest(&self) -> Nanos {
+        self.next_arrival
+    }
+
     fn due_of(&self, is_write: bool, acknowledged: Nanos) -> Option<Nanos> {
         let backoff = self.backoffs[usize::from(is_write)].filter(|_| !self.is_retired)?;
         let due = self.next_arrival.max(self.end_of(backoff, acknowledged));

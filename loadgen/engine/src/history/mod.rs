@@ -188,7 +188,7 @@ impl EventTemplate {
             self.process,
             EventKind::Invoke,
             self.function,
-            self.key.to_string(),
+            String::from(&*self.key),
             self.value.clone(),
             0,
         )
