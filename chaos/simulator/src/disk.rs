@@ -162,11 +162,15 @@ impl File {
         let known = sectors.start as usize..self.bytes.len().min(sectors.end as usize);
         let old = self.bytes.get(known).unwrap_or_default().to_vec();
         self.unsynced.record_write(sectors, old);
-        let end = at + bytes.len();
-        if self.bytes.len() < end {
-            self.extend(end);
+        if self.bytes.len() < at {
+            self.extend(at);
         }
-        self.bytes[at..end].copy_from_slice(bytes);
+        let (inside, beyond) = bytes.split_at(bytes.len().min(self.bytes.len() - at));
+        self.bytes[at..at + inside.len()].copy_from_slice(inside);
+        if !beyond.is_empty() {
+            self.bytes.extend_from_slice(beyond);
+            self.unsynced.len_bytes = self.bytes.len() as u64;
+        }
     }
 
     fn extend(&mut self, len: usize) {

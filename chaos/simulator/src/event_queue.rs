@@ -7,13 +7,30 @@ use std::collections::BinaryHeap;
 
 use record::Nanos;
 
+/// The bits of a [`Place`] for its slot. The remaining 40 of its lower half count more events than a run has in a day.
+const SLOT_BITS: u32 = 24;
+
+/// Time, sequence number and slot of an event, as one number, which is compared without a branch.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct Place(u128);
+
+impl Place {
+    fn time(self) -> Nanos {
+        (self.0 >> 64) as Nanos
+    }
+
+    fn slot(self) -> usize {
+        self.0 as usize & ((1 << SLOT_BITS) - 1)
+    }
+}
+
 /// Events by time.
 #[derive(Debug)]
 pub(super) struct EventQueue<T> {
-    /// Time, sequence number and slot. Events are large, so the heap does not move them.
-    order: BinaryHeap<Reverse<(Nanos, u64, u32)>>,
+    /// Events are large, so the heap does not move them.
+    order: BinaryHeap<Reverse<Place>>,
     slots: Vec<Option<T>>,
-    free: Vec<u32>,
+    free: Vec<usize>,
     sequence: u64,
 }
 
@@ -33,41 +50,44 @@ impl<T> EventQueue<T> {
     pub(super) fn schedule(&mut self, time: Nanos, event: T) {
         let slot = match self.free.pop() {
             Some(slot) => {
-                self.slots[slot as usize] = Some(event);
+                self.slots[slot] = Some(event);
                 slot
             }
             None => {
+                assert!(self.slots.len() < 1 << SLOT_BITS, "too many events are pending");
                 self.slots.push(Some(event));
-                (self.slots.len() - 1) as u32
+                self.slots.len() - 1
             }
         };
+        self.enqueue(time, slot);
+    }
+
+    fn enqueue(&mut self, time: Nanos, slot: usize) {
         self.sequence += 1;
-        self.order.push(Reverse((time, self.sequence, slot)));
+        let rest = self.sequence << SLOT_BITS | slot as u64;
+        self.order
+            .push(Reverse(Place(u128::from(time) << 64 | u128::from(rest))));
     }
 
     /// The next event and its time, unless it is later than `until`.
     pub(super) fn pop_until(&mut self, until: Nanos) -> Option<(Nanos, T)> {
-        let Reverse((time, ..)) = self.order.peek()?;
-        if *time > until {
-            return None;
-        }
-        let Reverse((time, _, slot)) = self.order.pop()?;
-        self.free.push(slot);
-        let event = self.slots[slot as usize].take();
-        Some((time, event.expect("a queued event has a slot")))
+        self.order.peek().filter(|Reverse(next)| next.time() <= until)?;
+        let Reverse(place) = self.order.pop()?;
+        self.free.push(place.slot());
+        let event = self.slots[place.slot()].take();
+        Some((place.time(), event.expect("a queued event has a slot")))
     }
 
     /// Moves all matching events that are later than `time` forward to it, in the same order.
     pub(super) fn expedite(&mut self, time: Nanos, matches: impl Fn(&T) -> bool) {
         let order = std::mem::take(&mut self.order).into_vec().into_iter();
-        let (mut late, rest): (Vec<_>, Vec<_>) = order.partition(|Reverse((at, _, slot))| {
-            *at > time && self.slots[*slot as usize].as_ref().is_some_and(&matches)
+        let (mut late, rest): (Vec<_>, Vec<_>) = order.partition(|Reverse(place)| {
+            place.time() > time && self.slots[place.slot()].as_ref().is_some_and(&matches)
         });
         self.order = rest.into();
-        late.sort_unstable_by_key(|Reverse(order)| *order);
-        for Reverse((_, _, slot)) in late {
-            self.sequence += 1;
-            self.order.push(Reverse((time, self.sequence, slot)));
+        late.sort_unstable_by_key(|Reverse(place)| *place);
+        for Reverse(place) in late {
+            self.enqueue(time, place.slot());
         }
     }
 }

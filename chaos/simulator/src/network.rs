@@ -154,7 +154,7 @@ impl Network {
         }
     }
 
-    /// Links a machine with all others and with the clients.
+    /// Links the next machine with all others and with the clients.
     pub(super) fn add_node(&mut self, node: usize) {
         let others = self.wires.iter().filter(|wire| wire.link.from.is_none());
         let others: Vec<usize> = others.map(|wire| wire.link.to).collect();
@@ -179,11 +179,13 @@ impl Network {
 
     /// The link on which `from`, or the clients if none, reach `to`.
     pub(super) fn find(&self, from: Option<usize>, to: usize) -> usize {
-        let found = self
-            .wires
-            .iter()
-            .position(|wire| wire.link.from == from && wire.link.to == to);
-        found.expect("every pair of machines has a link")
+        // Machine `n` has added two links for each earlier machine and one for the clients, after the `n²` links of those.
+        match from {
+            Some(from) if from > to => from * from + 2 * to,
+            Some(from) if from < to => to * to + 2 * from + 1,
+            Some(_) => panic!("no machine has a link to itself"),
+            None => to * to + 2 * to,
+        }
     }
 
     /// Whether the link accepts connections.

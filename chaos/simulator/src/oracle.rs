@@ -36,6 +36,8 @@ pub(super) struct Oracle {
     leaders: BTreeMap<Term, (usize, u32)>,
     /// The last entry that the leader of each term committed.
     committed: BTreeMap<Term, Position>,
+    /// The highest index among those.
+    last_committed: Index,
     /// The term of every applied entry, and the digest of the state after it.
     applied: Vec<(Term, u64)>,
     /// The configurations among the applied entries.
@@ -173,13 +175,18 @@ impl Oracle {
 
     /// The leader of `term` has committed all entries up to `last`.
     pub(super) fn note_commit(&mut self, term: Term, last: Position) {
-        self.committed.insert(term, last);
+        let before = self.committed.insert(term, last);
+        self.last_committed = if before.is_some_and(|before| before.index > last.index) {
+            // Only after a violation: a term has had two leaders.
+            self.committed.values().map(|last| last.index).max().unwrap_or(0)
+        } else {
+            self.last_committed.max(last.index)
+        };
     }
 
     /// The last entry that any node has committed.
     pub(super) fn last_committed(&self) -> Index {
-        let ends = self.committed.values().map(|last| last.index);
-        ends.max().unwrap_or(0)
+        self.last_committed
     }
 
     /// A new member has taken the place of the one on this machine.
@@ -308,20 +315,16 @@ pub(super) fn check_commit(
 }
 
 /// Whether the nodes that count are a majority of each set of voters that this node knows. `all` lists all nodes.
-fn is_quorum(core: &Core, counts: impl Fn(NodeId) -> bool, all: impl Iterator<Item = NodeId>) -> bool {
-    let is_majority = |voters: Vec<NodeId>, total: usize| {
-        let count = voters.into_iter().filter(|voter| counts(*voter)).count();
-        2 * count > total
-    };
-    let majority_of = |voters: Vec<NodeId>| {
-        let total = voters.len();
-        is_majority(voters, total)
+fn is_quorum(core: &Core, counts: impl Fn(NodeId) -> bool, mut all: impl Iterator<Item = NodeId>) -> bool {
+    let is_majority = |voters: &mut dyn Iterator<Item = NodeId>, total: usize| {
+        2 * voters.filter(|voter| counts(*voter)).count() > total
     };
     match core.configuration() {
-        Some((_, configuration)) => {
-            majority_of(configuration.voters().collect())
-                && (!configuration.joint || majority_of(configuration.outgoing_voters().collect()))
+        Some((_, known)) => {
+            is_majority(&mut known.voters(), known.voters().count())
+                && (!known.joint
+                    || is_majority(&mut known.outgoing_voters(), known.outgoing_voters().count()))
         }
-        None => is_majority(all.collect(), core.voters_told()),
+        None => is_majority(&mut all, core.voters_told()),
     }
 }

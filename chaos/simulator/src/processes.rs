@@ -10,7 +10,7 @@ use server::faults::{DiskFaults, Loss};
 use server::raft::{HardState, Message, NodeId, Position, RoleKind, Term};
 use server::replica::Clocks;
 
-use super::node::{Actions, Node};
+use super::node::{Actions, Node, consume};
 use super::oracle::{self, CheckFailure};
 use super::panics::in_node;
 use super::watch::Sight;
@@ -34,7 +34,7 @@ impl World {
         node: usize,
         act: impl FnOnce(&mut Node, &mut Actions) -> T,
     ) -> Option<T> {
-        let mut actions = std::mem::take(&mut self.actions);
+        let mut actions = self.actions.take().unwrap_or_default();
         let machine = &mut self.machines[node];
         let now = Clocks {
             monotonic: Duration::from_nanos(self.now),
@@ -52,13 +52,14 @@ impl World {
             self.note_panic(node, panic);
             self.end(node);
         }
-        if self.machines[node].disk.is_powered_off() {
+        let machine = &self.machines[node];
+        if machine.power_failing.is_some() && machine.disk.is_powered_off() {
             // The power went off while the node was running. Nothing of this leaves it.
             actions.discard();
             self.lose_power(node);
         }
         self.perform(node, &mut actions);
-        self.actions = actions;
+        self.actions = Some(actions);
         done?.ok()
     }
 
@@ -76,26 +77,26 @@ impl World {
     }
 
     fn perform(&mut self, node: usize, actions: &mut Actions) {
-        for io in actions.synced.drain(..) {
+        consume(&mut actions.synced, |io| {
             self.machines[node].durable.synced(&io);
-        }
+        });
         if let Err(failure) = self.check_core(node) {
             self.report_violation(failure);
         }
-        for (to, message) in actions.send.drain(..) {
+        consume(&mut actions.send, |(to, message)| {
             if let Err(failure) = self.check_promises(node, to, &message) {
                 self.report_violation(failure);
             }
             if let Some(to) = self.machine_of(to) {
                 self.send(node, to, message);
             }
-        }
-        for (entry, digest) in actions.applied.drain(..) {
+        });
+        consume(&mut actions.applied, |(entry, digest)| {
             self.update_trace(digest);
             if let Err(failure) = self.oracle.check_applied(node, &entry, digest) {
                 self.report_violation(failure);
             }
-        }
+        });
         if let Some(committed) = actions.stale.take() {
             let sentence = format!(
                 "stale read: n{} answered from a state before entry {committed}, which was committed before the request",
@@ -112,15 +113,13 @@ impl World {
             );
             self.report_violation((CheckName::LogKept, sentence));
         }
-        for reply in actions.replies.drain(..) {
+        consume(&mut actions.replies, |reply| {
             if let Err(sentence) = self.oracle.responses.answered(reply.0, &reply.2) {
                 self.report_violation((CheckName::TrueAnswers, sentence));
             }
             self.send_response(node, reply);
-        }
-        for peer in actions.snapshots.drain(..) {
-            self.send_snapshot(node, peer);
-        }
+        });
+        consume(&mut actions.snapshots, |peer| self.send_snapshot(node, peer));
         if let Some(bytes) = actions.write.take() {
             self.write(node, bytes);
         }
@@ -133,12 +132,12 @@ impl World {
             let takes = self.sync_latency * self.rng.random_range(1..syncs_max);
             self.schedule_for(node, self.now + takes, ProcessEvent::SnapshotTaken);
         }
-        for peer in std::mem::take(&mut actions.disconnect) {
+        consume(&mut actions.disconnect, |peer| {
             if let Some(peer) = self.machine_of(peer) {
                 let wire = self.network.find(Some(node), peer);
                 self.disconnect(wire);
             }
-        }
+        });
         let machine = &mut self.machines[node];
         if machine.node.as_ref().is_some_and(Node::is_in_turn)
             && !std::mem::replace(&mut machine.turn_scheduled, true)

@@ -9,7 +9,7 @@ use server::simulation::{Failure, Query};
 use stores::outcome::Disposition;
 
 use super::auxiliary::Auxiliary;
-use super::clients::{ClientAction, Request, disposition};
+use super::clients::{ClientAction, Request};
 use super::network::Delivery;
 use super::node::{Reply, Ticket};
 use super::oracle::Violation;
@@ -170,7 +170,7 @@ impl World {
             _ => None,
         };
         if self.clients.is_of_group(ticket)
-            && let Some(error) = self.failure_of(&reply, term).map(disposition)
+            && let Some(error) = self.disposition_of(&reply, term)
         {
             let leader = leader.filter(|_| error == Disposition::Redirect);
             return self.clients.failed_in_group(ticket, (error, leader), time);
@@ -180,6 +180,13 @@ impl World {
             self.report_violation((CheckName::ExactlyOnce, expired));
         }
         action
+    }
+
+    fn disposition_of(&mut self, reply: &Reply, term: Term) -> Option<Disposition> {
+        let mut known = std::mem::take(&mut self.dispositions);
+        let disposition = known.of(reply, || self.failure_of(reply, term));
+        self.dispositions = known;
+        disposition
     }
 
     /// The failure that the server reports for a reply in this term, if any.

@@ -1,9 +1,10 @@
 //! Checks what nodes tell clients about their writes: a refused write must never take effect, and no write may do so twice.
 
 use std::collections::HashMap;
-use std::hash::{DefaultHasher, Hash, Hasher};
+use std::hash::BuildHasher;
 
 use bytes::Bytes;
+use foldhash::quality::FixedState;
 use server::raft::{Entry, EntryKind, Index};
 
 use super::node::{Reply, Ticket};
@@ -20,14 +21,12 @@ struct Attempts {
 /// See the module documentation.
 #[derive(Debug, Default)]
 pub(super) struct ResponseChecker {
-    waiting: HashMap<Ticket, u64>,
-    attempts: HashMap<u64, Attempts>,
+    waiting: HashMap<Ticket, u64, FixedState>,
+    attempts: HashMap<u64, Attempts, FixedState>,
 }
 
 fn hash_of(payload: &Bytes) -> u64 {
-    let mut hasher = DefaultHasher::new();
-    payload.hash(&mut hasher);
-    hasher.finish()
+    FixedState::default().hash_one(payload)
 }
 
 impl ResponseChecker {

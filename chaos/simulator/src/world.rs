@@ -15,7 +15,7 @@ use server::raft::{Epoch, HardState, Index, Message, NodeId, Term};
 use server::snapshot::Stored;
 
 use super::auxiliary::Auxiliary;
-use super::clients::{ClientAction, Clients, Request};
+use super::clients::{ClientAction, Clients, Dispositions, Request};
 use super::clock::SimClock;
 use super::coverage::Coverage;
 use super::disk::SimDisk;
@@ -138,6 +138,7 @@ pub(super) struct World {
     /// Messages on blocked links, each with its wire.
     pub(super) held_messages: Vec<(usize, SimEvent)>,
     pub(super) clients: Clients,
+    pub(super) dispositions: Dispositions,
     pub(super) auxiliary: Auxiliary,
     pub(super) samples: SampleLog,
     /// Whether nodes are sampled, which begins with the load.
@@ -164,8 +165,8 @@ pub(super) struct World {
     pub(super) message_log: Option<MessageLog>,
     /// Hash of all events. Two runs with the same seed must have the same one.
     pub(super) trace: u64,
-    /// Buffer of [`World::with`], kept for its memory.
-    pub(super) actions: Actions,
+    /// Buffer of [`World::with`], kept for its memory. It is boxed, because it is taken at every step.
+    pub(super) actions: Option<Box<Actions>>,
     /// Buffer of the next steps of clients, kept for its memory.
     pub(super) client_actions: Vec<ClientAction>,
     /// For [`SimEvent::Deadline`].
@@ -194,6 +195,7 @@ impl World {
             held_messages: Vec::new(),
             machines: Vec::new(),
             clients,
+            dispositions: Dispositions::default(),
             auxiliary,
             samples,
             sampling: false,
@@ -211,7 +213,7 @@ impl World {
             crashes: Vec::new(),
             message_log: None,
             trace: seed,
-            actions: Actions::default(),
+            actions: None,
             client_actions: Vec::new(),
             deadline_timer: Timer::default(),
             arrival_timer: Timer::default(),

@@ -1,5 +1,6 @@
 //! The load generator's calls as requests to a simulated node, and the node's replies as answers.
 
+use std::mem::{Discriminant, discriminant};
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -40,15 +41,17 @@ impl Request {
             Call::Get { key } if may_be_stale => return Request::StaleRead(Arc::clone(key)),
             Call::Get { key } => return Request::Read(Arc::clone(key)),
             Call::Put { key, value } => Kind::Put(Put {
-                key: key.to_string(),
+                key: String::from(&**key),
                 value: value.clone().into(),
             }),
             Call::Cas { key, expected, value } => Kind::CompareAndSwap(CompareAndSwap {
-                key: key.to_string(),
+                key: String::from(&**key),
                 expected: expected.clone().map(Bytes::from),
                 value: value.clone().into(),
             }),
-            Call::Delete { key } => Kind::Delete(Delete { key: key.to_string() }),
+            Call::Delete { key } => Kind::Delete(Delete {
+                key: String::from(&**key),
+            }),
             Call::Scan { .. } => unreachable!("the load has no scans"),
         };
         Request::write(kind, stamp)
@@ -66,7 +69,13 @@ impl Request {
 
 /// The answer in a reply, or how a client reacts to the error.
 pub(super) fn answer(reply: Reply) -> Result<Answer, Disposition> {
-    let text = |value: Option<Bytes>| value.map(|value| String::from_utf8_lossy(&value).into_owned());
+    let text = |value: Option<Bytes>| {
+        let value = value?;
+        Some(
+            str::from_utf8(&value)
+                .map_or_else(|_| String::from_utf8_lossy(&value).into_owned(), str::to_owned),
+        )
+    };
     match reply {
         Reply::Found(Found {
             read: Read::Key(Versioned { value, index }),
@@ -93,8 +102,33 @@ pub(super) fn answer(reply: Reply) -> Result<Answer, Disposition> {
     }
 }
 
+/// The [`disposition`] for each failed reply so far, since making and reading an error is slow.
+#[derive(Default)]
+pub(crate) struct Dispositions(Vec<(Option<Refusal>, Discriminant<Reply>, Disposition)>);
+
+impl Dispositions {
+    /// That for a reply, if it stands for a `failure`. The term and the name of the leader in the error make no difference.
+    pub(crate) fn of(
+        &mut self,
+        reply: &Reply,
+        failure: impl FnOnce() -> Option<Failure>,
+    ) -> Option<Disposition> {
+        let refusal = match reply {
+            Reply::Refused(refusal) => Some(*refusal),
+            _ => None,
+        };
+        let kind = discriminant(reply);
+        if let Some((.., known)) = self.0.iter().find(|known| (known.0, known.1) == (refusal, kind)) {
+            return Some(*known);
+        }
+        let found = disposition(failure()?);
+        self.0.push((refusal, kind, found));
+        Some(found)
+    }
+}
+
 /// How the client of real runs reacts to the error that the server makes of a failure.
-pub(crate) fn disposition(failure: Failure) -> Disposition {
+fn disposition(failure: Failure) -> Disposition {
     let status = failure_status(failure);
     let fields = status.metadata().iter().filter_map(|field| match field {
         KeyAndValueRef::Ascii(name, value) => {

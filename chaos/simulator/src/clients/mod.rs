@@ -28,7 +28,7 @@ use record::{Counts, Event, Nanos, OutcomeKind};
 use stores::call::Call;
 use stores::outcome::{Disposition, Failure, Outcome};
 
-pub(super) use self::calls::{Request, disposition};
+pub(super) use self::calls::{Dispositions, Request};
 use self::final_reads::FinalReads;
 pub(super) use self::in_flight::Route;
 use self::in_flight::{InFlight, Pending, Recorded};
@@ -38,6 +38,8 @@ use super::sessions::Sessions;
 
 /// Pause before the next attempt.
 const BACKOFF: Nanos = 20_000_000;
+/// Room for the history of a long run, which is not copied as it grows. Pages that stay unused cost nothing.
+const EVENTS_EXPECTED: usize = 1 << 17;
 /// The key of writes that are not in the history.
 pub(super) const PROBE_KEY: &str = "whitewater-probe";
 
@@ -118,7 +120,7 @@ impl Clients {
             selector: NodeSelector::default(),
             nodes: node_names.len(),
             node_names,
-            events: Vec::new(),
+            events: Vec::with_capacity(EVENTS_EXPECTED),
             counts: Counts::default(),
             response_times: Latencies::default(),
             planned: 0,

@@ -72,3 +72,11 @@ impl Actions {
         };
     }
 }
+
+/// Handles and removes all items of a buffer. Most buffers are empty after most steps, and draining even those takes time.
+#[inline]
+pub(crate) fn consume<T>(buffer: &mut Vec<T>, handle: impl FnMut(T)) {
+    if !buffer.is_empty() {
+        buffer.drain(..).for_each(handle);
+    }
+}

@@ -7,7 +7,7 @@ use server::replica::Effects;
 use server::replica::waiting::Fate;
 use server::simulation::{Found, Query, Read, WatchCursor};
 
-use super::{Actions, Node, Reply, Ticket, Tickets};
+use super::{Actions, Node, Reply, Ticket, Tickets, consume};
 
 /// A read that waits for its response.
 #[derive(Debug)]
@@ -98,23 +98,22 @@ impl Node {
     /// Answers all requests whose outcome is known.
     pub(super) fn reply(&mut self, effects: &mut Effects<Tickets>, actions: &mut Actions) {
         let (term, leader) = (self.core().term(), self.core().leader());
-        let written = effects.completed_writes.drain(..).map(|(ticket, outcome)| {
+        consume(&mut effects.completed_writes, |(ticket, outcome)| {
             let reply = match outcome {
                 Ok(Fate::Applied(applied)) => Reply::Applied(applied),
                 Ok(Fate::Replaced) => Reply::Replaced(leader),
                 Ok(Fate::Unknown) => Reply::Unknown,
                 Err(refusal) => Reply::Refused(refusal),
             };
-            (ticket, term, reply)
+            actions.replies.push((ticket, term, reply));
         });
-        actions.replies.extend(written);
-        for read in effects.ready_reads.drain(..) {
+        consume(&mut effects.ready_reads, |read| {
             let found = read.query.run(self.replica.store());
             self.reply_to_read(&read, found, Consistency::Linearizable, actions);
-        }
-        let unreadable = effects.failed_reads.drain(..);
-        let refused = unreadable.map(|(read, refusal)| (read.ticket, term, Reply::Refused(refusal)));
-        actions.replies.extend(refused);
+        });
+        consume(&mut effects.failed_reads, |(read, refusal)| {
+            actions.replies.push((read.ticket, term, Reply::Refused(refusal)));
+        });
         effects.admin.clear();
     }
 

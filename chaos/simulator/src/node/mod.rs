@@ -25,7 +25,7 @@ mod calls;
 mod config;
 mod snapshots;
 
-pub(super) use actions::{Actions, Reply, SnapshotError, Ticket};
+pub(super) use actions::{Actions, Reply, SnapshotError, Ticket, consume};
 pub(super) use config::NodeConfig;
 pub use config::election_timeout_ms;
 
@@ -56,7 +56,7 @@ pub(super) struct Node {
     config: NodeConfig,
     replica: Replica<Tickets>,
     /// Buffer, kept for its memory. Empty between turns.
-    effects: Effects<Tickets>,
+    effects: Option<Box<Effects<Tickets>>>,
     /// The latest reading of its clocks.
     now: Clocks,
     wal: Wal,
@@ -149,7 +149,7 @@ impl Node {
         let node = Node {
             config,
             replica: Replica::new(own_id, Core::new(core_config, recovered), store, last, limits),
-            effects: Effects::default(),
+            effects: None,
             now: Clocks::default(),
             wal,
             snapshots,
@@ -333,10 +333,12 @@ impl Node {
         if self.newest.as_ref().is_some_and(Stored::is_damaged) {
             self.replica.mark_snapshot_damaged();
         }
-        let mut effects = std::mem::take(&mut self.effects);
+        let mut effects = self.effects.take().unwrap_or_default();
         self.replica.poll(&mut effects, &self.config);
         actions.send.append(&mut effects.send);
-        self.queue.extend(effects.io.take());
+        if let Some(io) = effects.io.take() {
+            self.queue.push_back(io);
+        }
         self.release = effects.compact_to.take().or(self.release);
         self.replica.apply(&mut effects, |entry, store| {
             actions.applied.push((entry.clone(), store.digest()));
@@ -353,7 +355,7 @@ impl Node {
             self.reply(&mut effects, actions);
             (self.has_stopped, actions.stopped) = (true, true);
         }
-        self.effects = effects;
+        self.effects = Some(effects);
         self.start_write(actions);
         actions.turn_by = self.replica.next_turn_at().map(|time| time.as_nanos() as Nanos);
     }

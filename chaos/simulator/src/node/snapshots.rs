@@ -5,7 +5,7 @@ use server::raft::{Index, NodeId, Term};
 use server::replica::{Effects, SnapshotResult};
 use server::snapshot::{Incoming, Stored};
 
-use super::{Actions, AdminRequest, Node, SnapshotError, Tickets};
+use super::{Actions, AdminRequest, Node, SnapshotError, Tickets, consume};
 
 impl Node {
     /// Requests a snapshot of everything applied so far.
@@ -73,13 +73,13 @@ impl Node {
         // Transfers in progress are not aborted.
         effects.stop_snapshot.clear();
         let term = self.core().term();
-        for peer in effects.send_snapshot.drain(..) {
+        consume(&mut effects.send_snapshot, |peer| {
             let connection = self.connections.get(&peer).map(|epoch| (term, *epoch));
             if connection.is_some() && self.snapshots_sent.get(&peer).copied() == connection {
                 actions.starved = Some(peer);
             }
             actions.snapshots.push(peer);
-        }
+        });
         if let Some(snapshot) = effects.take_snapshot.take() {
             self.pending_snapshot = Some(snapshot);
             actions.snapshot_begun = true;
