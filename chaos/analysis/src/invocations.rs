@@ -2,15 +2,16 @@
 
 use std::collections::HashMap;
 
+use foldhash::fast::FixedState;
 use record::{Event, EventKind, Nanos};
 
 /// The start of the open operation of each client.
 #[derive(Debug, Default)]
-pub struct Invocations(HashMap<u64, Nanos>);
+pub(crate) struct Invocations(HashMap<u64, Nanos, FixedState>);
 
 impl Invocations {
     /// Takes the next event. If an operation has succeeded with it, returns when that began.
-    pub fn follow(&mut self, event: &Event) -> Option<Nanos> {
+    pub(crate) fn follow(&mut self, event: &Event) -> Option<Nanos> {
         self.pair(event).filter(|_| event.kind == EventKind::Ok)
     }
 

@@ -1,7 +1,8 @@
-//! Internal: the parts of a verdict of `chaos` that visit every operation or sample of a run. They may change with any release.
+//! Internal: the parts of `chaos` that visit every operation or sample of a run. They may change with any release.
 //!
 //! * [`history`] holds a history to the guarantees of its store; [`coverage()`] tells what a pass has shown.
-//! * [`writes`]: when writes were pending and acknowledged; [`invocations`]: when the open operations of a running load began.
+//! * [`writes`]: when writes were pending and acknowledged.
+//! * [`events`]: what a running cluster has done that a fault can wait for.
 //! * [`attempts`]: when clients tried to use a service in vain; [`lag`]: when a node stayed behind.
 //! * [`recovery`]: how long the cluster took to recover from each fault, and the throughput that it lost.
 //! * [`situations`]: which of the situations in which stores go wrong a run has reached.
@@ -10,15 +11,16 @@
 
 pub mod attempts;
 mod coverage;
+pub mod events;
 pub mod history;
-pub mod invocations;
+mod invocations;
 pub mod lag;
 pub mod recovery;
 pub mod situations;
 mod throughput;
 pub mod writes;
 
-use record::Nanos;
+use record::{FaultWindow, Nanos};
 
 pub use coverage::coverage;
 
@@ -44,6 +46,13 @@ impl Period {
             until: self.until.min(other.until),
         }
     }
+}
+
+/// The latest time at which one of these numbered faults was being injected or healed, or was healed.
+pub fn last_change(faults: &[(usize, FaultWindow)]) -> Nanos {
+    let change =
+        |(_, window): &(usize, FaultWindow)| Some(window.injecting).max(window.healing).max(window.healed);
+    faults.iter().filter_map(change).max().unwrap_or(0)
 }
 
 /// A time in a sentence.

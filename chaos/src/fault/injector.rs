@@ -407,6 +407,11 @@ impl Injector {
         })
     }
 
+    /// When a fault has last begun or ended.
+    pub(super) fn last_change(&self) -> Nanos {
+        analysis::last_change(&self.windows)
+    }
+
     /// When a fault that is in force was confirmed.
     pub(crate) fn injected_at(&self, plan_index: usize) -> Option<Nanos> {
         let active = self

@@ -64,11 +64,13 @@ impl Obligations {
         (0..testbed.running().len()).filter(is_unready).collect()
     }
 
-    /// Whether a service is due with the faults so far, has not been given since they last changed, and still has time.
-    pub(super) fn is_pending(&self, testbed: &impl Testbed, faults: &[Hit<'_>]) -> bool {
-        let edges = faults.iter().map(|hit| hit.window);
-        let edges = edges.flat_map(|window| [Some(window.injecting), window.healing, window.healed]);
-        let since = edges.flatten().max().unwrap_or(0);
+    /// Whether a service is due with the faults so far, has not been given `since` they last changed, and still has time.
+    pub(super) fn is_pending<'a>(
+        &self,
+        testbed: &impl Testbed,
+        since: Nanos,
+        faults: impl Iterator<Item = Hit<'a>>,
+    ) -> bool {
         if testbed.now() >= self.patience_ends(since) {
             return false;
         }
@@ -85,13 +87,15 @@ impl Obligations {
     }
 
     /// The nodes that have to serve once the faults that are being healed are over; `None` if no majority is available.
-    fn due_nodes(&self, testbed: &impl Testbed, faults: &[Hit<'_>]) -> Option<Vec<usize>> {
+    fn due_nodes<'a>(
+        &self,
+        testbed: &impl Testbed,
+        faults: impl Iterator<Item = Hit<'a>>,
+    ) -> Option<Vec<usize>> {
         let damages = |hit: &Hit<'_>| hit.fault.node_effects().data != Data::Kept;
         let unsettles = |hit: &Hit<'_>| self.tolerance.needs_to_settle() && hit.window.healed.is_some();
-        let relevant = faults
-            .iter()
-            .filter(|hit| hit.window.healing.is_none() || damages(hit) || unsettles(hit));
-        let relevant: Vec<Hit<'_>> = relevant.copied().collect();
+        let relevant = faults.filter(|hit| hit.window.healing.is_none() || damages(hit) || unsettles(hit));
+        let relevant: Vec<Hit<'_>> = relevant.collect();
         let names: Vec<String> = (0..testbed.running().len())
             .map(|node| testbed.name(node))
             .collect();

@@ -195,16 +195,11 @@ impl FaultRunner {
             obligations.deadline = obligations.deadline.max(pacer.patience().recovery().limit);
         }
         let obligations = &*obligations;
-        let hits = || {
-            self.injector
-                .hits(&self.faults)
-                .map(|(_, hit)| hit)
-                .collect::<Vec<_>>()
-        };
+        let hits = || self.injector.hits(&self.faults).map(|(_, hit)| hit);
         let faults = Faults {
             next_number: self.faults.len(),
             obligations,
-            is_service_pending: &|| obligations.is_pending(testbed, &hits()),
+            is_service_pending: &|| obligations.is_pending(testbed, self.injector.last_change(), hits()),
             is_healing: &|number| self.injector.is_in_force(number) && !self.unhealed.contains(&number),
         };
         episodes.next(testbed, &faults, end, wakeup)

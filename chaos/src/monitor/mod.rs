@@ -4,10 +4,6 @@
 //! two polls. A poll costs a node one response from memory. From time to time it costs a second one for the state digest at a common
 //! index, so that states can be compared while they change.
 
-mod answers;
-mod events;
-mod leadership;
-
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
@@ -21,7 +17,7 @@ use crate::cluster::{Cluster, NodeNames, SharedPid};
 use crate::store::Observer;
 use crate::syntax::{Condition, Occurrence, Quantity};
 
-pub(crate) use events::{Awaited, ClusterEvent, ClusterEvents};
+pub(crate) use analysis::events::{Awaited, ClusterEvent, ClusterEvents};
 pub use record::sample_log::{OnSample, SAMPLE_INTERVAL};
 
 #[doc(hidden)]

@@ -73,6 +73,9 @@ impl Testbed for SimulatedCluster {
 
     fn take_proofs(&mut self) -> Vec<Proof> {
         let mut proofs = Vec::new();
+        if self.stops.is_empty() && self.requests.is_empty() {
+            return proofs;
+        }
         let mut stays = |number, ended: Option<(Nanos, Vec<Evidence>)>| {
             let stays = ended.is_none();
             proofs.extend(ended.map(|(at, evidence)| Proof {
@@ -106,8 +109,12 @@ impl Testbed for SimulatedCluster {
     }
 
     fn running(&self) -> Vec<bool> {
+        let running = self.simulation.running();
+        if self.stops.is_empty() {
+            return running;
+        }
         let is_stopping = |node: usize| self.stops.values().any(|stopping| stopping.includes(node));
-        let running = self.simulation.running().into_iter().enumerate();
+        let running = running.into_iter().enumerate();
         running.map(|(node, runs)| runs && !is_stopping(node)).collect()
     }
 

@@ -6,17 +6,16 @@
 mod condition;
 mod error;
 mod links;
-mod occurrence;
 mod schema;
 mod target;
 mod time;
 mod units;
 
+pub(crate) use analysis::events::Occurrence;
 pub use condition::{Comparison, Condition, Quantity};
 pub use error::ScenarioError;
 pub use hosts::yaml::{Location, Problem, Severity, Spanned};
 pub use links::{Links, Mode, Shape};
-pub(crate) use occurrence::Occurrence;
 pub use target::Target;
 pub(crate) use time::Time;
 pub use units::{ByteRate, Drift, Jump, Rate, Share, Span, Within};

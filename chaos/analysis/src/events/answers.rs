@@ -22,7 +22,8 @@ impl Service {
     }
 }
 
-pub(crate) struct Answers {
+/// The services that the cluster and each of its nodes have given so far.
+pub struct Answers {
     reads: Service,
     /// The reads and the writes at each node.
     nodes: Vec<[Service; 2]>,
@@ -65,7 +66,7 @@ impl Answers {
 
     /// Takes the services so far for the usual ones. That of a node is usual only if all nodes have given it at the same time, so that
     /// it does not depend on who leads.
-    pub(crate) fn learn(&mut self) {
+    pub fn learn(&mut self) {
         self.reads.is_usual = self.reads.answered.is_some();
         for kind in 0..2 {
             let answered = self.nodes.iter().map(|node| node[kind].answered);
@@ -81,17 +82,17 @@ impl Answers {
     }
 
     /// Whether no read that began since then has succeeded, although that is usual.
-    pub(crate) fn owes_reads(&self, since: Nanos) -> bool {
+    pub fn owes_reads(&self, since: Nanos) -> bool {
         self.reads.is_owed(since)
     }
 
     /// The same for the usual services of a node.
-    pub(crate) fn node_owes(&self, node: usize, since: Nanos) -> bool {
+    pub fn node_owes(&self, node: usize, since: Nanos) -> bool {
         self.nodes[node].iter().any(|service| service.is_owed(since))
     }
 
     /// Whether a node lacks something that another had applied by then.
-    pub(crate) fn is_behind(&self, node: usize, since: Nanos) -> bool {
+    pub fn is_behind(&self, node: usize, since: Nanos) -> bool {
         let by_then = self.highest.partition_point(|(at, _)| *at <= since);
         let wanted = self.highest[..by_then].last().map_or(0, |(_, applied)| *applied);
         self.applied[node].unwrap_or(0) < wanted

@@ -1,38 +1,45 @@
 //! What a cluster does that a fault can wait for. All of it is visible from outside: to clients, to the monitor, or on links.
 
+mod answers;
+mod leadership;
+mod occurrence;
+
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard};
 
-use analysis::invocations::Invocations;
 use record::{Event, Function, Nanos, NodeSample, Role};
 use tokio::sync::Notify;
 
-use super::answers::Answers;
-use super::leadership::Leadership;
-use crate::syntax::Occurrence;
+pub use self::answers::Answers;
+use self::leadership::Leadership;
+pub use self::occurrence::Occurrence;
+use crate::invocations::Invocations;
 
 /// An occurrence at a node.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct ClusterEvent {
-    pub(crate) kind: Occurrence,
+pub struct ClusterEvent {
+    /// What has happened.
+    pub kind: Occurrence,
     /// Counted from 0. Only an election and a restart are always at one of the initial nodes.
-    pub(crate) node: usize,
-    pub(crate) at: Nanos,
+    pub node: usize,
+    /// When it was seen.
+    pub at: Nanos,
 }
 
 /// The events that somebody waits for.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Awaited {
-    pub(crate) kind: Occurrence,
+pub struct Awaited {
+    /// What is to happen.
+    pub kind: Occurrence,
     /// Earlier ones do not count.
-    pub(crate) since: Nanos,
+    pub since: Nanos,
     /// Empty for any node.
-    pub(crate) nodes: Vec<usize>,
+    pub nodes: Vec<usize>,
 }
 
 /// All events of a run so far. Clones share them.
 #[derive(Clone)]
-pub(crate) struct ClusterEvents {
+pub struct ClusterEvents {
     state: Arc<Mutex<State>>,
     added: Arc<Notify>,
 }
@@ -87,12 +94,12 @@ impl State {
 
 impl ClusterEvents {
     /// For the nodes `n1`, `n2` and so on, of which only the leader acknowledges writes.
-    pub(crate) fn of(nodes: usize) -> ClusterEvents {
+    pub fn of(nodes: usize) -> ClusterEvents {
         ClusterEvents::new((1..=nodes).map(|node| format!("n{node}")).collect(), false)
     }
 
     /// For nodes with these names. With `writes_anywhere`, clients send their writes to all of them.
-    pub(crate) fn new(names: Vec<String>, writes_anywhere: bool) -> ClusterEvents {
+    pub fn new(names: Vec<String>, writes_anywhere: bool) -> ClusterEvents {
         let state = State {
             nodes: vec![NodeState::default(); names.len()],
             answers: Answers::new(names.len()),
@@ -111,12 +118,12 @@ impl ClusterEvents {
     }
 
     /// Records an event.
-    pub(crate) fn note(&self, kind: Occurrence, node: usize, at: Nanos) {
+    pub fn note(&self, kind: Occurrence, node: usize, at: Nanos) {
         self.add(&mut self.lock(), kind, node, (at, at));
     }
 
     /// Takes the next event of the history.
-    pub(crate) fn follow(&self, event: &Event) {
+    pub fn follow(&self, event: &Event) {
         let state = &mut *self.lock();
         state.now = state.now.max(event.time);
         let Some(began) = state.open.follow(event) else {
@@ -146,7 +153,7 @@ impl ClusterEvents {
     }
 
     /// Takes the next sample of a node.
-    pub(super) fn sampled(&self, sample: &NodeSample) {
+    pub fn sampled(&self, sample: &NodeSample) {
         let (state, at) = (&mut *self.lock(), sample.time);
         state.now = state.now.max(at);
         let node = state.names.iter().position(|name| *name == sample.node);
@@ -170,7 +177,7 @@ impl ClusterEvents {
     }
 
     /// The process of a node has ended.
-    pub(crate) fn ended(&self, node: usize) {
+    pub fn ended(&self, node: usize) {
         let state = &mut *self.lock();
         if let Some(ended) = state.nodes.get_mut(node) {
             (ended.is_down, ended.served) = (true, None);
@@ -179,7 +186,7 @@ impl ClusterEvents {
     }
 
     /// A node has a process that responds.
-    pub(crate) fn started(&self, node: usize, at: Nanos) {
+    pub fn started(&self, node: usize, at: Nanos) {
         let state = &mut *self.lock();
         if state
             .nodes
@@ -191,7 +198,7 @@ impl ClusterEvents {
     }
 
     /// The first of these events. A store without a leader has no elections: there, it is the first write that succeeds from then on.
-    pub(crate) fn first(&self, awaited: &Awaited) -> Option<ClusterEvent> {
+    pub fn first(&self, awaited: &Awaited) -> Option<ClusterEvent> {
         let state = self.lock();
         let (kind, began_min) = match awaited.kind {
             Occurrence::Election if state.leadership.is_leaderless() && state.newest_write.is_some() => {
@@ -215,12 +222,12 @@ impl ClusterEvents {
     }
 
     /// Whether one of these events has happened.
-    pub(crate) fn has_any(&self, awaited: &[Awaited]) -> bool {
+    pub fn has_any(&self, awaited: &[Awaited]) -> bool {
         awaited.iter().any(|awaited| self.first(awaited).is_some())
     }
 
     /// Waits until one of them has, which may never be.
-    pub(crate) async fn wait_for_any(&self, awaited: &[Awaited]) {
+    pub async fn wait_for_any(&self, awaited: &[Awaited]) {
         if awaited.is_empty() {
             return std::future::pending().await;
         }
@@ -235,17 +242,17 @@ impl ClusterEvents {
     }
 
     /// The node that was last seen to become the leader, unless it has stepped down or ended since.
-    pub(crate) fn leader(&self) -> Option<usize> {
+    pub fn leader(&self) -> Option<usize> {
         self.lock().leadership.leader()
     }
 
     /// Whether the nodes report which of them leads.
-    pub(crate) fn has_roles(&self) -> bool {
+    pub fn has_roles(&self) -> bool {
         self.lock().leadership.has_roles()
     }
 
     /// Whether a node has served a client since then, or has reported that it leads or follows.
-    pub(crate) fn has_served(&self, node: usize, since: Nanos) -> bool {
+    pub fn has_served(&self, node: usize, since: Nanos) -> bool {
         self.lock()
             .nodes
             .get(node)
@@ -253,12 +260,12 @@ impl ClusterEvents {
     }
 
     /// Whether a write that began since then was acknowledged.
-    pub(crate) fn has_written(&self, since: Nanos) -> bool {
+    pub fn has_written(&self, since: Nanos) -> bool {
         self.lock().newest_write >= Some(since)
     }
 
     /// Looks at the services that the nodes have given.
-    pub(crate) fn answers<T>(&self, look: impl FnOnce(&mut Answers) -> T) -> T {
+    pub fn answers<T>(&self, look: impl FnOnce(&mut Answers) -> T) -> T {
         look(&mut self.lock().answers)
     }
 

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 /// Something that a cluster does.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
-pub(crate) enum Occurrence {
+pub enum Occurrence {
     /// A node has acknowledged a write.
     Acknowledgement,
     /// A node has become the leader.

@@ -5,6 +5,7 @@
 
 mod action;
 mod nodes;
+mod order;
 mod roles;
 mod series;
 mod steps;
@@ -21,8 +22,8 @@ use serde::{Deserialize, Serialize};
 
 pub(crate) use self::action::Action;
 pub(crate) use self::nodes::{Nodes, Who};
+pub(super) use self::order::{Faults, Order, Wakeup};
 pub(crate) use self::series::{EpisodePlan, Series};
-pub(super) use self::steps::{Faults, Order, Wakeup};
 pub(crate) use self::trigger::Trigger;
 use crate::syntax::{Spanned, Time};
 

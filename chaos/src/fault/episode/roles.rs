@@ -112,6 +112,11 @@ impl Roles {
         self.succession.since
     }
 
+    /// The successor, once it is elected.
+    pub(super) fn successor(&self, testbed: &impl Testbed) -> Option<usize> {
+        testbed.happened(&self.succession).map(|event| event.node)
+    }
+
     /// The nodes of these names now, each once, in the order in which they are named.
     pub(super) fn find(
         &self,
@@ -137,7 +142,7 @@ impl Roles {
         choice: &mut Choice<'_>,
     ) -> Result<Vec<usize>, Missing> {
         let running = testbed.running();
-        let successor = || testbed.happened(&self.succession).map(|event| event.node);
+        let successor = || self.successor(testbed);
         let mut nodes: Vec<usize> = match who {
             Who::Role(name) => match self.bound.get(name) {
                 Some(Some(nodes)) => self.find(&nodes.0, testbed, choice)?,

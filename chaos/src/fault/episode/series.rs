@@ -9,7 +9,8 @@ use std::time::Duration;
 
 use record::{EpisodeRun, Episodes, Nanos, ServiceWait};
 
-use super::steps::{Faults, Order, POLL_INTERVAL, Steps, Wakeup, nanos};
+use super::order::{Faults, Order, Wakeup};
+use super::steps::{POLL_INTERVAL, Steps, nanos};
 use super::{Episode, Step};
 use crate::fault::Obligations;
 use crate::syntax::{Occurrence, Spanned};
@@ -133,9 +134,12 @@ impl Series {
                 &mut Stage::Choose(ended) => self.choose(ended, end, testbed),
                 Stage::Episode(index, steps) => {
                     let order = steps.next(testbed, faults, wakeup);
+                    let is_over = steps.is_over();
                     // The run may end at any time.
-                    keep(&mut self.record.runs, steps.record(*index, testbed));
-                    if order.is_some() || !steps.is_over() {
+                    if order.is_some() || is_over || steps.has_new_successor(testbed) {
+                        keep(&mut self.record.runs, steps.record(*index, testbed));
+                    }
+                    if order.is_some() || !is_over {
                         return order;
                     }
                     if steps.is_stuck {

@@ -1,55 +1,27 @@
 //! Decides when the steps of one run of an episode begin and end, and which nodes they hit.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use rand::RngExt;
 use rand::seq::SliceRandom;
-use record::{EpisodeRun, Evidence, Nanos, StepRun};
+use record::{EpisodeRun, Nanos, StepRun};
 
+use super::order::{Faults, Order, Wakeup};
 use super::roles::{Choice, Missing, Roles, named};
 use super::{Episode, Nodes, Relation, Step, Trigger, Who};
 use crate::fault::injector::{Aim, HEAL_TIMEOUT, Removal};
 use crate::fault::target::TargetPicker;
-use crate::fault::{Fault, Obligations, PlannedFault};
+use crate::fault::{Fault, PlannedFault};
 use crate::syntax::{Occurrence, Shape, Spanned, Target};
 use crate::testbed::{Awaited, ClusterEvent, Route, Testbed, neutral_evidence};
 
 /// For what no event announces: conditions, and the end of a healing.
 pub(super) const POLL_INTERVAL: Nanos = 10_000_000;
 
-/// What the runner is to do.
-#[derive(Debug)]
-pub(crate) enum Order {
-    /// Inject this as the next fault of the run, with this seed for its random choices.
-    Inject(PlannedFault, Aim, u64),
-    /// Record it as the next fault, with its name and label, and why nothing was done.
-    Skip(PlannedFault, (&'static str, String), String),
-    /// Heal the fault with this number, and add what has ended it to its evidence.
-    Heal(usize, Option<Evidence>),
-}
-
-/// When to ask again.
-#[derive(Debug)]
-pub(crate) struct Wakeup {
-    pub(crate) at: Nanos,
-    /// Or after one of these.
-    pub(crate) awaited: Vec<Awaited>,
-}
-
-/// What the runner knows.
-pub(crate) struct Faults<'a> {
-    /// The number that the next fault gets.
-    pub(crate) next_number: usize,
-    /// Whether the fault with this number is in force, and another attempt may heal it.
-    pub(crate) is_healing: &'a dyn Fn(usize) -> bool,
-    pub(crate) obligations: &'a Obligations,
-    /// Whether the cluster has yet to serve with the present faults.
-    pub(crate) is_service_pending: &'a dyn Fn() -> bool,
-}
-
 /// One run of an episode, or the background.
 pub(super) struct Steps {
-    episode: Episode,
+    episode: Arc<Episode>,
     /// In the scenario, counted through its list of faults, its background and its episodes, and how often the episode has run before.
     first_line: (usize, u32),
     failover_time: Duration,
@@ -62,11 +34,13 @@ pub(super) struct Steps {
     pub(super) is_stuck: bool,
     /// For the record. Each has the number of its fault.
     ran: Vec<StepRun>,
+    recorded_successor: Option<usize>,
 }
 
 #[derive(Default)]
 struct Progress {
     state: State,
+    anchor: Option<(Relation, usize)>,
     /// When it begins `during` another step, as a share of that.
     share: f64,
     seed: u64,
@@ -115,6 +89,13 @@ enum Wish {
 /// The nodes of a target, or of the two sides of `between`.
 type Sides = Vec<Vec<usize>>;
 
+impl Progress {
+    /// Whether it waits for nothing but the end of the other steps.
+    fn is_done(&self) -> bool {
+        matches!(self.state, State::InForce(None) | State::Over | State::Skipped)
+    }
+}
+
 impl Wish {
     fn rank(&self) -> u8 {
         match self {
@@ -124,18 +105,6 @@ impl Wish {
             Wish::Heal => 3,
             Wish::Request(_) => 4,
         }
-    }
-}
-
-impl Wakeup {
-    pub(crate) const NEVER: Wakeup = Wakeup {
-        at: Nanos::MAX,
-        awaited: Vec::new(),
-    };
-
-    /// At the latest, at this time.
-    pub(crate) fn by(&mut self, time: Nanos) {
-        self.at = self.at.min(time);
     }
 }
 
@@ -153,14 +122,15 @@ impl Steps {
     ) -> Steps {
         let mut picker = TargetPicker::new(seed);
         let roles = Roles::bind(&episode.roles, testbed, &mut picker);
-        let progress = episode.steps.iter().map(|_| Progress {
+        let progress = episode.steps.iter().map(|step| Progress {
+            anchor: step.anchor(&episode.steps),
             share: picker.rng().random(),
             seed: picker.rng().random(),
             ..Progress::default()
         });
         Steps {
             progress: progress.collect(),
-            episode,
+            episode: Arc::new(episode),
             first_line,
             failover_time,
             roles,
@@ -168,6 +138,7 @@ impl Steps {
             holds: false,
             is_stuck: false,
             ran: Vec::new(),
+            recorded_successor: None,
         }
     }
 
@@ -196,8 +167,14 @@ impl Steps {
             .any(|step| step.state == State::Ending(false))
     }
 
+    /// Whether a successor was elected since the last [`record`](Self::record). All other news come with an order, or with the end.
+    pub(super) fn has_new_successor(&self, testbed: &impl Testbed) -> bool {
+        self.roles.successor(testbed) != self.recorded_successor
+    }
+
     /// What has happened so far. `index` is that of the episode in its scenario.
     pub(super) fn record(&mut self, index: usize, testbed: &impl Testbed) -> EpisodeRun {
+        self.recorded_successor = self.roles.successor(testbed);
         let mut choice = Choice {
             picker: &mut self.picker,
             source: None,
@@ -219,14 +196,16 @@ impl Steps {
         faults: &Faults<'_>,
         wakeup: &mut Wakeup,
     ) -> Option<Order> {
-        let indexes = 0..self.progress.len();
-        let mut wishes: Vec<(usize, Wish)> = indexes
-            .clone()
-            .filter_map(|index| Some((index, self.advance(index, testbed, faults, wakeup)?)))
-            .collect();
-        let is_done =
-            |step: &Progress| matches!(step.state, State::InForce(None) | State::Over | State::Skipped);
-        if !self.holds && self.progress.iter().all(is_done) {
+        let (indexes, mut wishes, mut are_done) = (0..self.progress.len(), Vec::new(), true);
+        for index in indexes.clone() {
+            if !self.progress[index].is_done() {
+                if let Some(wish) = self.advance(index, testbed, faults, wakeup) {
+                    wishes.push((index, wish));
+                }
+                are_done &= self.progress[index].is_done();
+            }
+        }
+        if !self.holds && are_done {
             // In reverse order, because faults can build on each other.
             let last = indexes
                 .rev()
@@ -251,19 +230,20 @@ impl Steps {
         faults: &Faults<'_>,
         wakeup: &mut Wakeup,
     ) -> Option<Wish> {
-        let (now, step) = (testbed.now(), self.episode.steps[index].value.clone());
-        let kind = step.action.kind();
-        let is_outage = kind.node_effects().is_outage();
-        let heal = if is_outage { Wish::Restore } else { Wish::Heal };
+        let (now, episode) = (testbed.now(), Arc::clone(&self.episode));
+        let step = &episode.steps[index].value;
+        let is_outage = || step.action.kind().node_effects().is_outage();
+        let is_strike = || is_outage() || step.action.kind().on_links().is_some();
+        let heal = || if is_outage() { Wish::Restore } else { Wish::Heal };
         loop {
             self.progress[index].state = match self.progress[index].state {
-                State::Pending => match self.start(index, &step, testbed, wakeup) {
+                State::Pending => match self.start(index, step, testbed, wakeup) {
                     Ok(start) => State::Due(start?),
                     Err(why) => return Some(Wish::Skip(why)),
                 },
                 State::Due(at) => {
-                    return match self.aim(index, (&step, at), testbed, wakeup) {
-                        Ok(sides) if is_outage || kind.on_links().is_some() => sides.map(Wish::Strike),
+                    return match self.aim(index, (step, at), testbed, wakeup) {
+                        Ok(Some(sides)) if is_strike() => Some(Wish::Strike(sides)),
                         Ok(sides) => sides.map(Wish::Request),
                         Err(why) => Some(Wish::Skip(why)),
                     };
@@ -284,17 +264,17 @@ impl Steps {
                         return None;
                     }
                     // A request ends when it has succeeded or failed.
-                    if !is_outage && !step.length_at(self.failover_time).is_zero() {
+                    if !is_outage() && !step.length_at(self.failover_time).is_zero() {
                         self.progress[index].ended = Some(now);
                     }
                     State::Ending(has_come)
                 }
-                State::Ending(_) => return Some(heal),
+                State::Ending(_) => return Some(heal()),
                 State::Healing(first, last) => {
                     let is_healing = (faults.is_healing)(self.progress[index].number);
                     if is_healing && now < first + nanos(HEAL_TIMEOUT) {
                         wakeup.by(last + POLL_INTERVAL);
-                        return (now >= last + POLL_INTERVAL).then_some(heal);
+                        return (now >= last + POLL_INTERVAL).then(heal);
                     }
                     self.is_stuck |= is_healing;
                     self.progress[index].ended.get_or_insert(last);
@@ -317,7 +297,7 @@ impl Steps {
         testbed: &impl Testbed,
         wakeup: &mut Wakeup,
     ) -> Result<Option<Nanos>, String> {
-        let (now, anchor) = (testbed.now(), step.anchor(&self.episode.steps));
+        let (now, anchor) = (testbed.now(), self.progress[index].anchor);
         let from = match anchor {
             None => Some(self.roles.since()),
             Some((_, other)) if self.progress[other].state == State::Skipped => {

@@ -140,10 +140,12 @@ fn in_range(word: &str, rng: &mut ChaCha8Rng) -> Option<String> {
     ))
 }
 
-/// Reads a value without choices as the parser of scenarios does.
+/// Reads a value without choices, which has the syntax of scenarios.
 pub(super) fn read<T: DeserializeOwned>(value: &Value) -> Result<T, String> {
-    let text = serde_json::to_string(value).map_err(|error| error.to_string())?;
-    hosts::yaml::parse_yaml(&text).map_err(|problem| format!("{} in {text}", problem.message))
+    T::deserialize(value).map_err(|error| {
+        let text = serde_json::to_string(value).unwrap_or_default();
+        format!("{error} in {text}")
+    })
 }
 
 #[cfg(test)]

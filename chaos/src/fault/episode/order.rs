@@ -1,0 +1,49 @@
+//! What episodes and the runner of faults tell each other.
+
+use record::{Evidence, Nanos};
+
+use crate::fault::injector::Aim;
+use crate::fault::{Obligations, PlannedFault};
+use crate::testbed::Awaited;
+
+/// What the runner is to do.
+#[derive(Debug)]
+pub(crate) enum Order {
+    /// Inject this as the next fault of the run, with this seed for its random choices.
+    Inject(PlannedFault, Aim, u64),
+    /// Record it as the next fault, with its name and label, and why nothing was done.
+    Skip(PlannedFault, (&'static str, String), String),
+    /// Heal the fault with this number, and add what has ended it to its evidence.
+    Heal(usize, Option<Evidence>),
+}
+
+/// When to ask again.
+#[derive(Debug)]
+pub(crate) struct Wakeup {
+    pub(crate) at: Nanos,
+    /// Or after one of these.
+    pub(crate) awaited: Vec<Awaited>,
+}
+
+/// What the runner knows.
+pub(crate) struct Faults<'a> {
+    /// The number that the next fault gets.
+    pub(crate) next_number: usize,
+    /// Whether the fault with this number is in force, and another attempt may heal it.
+    pub(crate) is_healing: &'a dyn Fn(usize) -> bool,
+    pub(crate) obligations: &'a Obligations,
+    /// Whether the cluster has yet to serve with the present faults.
+    pub(crate) is_service_pending: &'a dyn Fn() -> bool,
+}
+
+impl Wakeup {
+    pub(crate) const NEVER: Wakeup = Wakeup {
+        at: Nanos::MAX,
+        awaited: Vec::new(),
+    };
+
+    /// At the latest, at this time.
+    pub(crate) fn by(&mut self, time: Nanos) {
+        self.at = self.at.min(time);
+    }
+}
