@@ -3,6 +3,7 @@
 use std::collections::HashSet;
 
 use checker::history::{Function, History};
+use foldhash::fast::FixedState;
 use record::format::{grouped, plural};
 use record::{EventKind, Nanos, Value};
 
@@ -15,13 +16,13 @@ pub fn coverage(history: &History, final_reads_from: Option<Nanos>) -> Option<St
             .filter(|(_, one)| one.outcome == EventKind::Ok)
     };
     let finals = acknowledged().filter(|(_, one)| one.f == Function::Read && one.start >= from);
-    let finals: HashSet<_> = finals
+    let finals: HashSet<_, FixedState> = finals
         .filter_map(|(number, read)| Some((read.key, history.both_ends(number).1?.value)))
         .collect();
     let writes: Vec<_> = acknowledged()
         .filter(|(_, one)| one.f != Function::Read)
         .collect();
-    let mut found = HashSet::new();
+    let mut found = HashSet::with_hasher(FixedState::default());
     for (number, write) in writes.iter().rev() {
         if found.contains(&write.key) {
             continue;

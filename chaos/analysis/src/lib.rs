@@ -1,16 +1,18 @@
-//! Internal: the parts of `chaos` that visit every operation or sample of a run. They may change with any release.
+//! Internal: the parts of `chaos` that run for every operation, sample or drawn step. They may change with any release.
 //!
 //! * [`history`] holds a history to the guarantees of its store; [`coverage()`] tells what a pass has shown.
 //! * [`writes`]: when writes were pending and acknowledged.
+//! * [`drawing`] makes the choices of the generator of episodes.
 //! * [`events`]: what a running cluster has done that a fault can wait for.
 //! * [`attempts`]: when clients tried to use a service in vain; [`lag`]: when a node stayed behind.
 //! * [`recovery`]: how long the cluster took to recover from each fault, and the throughput that it lost.
 //! * [`situations`]: which of the situations in which stores go wrong a run has reached.
 //!
-//! This package knows no scenario and no kind of fault. Release builds optimise it but not `chaos`, which judges every simulated seed.
+//! This package knows no scenario and no kind of fault. Release builds optimise it but not `chaos`, which draws and judges every simulated seed.
 
 pub mod attempts;
 mod coverage;
+pub mod drawing;
 pub mod events;
 pub mod history;
 mod invocations;

@@ -2,6 +2,7 @@
 
 use std::collections::HashMap;
 
+use foldhash::fast::FixedState;
 use record::{Event, EventKind, Function, Nanos};
 
 /// A write that was acknowledged.
@@ -27,7 +28,7 @@ pub struct Writes {
 impl Writes {
     /// The writes in a history.
     pub fn from_events(events: &[Event]) -> Writes {
-        let mut open: HashMap<u64, Nanos> = HashMap::new();
+        let mut open: HashMap<u64, Nanos, FixedState> = HashMap::default();
         let mut writes = Writes::default();
         for event in events.iter().filter(|event| event.f != Function::Read) {
             if event.kind == EventKind::Invoke {

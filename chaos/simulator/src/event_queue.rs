@@ -10,6 +10,10 @@ use record::Nanos;
 /// The bits of a [`Place`] for its slot. The remaining 40 of its lower half count more events than a run has in a day.
 const SLOT_BITS: u32 = 24;
 
+/// The most events in [`EventQueue::soon`], and how far ahead they may be.
+const SOON_EVENTS_MAX: usize = 24;
+const SOON: Nanos = 10_000_000;
+
 /// Time, sequence number and slot of an event, as one number, which is compared without a branch.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 struct Place(u128);
@@ -27,8 +31,12 @@ impl Place {
 /// Events by time.
 #[derive(Debug)]
 pub(super) struct EventQueue<T> {
-    /// Events are large, so the heap does not move them.
+    /// Some of the events that are due soon, the next one last. Most events pass through here, which is faster than the heap.
+    soon: Vec<Place>,
+    /// All others. Events are large, so the heap does not move them.
     order: BinaryHeap<Reverse<Place>>,
+    /// The time of the last event that was taken.
+    now: Nanos,
     slots: Vec<Option<T>>,
     free: Vec<usize>,
     sequence: u64,
@@ -37,7 +45,9 @@ pub(super) struct EventQueue<T> {
 impl<T> Default for EventQueue<T> {
     fn default() -> EventQueue<T> {
         EventQueue {
+            soon: Vec::new(),
             order: BinaryHeap::new(),
+            now: 0,
             slots: Vec::new(),
             free: Vec::new(),
             sequence: 0,
@@ -65,14 +75,29 @@ impl<T> EventQueue<T> {
     fn enqueue(&mut self, time: Nanos, slot: usize) {
         self.sequence += 1;
         let rest = self.sequence << SLOT_BITS | slot as u64;
-        self.order
-            .push(Reverse(Place(u128::from(time) << 64 | u128::from(rest))));
+        let place = Place(u128::from(time) << 64 | u128::from(rest));
+        if time.saturating_sub(self.now) > SOON || self.soon.len() == SOON_EVENTS_MAX {
+            return self.order.push(Reverse(place));
+        }
+        let mut at = self.soon.len();
+        self.soon.push(place);
+        while at > 0 && self.soon[at - 1] < place {
+            self.soon[at] = self.soon[at - 1];
+            at -= 1;
+        }
+        self.soon[at] = place;
     }
 
     /// The next event and its time, unless it is later than `until`.
     pub(super) fn pop_until(&mut self, until: Nanos) -> Option<(Nanos, T)> {
-        self.order.peek().filter(|Reverse(next)| next.time() <= until)?;
-        let Reverse(place) = self.order.pop()?;
+        let place = match (self.soon.last(), self.order.peek()) {
+            (Some(soon), other) if other.is_none_or(|Reverse(other)| soon < other) => {
+                self.soon.pop_if(|soon| soon.time() <= until)?
+            }
+            (_, Some(Reverse(other))) if other.time() <= until => self.order.pop()?.0,
+            _ => return None,
+        };
+        self.now = place.time();
         self.free.push(place.slot());
         let event = self.slots[place.slot()].take();
         Some((place.time(), event.expect("a queued event has a slot")))
@@ -81,6 +106,7 @@ impl<T> EventQueue<T> {
     /// Moves all matching events that are later than `time` forward to it, in the same order.
     pub(super) fn expedite(&mut self, time: Nanos, matches: impl Fn(&T) -> bool) {
         let order = std::mem::take(&mut self.order).into_vec().into_iter();
+        let order = order.chain(self.soon.drain(..).map(Reverse));
         let (mut late, rest): (Vec<_>, Vec<_>) = order.partition(|Reverse(place)| {
             place.time() > time && self.slots[place.slot()].as_ref().is_some_and(&matches)
         });
@@ -110,6 +136,21 @@ mod tests {
         queue.schedule(6, 'x');
         assert_eq!(queue.pop_until(10), Some((6, 'x')));
         assert_eq!(queue.slots.len(), 5, "slots are reused");
+    }
+
+    #[test]
+    fn many_events_near_and_far_come_in_order() {
+        let (mut queue, mut expected) = (EventQueue::default(), Vec::new());
+        for number in 0..10 * SOON_EVENTS_MAX as u64 {
+            let time = number * 7 % 12 * SOON / 4;
+            queue.schedule(time, number);
+            expected.push((time, number));
+        }
+        expected.sort_unstable();
+        assert_eq!(
+            Vec::from_iter(std::iter::from_fn(|| queue.pop_until(Nanos::MAX))),
+            expected
+        );
     }
 
     #[test]

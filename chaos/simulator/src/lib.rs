@@ -52,6 +52,6 @@ pub use joining::MEMBERSHIP_TIMEOUT;
 pub use links::{Directions, LinkFault};
 pub use node::election_timeout_ms;
 pub use settings::{SIMULATED_SETTINGS, SettingError, Settings};
-pub use simulation::{Observed, Setup, Simulation, Summary};
+pub use simulation::{Observed, Setup, Simulation, Summary, free};
 pub use stops::Stopping;
 pub use watch::{OnSight, Sight};

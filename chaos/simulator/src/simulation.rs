@@ -10,7 +10,7 @@ use engine::groups::Group;
 use engine::run::LoadConfig;
 use record::percentiles::Latencies;
 use record::sample_log::SampleLog;
-use record::{Event, Halt, Load, Messages, Nanos, Observation};
+use record::{Event, Halt, Load, Messages, Nanos, NodeSample, Observation};
 use server::clock::TICK;
 
 use super::auxiliary::Auxiliary;
@@ -116,8 +116,8 @@ pub struct Summary {
 }
 
 impl Summary {
-    /// The hash of all events, with those of the history. It takes them, because freeing them is a loop as well.
-    pub fn trace(&self, history: Vec<Event>) -> u64 {
+    /// The hash of all events, with those of the history.
+    pub fn trace(&self, history: &[Event]) -> u64 {
         history.iter().fold(self.trace, |trace, event| {
             let value = event.time ^ event.process << 40 ^ event.index.unwrap_or(0) << 20 ^ event.kind as u64;
             (trace ^ value)
@@ -125,6 +125,12 @@ impl Summary {
                 .rotate_left(17)
         })
     }
+}
+
+/// Frees what a run has recorded. That is a loop over its events as well, so it belongs here.
+#[inline(never)]
+pub fn free(history: Vec<Event>, observations: Vec<Observation>, samples: Vec<NodeSample>) {
+    drop((history, observations, samples));
 }
 
 impl Simulation {

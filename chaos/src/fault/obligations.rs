@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::SeedableRng;
-use record::Nanos;
 use record::requests::Act;
+use record::{Nanos, NodeSample};
 
 use super::availability::{Availability, Hit, Needs, Tolerance};
 use super::{Data, Fault};
@@ -100,16 +100,17 @@ impl Obligations {
             .map(|node| testbed.name(node))
             .collect();
         let log = testbed.monitor().log();
-        let samples = if relevant.iter().any(damages) {
-            log.samples()
+        let availability =
+            |samples: &[NodeSample]| Availability::new((&names, self.tolerance), &relevant, samples, &Some);
+        let availability = if relevant.iter().any(damages) {
+            log.with_samples(availability)
         } else {
             let mut last: Vec<_> = (0..names.len())
                 .filter_map(|node| log.last_sample(node))
                 .collect();
             last.sort_by_key(|sample| sample.time);
-            last
+            availability(&last)
         };
-        let availability = Availability::new((&names, self.tolerance), &relevant, &samples, &Some);
         let is_due = |needs| {
             let stretches = availability.stretches(needs);
             stretches.last().is_some_and(|last| last.until == Nanos::MAX)

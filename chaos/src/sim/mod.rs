@@ -117,11 +117,13 @@ pub fn simulate_demanding(
         };
     }
     let (_, record, summary, verdict) = judged((scenario, demands), seed, keep_going);
+    let trace = summary.trace(&record.events);
+    simulator::free(record.events, record.observations, record.samples);
     Simulated {
         verdict,
         inside: record.halt.and_then(|halt| halt.invariant),
         coverage: summary.coverage,
-        trace: summary.trace(record.events),
+        trace,
         length: summary.length,
         acknowledged: record.load.load.counts.ok,
     }
@@ -169,6 +171,7 @@ pub(crate) async fn explore(
     let explored = tokio::task::spawn_blocking(move || {
         let (scenario, record, _, verdict) = judged((&scenario, &demands), seed, keep_going);
         let exploration = Exploration::of(&scenario, &nodes(&scenario), &record, &verdict);
+        simulator::free(record.events, record.observations, record.samples);
         (verdict, exploration)
     });
     explored

@@ -1,5 +1,6 @@
 //! The samples of the nodes of a run so far, from real polls or simulated ones.
 
+use std::borrow::Cow;
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
@@ -114,8 +115,12 @@ impl SampleLog {
 
     /// All samples by time.
     pub fn samples(&self) -> Vec<NodeSample> {
-        let samples = self.lock().samples.clone();
-        by_time(samples)
+        self.lock().samples_by_time().into_owned()
+    }
+
+    /// Like [`samples`](Self::samples), but only to look at them, which seldom takes a copy. It holds the lock meanwhile.
+    pub fn with_samples<T>(&self, look: impl FnOnce(&[NodeSample]) -> T) -> T {
+        look(&self.lock().samples_by_time())
     }
 
     /// Like [`samples`](Self::samples), but removes them.
@@ -196,6 +201,14 @@ impl SampleLog {
 }
 
 impl Observations {
+    fn samples_by_time(&self) -> Cow<'_, [NodeSample]> {
+        if self.samples.is_sorted_by_key(|sample| sample.time) {
+            Cow::Borrowed(&self.samples)
+        } else {
+            Cow::Owned(by_time(self.samples.clone()))
+        }
+    }
+
     fn responses(&self) -> impl Iterator<Item = &NodeSample> {
         self.last_response.iter().flatten()
     }

@@ -428,6 +428,9 @@ impl Core {
             }
             send.push((to, message));
         }
+        if self.outbox.is_empty() {
+            return;
+        }
         for (when, to, message) in self.outbox.drain(..) {
             let seq = match when {
                 SendWhen::Now => 0,

@@ -7,7 +7,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use record::{EpisodeRun, Episodes, Nanos, ServiceWait};
+use record::{Episodes, Nanos, ServiceWait};
 
 use super::order::{Faults, Order, Wakeup};
 use super::steps::{POLL_INTERVAL, Steps, nanos};
@@ -52,7 +52,7 @@ enum Stage {
     Quiet(Nanos, Then),
     /// The next episode is chosen. The last one has ended at this time, unless the nodes were waited for since.
     Choose(Option<Nanos>),
-    Episode(usize, Box<Steps>),
+    Episode(Box<Steps>),
     /// Until the background is healed.
     Close,
     Over,
@@ -115,7 +115,7 @@ impl Series {
             if let Some(background) = &mut self.background
                 && let Some(order) = background.next(testbed, faults, wakeup)
             {
-                self.record.background = background.record(0, testbed).steps;
+                self.record.background.append(&mut background.ran);
                 return Some(order);
             }
             self.stage = match &mut self.stage {
@@ -132,14 +132,12 @@ impl Series {
                 }
                 Stage::Settle(_) => Stage::Choose(None),
                 &mut Stage::Choose(ended) => self.choose(ended, end, testbed),
-                Stage::Episode(index, steps) => {
+                Stage::Episode(steps) => {
                     let order = steps.next(testbed, faults, wakeup);
-                    let is_over = steps.is_over();
                     // The run may end at any time.
-                    if order.is_some() || is_over || steps.has_new_successor(testbed) {
-                        keep(&mut self.record.runs, steps.record(*index, testbed));
-                    }
-                    if order.is_some() || !is_over {
+                    let record = self.record.runs.last_mut().expect("it was added at its start");
+                    steps.update(record, testbed);
+                    if order.is_some() || record.ended.is_none() {
                         return order;
                     }
                     if steps.is_stuck {
@@ -265,7 +263,7 @@ impl Series {
             let times = (plan.failover_time, plan.seed_of(index, repetition));
             let mut steps = Steps::begin(episode.clone(), first_line, times, testbed);
             self.record.runs.push(steps.record(index, testbed));
-            return Stage::Episode(index, Box::new(steps));
+            return Stage::Episode(Box::new(steps));
         }
         self.close()
     }
@@ -275,13 +273,6 @@ impl Series {
             background.holds = false;
         }
         Stage::Close
-    }
-}
-
-/// Replaces the record of the episode that runs.
-fn keep(runs: &mut [EpisodeRun], latest: EpisodeRun) {
-    if let Some(last) = runs.last_mut() {
-        *last = latest;
     }
 }
 

@@ -1,5 +1,6 @@
 //! Decides when the steps of one run of an episode begin and end, and which nodes they hit.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -32,8 +33,8 @@ pub(super) struct Steps {
     pub(super) holds: bool,
     /// Set if a fault was still not healed after its deadline.
     pub(super) is_stuck: bool,
-    /// For the record. Each has the number of its fault.
-    ran: Vec<StepRun>,
+    /// Those that are not in the record yet. Each has the number of its fault.
+    pub(super) ran: Vec<StepRun>,
     recorded_successor: Option<usize>,
 }
 
@@ -167,26 +168,35 @@ impl Steps {
             .any(|step| step.state == State::Ending(false))
     }
 
-    /// Whether a successor was elected since the last [`record`](Self::record). All other news come with an order, or with the end.
-    pub(super) fn has_new_successor(&self, testbed: &impl Testbed) -> bool {
-        self.roles.successor(testbed) != self.recorded_successor
+    /// The record of an episode that begins. `index` is that of the episode in its scenario.
+    pub(super) fn record(&mut self, index: usize, testbed: &impl Testbed) -> EpisodeRun {
+        EpisodeRun {
+            index,
+            name: self.episode.name.value.clone(),
+            began: self.roles.since(),
+            roles: self.describe_roles(testbed),
+            ended: None,
+            steps: Vec::new(),
+        }
     }
 
-    /// What has happened so far. `index` is that of the episode in its scenario.
-    pub(super) fn record(&mut self, index: usize, testbed: &impl Testbed) -> EpisodeRun {
+    /// Adds what has happened since.
+    pub(super) fn update(&mut self, record: &mut EpisodeRun, testbed: &impl Testbed) {
+        // Nothing else changes who has a role.
+        if self.roles.successor(testbed) != self.recorded_successor {
+            record.roles = self.describe_roles(testbed);
+        }
+        record.ended = self.is_over().then(|| testbed.now());
+        record.steps.append(&mut self.ran);
+    }
+
+    fn describe_roles(&mut self, testbed: &impl Testbed) -> BTreeMap<String, Vec<String>> {
         self.recorded_successor = self.roles.successor(testbed);
         let mut choice = Choice {
             picker: &mut self.picker,
             source: None,
         };
-        EpisodeRun {
-            index,
-            name: self.episode.name.value.clone(),
-            began: self.roles.since(),
-            roles: self.roles.describe(testbed, &mut choice),
-            ended: self.is_over().then(|| testbed.now()),
-            steps: self.ran.clone(),
-        }
+        self.roles.describe(testbed, &mut choice)
     }
 
     /// What is to be done now. If nothing is, and it is not over, `wakeup` says when that may change.

@@ -3,15 +3,13 @@
 use std::path::Path;
 use std::sync::LazyLock;
 
+use analysis::drawing::{Draft, Topic, Value, Weighted, decide};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
-use serde_yaml::Value;
 use server::mutants::Mutant;
 use storefile::model::Episodes;
 
-use super::choice::{Topic, Weighted, decide, read};
-use super::draft::Draft;
-use crate::fault::episode::Step;
+use crate::fault::episode::{Episode, Step};
 use crate::scenario::{Group, Spanned};
 
 /// In a build with planted bugs: a directory whose files replace those of the same name.
@@ -121,21 +119,21 @@ impl Library {
         let (runs, steps) = (&self.runs, &self.steps);
         for sample in 0..SAMPLES {
             let rng = &mut Topic::Episode.rng(0, sample);
-            read::<Auxiliary>(&decide(&runs.auxiliary, rng))?;
+            decide(&runs.auxiliary, rng).read::<Auxiliary>()?;
             for load in &runs.loads {
-                read::<Load>(&load.decide(rng))?;
+                load.decide(rng).read::<Load>()?;
             }
             for background in &runs.backgrounds {
-                read::<Background>(&background.decide(rng))?;
+                background.decide(rng).read::<Background>()?;
             }
             for pattern in self.patterns.iter().chain(&runs.regular) {
-                Draft::of(pattern, rng).episode(3)?;
+                Draft::of(pattern, rng).episode(3).read::<Episode>()?;
             }
-            let mut free = Draft::free(steps, rng);
+            let mut free = Draft::free(&steps.roles, rng);
             for fault in steps.common.iter().chain(&steps.faults) {
-                free.add(fault, steps, rng);
+                free.add(fault, &steps.starts, rng);
             }
-            free.episode(3)?;
+            free.episode(3).read::<Episode>()?;
         }
         Ok(())
     }

@@ -1,7 +1,7 @@
 //! `faults: { episodes: 1 }`: draws the size, the settings, the load, the background and the episodes of a run from its seed.
 //!
 //! What can be drawn is data, in `chaos/generator`: patterns, the steps of free episodes, loads and backgrounds, all in the syntax of
-//! scenarios, with [choices](choice). The generator makes the choices, and draws again if the linter or the [`Limits`] of the run refuse the
+//! scenarios, with [choices](analysis::drawing). The generator makes the choices, and draws again if the linter or the [`Limits`] of the run refuse the
 //! result. So it knows no kind of fault and no store.
 //!
 //! This is swarm testing (Groce et al., ISSTA 2012): a run has only some of the patterns and faults. They are [dealt](Topic::deal), not
@@ -9,8 +9,6 @@
 //!
 //! Any change of what a seed draws, here or in the data, needs a new [version](Generator::NEWEST) once this one is released.
 
-mod choice;
-mod draft;
 mod library;
 mod limits;
 mod setup;
@@ -19,13 +17,12 @@ mod tests;
 
 use std::time::Duration;
 
+use analysis::drawing::{Draft, Topic, Weighted, decide};
 use rand::RngExt;
 use rand::seq::IndexedRandom;
 use rand_chacha::ChaCha8Rng;
 use storefile::model::Episodes;
 
-use self::choice::{Topic, Weighted, decide, read};
-use self::draft::Draft;
 use self::library::{Background, Library};
 use self::limits::Limits;
 use super::admit::Site;
@@ -200,8 +197,11 @@ impl<'a> Swarm<'a> {
             .collect();
 
         let rng = &mut Topic::Faults.rng(seed, 0);
-        let mut is_possible =
-            |fault: &&Weighted| swarm.extended(&Draft::free(steps, rng), &[*fault], rng).is_some();
+        let mut is_possible = |fault: &&Weighted| {
+            swarm
+                .extended(&Draft::free(&steps.roles, rng), &[*fault], rng)
+                .is_some()
+        };
         let mut faults: Vec<_> = Weighted::copies(&steps.common)
             .into_iter()
             .filter(&mut is_possible)
@@ -262,8 +262,8 @@ impl<'a> Swarm<'a> {
 
     fn free(&self, rng: &mut ChaCha8Rng) -> Option<(Draft, Episode)> {
         let steps = &self.library.steps;
-        let length = decide(&steps.length, rng).as_u64().unwrap_or(1);
-        let mut chain = self.extended(&Draft::free(steps, rng), &self.faults, rng)?;
+        let length = decide(&steps.length, rng).read::<u64>().unwrap_or(1);
+        let mut chain = self.extended(&Draft::free(&steps.roles, rng), &self.faults, rng)?;
         for _ in 1..length {
             chain = self.extended(&chain.0, &self.faults, rng).unwrap_or(chain);
         }
@@ -279,13 +279,16 @@ impl<'a> Swarm<'a> {
     ) -> Option<(Draft, Episode)> {
         (0..ATTEMPTS).find_map(|_| {
             let mut longer = draft.clone();
-            longer.add(faults.choose(rng)?, &self.library.steps, rng);
+            longer.add(faults.choose(rng)?, &self.library.steps.starts, rng);
             self.accepted(longer)
         })
     }
 
     fn accepted(&self, draft: Draft) -> Option<(Draft, Episode)> {
-        let episode = draft.episode(self.limits.scenario.cluster.nodes.value).ok()?;
+        let episode = draft
+            .episode(self.limits.scenario.cluster.nodes.value)
+            .read()
+            .ok()?;
         self.limits.allow(&episode, &[]).then_some((draft, episode))
     }
 
@@ -298,7 +301,7 @@ impl<'a> Swarm<'a> {
         let dealt = Topic::Background.deal(&Weighted::copies(all), 1, (self.seed, 0));
         let backgrounds = dealt
             .into_iter()
-            .filter_map(|one| read::<Background>(&one.decide(rng)).ok());
+            .filter_map(|one| one.decide(rng).read::<Background>().ok());
         let mut steps = backgrounds.map(|background| background.steps);
         steps
             .find(|steps| self.limits.allow(episode, steps))

@@ -1,8 +1,8 @@
 //! What is drawn once for a run: its size, the settings of its store, and its load.
 
+use analysis::drawing::{Topic, Weighted, decide};
 use storefile::model::Episodes;
 
-use super::choice::{Topic, Weighted, decide, read};
 use super::library::{Auxiliary, Load, Runs};
 use crate::scenario::{Cluster, Problem, ScenarioSpec, Setting, Spanned, WorkloadSpec, lint};
 use crate::store::Settings;
@@ -93,7 +93,7 @@ impl ScenarioSpec {
             watches,
             scans,
             sessions,
-        }) = read(&decide(&runs.auxiliary, rng))
+        }) = decide(&runs.auxiliary, rng).read()
         {
             // They are 0 already where they are not offered.
             for (count, default, drawn) in [
@@ -118,7 +118,7 @@ impl ScenarioSpec {
             return;
         }
         for load in Topic::Load.deal(&Weighted::copies(&runs.loads), 1, (seed, 0)) {
-            let Ok(Load { groups, value_size }) = read(&load.decide(rng)) else {
+            let Ok(Load { groups, value_size }) = load.decide(rng).read() else {
                 continue;
             };
             let mut loaded = self.clone();

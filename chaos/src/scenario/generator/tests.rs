@@ -74,7 +74,7 @@ fn every_pattern_is_possible_in_a_cluster_of_three() {
         let rng = &mut Topic::Episode.rng(1, 0);
         let all = library.patterns.iter().chain(&library.runs.regular);
         let impossible = all.filter(|pattern| swarm.pattern(pattern, rng).is_none());
-        BTreeSet::from_iter(impossible.map(|pattern| pattern.fields["name"].as_str().unwrap()))
+        BTreeSet::from_iter(impossible.map(|pattern| format!("{pattern:?}")))
     };
     assert_eq!(&swarm(false) & &swarm(true), BTreeSet::new());
 }

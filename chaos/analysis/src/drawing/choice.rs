@@ -11,28 +11,36 @@ use rand::seq::{IndexedRandom, SliceRandom};
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::SeedableRng;
 use serde::Deserialize;
-use serde::de::DeserializeOwned;
-use serde_yaml::{Mapping, Value};
+
+use super::value::{Content, Fields, Value};
 
 const ONE_OF: &str = "one-of";
 const LEFT_OUT: &str = "-";
 
 /// What random numbers are for. Each has streams of its own, so that no choice shifts another.
 #[derive(Debug, Clone, Copy)]
-pub(super) enum Topic {
+pub enum Topic {
+    /// The number of nodes.
     Size = 1,
+    /// Those of the store.
     Settings,
+    /// The clients.
     Load,
+    /// The faults around all episodes.
     Background,
+    /// Whether the run removes members.
     Removal,
+    /// Those that the run has.
     Patterns,
+    /// Those that its free steps have.
     Faults,
+    /// One episode.
     Episode,
 }
 
 impl Topic {
     /// Its stream of this number.
-    pub(super) fn rng(self, seed: u64, number: u64) -> ChaCha8Rng {
+    pub fn rng(self, seed: u64, number: u64) -> ChaCha8Rng {
         let mut rng = ChaCha8Rng::seed_from_u64(seed);
         rng.set_stream((self as u64) << 32 | number);
         rng
@@ -40,7 +48,7 @@ impl Topic {
 
     /// All items, in the order in which a run that takes `hand` of them should try them. Consecutive seeds take consecutive items of a
     /// sequence that has each item once in each round, and another order in each. So a few runs have every item, and in many combinations.
-    pub(super) fn deal<T: Clone>(self, items: &[T], hand: usize, (seed, number): (u64, u64)) -> Vec<T> {
+    pub fn deal<T: Clone>(self, items: &[T], hand: usize, (seed, number): (u64, u64)) -> Vec<T> {
         if items.is_empty() {
             return Vec::new();
         }
@@ -60,11 +68,11 @@ impl Topic {
 
 /// A map with choices, and how often it is drawn in relation to the others in its list.
 #[derive(Debug, Deserialize)]
-pub(super) struct Weighted {
+pub struct Weighted {
     #[serde(default = "one")]
     pub(super) weight: u32,
     #[serde(flatten)]
-    pub(super) fields: Mapping,
+    fields: Value,
 }
 
 fn one() -> u32 {
@@ -73,7 +81,7 @@ fn one() -> u32 {
 
 impl Weighted {
     /// Each entry, as often as its weight says.
-    pub(super) fn copies(list: &[Weighted]) -> Vec<&Weighted> {
+    pub fn copies(list: &[Weighted]) -> Vec<&Weighted> {
         let copies = |entry| std::iter::repeat_n(entry, Weighted::count(entry));
         list.iter().flat_map(copies).collect()
     }
@@ -83,43 +91,49 @@ impl Weighted {
     }
 
     /// Its fields, with all choices made.
-    pub(super) fn decide(&self, rng: &mut ChaCha8Rng) -> Value {
-        decide_map(&self.fields, rng)
+    pub fn decide(&self, rng: &mut ChaCha8Rng) -> Value {
+        decide(&self.fields, rng)
     }
 }
 
 /// The value with all its choices made. It is null if it is left out.
-pub(super) fn decide(value: &Value, rng: &mut ChaCha8Rng) -> Value {
-    match value {
-        Value::String(text) => decide_text(text, rng),
-        Value::Sequence(items) => {
+pub fn decide(value: &Value, rng: &mut ChaCha8Rng) -> Value {
+    match &value.0 {
+        Content::Text(text) => decide_text((value, text), rng),
+        Content::List(items) => {
             let items = items.iter().map(|item| decide(item, rng));
-            Value::Sequence(items.filter(|item| !item.is_null()).collect())
+            Value(Content::List(items.filter(|item| *item != Value::NULL).collect()))
         }
-        Value::Mapping(fields) => decide_map(fields, rng),
-        other => other.clone(),
+        Content::Map(fields) => decide_map(fields, rng),
+        _ => value.clone(),
     }
 }
 
-fn decide_map(fields: &Mapping, rng: &mut ChaCha8Rng) -> Value {
-    if let Some(Value::Sequence(values)) = fields.get(ONE_OF) {
+fn decide_map(fields: &Fields, rng: &mut ChaCha8Rng) -> Value {
+    if let Some(Value(Content::List(values))) = fields.get(ONE_OF) {
         let chosen = values.choose(rng);
-        return chosen.map_or(Value::Null, |value| decide(value, rng));
+        return chosen.map_or(Value::NULL, |value| decide(value, rng));
     }
-    let fields = fields
-        .iter()
-        .map(|(key, value)| (decide(key, rng), decide(value, rng)));
-    Value::Mapping(fields.filter(|(_, value)| !value.is_null()).collect())
+    let mut decided = Fields::default();
+    for (key, value) in &fields.0 {
+        let (key, value) = (decide(key, rng), decide(value, rng));
+        if value != Value::NULL {
+            decided.insert(key, value);
+        }
+    }
+    Value(Content::Map(decided))
 }
 
-fn decide_text(text: &str, rng: &mut ChaCha8Rng) -> Value {
+fn decide_text((value, text): (&Value, &str), rng: &mut ChaCha8Rng) -> Value {
     let words: Vec<&str> = text.split('|').collect();
     let word = words.choose(rng).copied().unwrap_or(text);
-    let word = in_range(word, rng).unwrap_or_else(|| word.to_owned());
+    let number = in_range(word, rng);
+    let word = number.as_deref().unwrap_or(word);
     match (word.parse::<u64>(), word.parse::<bool>()) {
-        (Ok(number), _) => number.into(),
-        (_, Ok(switch)) => switch.into(),
-        _ if word == LEFT_OUT => Value::Null,
+        (Ok(number), _) => Value(Content::Whole(number)),
+        (_, Ok(switch)) => Value(Content::Switch(switch)),
+        _ if word == LEFT_OUT => Value::NULL,
+        _ if word == text => value.clone(),
         _ => word.into(),
     }
 }
@@ -140,14 +154,6 @@ fn in_range(word: &str, rng: &mut ChaCha8Rng) -> Option<String> {
     ))
 }
 
-/// Reads a value without choices, which has the syntax of scenarios.
-pub(super) fn read<T: DeserializeOwned>(value: &Value) -> Result<T, String> {
-    T::deserialize(value).map_err(|error| {
-        let text = serde_json::to_string(value).unwrap_or_default();
-        format!("{error} in {text}")
-    })
-}
-
 #[cfg(test)]
 mod tests {
     #![allow(clippy::unwrap_used)]
@@ -158,7 +164,7 @@ mod tests {
 
     fn outcomes(text: &str) -> BTreeSet<String> {
         let (value, mut rng) = (serde_yaml::from_str(text).unwrap(), Topic::Load.rng(1, 0));
-        let mut draw = || serde_json::to_string(&decide(&value, &mut rng)).unwrap();
+        let mut draw = || decide(&value, &mut rng).to_string();
         (0..300).map(|_| draw().replace('"', "")).collect()
     }
 
