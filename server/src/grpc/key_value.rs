@@ -31,7 +31,7 @@ const SCAN_BYTES_MAX: usize = 1 << 20;
 
 /// `raft.KeyValueService`, served by one node.
 pub(crate) struct KeyValueHandler {
-    pub(super) node: Handle,
+    pub(crate) node: Handle,
     pub(super) node_id: Arc<str>,
     watchers: watch::Watchers,
     pub(super) counters: Arc<Counters>,
@@ -60,9 +60,9 @@ impl KeyValueHandler {
 
     async fn single<C: UnaryRequest>(&self, request: Request<C>) -> Result<Response<C::Response>, Status> {
         let deadline = deadline::of(request.metadata());
-        self.answer(request.into_inner(), deadline)
-            .await
-            .map(Response::new)
+        let (request, call) = self.begin(request.into_inner())?;
+        let result = self.node.request(request, deadline).await;
+        self.finish::<C>(call, result).map(Response::new)
     }
 
     async fn write(&self, kind: Kind, deadline: Option<Instant>) -> Result<Answer<Applied>, Status> {

@@ -16,6 +16,7 @@ pub(crate) use key_value::KeyValueHandler;
 pub(crate) use maintenance::MaintenanceHandler;
 pub use refusal::failure_status;
 pub(crate) use refusal::request_too_large;
+pub(crate) use single::PendingCall;
 pub use single::UnaryRequest;
 pub(crate) use state::StateHandler;
 pub use watch::WatchCursor;

@@ -1,8 +1,5 @@
 //! The calls for one key: how each request translates into a request to the node, and the result into a response.
 
-use std::future::Future;
-use std::sync::Arc;
-
 use bytes::Bytes;
 use prost::Message;
 use proto::raft::{
@@ -10,14 +7,13 @@ use proto::raft::{
     PutRequest, PutResponse, ResponseHeader, Stamp,
 };
 use proto::storage::{Command, CompareAndSwap, Delete, Put, command::Kind};
-use tokio::time::Instant;
 use tonic::{Code, Status};
 
 use super::key_value::{KeyValueHandler, found_key, stamp_reused, stamp_to_storage};
 use super::refusal::{check_key, check_session, check_value, failure_status, not_executed};
-use crate::counters::Operation;
+use crate::counters::{Operation, RequestGuard};
 use crate::kv::{Applied, Reply};
-use crate::node::{Answer, NodeRequest, Query, ResultValue, header};
+use crate::node::{Answer, Failure, NodeRequest, Query, ResultValue, header};
 
 /// Longest part of a key in an error message.
 const SHOWN_CHARS_MAX: usize = 100;
@@ -40,31 +36,45 @@ pub trait UnaryRequest: Message + Default {
     ) -> Result<Self::Response, Status>;
 }
 
+/// A call that waits for the node. If it is dropped, it counts as unknown.
+pub(crate) struct PendingCall {
+    guard: RequestGuard,
+    /// Empty unless the response may have to name it.
+    key: String,
+    is_write: bool,
+}
+
+impl PendingCall {
+    pub(crate) fn is_write(&self) -> bool {
+        self.is_write
+    }
+}
+
 impl KeyValueHandler {
-    /// Submits the call to the node at once; the future waits for the result. Not an `async fn`, which would copy the
-    /// call several times.
-    pub(crate) fn answer<C: UnaryRequest>(
+    /// The request to the node for a call, or why the call is invalid.
+    pub(crate) fn begin<C: UnaryRequest>(&self, call: C) -> Result<(NodeRequest, PendingCall), Status> {
+        let (request, key) = call
+            .into_node_request()
+            .inspect_err(|refused| self.counters.count_error(C::OPERATION, refused))?;
+        let pending = PendingCall {
+            guard: self.counters.begin(C::OPERATION),
+            key,
+            is_write: matches!(request, NodeRequest::Write(_)),
+        };
+        Ok((request, pending))
+    }
+
+    /// The response to a call, from the result of the node.
+    pub(crate) fn finish<C: UnaryRequest>(
         &self,
-        call: C,
-        deadline: Option<Instant>,
-    ) -> impl Future<Output = Result<C::Response, Status>> + Send + use<C> {
-        let mut guard = self.counters.begin(C::OPERATION);
-        let node_id = Arc::clone(&self.node_id);
-        let asked = call.into_node_request().and_then(|(request, key)| {
-            let answer = self.node.request(request, deadline).map_err(failure_status)?;
-            Ok((answer, key))
-        });
-        async move {
-            let response = match asked {
-                Ok((answer, key)) => answer
-                    .await
-                    .map_err(failure_status)
-                    .and_then(|Answer { term, value }| C::respond(header(&node_id, term), key, value)),
-                Err(refused) => Err(refused),
-            };
-            guard.set_outcome(&response);
-            response
-        }
+        PendingCall { mut guard, key, .. }: PendingCall,
+        result: Result<Answer<ResultValue>, Failure>,
+    ) -> Result<C::Response, Status> {
+        let response = result
+            .map_err(failure_status)
+            .and_then(|Answer { term, value }| C::respond(header(&self.node_id, term), key, value));
+        guard.set_outcome(&response);
+        response
     }
 }
 

@@ -32,7 +32,6 @@ pub(crate) use snapshots::SnapshotManager;
 pub use status::header;
 pub(crate) use status::role;
 
-use std::future::Future;
 use std::sync::Arc;
 
 use proto::raft::{Consistency, DumpStateResponse, GetClusterStatusResponse, GetMembershipResponse};
@@ -72,32 +71,22 @@ impl Handle {
         }
     }
 
-    /// Submits a request at once. The returned future waits for the result.
-    pub(crate) fn request(
+    /// Submits a request and waits for its result.
+    pub(crate) async fn request(
         &self,
         request: NodeRequest,
         deadline: Option<Instant>,
-    ) -> Result<impl Future<Output = Result<Answer<ResultValue>, Failure>> + Send + use<>, Failure> {
+    ) -> Result<Answer<ResultValue>, Failure> {
         let (reply, answer) = Responder::one();
-        // If the node stops during a write, the outcome of the write is unknown.
-        let (late, dropped) = match &request {
-            NodeRequest::Write(_) => (Failure::DeadlineExceeded { begun: true }, Failure::Interrupted),
-            NodeRequest::Read(..) => (Failure::DeadlineExceeded { begun: false }, Failure::Stopping),
-        };
-        self.submit(match request {
-            NodeRequest::Write(command) => ClientRequest::Write {
-                command,
-                deadline,
-                reply,
-            },
-            NodeRequest::Read(query, consistency) => ClientRequest::Read(ReadRequest {
-                query,
-                consistency,
-                deadline,
-                reply,
-            }),
-        })?;
-        Ok(async move { await_reply(answer, deadline, late, dropped).await? })
+        let is_write = matches!(request, NodeRequest::Write(_));
+        self.submit(ClientRequest::new(request, deadline, reply))?;
+        await_reply(
+            answer,
+            deadline,
+            Failure::late(is_write),
+            Failure::dropped(is_write),
+        )
+        .await?
     }
 
     /// Replicates a command through the log.
@@ -106,7 +95,7 @@ impl Handle {
         command: Command,
         deadline: Option<Instant>,
     ) -> Result<Answer<Applied>, Failure> {
-        let answer = self.request(NodeRequest::Write(command), deadline)?.await?;
+        let answer = self.request(NodeRequest::Write(command), deadline).await?;
         Ok(answer.map(ResultValue::into_applied))
     }
 
@@ -118,7 +107,7 @@ impl Handle {
         deadline: Option<Instant>,
     ) -> Result<Answer<Found>, Failure> {
         let answer = self
-            .request(NodeRequest::Read(query, consistency), deadline)?
+            .request(NodeRequest::Read(query, consistency), deadline)
             .await?;
         Ok(answer.map(ResultValue::into_found))
     }
@@ -158,6 +147,11 @@ impl Handle {
     /// Completes when the node has stopped and no longer answers.
     pub(crate) async fn stopped(&self) {
         self.requests.closed().await;
+    }
+
+    /// Whether the node has stopped and no longer answers.
+    pub(crate) fn has_stopped(&self) -> bool {
+        self.requests.is_closed()
     }
 
     /// The node's view of itself and its peers.

@@ -1,5 +1,7 @@
 //! Requests of clients to a node, and their results.
 
+use std::sync::Weak;
+
 use proto::raft::Consistency;
 use proto::storage::Command;
 use tokio::sync::{mpsc, oneshot};
@@ -26,6 +28,24 @@ pub(crate) enum ClientRequest {
         bytes_max: usize,
         reply: oneshot::Sender<(Term, Result<Events, TooOld>)>,
     },
+}
+
+impl ClientRequest {
+    pub(crate) fn new(request: NodeRequest, deadline: Option<Instant>, reply: Responder) -> ClientRequest {
+        match request {
+            NodeRequest::Write(command) => ClientRequest::Write {
+                command,
+                deadline,
+                reply,
+            },
+            NodeRequest::Read(query, consistency) => ClientRequest::Read(ReadRequest {
+                query,
+                consistency,
+                deadline,
+                reply,
+            }),
+        }
+    }
 }
 
 /// The content of a request, without a responder.
@@ -101,6 +121,12 @@ pub(crate) enum Responder {
         u64,
         mpsc::UnboundedSender<(u64, Result<Answer<ResultValue>, Failure>)>,
     ),
+    /// The same for a caller that may give up a single request, by dropping the other end of the reference.
+    Cancellable(
+        u64,
+        mpsc::UnboundedSender<(u64, Result<Answer<ResultValue>, Failure>)>,
+        Weak<()>,
+    ),
 }
 
 impl Responder {
@@ -113,7 +139,9 @@ impl Responder {
     pub(crate) fn send(self, answer: Result<Answer<ResultValue>, Failure>) {
         match self {
             Responder::One(reply) => drop(reply.send(answer)),
-            Responder::Batch(id, results) => drop(results.send((id, answer))),
+            Responder::Batch(id, results) | Responder::Cancellable(id, results, _) => {
+                drop(results.send((id, answer)))
+            }
         }
     }
 
@@ -122,6 +150,7 @@ impl Responder {
         match self {
             Responder::One(reply) => reply.is_closed(),
             Responder::Batch(_, results) => results.is_closed(),
+            Responder::Cancellable(.., interest) => interest.strong_count() == 0,
         }
     }
 }
@@ -231,6 +260,20 @@ pub enum Failure {
 }
 
 impl Failure {
+    /// The failure of a submitted request that has no result at its deadline.
+    pub(crate) fn late(is_write: bool) -> Failure {
+        Failure::DeadlineExceeded { begun: is_write }
+    }
+
+    /// The failure of a submitted request if the node stops without a result.
+    pub(crate) fn dropped(is_write: bool) -> Failure {
+        if is_write {
+            Failure::Interrupted
+        } else {
+            Failure::Stopping
+        }
+    }
+
     /// The failure of a request that a node has refused in `term`. `locate` gives the name and the address of the leader.
     pub fn refused(refusal: Refusal, term: Term, locate: impl FnOnce(NodeId) -> (String, String)) -> Failure {
         match refusal {

@@ -5,9 +5,12 @@ mod cork;
 mod direct;
 mod dispatch;
 mod health;
+mod http2;
+mod keep_alive;
 mod opening;
 mod remains;
 mod serving;
+mod streams;
 mod unary;
 
 use std::future::Future;

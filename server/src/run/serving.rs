@@ -23,17 +23,6 @@ use crate::tls::ServerTls;
 use crate::transport::PeerEndpoint;
 use crate::wal::WalHandle;
 
-/// Concurrent requests on one client connection.
-pub(super) const STREAMS_PER_CONNECTION_MAX: u32 = 1024;
-/// HTTP/2 flow control windows: of one request, and of a whole connection.
-pub(super) const WINDOWS: (u32, u32) = (1 << 20, 8 << 20);
-/// Limit of HTTP/2 stream resets on one connection before the node closes it: of those that the node sent for protocol
-/// errors, and of those that a client sent before the node saw the request. After a pause of the process the latter can
-/// be all open streams.
-pub(super) const RESETS_MAX: usize = 1024;
-/// Idle time before a keep-alive ping, and the timeout of its response. On a slow link the response queues behind all
-/// log entries that the peer has sent.
-pub(super) const KEEP_ALIVE: (Duration, Duration) = (Duration::from_secs(30), Duration::from_secs(30));
 /// Connections still open this long after the node has stopped are cut.
 const CONNECTIONS_TIMEOUT: Duration = Duration::from_secs(2);
 /// How long a stopping node waits for the disk to take the rest of its log. None of that was acknowledged.

@@ -1,30 +1,33 @@
 //! Fast path for calls with one key: one message in, one message out.
 //!
-//! A request that arrived as one whole, uncompressed message is answered without the layers that streams need, with the
-//! same response as through tonic. All other requests take the regular path, with what was already read put back.
+//! A request that arrived as one whole, uncompressed message needs no task, timer or channel of its own, and none of the
+//! layers for streams. It gets the same response as through tonic.
 
-use std::convert::Infallible;
-use std::future::{Future, ready};
+use std::collections::HashMap;
 use std::pin::Pin;
-use std::task::{Context, Poll, Waker};
+use std::sync::Arc;
+use std::task::Context;
+use std::time::Duration;
 
 use bytes::{BufMut as _, Bytes, BytesMut};
-use http_body::{Body as HttpBody, Frame, SizeHint};
-use hyper::body::Incoming;
+use h2::server::SendResponse;
 use prost::Message;
 use proto::raft::{CompareAndSwapRequest, DeleteRequest, GetRequest, PutRequest};
+use tokio::sync::mpsc;
+use tokio::time::{Instant, Sleep, sleep};
 use tonic::Status;
-use tonic::body::Body;
 use tonic::codegen::http::{HeaderMap, HeaderValue, Response, header};
 use tonic::metadata::MetadataMap;
 
-use crate::grpc::{KeyValueHandler, REQUEST_BYTES_MAX, UnaryRequest, deadline};
+use crate::grpc::{KeyValueHandler, PendingCall, REQUEST_BYTES_MAX, UnaryRequest, deadline};
+use crate::node::{Answer, ClientRequest, Failure, Responder, ResultValue};
 
 /// gRPC's prefix of a message: a compression flag, and the length.
 const PREFIX_BYTES: usize = 5;
+/// A call that its client has cancelled is dropped within this time.
+const CANCELLATION_DELAY: Duration = Duration::from_millis(50);
 
-/// A response in progress.
-pub(super) type Answering = Pin<Box<dyn Future<Output = Result<Response<Answer>, Infallible>> + Send>>;
+type NodeResult = Result<Answer<ResultValue>, Failure>;
 
 /// The calls that have a fast path.
 #[derive(Debug, Clone, Copy)]
@@ -46,145 +49,198 @@ impl Call {
             _ => return None,
         })
     }
+}
 
-    /// Submits the request to the node at once. The future waits for the response.
-    pub(super) fn answer(self, service: &KeyValueHandler, headers: HeaderMap, message: Bytes) -> Answering {
-        match self {
-            Call::Put => answer::<PutRequest>(service, headers, message),
-            Call::Get => answer::<GetRequest>(service, headers, message),
-            Call::Delete => answer::<DeleteRequest>(service, headers, message),
-            Call::CompareAndSwap => answer::<CompareAndSwapRequest>(service, headers, message),
+/// A call that waits for the node.
+struct Waiting {
+    call: PendingCall,
+    /// [`respond`] for its type of request.
+    respond: fn(&KeyValueHandler, PendingCall, NodeResult) -> Result<Bytes, Status>,
+    reply: SendResponse<Bytes>,
+    deadline: Option<Instant>,
+    /// The node drops a read once this is gone.
+    _interest: Arc<()>,
+}
+
+/// The calls of one connection that take the fast path.
+pub(super) struct UnaryCalls {
+    service: Arc<KeyValueHandler>,
+    waiting: HashMap<u64, Waiting>,
+    next_id: u64,
+    /// Requests not yet submitted. They have the highest IDs.
+    batch: Vec<ClientRequest>,
+    results_in: mpsc::UnboundedSender<(u64, NodeResult)>,
+    results: mpsc::UnboundedReceiver<(u64, NodeResult)>,
+    /// Buffer for results, kept for its memory.
+    taken: Vec<(u64, NodeResult)>,
+    /// Fires no later than the earliest deadline. Not polled while no call waits.
+    timer: Pin<Box<Sleep>>,
+}
+
+impl UnaryCalls {
+    pub(super) fn new(service: Arc<KeyValueHandler>) -> UnaryCalls {
+        let (results_in, results) = mpsc::unbounded_channel();
+        UnaryCalls {
+            service,
+            waiting: HashMap::new(),
+            next_id: 0,
+            batch: Vec::new(),
+            results_in,
+            results,
+            taken: Vec::new(),
+            timer: Box::pin(sleep(CANCELLATION_DELAY)),
+        }
+    }
+
+    /// Adds a call to the next batch, or refuses it.
+    pub(super) fn begin(
+        &mut self,
+        call: Call,
+        headers: HeaderMap,
+        message: Bytes,
+        reply: SendResponse<Bytes>,
+    ) {
+        let deadline = deadline::of(&MetadataMap::from_headers(headers));
+        match call {
+            Call::Put => self.begin_as::<PutRequest>(message, deadline, reply),
+            Call::Get => self.begin_as::<GetRequest>(message, deadline, reply),
+            Call::Delete => self.begin_as::<DeleteRequest>(message, deadline, reply),
+            Call::CompareAndSwap => self.begin_as::<CompareAndSwapRequest>(message, deadline, reply),
+        }
+    }
+
+    fn begin_as<C: UnaryRequest>(
+        &mut self,
+        message: Bytes,
+        deadline: Option<Instant>,
+        reply: SendResponse<Bytes>,
+    ) {
+        let decoded = C::decode(message).map_err(|error| Status::internal(error.to_string()));
+        let (request, call) = match decoded.and_then(|request| self.service.begin(request)) {
+            Ok(begun) => begun,
+            Err(refused) => return send(reply, Err(refused)),
+        };
+        let (id, interest) = (self.next_id, Arc::new(()));
+        self.next_id += 1;
+        let responder = Responder::Cancellable(id, self.results_in.clone(), Arc::downgrade(&interest));
+        self.batch.push(ClientRequest::new(request, deadline, responder));
+        if let Some(deadline) = deadline.filter(|deadline| *deadline < self.timer.deadline()) {
+            self.timer.as_mut().reset(deadline);
+        }
+        let waiting = Waiting {
+            call,
+            respond: respond::<C>,
+            reply,
+            deadline,
+            _interest: interest,
+        };
+        self.waiting.insert(id, waiting);
+    }
+
+    /// Passes the batch to the node.
+    pub(super) fn submit(&mut self) {
+        if self.batch.is_empty() {
+            return;
+        }
+        let ids = self.next_id - self.batch.len() as u64..self.next_id;
+        let next = Vec::with_capacity(self.batch.len());
+        if let Err(failure) = self.service.node.batch(std::mem::replace(&mut self.batch, next)) {
+            ids.for_each(|id| self.finish(id, |_| Err(failure.clone())));
+        }
+    }
+
+    /// Responds to all calls whose results have arrived.
+    pub(super) fn send_results(&mut self, cx: &mut Context<'_>) {
+        let mut taken = std::mem::take(&mut self.taken);
+        while self.results.poll_recv_many(cx, &mut taken, usize::MAX).is_ready() {
+            for (id, result) in taken.drain(..) {
+                self.finish(id, |_| result);
+            }
+        }
+        self.taken = taken;
+    }
+
+    /// Drops cancelled calls, and ends those whose deadline has passed or whose node has stopped without a result.
+    pub(super) fn expire(&mut self, cx: &mut Context<'_>) {
+        while !self.waiting.is_empty() && self.timer.as_mut().poll(cx).is_ready() {
+            self.waiting
+                .retain(|_, waiting| waiting.reply.poll_reset(cx).is_pending());
+            let has_stopped = self.service.node.has_stopped();
+            // A result that has arrived is worth more than an error.
+            while let Ok((id, result)) = self.results.try_recv() {
+                self.finish(id, |_| result);
+            }
+            let now = Instant::now();
+            let mut next = now + CANCELLATION_DELAY;
+            let mut ended = Vec::new();
+            for (id, waiting) in &self.waiting {
+                match waiting.deadline {
+                    deadline if has_stopped || deadline.is_some_and(|deadline| deadline <= now) => {
+                        ended.push(*id)
+                    }
+                    deadline => next = deadline.map_or(next, |deadline| deadline.min(next)),
+                }
+            }
+            let failure = if has_stopped {
+                Failure::dropped
+            } else {
+                Failure::late
+            };
+            for id in ended {
+                self.finish(id, |call| Err(failure(call.is_write())));
+            }
+            self.timer.as_mut().reset(next);
+        }
+    }
+
+    /// Responds to a call, unless it has ended already.
+    fn finish(&mut self, id: u64, result: impl FnOnce(&PendingCall) -> NodeResult) {
+        if let Some(waiting) = self.waiting.remove(&id) {
+            let result = result(&waiting.call);
+            send(
+                waiting.reply,
+                (waiting.respond)(&self.service, waiting.call, result),
+            );
         }
     }
 }
 
-fn answer<C: UnaryRequest + 'static>(
+/// The response to a call, with its prefix.
+fn respond<C: UnaryRequest>(
     service: &KeyValueHandler,
-    headers: HeaderMap,
-    message: Bytes,
-) -> Answering {
-    let call = match C::decode(message) {
-        Ok(call) => call,
-        Err(error) => {
-            let refused = Status::internal(error.to_string());
-            return Box::pin(ready(Ok(refused.into_http())));
-        }
-    };
-    let answered = service.answer(call, deadline::of(&MetadataMap::from_headers(headers)));
-    Box::pin(async move {
-        let message = match answered.await {
-            Ok(answer) => encode(&answer),
-            Err(refused) => return Ok(refused.into_http()),
-        };
-        let mut response = Response::new(Answer::Message(Some(message)));
-        let grpc = HeaderValue::from_static("application/grpc");
-        response.headers_mut().insert(header::CONTENT_TYPE, grpc);
-        Ok(response)
-    })
-}
-
-fn encode(message: &impl Message) -> Bytes {
+    call: PendingCall,
+    result: NodeResult,
+) -> Result<Bytes, Status> {
+    let message = service.finish::<C>(call, result)?;
     let length = message.encoded_len();
     let mut framed = BytesMut::with_capacity(PREFIX_BYTES + length);
     framed.put_u8(0);
     framed.put_u32(length as u32);
     message.encode(&mut framed).expect("there is room for it");
-    framed.freeze()
+    Ok(framed.freeze())
 }
 
-/// The message of a request that has arrived whole, or the request with what was already read put back.
-pub(super) fn whole_message(mut body: Incoming) -> Result<Bytes, Box<PartlyRead>> {
-    // The regular path registers its own waker.
-    let mut cx = Context::from_waker(Waker::noop());
-    let first = match Pin::new(&mut body).poll_frame(&mut cx) {
-        Poll::Ready(first) => first,
-        Poll::Pending => None,
+/// Queues a response. That fails only if the client has cancelled the call.
+fn send(mut reply: SendResponse<Bytes>, response: Result<Bytes, Status>) {
+    let message = match response {
+        Ok(message) => message,
+        Err(refused) => return drop(reply.send_response(refused.into_http(), true)),
     };
-    let message = match &first {
-        Some(Ok(frame)) if body.is_end_stream() => frame.data_ref().and_then(only_message),
-        _ => None,
-    };
-    message.ok_or_else(|| Box::new(PartlyRead { first, rest: body }))
+    let mut head = Response::new(());
+    let grpc = HeaderValue::from_static("application/grpc");
+    head.headers_mut().insert(header::CONTENT_TYPE, grpc);
+    let mut trailers = HeaderMap::with_capacity(1);
+    trailers.insert(Status::GRPC_STATUS, HeaderValue::from_static("0"));
+    let _ = reply.send_response(head, false).and_then(|mut stream| {
+        stream.send_data(message, false)?;
+        stream.send_trailers(trailers)
+    });
 }
 
 /// The message in the data of a request, if there is exactly one and it is not compressed.
-fn only_message(data: &Bytes) -> Option<Bytes> {
+pub(super) fn only_message(data: &Bytes) -> Option<Bytes> {
     let (prefix, message) = data.split_first_chunk::<PREFIX_BYTES>()?;
     let [0, length @ ..] = *prefix else { return None };
     let fits = message.len() <= REQUEST_BYTES_MAX && message.len() == u32::from_be_bytes(length) as usize;
     fits.then(|| data.slice(PREFIX_BYTES..))
-}
-
-/// The body of a response.
-#[derive(Default)]
-pub(super) enum Answer {
-    /// One message, then trailers with status 0.
-    Message(Option<Bytes>),
-    /// Headers only.
-    #[default]
-    Refusal,
-    /// The response of the regular path.
-    Other(Body),
-}
-
-impl HttpBody for Answer {
-    type Data = Bytes;
-    type Error = Status;
-
-    fn poll_frame(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<Result<Frame<Bytes>, Status>>> {
-        let this = self.get_mut();
-        match this {
-            Answer::Message(message) => Poll::Ready(Some(Ok(match message.take() {
-                Some(message) => Frame::data(message),
-                None => {
-                    *this = Answer::Refusal;
-                    let mut trailers = HeaderMap::with_capacity(1);
-                    trailers.insert(Status::GRPC_STATUS, HeaderValue::from_static("0"));
-                    Frame::trailers(trailers)
-                }
-            }))),
-            Answer::Refusal => Poll::Ready(None),
-            Answer::Other(body) => Pin::new(body).poll_frame(cx),
-        }
-    }
-
-    fn is_end_stream(&self) -> bool {
-        match self {
-            Answer::Message(_) => false,
-            Answer::Refusal => true,
-            Answer::Other(body) => body.is_end_stream(),
-        }
-    }
-
-    fn size_hint(&self) -> SizeHint {
-        match self {
-            Answer::Other(body) => body.size_hint(),
-            _ => SizeHint::default(),
-        }
-    }
-}
-
-/// A request body whose first frame was already read.
-pub(super) struct PartlyRead {
-    first: Option<Result<Frame<Bytes>, hyper::Error>>,
-    rest: Incoming,
-}
-
-impl HttpBody for PartlyRead {
-    type Data = Bytes;
-    type Error = hyper::Error;
-
-    fn poll_frame(
-        mut self: Pin<&mut Self>,
-        cx: &mut Context<'_>,
-    ) -> Poll<Option<Result<Frame<Bytes>, hyper::Error>>> {
-        match self.first.take() {
-            Some(first) => Poll::Ready(Some(first)),
-            None => Pin::new(&mut self.rest).poll_frame(cx),
-        }
-    }
-
-    fn is_end_stream(&self) -> bool {
-        self.first.is_none() && self.rest.is_end_stream()
-    }
 }
