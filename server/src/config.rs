@@ -83,13 +83,14 @@ pub struct Args {
     #[arg(help_heading = "Network", hide_short_help = true)]
     pub election_timeout: Duration,
 
-    /// Take a snapshot after this many applied entries.
-    #[arg(long, value_name = "N", default_value_t = 100_000, value_parser = clap::value_parser!(u64).range(1..))]
+    /// Take a snapshot after this many applied entries. auto (0): after 100,000, once they are as large as the data.
+    #[arg(long, value_name = "N", default_value = "auto", value_parser = snapshot_entries)]
     #[arg(help_heading = "Storage", hide_short_help = true)]
     pub snapshot_entries: u64,
 
-    /// Take a snapshot after this many bytes of applied entries, too: the log is kept in memory.
-    #[arg(long, value_name = "BYTES", default_value = "256MiB", value_parser = positive_bytes)]
+    /// Take a snapshot after this many bytes of applied entries, too: the log is kept in memory. auto (0): after 256MiB,
+    /// or the size of the data if that is more.
+    #[arg(long, value_name = "BYTES", default_value = "auto", value_parser = snapshot_bytes)]
     #[arg(help_heading = "Storage", hide_short_help = true)]
     pub snapshot_bytes: u64,
 
@@ -250,10 +251,19 @@ impl Args {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct NodeName(pub String);
 
-fn positive_bytes(text: &str) -> Result<u64, String> {
-    match edges::units::bytes(text)? {
-        0 => Err("expected at least one byte".to_owned()),
-        bytes => Ok(bytes),
+fn snapshot_entries(text: &str) -> Result<u64, String> {
+    match text {
+        "auto" => Ok(0),
+        _ => text
+            .parse()
+            .map_err(|_| "expected a number of entries, or auto".to_owned()),
+    }
+}
+
+fn snapshot_bytes(text: &str) -> Result<u64, String> {
+    match text {
+        "auto" => Ok(0),
+        _ => edges::units::bytes(text),
     }
 }
 

@@ -39,6 +39,8 @@ pub const DELETION_ENTRIES: u64 = 1_000_000;
 const TOMBSTONES_PURGED_PER_ENTRY: usize = 2;
 /// Most keys that a scan visits, tombstones included, before it returns what it has found.
 const SCAN_VISITS_MAX: usize = 10_000;
+/// What a snapshot stores of a key besides its name and value: an index and lengths.
+const SNAPSHOT_BYTES_PER_KEY: u64 = 16;
 
 /// The replicated state on one node.
 #[derive(Debug, Default)]
@@ -53,6 +55,8 @@ pub struct Store {
     /// Sum of [`fingerprint`] over `map`, so it does not depend on the order of insertion.
     map_digest: u64,
     keys: u64,
+    /// Bytes of the keys and values in `map`.
+    bytes: u64,
     history: History,
 }
 
@@ -322,6 +326,11 @@ impl Store {
         self.keys
     }
 
+    /// About the size of a snapshot of the keys.
+    pub(crate) fn snapshot_bytes(&self) -> u64 {
+        self.bytes + self.keys * SNAPSHOT_BYTES_PER_KEY
+    }
+
     /// Number of keys that exist.
     pub(crate) fn live_keys(&self) -> usize {
         self.keys as usize - self.tombstones.len()
@@ -388,6 +397,7 @@ impl Store {
         let keys: BTreeMap<String, Versioned> = keys.collect();
         for (key, version) in &keys {
             store.map_digest = store.map_digest.wrapping_add(fingerprint(key, version));
+            store.bytes += key.len() as u64 + value_bytes(version);
             if version.value.is_none() {
                 store.tombstones.insert(version.index, key.clone());
             }
@@ -427,8 +437,11 @@ impl Store {
         if new.value.is_none() {
             self.tombstones.insert(new.index, key.clone());
         }
+        let key_bytes = key.len() as u64;
+        self.bytes += key_bytes + value_bytes(&new);
         // `insert` returns the old version. A lookup before it would double the cost.
         let before = self.map.insert(key, new);
+        self.bytes -= before.as_ref().map_or(0, |old| key_bytes + value_bytes(old));
         let old = before.as_ref().map_or(0, |old| fingerprint_of(key_checksum, old));
         self.map_digest = self.map_digest.wrapping_sub(old);
         self.keys += u64::from(before.is_none());
@@ -451,8 +464,13 @@ impl Store {
             self.map_digest = self.map_digest.wrapping_sub(fingerprint(&key, &forgotten));
             self.map.remove(&key);
             self.keys -= 1;
+            self.bytes -= key.len() as u64;
         }
     }
+}
+
+fn value_bytes(version: &Versioned) -> u64 {
+    version.value.as_ref().map_or(0, |value| value.len() as u64)
 }
 
 /// Decides how to store a value, which is a slice of the entry's payload. A value that makes up most of the payload shares its

@@ -14,7 +14,14 @@ const RETRY_DELAY: Duration = Duration::from_secs(5);
 /// Most requests that may wait for a snapshot; further ones are refused.
 const SNAPSHOT_REQUESTS_MAX: usize = 64;
 
-/// When to take a snapshot, and how much of the log to keep.
+/// Automatic limits: a snapshot is taken after this many entries,
+const AUTOMATIC_ENTRIES: u64 = 100_000;
+/// or after this many bytes of entries, but only once these are as large as the snapshot would be. So all snapshots together
+/// are no larger than the log that they replace (§5.1.2 of Ongaro's thesis).
+const AUTOMATIC_BYTES: u64 = 256 << 20;
+
+/// When to take a snapshot, and how much of the log to keep. A limit of 0 for `entries` or `bytes` is automatic: it grows with
+/// the data.
 #[derive(Debug, Clone, Copy)]
 pub struct SnapshotLimits {
     /// Take a snapshot after this many entries,
@@ -23,6 +30,25 @@ pub struct SnapshotLimits {
     pub bytes: u64,
     /// Entries to keep in the log before a snapshot, for followers that lag slightly. They may take at most a quarter of `bytes`.
     pub trailing: u64,
+}
+
+impl SnapshotLimits {
+    /// `bytes` for a state whose snapshot would take `state_bytes`.
+    fn bytes_for(&self, state_bytes: u64) -> u64 {
+        match self.bytes {
+            0 => AUTOMATIC_BYTES.max(state_bytes),
+            bytes => bytes,
+        }
+    }
+
+    /// Whether this many entries of this total size call for a snapshot that would take `state_bytes`.
+    fn are_exceeded(&self, entries: u64, bytes: u64, state_bytes: u64) -> bool {
+        let has_enough_entries = match self.entries {
+            0 => entries >= AUTOMATIC_ENTRIES && bytes >= state_bytes,
+            limit => entries >= limit,
+        };
+        has_enough_entries || bytes >= self.bytes_for(state_bytes)
+    }
 }
 
 /// Result of writing a snapshot.
@@ -122,14 +148,14 @@ impl<A> SnapshotPolicy<A> {
         std::mem::take(&mut self.requests)
     }
 
-    /// Whether to take a snapshot now that everything up to `applied` is applied.
-    fn is_due(&self, applied: Index, now: Duration) -> bool {
+    /// Whether to take a snapshot now that everything up to `applied` is applied. It would take `state_bytes`.
+    fn is_due(&self, applied: Index, state_bytes: u64, now: Duration) -> bool {
         if self.is_taking || applied == 0 {
             return false;
         }
         let new_entries = applied.saturating_sub(self.newest.index);
         let bytes = self.applied_bytes - self.bytes_at_newest;
-        let is_over_limit = new_entries >= self.limits.entries.max(1) || bytes >= self.limits.bytes.max(1);
+        let is_over_limit = self.limits.are_exceeded(new_entries, bytes, state_bytes);
         let has_to_wait = self.retry_at.is_some_and(|when| now < when);
         let is_needed = self.is_damaged || new_entries > 0 && is_over_limit;
         !self.requests.is_empty() || is_needed && !has_to_wait
@@ -277,7 +303,10 @@ impl<W: RequestIds> Replica<W> {
     pub(super) fn take_snapshot_if_due(&mut self) {
         self.store.settle();
         let applied = self.store.applied();
-        if !self.snapshots.is_due(applied, self.now.monotonic) {
+        if !self
+            .snapshots
+            .is_due(applied, self.store.snapshot_bytes(), self.now.monotonic)
+        {
             return;
         }
         let Some((frozen, meta)) = self.freeze_state() else {
@@ -315,7 +344,8 @@ impl<W: RequestIds> Replica<W> {
     /// bytes, what followers need that are catching up or receiving an earlier snapshot.
     fn keep_from(&self, last: Index) -> Index {
         let core = &self.core;
-        let SnapshotLimits { bytes, trailing, .. } = self.snapshots.limits;
+        let limits = self.snapshots.limits;
+        let (bytes, trailing) = (limits.bytes_for(self.store.snapshot_bytes()), limits.trailing);
         let trailing_from = last
             .saturating_sub(trailing)
             .max(core.index_before_bytes(last, bytes / 4));
@@ -348,6 +378,8 @@ mod tests {
     use super::*;
 
     const NOW: Duration = Duration::from_secs(7);
+    /// A size of the state, which limits that were set do not depend on.
+    const LARGE: u64 = 1 << 40;
 
     #[test]
     fn the_log_is_kept_for_lagging_followers_within_a_budget() {
@@ -371,19 +403,46 @@ mod tests {
             trailing: 1,
         };
         let mut policy: SnapshotPolicy<()> = SnapshotPolicy::new(Position { term: 1, index: 5 }, limits);
-        assert!(!policy.is_due(14, NOW));
-        assert!(policy.is_due(15, NOW));
+        assert!(!policy.is_due(14, LARGE, NOW));
+        assert!(policy.is_due(15, LARGE, NOW));
         policy.applied(999);
-        assert!(!policy.is_due(6, NOW));
+        assert!(!policy.is_due(6, LARGE, NOW));
         policy.applied(1);
-        assert!(policy.is_due(6, NOW));
-        assert!(!policy.is_due(5, NOW), "nothing new was applied");
+        assert!(policy.is_due(6, LARGE, NOW));
+        assert!(!policy.is_due(5, LARGE, NOW), "nothing new was applied");
         policy.retry_at = Some(NOW + RETRY_DELAY);
-        assert!(!policy.is_due(15, NOW), "the last attempt has just failed");
-        assert!(policy.is_due(15, NOW + RETRY_DELAY));
+        assert!(!policy.is_due(15, LARGE, NOW), "the last attempt has just failed");
+        assert!(policy.is_due(15, LARGE, NOW + RETRY_DELAY));
         policy.requests.push(());
-        assert!(policy.is_due(5, NOW), "a request is pending");
+        assert!(policy.is_due(5, LARGE, NOW), "a request is pending");
         policy.is_taking = true;
-        assert!(!policy.is_due(15, NOW + RETRY_DELAY), "a snapshot is in progress");
+        assert!(
+            !policy.is_due(15, LARGE, NOW + RETRY_DELAY),
+            "a snapshot is in progress"
+        );
+    }
+
+    #[test]
+    fn automatic_snapshots_write_no_more_than_the_log() {
+        let automatic = SnapshotLimits {
+            entries: 0,
+            bytes: 0,
+            trailing: 0,
+        };
+        for (keys, entry_bytes) in [(1000, 100), (1_000_000, 100), (10_000_000, 300), (1000, 1 << 20)] {
+            let puts = 3 * keys + 300_000;
+            let (mut since, mut written, mut longest) = (0, 0, 0);
+            for put in (100..=puts).step_by(100) {
+                let state_bytes = put.min(keys) * entry_bytes;
+                since += 100;
+                longest = longest.max(since);
+                if automatic.are_exceeded(since, since * entry_bytes, state_bytes) {
+                    (since, written) = (0, written + state_bytes);
+                }
+            }
+            assert!(written <= puts * entry_bytes, "{keys} keys: {written}");
+            assert!(longest <= keys.max(AUTOMATIC_ENTRIES), "{keys} keys: {longest}");
+            assert!(longest * entry_bytes <= AUTOMATIC_BYTES.max(keys * entry_bytes));
+        }
     }
 }

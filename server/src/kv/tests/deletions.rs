@@ -58,6 +58,7 @@ fn tombstones_are_purged_at_the_same_entry_on_every_replica() {
     let mut restored = Store::restore(copy.applied, keys, []);
     for store in [&plain, &store, &restored] {
         assert_eq!((store.get("a").index, store.keys()), (4, 3));
+        assert_eq!(store.bytes, "abagainc".len() as u64);
     }
     // The second has a frozen copy while it purges; the third was just restored.
     for store in [&mut plain, &mut store, &mut restored] {
@@ -79,6 +80,7 @@ fn tombstones_are_purged_at_the_same_entry_on_every_replica() {
             [],
         );
         assert_eq!(store.digest(), only_b.digest(), "no trace of them is left");
+        assert_eq!(store.snapshot_bytes(), only_b.snapshot_bytes());
     }
     assert_eq!(copy.keys.len(), 3, "the copy does not change");
     drop(copy);
