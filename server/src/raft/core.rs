@@ -215,6 +215,7 @@ impl Core {
         } else {
             0
         };
+        self.log.free_compacted();
         self.tick_forwarded_reads();
         match self.role {
             Role::Leader(_) => self.tick_leader(),
