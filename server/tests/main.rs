@@ -19,6 +19,7 @@ mod wal_forged;
 mod wal_garbage;
 mod wal_recovery;
 mod wal_release;
+mod wal_spares;
 #[allow(dead_code, reason = "shared with the tests in `cluster`")]
 mod wal_support;
 mod wal_thread;

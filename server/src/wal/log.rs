@@ -364,10 +364,19 @@ impl Wal {
                 self.held[0].number < self.current.number,
                 "the current segment is never removed"
             );
-            let path = self.dir.join(segment::file_name(self.held[0].number));
-            self.disk
-                .remove(&path)
-                .and_then(|()| self.disk.sync_dir(&self.dir))
+            let number = self.held[0].number;
+            let path = self.dir.join(segment::file_name(number));
+            let remove = || {
+                self.disk
+                    .remove(&path)
+                    .and_then(|()| self.disk.sync_dir(&self.dir))
+            };
+            let recycled = self
+                .preparer
+                .as_ref()
+                .map_or(Ok(false), |preparer| preparer.recycle(number));
+            recycled
+                .and_then(|is_recycled| if is_recycled { Ok(()) } else { remove() })
                 .map_err(|source| WalError::io("remove the log segment", &path, source))
                 .inspect_err(|_| self.poisoned = true)?;
             self.held.pop_front();

@@ -21,9 +21,9 @@
 //! and nothing is changed on disk.
 //!
 //! Every segment starts with a checkpoint, the state of the log without its entries. So [`Wal::release`] can remove
-//! earlier segments as soon as a snapshot includes their entries. Space for one segment is always reserved ahead, so a
-//! full disk is detected while there is still room for votes and for entries already accepted. After that, the log
-//! waits for space and no request fails.
+//! earlier segments as soon as a snapshot includes their entries; under load, their files become new segments. Space
+//! for one segment is always reserved ahead, so a full disk is detected while there is still room for votes and for
+//! entries already accepted. After that, the log waits for space and no request fails.
 //!
 //! # What it never does
 //!
@@ -58,6 +58,7 @@ mod recover;
 mod scanner;
 mod segment;
 mod shape;
+mod spares;
 mod stats;
 mod thread;
 mod verdict;

@@ -10,6 +10,7 @@ use std::time::{Duration, Instant};
 use super::error::WalError;
 use super::log::WalOptions;
 use super::segment::{CHUNK_BYTES, Segment, UnfinishedSegment, unfinished_name};
+use super::spares::Spares;
 use super::stats::WalStats;
 use crate::disk::Disk;
 
@@ -17,6 +18,8 @@ use crate::disk::Disk;
 const FULL_DISK_RETRY_DELAY: Duration = Duration::from_millis(500);
 /// How often a commit that waits for a segment checks whether the disk is full.
 const FULL_DISK_POLL_INTERVAL: Duration = Duration::from_millis(5);
+/// Spares are removed if the log grows by less than a step in this time.
+const SPARES_IDLE_TIME: Duration = Duration::from_secs(2);
 
 /// Chunk size for zeros that no commit waits for yet. Larger chunks are used to catch up.
 pub(super) const FILL_STEP_BYTES: u64 = 128 << 10;
@@ -36,6 +39,7 @@ pub(super) struct Preparer {
     done: Receiver<Result<Segment, WalError>>,
     thread: Option<JoinHandle<()>>,
     stats: Arc<WalStats>,
+    spares: Arc<Spares>,
     /// The last reported usage of the current segment.
     used_bytes: u64,
 }
@@ -49,7 +53,9 @@ impl Preparer {
     ) -> Preparer {
         let (commands, queue) = channel();
         let (finished, done) = channel();
+        let spares = Arc::new(Spares::new(Arc::clone(&disk), dir.clone()));
         let work = Worker {
+            spares: Arc::clone(&spares),
             disk,
             dir,
             options,
@@ -65,6 +71,7 @@ impl Preparer {
             done,
             thread: Some(thread),
             stats,
+            spares,
             used_bytes: 0,
         }
     }
@@ -73,6 +80,12 @@ impl Preparer {
     pub(super) fn prepare(&mut self, number: u64) {
         self.used_bytes = 0;
         self.send(Command::Segment(number));
+    }
+
+    /// Durably takes released segment `number` out of the log, to use its file again. If the result is `false`, the caller
+    /// removes it.
+    pub(super) fn recycle(&self, number: u64) -> std::io::Result<bool> {
+        Ok(!self.stats.is_full() && self.spares.add(number)?)
     }
 
     /// Reports the usage of the current segment.
@@ -113,6 +126,7 @@ impl Drop for Preparer {
             // A panic of the thread has been printed already, and this may run during another one.
             let _ = thread.join();
         }
+        self.spares.clear();
     }
 }
 
@@ -125,12 +139,13 @@ struct Worker {
     dir: PathBuf,
     options: WalOptions,
     stats: Arc<WalStats>,
+    spares: Arc<Spares>,
     queue: Receiver<Command>,
 }
 
 impl Worker {
     fn run(&self, finished: &Sender<Result<Segment, WalError>>) {
-        while let Ok(command) = self.queue.recv() {
+        while let Ok(command) = self.next_command() {
             // Late usage reports concern the previous segment.
             let Command::Segment(number) = command else {
                 continue;
@@ -145,12 +160,24 @@ impl Worker {
         }
     }
 
+    /// Waits for a command. An idle log gives up its spares meanwhile.
+    fn next_command(&self) -> Result<Command, Closed> {
+        loop {
+            match self.queue.recv_timeout(SPARES_IDLE_TIME) {
+                Ok(command) => return Ok(command),
+                Err(RecvTimeoutError::Timeout) => self.spares.clear(),
+                Err(RecvTimeoutError::Disconnected) => return Err(Closed),
+            }
+        }
+    }
+
     fn prepare_when_space_is_available(&self, number: u64) -> Result<Result<Segment, WalError>, Closed> {
         let mut used_bytes = 0;
         loop {
             match self.prepare(number, &mut used_bytes)? {
                 Err(error) if error.is_full() => {
                     self.stats.set_full(true);
+                    self.spares.clear();
                     // A full log accepts no writes, so no usage report will ask for more.
                     used_bytes = u64::MAX;
                 }
@@ -180,11 +207,18 @@ impl Worker {
         let unfinished = self.dir.join(unfinished_name(number));
         let segment_bytes = self.options.segment_bytes;
         let disk = &*self.disk;
-        let mut filling =
-            match UnfinishedSegment::begin(disk, unfinished, number, segment_bytes, &self.options) {
-                Ok(filling) => filling,
-                Err(error) => return Ok(Err(error)),
-            };
+        let recycled = self.spares.take(&unfinished, segment_bytes);
+        let mut filling = match UnfinishedSegment::begin(
+            disk,
+            unfinished,
+            recycled,
+            number,
+            segment_bytes,
+            &self.options,
+        ) {
+            Ok(filling) => filling,
+            Err(error) => return Ok(Err(error)),
+        };
         while !filling.is_full() {
             // When the log is closed, the incomplete file stays until the next start: it proves that the segment before
             // it must exist.
@@ -211,7 +245,7 @@ impl Worker {
         }
         loop {
             match target_bytes(*used_bytes).saturating_sub(filling.filled_bytes()) {
-                0 => *used_bytes = self.queue.recv().map_err(|_| Closed)?.used_bytes(),
+                0 => *used_bytes = self.next_command()?.used_bytes(),
                 missing_bytes => return Ok(missing_bytes),
             }
         }

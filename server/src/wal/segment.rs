@@ -68,6 +68,11 @@ pub(super) fn unfinished_name(number: u64) -> String {
     format!("wal-{number:012}.tmp")
 }
 
+/// The name of the file of released segment `number` while it waits to be used again.
+pub(super) fn spare_name(number: u64) -> String {
+    format!("wal-spare-{number:012}.tmp")
+}
+
 /// The number in the file name of a segment; `None` for other files.
 pub(crate) fn number_of(name: &str) -> Option<u64> {
     number_in(name, file_name)
@@ -173,16 +178,17 @@ pub(super) struct UnfinishedSegment<'a> {
 }
 
 impl<'a> UnfinishedSegment<'a> {
-    /// Creates the file, durably including its name, and reserves all its space.
+    /// Creates the file, unless it is `recycled`, makes its name durable, and reserves all its space.
     pub(super) fn begin(
         disk: &'a dyn Disk,
         path: PathBuf,
+        recycled: Option<Box<dyn DiskFile>>,
         number: u64,
         segment_bytes: u64,
         options: &'a WalOptions,
     ) -> Result<UnfinishedSegment<'a>, WalError> {
-        let file = disk
-            .create(&path)
+        let file = recycled
+            .map_or_else(|| disk.create(&path), Ok)
             .map_err(|source| WalError::io("create the log segment", &path, source))?;
         let filling = UnfinishedSegment {
             disk,
@@ -283,7 +289,7 @@ fn zero_filled<'a>(
     number: u64,
     options: &'a WalOptions,
 ) -> Result<UnfinishedSegment<'a>, WalError> {
-    let mut filling = UnfinishedSegment::begin(disk, path.to_owned(), number, segment_bytes, options)?;
+    let mut filling = UnfinishedSegment::begin(disk, path.to_owned(), None, number, segment_bytes, options)?;
     while !filling.is_full() {
         if let Err(error) = filling.fill(CHUNK_BYTES) {
             filling.discard();
