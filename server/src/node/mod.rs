@@ -42,7 +42,7 @@ use tokio::time::Instant;
 use crate::kv::{Applied, Events, TooOld};
 use crate::raft::{Index, Term};
 
-/// Client requests queued for the node. Further ones are refused.
+/// Client requests, or batches of them, queued for the node. Further ones are refused. The replica limits how many operations wait.
 pub(crate) const REQUESTS_MAX: usize = 16 << 10;
 /// Status queries and admin requests queued for the node.
 pub(crate) const CONTROL_MAX: usize = 256;

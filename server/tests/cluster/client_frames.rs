@@ -1,9 +1,11 @@
 //! A call for one key is answered the same whether its request arrives whole, which is the short way through the node, or in
 //! pieces, which is the long one.
 use crate::common::calls::{self, put, serving_node};
+use crate::process::cluster_that_hangs;
 use bytes::Bytes;
 use h2::client::SendRequest;
 use prost::Message as _;
+use proto::metadata;
 use proto::raft::{GetResponse, PutResponse};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
@@ -14,13 +16,20 @@ use tonic::codegen::http::{HeaderMap, Request};
 struct Answer {
     status: String,
     text: String,
+    outcome: String,
     data: Vec<u8>,
 }
 
 async fn call(http: &mut SendRequest<Bytes>, name: &str, pieces: &[&[u8]]) -> Answer {
+    call_within("1M", http, name, pieces).await
+}
+
+/// `timeout` has the form of the header `grpc-timeout`.
+async fn call_within(timeout: &str, http: &mut SendRequest<Bytes>, name: &str, pieces: &[&[u8]]) -> Answer {
     let request = Request::post(format!("http://localhost/raft.KeyValueService/{name}"))
         .header("content-type", "application/grpc")
         .header("te", "trailers")
+        .header("grpc-timeout", timeout)
         .body(())
         .unwrap();
     let (response, mut sending) = http.send_request(request, false).unwrap();
@@ -46,6 +55,7 @@ async fn call(http: &mut SendRequest<Bytes>, name: &str, pieces: &[&[u8]]) -> An
     Answer {
         status: text("grpc-status"),
         text: text("grpc-message"),
+        outcome: text(metadata::OUTCOME),
         data,
     }
 }
@@ -97,6 +107,22 @@ async fn requests_in_pieces_and_whole_ones_are_answered_alike() {
         let middle = request.len() / 2;
         let pieces = call(&mut http, "Put", &[&request[..middle], &request[middle..]]).await;
         assert_eq!(whole, pieces, "{what}");
+    }
+}
+
+#[tokio::test]
+async fn at_its_deadline_a_whole_request_is_told_its_outcome() {
+    let (cluster, leader) = cluster_that_hangs().await;
+    let stream = TcpStream::connect(cluster.address(leader)).await.unwrap();
+    let (mut http, connection) = h2::client::handshake(stream).await.unwrap();
+    tokio::spawn(connection);
+    for (name, message, outcome) in [
+        ("Put", put("k", "v").encode_to_vec(), metadata::UNKNOWN),
+        ("Get", calls::get("k").encode_to_vec(), metadata::NOT_EXECUTED),
+    ] {
+        let request = framed(0, message.len(), &message);
+        let whole = call_within("60m", &mut http, name, &[&request]).await;
+        assert_eq!((&*whole.status, &*whole.outcome), ("4", outcome), "{whole:?}");
     }
 }
 

@@ -347,7 +347,7 @@ async fn an_orderly_stop_keeps_and_answers_everything() {
 }
 
 /// Two nodes with an election timeout so long that the survivor keeps its leadership while writes hang.
-async fn cluster_that_hangs() -> (Cluster, usize) {
+pub(crate) async fn cluster_that_hangs() -> (Cluster, usize) {
     let mut cluster = Cluster::start_with(2, "--election-timeout 2s").await;
     let leader = cluster.leader().await;
     cluster.everybody().put("before", "1").await;
