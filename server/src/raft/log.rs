@@ -269,7 +269,10 @@ impl Log {
             self.applying
         );
         self.base = self.entries[count as usize - 1].position();
-        self.compacted.extend(self.entries.drain(..count as usize));
+        // Only the entries that stay are moved. The log will grow as long again.
+        let mut kept = Vec::with_capacity(self.entries.len());
+        kept.extend(self.entries.drain(count as usize..));
+        self.compacted = std::mem::replace(&mut self.entries, kept);
         self.free_compacted();
         let older = self.configurations.partition_point(|(at, _)| *at <= index);
         self.configurations.drain(..older.saturating_sub(1));
@@ -277,8 +280,10 @@ impl Log {
 
     /// Frees some of the entries that [`Log::compact`] has dropped.
     pub(super) fn free_compacted(&mut self) {
-        self.compacted
-            .truncate(self.compacted.len().saturating_sub(FREED_PER_STEP));
+        match self.compacted.len().saturating_sub(FREED_PER_STEP) {
+            0 => self.compacted = Vec::new(),
+            left => self.compacted.truncate(left),
+        }
     }
 
     /// Replaces the whole log with a durable snapshot that ends after the commit index.

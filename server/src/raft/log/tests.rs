@@ -163,7 +163,7 @@ fn compacted_entries_are_freed_in_steps() {
     );
     log.free_compacted();
     log.free_compacted();
-    assert!(log.compacted.is_empty());
+    assert_eq!(log.compacted.capacity(), 0);
     assert_eq!(terms(&log), [1]);
 }
 
