@@ -16,9 +16,11 @@ const SNAPSHOT_REQUESTS_MAX: usize = 64;
 
 /// Automatic limits: a snapshot is taken after this many entries,
 const AUTOMATIC_ENTRIES: u64 = 100_000;
-/// or after this many bytes of entries, but only once these are as large as the snapshot would be. So all snapshots together
-/// are no larger than the log that they replace (§5.1.2 of Ongaro's thesis).
+/// or after this many bytes of entries, but only once these are as large as the snapshot before. So the bytes of all snapshots
+/// grow no faster than those of the log (§5.1.2 of Ongaro's thesis).
 const AUTOMATIC_BYTES: u64 = 256 << 20;
+/// The memory of an entry besides its payload. Automatic limits count it, or small entries could take many times the data's.
+const ENTRY_OVERHEAD_BYTES: u64 = 96;
 
 /// When to take a snapshot, and how much of the log to keep. A limit of 0 for `entries` or `bytes` is automatic: it grows with
 /// the data.
@@ -33,7 +35,7 @@ pub struct SnapshotLimits {
 }
 
 impl SnapshotLimits {
-    /// `bytes` for a state whose snapshot would take `state_bytes`.
+    /// `bytes` for data of `state_bytes`.
     fn bytes_for(&self, state_bytes: u64) -> u64 {
         match self.bytes {
             0 => AUTOMATIC_BYTES.max(state_bytes),
@@ -41,13 +43,15 @@ impl SnapshotLimits {
         }
     }
 
-    /// Whether this many entries of this total size call for a snapshot that would take `state_bytes`.
+    /// Whether this many entries with `bytes` of payload call for a snapshot, after one of `state_bytes`.
     fn are_exceeded(&self, entries: u64, bytes: u64, state_bytes: u64) -> bool {
+        let memory = bytes + entries * ENTRY_OVERHEAD_BYTES;
         let has_enough_entries = match self.entries {
-            0 => entries >= AUTOMATIC_ENTRIES && bytes >= state_bytes,
+            0 => entries >= AUTOMATIC_ENTRIES && memory >= state_bytes,
             limit => entries >= limit,
         };
-        has_enough_entries || bytes >= self.bytes_for(state_bytes)
+        let counted = if self.bytes == 0 { memory } else { bytes };
+        has_enough_entries || counted >= self.bytes_for(state_bytes)
     }
 }
 
@@ -77,6 +81,8 @@ pub(super) struct SnapshotPolicy<A> {
     limits: SnapshotLimits,
     /// Where the newest snapshot on disk ends.
     newest: Position,
+    /// About its size.
+    newest_bytes: u64,
     /// Whether the newest snapshot on disk is damaged.
     is_damaged: bool,
     /// Bytes of entries applied since startup.
@@ -99,10 +105,11 @@ pub(super) struct SnapshotPolicy<A> {
 }
 
 impl<A> SnapshotPolicy<A> {
-    pub(super) fn new(newest: Position, limits: SnapshotLimits) -> SnapshotPolicy<A> {
+    pub(super) fn new(newest: Position, newest_bytes: u64, limits: SnapshotLimits) -> SnapshotPolicy<A> {
         SnapshotPolicy {
             limits,
             newest,
+            newest_bytes,
             is_damaged: false,
             applied_bytes: 0,
             bytes_at_newest: 0,
@@ -155,14 +162,15 @@ impl<A> SnapshotPolicy<A> {
         }
         let new_entries = applied.saturating_sub(self.newest.index);
         let bytes = self.applied_bytes - self.bytes_at_newest;
-        let is_over_limit = self.limits.are_exceeded(new_entries, bytes, state_bytes);
+        let size = state_bytes.min(self.newest_bytes);
+        let is_over_limit = self.limits.are_exceeded(new_entries, bytes, size);
         let has_to_wait = self.retry_at.is_some_and(|when| now < when);
         let is_needed = self.is_damaged || new_entries > 0 && is_over_limit;
         !self.requests.is_empty() || is_needed && !has_to_wait
     }
 
-    fn set_newest(&mut self, last: Position) {
-        (self.newest, self.is_damaged) = (last, false);
+    fn set_newest(&mut self, last: Position, bytes: u64) {
+        (self.newest, self.newest_bytes, self.is_damaged) = (last, bytes, false);
     }
 }
 
@@ -204,7 +212,7 @@ impl<W: RequestIds> Replica<W> {
                 snapshots.bytes_at_newest = snapshots.bytes_at_taking;
                 // The leader may have sent a later snapshot meanwhile. If the end is the same, the old one was damaged.
                 if last.index >= snapshots.newest.index || held_out!(H36) {
-                    snapshots.set_newest(last);
+                    snapshots.set_newest(last, self.store.snapshot_bytes());
                     self.core.compact(last, self.keep_from(last.index));
                     self.snapshots.release = Some(self.core.base().index);
                     if held_out!(H35) {
@@ -253,7 +261,7 @@ impl<W: RequestIds> Replica<W> {
         // Even if it was not installed, because the log had caught up or the sender's term has passed, its content is committed
         // and its file has replaced the previous snapshot.
         if is_installed || last.index > self.snapshots.newest.index {
-            self.snapshots.set_newest(last);
+            self.snapshots.set_newest(last, store.snapshot_bytes());
         }
         if !is_installed {
             return Ok(None);
@@ -402,7 +410,8 @@ mod tests {
             bytes: 1000,
             trailing: 1,
         };
-        let mut policy: SnapshotPolicy<()> = SnapshotPolicy::new(Position { term: 1, index: 5 }, limits);
+        let mut policy: SnapshotPolicy<()> =
+            SnapshotPolicy::new(Position { term: 1, index: 5 }, LARGE, limits);
         assert!(!policy.is_due(14, LARGE, NOW));
         assert!(policy.is_due(15, LARGE, NOW));
         policy.applied(999);
@@ -422,27 +431,50 @@ mod tests {
         );
     }
 
-    #[test]
-    fn automatic_snapshots_write_no_more_than_the_log() {
-        let automatic = SnapshotLimits {
+    /// Applies puts of `value_bytes` under automatic limits, with `data(puts)` bytes of data. Returns the bytes of all snapshots,
+    /// and the most entries between two.
+    fn automatic(puts: u64, value_bytes: u64, data: impl Fn(u64) -> u64) -> (u64, u64) {
+        let limits = SnapshotLimits {
             entries: 0,
             bytes: 0,
             trailing: 0,
         };
-        for (keys, entry_bytes) in [(1000, 100), (1_000_000, 100), (10_000_000, 300), (1000, 1 << 20)] {
-            let puts = 3 * keys + 300_000;
-            let (mut since, mut written, mut longest) = (0, 0, 0);
-            for put in (100..=puts).step_by(100) {
-                let state_bytes = put.min(keys) * entry_bytes;
-                since += 100;
-                longest = longest.max(since);
-                if automatic.are_exceeded(since, since * entry_bytes, state_bytes) {
-                    (since, written) = (0, written + state_bytes);
-                }
+        let mut policy: SnapshotPolicy<()> = SnapshotPolicy::new(Position::default(), data(0), limits);
+        let (mut written, mut longest) = (0, 0);
+        for index in (100..=puts).step_by(100) {
+            policy.applied(100 * value_bytes as usize);
+            longest = longest.max(index - policy.newest.index);
+            if policy.is_due(index, data(index), NOW) {
+                policy.set_newest(Position { term: 1, index }, data(index));
+                policy.bytes_at_newest = policy.applied_bytes;
+                written += data(index);
             }
-            assert!(written <= puts * entry_bytes, "{keys} keys: {written}");
-            assert!(longest <= keys.max(AUTOMATIC_ENTRIES), "{keys} keys: {longest}");
-            assert!(longest * entry_bytes <= AUTOMATIC_BYTES.max(keys * entry_bytes));
         }
+        (written, longest)
+    }
+
+    #[test]
+    fn automatic_snapshots_grow_no_faster_than_the_data() {
+        for (keys, value_bytes) in [(1_000_000, 20), (10_000_000, 300), (100_000, 1 << 20)] {
+            // A key takes a little more space in a snapshot than its put in the log.
+            let data = |keys: u64| keys * (value_bytes + 10);
+            let (written, _) = automatic(keys, value_bytes, data);
+            assert!(
+                (data(keys) / 2..7 * data(keys)).contains(&written),
+                "{keys} new keys: {written}"
+            );
+        }
+    }
+
+    #[test]
+    fn the_automatic_log_takes_no_more_memory_than_the_data() {
+        const DATA: u64 = 1 << 30;
+        let (_, longest) = automatic(50_000_000, 20, |_| DATA);
+        assert_eq!(
+            longest,
+            (DATA / (20 + ENTRY_OVERHEAD_BYTES)).next_multiple_of(100)
+        );
+        let (_, longest) = automatic(1_000_000, 20, |puts| if puts == 0 { DATA } else { 0 });
+        assert_eq!(longest, AUTOMATIC_ENTRIES, "the data was deleted");
     }
 }

@@ -82,6 +82,7 @@ impl<W: RequestIds> Replica<W> {
         limits: SnapshotLimits,
     ) -> Replica<W> {
         Replica {
+            snapshots: SnapshotPolicy::new(snapshot, store.snapshot_bytes(), limits),
             own_id,
             core,
             store,
@@ -94,7 +95,6 @@ impl<W: RequestIds> Replica<W> {
             reads: Reads::default(),
             reads_new: Vec::new(),
             peers: BTreeMap::new(),
-            snapshots: SnapshotPolicy::new(snapshot, limits),
             admin: PendingAdmin::default(),
             configuration: None,
             cluster_id_proposed_in: None,
