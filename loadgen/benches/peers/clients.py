@@ -52,7 +52,7 @@ class Peer:
     def __init__(self, programs: Programs, plan: Plan) -> None:
         self.programs, self.plan = programs, plan
         self.name = f"{self.program} {version(self.program)}"
-        self.costs: dict[str, list[Cost]] = {}
+        self.fixed: dict[str, list[float]] = {"loadgen": [], self.name: []}
         version(programs.chaos)
 
     def loads(self) -> Iterator[Row]:
@@ -60,8 +60,7 @@ class Peer:
 
     def rows(self) -> Iterator[Row]:
         yield from self.loads()
-        ours, peers = ([cost.fixed_milliseconds for cost in self.costs[side]] for side in ("loadgen", self.name))
-        yield Row("start and end of a run", "client's CPU, ms", "loadgen", ours, self.name, peers)
+        yield Row("start and end of a run", "client's CPU, ms", "loadgen", self.fixed["loadgen"], self.name, self.fixed[self.name])
 
     def loadgen(self, case: Case, output: Sequence[str], operations: int) -> tuple[float, float]:
         load = [f"--connections={case.connections}", f"--clients={case.connections * case.depth}", f"--mix={case.operation}=1"]
@@ -84,11 +83,13 @@ class Peer:
             "loadgen with history": partial(self.loadgen, case, []),
         }
         load = f"{case.server}, {case.operation}, {case.connections} × {case.depth}"
-        self.costs = self.plan.in_turns(load, {name: partial(cost, client, few, many) for name, client in sides.items()})
-        cpu = {side: [cost.microseconds for cost in costs] for side, costs in self.costs.items()}
+        measured = self.plan.in_turns(load, {name: partial(cost, client, few, many) for name, client in sides.items()})
+        for side, fixed in self.fixed.items():
+            fixed.extend(cost.fixed_milliseconds for cost in measured[side])
+        cpu = {side: [cost.microseconds for cost in costs] for side, costs in measured.items()}
         for side in ("loadgen", "loadgen with history"):
             yield Row(load, "client's CPU, µs/op", side, cpu[side], self.name, cpu[self.name])
-        ours, peers = ([cost.rate for cost in self.costs[side]] for side in ("loadgen", self.name))
+        ours, peers = ([cost.rate for cost in measured[side]] for side in ("loadgen", self.name))
         yield Row(load, "operations/s", "loadgen", ours, self.name, peers)
 
 
