@@ -44,7 +44,7 @@ pub(super) struct RunArgs {
 
     /// Real processes, or a simulator.
     ///
-    /// `process` uses real processes, disks and sockets; `sim` simulates them around the same store, hundreds of times
+    /// `process` uses real processes, disks and sockets; `sim` simulates them around the same store, over 100 times
     /// faster, and the same seed gives the same run.
     #[arg(long, value_enum, default_value_t, help_heading = "Runs")]
     pub(super) engine: Engine,
