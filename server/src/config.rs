@@ -83,13 +83,13 @@ pub struct Args {
     #[arg(help_heading = "Network", hide_short_help = true)]
     pub election_timeout: Duration,
 
-    /// Take a snapshot after this many applied entries. auto (0): after 100,000, once they are as large as the last snapshot.
+    /// Take a snapshot after this many applied entries. auto (0): after 100,000, once they are as large as the data.
     #[arg(long, value_name = "N", default_value = "auto", value_parser = snapshot_entries)]
     #[arg(help_heading = "Storage", hide_short_help = true)]
     pub snapshot_entries: u64,
 
     /// Take a snapshot after this many bytes of applied entries, too: the log is kept in memory. auto (0): after 256MiB,
-    /// or the size of the last snapshot if that is more.
+    /// or the size of the data if that is more.
     #[arg(long, value_name = "BYTES", default_value = "auto", value_parser = snapshot_bytes)]
     #[arg(help_heading = "Storage", hide_short_help = true)]
     pub snapshot_bytes: u64,

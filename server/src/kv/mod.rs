@@ -441,7 +441,8 @@ impl Store {
         self.bytes += key_bytes + value_bytes(&new);
         // `insert` returns the old version. A lookup before it would double the cost.
         let before = self.map.insert(key, new);
-        self.bytes -= before.as_ref().map_or(0, |old| key_bytes + value_bytes(old));
+        let replaced_bytes = before.as_ref().map_or(0, |old| key_bytes + value_bytes(old));
+        self.bytes = self.bytes.saturating_sub(replaced_bytes);
         let old = before.as_ref().map_or(0, |old| fingerprint_of(key_checksum, old));
         self.map_digest = self.map_digest.wrapping_sub(old);
         self.keys += u64::from(before.is_none());
@@ -464,7 +465,7 @@ impl Store {
             self.map_digest = self.map_digest.wrapping_sub(fingerprint(&key, &forgotten));
             self.map.remove(&key);
             self.keys -= 1;
-            self.bytes -= key.len() as u64;
+            self.bytes = self.bytes.saturating_sub(key.len() as u64);
         }
     }
 }

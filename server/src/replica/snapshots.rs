@@ -16,8 +16,8 @@ const SNAPSHOT_REQUESTS_MAX: usize = 64;
 
 /// Automatic limits: a snapshot is taken after this many entries,
 const AUTOMATIC_ENTRIES: u64 = 100_000;
-/// or after this many bytes of entries, but only once these are as large as the snapshot before. So the bytes of all snapshots
-/// grow no faster than those of the log (§5.1.2 of Ongaro's thesis).
+/// or after this many bytes of entries, but only once these are as large as the snapshot would be. So no snapshot is larger
+/// than the log that it replaces (§5.1.2 of Ongaro's thesis).
 const AUTOMATIC_BYTES: u64 = 256 << 20;
 /// The memory of an entry besides its payload. Automatic limits count it, or small entries could take many times the data's.
 const ENTRY_OVERHEAD_BYTES: u64 = 96;
@@ -43,7 +43,7 @@ impl SnapshotLimits {
         }
     }
 
-    /// Whether this many entries with `bytes` of payload call for a snapshot, after one of `state_bytes`.
+    /// Whether this many entries with `bytes` of payload call for a snapshot that would take `state_bytes`.
     fn are_exceeded(&self, entries: u64, bytes: u64, state_bytes: u64) -> bool {
         let memory = bytes + entries * ENTRY_OVERHEAD_BYTES;
         let has_enough_entries = match self.entries {
@@ -81,8 +81,6 @@ pub(super) struct SnapshotPolicy<A> {
     limits: SnapshotLimits,
     /// Where the newest snapshot on disk ends.
     newest: Position,
-    /// About its size.
-    newest_bytes: u64,
     /// Whether the newest snapshot on disk is damaged.
     is_damaged: bool,
     /// Bytes of entries applied since startup.
@@ -105,11 +103,10 @@ pub(super) struct SnapshotPolicy<A> {
 }
 
 impl<A> SnapshotPolicy<A> {
-    pub(super) fn new(newest: Position, newest_bytes: u64, limits: SnapshotLimits) -> SnapshotPolicy<A> {
+    pub(super) fn new(newest: Position, limits: SnapshotLimits) -> SnapshotPolicy<A> {
         SnapshotPolicy {
             limits,
             newest,
-            newest_bytes,
             is_damaged: false,
             applied_bytes: 0,
             bytes_at_newest: 0,
@@ -162,15 +159,14 @@ impl<A> SnapshotPolicy<A> {
         }
         let new_entries = applied.saturating_sub(self.newest.index);
         let bytes = self.applied_bytes - self.bytes_at_newest;
-        let size = state_bytes.min(self.newest_bytes);
-        let is_over_limit = self.limits.are_exceeded(new_entries, bytes, size);
+        let is_over_limit = self.limits.are_exceeded(new_entries, bytes, state_bytes);
         let has_to_wait = self.retry_at.is_some_and(|when| now < when);
         let is_needed = self.is_damaged || new_entries > 0 && is_over_limit;
         !self.requests.is_empty() || is_needed && !has_to_wait
     }
 
-    fn set_newest(&mut self, last: Position, bytes: u64) {
-        (self.newest, self.newest_bytes, self.is_damaged) = (last, bytes, false);
+    fn set_newest(&mut self, last: Position) {
+        (self.newest, self.is_damaged) = (last, false);
     }
 }
 
@@ -212,7 +208,7 @@ impl<W: RequestIds> Replica<W> {
                 snapshots.bytes_at_newest = snapshots.bytes_at_taking;
                 // The leader may have sent a later snapshot meanwhile. If the end is the same, the old one was damaged.
                 if last.index >= snapshots.newest.index || held_out!(H36) {
-                    snapshots.set_newest(last, self.store.snapshot_bytes());
+                    snapshots.set_newest(last);
                     self.core.compact(last, self.keep_from(last.index));
                     self.snapshots.release = Some(self.core.base().index);
                     if held_out!(H35) {
@@ -261,7 +257,7 @@ impl<W: RequestIds> Replica<W> {
         // Even if it was not installed, because the log had caught up or the sender's term has passed, its content is committed
         // and its file has replaced the previous snapshot.
         if is_installed || last.index > self.snapshots.newest.index {
-            self.snapshots.set_newest(last, store.snapshot_bytes());
+            self.snapshots.set_newest(last);
         }
         if !is_installed {
             return Ok(None);
@@ -410,8 +406,7 @@ mod tests {
             bytes: 1000,
             trailing: 1,
         };
-        let mut policy: SnapshotPolicy<()> =
-            SnapshotPolicy::new(Position { term: 1, index: 5 }, LARGE, limits);
+        let mut policy: SnapshotPolicy<()> = SnapshotPolicy::new(Position { term: 1, index: 5 }, limits);
         assert!(!policy.is_due(14, LARGE, NOW));
         assert!(policy.is_due(15, LARGE, NOW));
         policy.applied(999);
@@ -439,13 +434,13 @@ mod tests {
             bytes: 0,
             trailing: 0,
         };
-        let mut policy: SnapshotPolicy<()> = SnapshotPolicy::new(Position::default(), data(0), limits);
+        let mut policy: SnapshotPolicy<()> = SnapshotPolicy::new(Position::default(), limits);
         let (mut written, mut longest) = (0, 0);
         for index in (100..=puts).step_by(100) {
             policy.applied(100 * value_bytes as usize);
             longest = longest.max(index - policy.newest.index);
             if policy.is_due(index, data(index), NOW) {
-                policy.set_newest(Position { term: 1, index }, data(index));
+                policy.set_newest(Position { term: 1, index });
                 policy.bytes_at_newest = policy.applied_bytes;
                 written += data(index);
             }
@@ -455,12 +450,12 @@ mod tests {
 
     #[test]
     fn automatic_snapshots_grow_no_faster_than_the_data() {
-        for (keys, value_bytes) in [(1_000_000, 20), (10_000_000, 300), (100_000, 1 << 20)] {
+        for (keys, value_bytes) in [(1_000_000, 20), (10_000_000, 100), (10_000_000, 300)] {
             // A key takes a little more space in a snapshot than its put in the log.
             let data = |keys: u64| keys * (value_bytes + 10);
             let (written, _) = automatic(keys, value_bytes, data);
             assert!(
-                (data(keys) / 2..7 * data(keys)).contains(&written),
+                (data(keys) / 5..5 * data(keys)).contains(&written),
                 "{keys} new keys: {written}"
             );
         }
@@ -474,7 +469,7 @@ mod tests {
             longest,
             (DATA / (20 + ENTRY_OVERHEAD_BYTES)).next_multiple_of(100)
         );
-        let (_, longest) = automatic(1_000_000, 20, |puts| if puts == 0 { DATA } else { 0 });
-        assert_eq!(longest, AUTOMATIC_ENTRIES, "the data was deleted");
+        let (_, longest) = automatic(1_000_000, 20, |_| 1000);
+        assert_eq!(longest, AUTOMATIC_ENTRIES, "little data");
     }
 }

@@ -82,7 +82,6 @@ impl<W: RequestIds> Replica<W> {
         limits: SnapshotLimits,
     ) -> Replica<W> {
         Replica {
-            snapshots: SnapshotPolicy::new(snapshot, store.snapshot_bytes(), limits),
             own_id,
             core,
             store,
@@ -95,6 +94,7 @@ impl<W: RequestIds> Replica<W> {
             reads: Reads::default(),
             reads_new: Vec::new(),
             peers: BTreeMap::new(),
+            snapshots: SnapshotPolicy::new(snapshot, limits),
             admin: PendingAdmin::default(),
             configuration: None,
             cluster_id_proposed_in: None,
