@@ -159,7 +159,11 @@ impl Stream {
             let text = format!("operation {id} of this stream is still in flight; use another id");
             return Err(not_executed(Code::InvalidArgument, &text));
         }
-        let reply = Responder::Batch(id, self.results.clone());
+        let reply = Responder::Batch {
+            id,
+            results: self.results.clone(),
+            interest: None,
+        };
         let kind = kind.ok_or_else(|| not_executed(Code::InvalidArgument, "the operation has no kind"))?;
         let command = match kind {
             operation::Kind::Get(get) => {

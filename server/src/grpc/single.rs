@@ -59,7 +59,7 @@ impl KeyValueHandler {
         let pending = PendingCall {
             guard: self.counters.begin(C::OPERATION),
             key,
-            is_write: matches!(request, NodeRequest::Write(_)),
+            is_write: request.is_write(),
         };
         Ok((request, pending))
     }

@@ -78,7 +78,7 @@ impl Handle {
         deadline: Option<Instant>,
     ) -> Result<Answer<ResultValue>, Failure> {
         let (reply, answer) = Responder::one();
-        let is_write = matches!(request, NodeRequest::Write(_));
+        let is_write = request.is_write();
         self.submit(ClientRequest::new(request, deadline, reply))?;
         await_reply(
             answer,

@@ -56,6 +56,12 @@ pub enum NodeRequest {
     Read(Query, Consistency),
 }
 
+impl NodeRequest {
+    pub(crate) fn is_write(&self) -> bool {
+        matches!(self, NodeRequest::Write(_))
+    }
+}
+
 /// A read waiting for its result.
 pub(crate) struct ReadRequest {
     pub(crate) query: Query,
@@ -116,17 +122,13 @@ impl Query {
 pub(crate) enum Responder {
     /// For a caller that waits for one result.
     One(oneshot::Sender<Result<Answer<ResultValue>, Failure>>),
-    /// For a caller that waits for many results, with the ID of the request.
-    Batch(
-        u64,
-        mpsc::UnboundedSender<(u64, Result<Answer<ResultValue>, Failure>)>,
-    ),
-    /// The same for a caller that may give up a single request, by dropping the other end of the reference.
-    Cancellable(
-        u64,
-        mpsc::UnboundedSender<(u64, Result<Answer<ResultValue>, Failure>)>,
-        Weak<()>,
-    ),
+    /// For a caller that waits for many results.
+    Batch {
+        id: u64,
+        results: mpsc::UnboundedSender<(u64, Result<Answer<ResultValue>, Failure>)>,
+        /// If the caller can give up a single request: it does so by dropping the other end.
+        interest: Option<Weak<()>>,
+    },
 }
 
 impl Responder {
@@ -139,9 +141,7 @@ impl Responder {
     pub(crate) fn send(self, answer: Result<Answer<ResultValue>, Failure>) {
         match self {
             Responder::One(reply) => drop(reply.send(answer)),
-            Responder::Batch(id, results) | Responder::Cancellable(id, results, _) => {
-                drop(results.send((id, answer)))
-            }
+            Responder::Batch { id, results, .. } => drop(results.send((id, answer))),
         }
     }
 
@@ -149,8 +149,9 @@ impl Responder {
     fn is_closed(&self) -> bool {
         match self {
             Responder::One(reply) => reply.is_closed(),
-            Responder::Batch(_, results) => results.is_closed(),
-            Responder::Cancellable(.., interest) => interest.strong_count() == 0,
+            Responder::Batch {
+                results, interest, ..
+            } => results.is_closed() || interest.as_ref().is_some_and(|caller| caller.strong_count() == 0),
         }
     }
 }

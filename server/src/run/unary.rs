@@ -122,7 +122,11 @@ impl UnaryCalls {
         };
         let (id, interest) = (self.next_id, Arc::new(()));
         self.next_id += 1;
-        let responder = Responder::Cancellable(id, self.results_in.clone(), Arc::downgrade(&interest));
+        let responder = Responder::Batch {
+            id,
+            results: self.results_in.clone(),
+            interest: Some(Arc::downgrade(&interest)),
+        };
         self.batch.push(ClientRequest::new(request, deadline, responder));
         if let Some(deadline) = deadline.filter(|deadline| *deadline < self.timer.deadline()) {
             self.timer.as_mut().reset(deadline);

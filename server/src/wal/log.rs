@@ -13,6 +13,7 @@ use super::record;
 use super::recover::{self, RecoveryInfo, Scan};
 use super::segment::{self, NODE_NAME_BYTES_MAX, Segment};
 use super::shape::{Shape, Violation};
+use super::spares::release_segment;
 use super::stats::WalStats;
 use crate::disk::{Disk, DiskLock, LockError};
 use crate::raft::{HardState, Index, Io, IoSeq, Position, Recovered};
@@ -364,20 +365,8 @@ impl Wal {
                 self.held[0].number < self.current.number,
                 "the current segment is never removed"
             );
-            let number = self.held[0].number;
-            let path = self.dir.join(segment::file_name(number));
-            let remove = || {
-                self.disk
-                    .remove(&path)
-                    .and_then(|()| self.disk.sync_dir(&self.dir))
-            };
-            let recycled = self
-                .preparer
-                .as_ref()
-                .map_or(Ok(false), |preparer| preparer.recycle(number));
-            recycled
-                .and_then(|is_recycled| if is_recycled { Ok(()) } else { remove() })
-                .map_err(|source| WalError::io("remove the log segment", &path, source))
+            let spares = self.preparer.as_ref().and_then(Preparer::spares);
+            release_segment(&*self.disk, &self.dir, self.held[0].number, spares)
                 .inspect_err(|_| self.poisoned = true)?;
             self.held.pop_front();
         }

@@ -53,7 +53,7 @@ impl Preparer {
     ) -> Preparer {
         let (commands, queue) = channel();
         let (finished, done) = channel();
-        let spares = Arc::new(Spares::new(Arc::clone(&disk), dir.clone()));
+        let spares = Arc::new(Spares::new(Arc::clone(&disk)));
         let work = Worker {
             spares: Arc::clone(&spares),
             disk,
@@ -82,10 +82,9 @@ impl Preparer {
         self.send(Command::Segment(number));
     }
 
-    /// Durably takes released segment `number` out of the log, to use its file again. If the result is `false`, the caller
-    /// removes it.
-    pub(super) fn recycle(&self, number: u64) -> std::io::Result<bool> {
-        Ok(!self.stats.is_full() && self.spares.add(number)?)
+    /// Where released segments go, unless the disk is full and needs their space.
+    pub(super) fn spares(&self) -> Option<&Spares> {
+        (!self.stats.is_full()).then_some(&self.spares)
     }
 
     /// Reports the usage of the current segment.

@@ -3,45 +3,50 @@
 //!
 //! A spare has the name of an incomplete segment without a number, so every release removes it when it opens the log.
 
-use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard};
 
+use super::error::WalError;
 use super::segment::{file_name, spare_name};
 use crate::disk::{Disk, DiskFile};
 
 /// With segments of the default size, this holds the log between two snapshots of 256 MiB.
 const SPARES_MAX: usize = 16;
 
+/// Durably takes segment `number` out of the log in `dir`. It joins `spares` if they have room, and is removed otherwise.
+pub(super) fn release_segment(
+    disk: &dyn Disk,
+    dir: &Path,
+    number: u64,
+    spares: Option<&Spares>,
+) -> Result<(), WalError> {
+    let (segment, spare) = (dir.join(file_name(number)), dir.join(spare_name(number)));
+    let failed = |source| WalError::io("remove the log segment", &segment, source);
+    let joined =
+        spares.filter(|spares| spares.paths().len() < SPARES_MAX && disk.rename(&segment, &spare).is_ok());
+    if joined.is_none() {
+        disk.remove(&segment).map_err(failed)?;
+    }
+    // Before a spare can be overwritten: a power failure must not bring back its old name.
+    disk.sync_dir(dir).map_err(failed)?;
+    if let Some(spares) = joined {
+        spares.paths().push(spare);
+    }
+    Ok(())
+}
+
 /// The spares of one log. The log's thread adds them, and the thread that prepares segments takes them.
 pub(super) struct Spares {
     disk: Arc<dyn Disk>,
-    dir: PathBuf,
     paths: Mutex<Vec<PathBuf>>,
 }
 
 impl Spares {
-    pub(super) fn new(disk: Arc<dyn Disk>, dir: PathBuf) -> Spares {
+    pub(super) fn new(disk: Arc<dyn Disk>) -> Spares {
         Spares {
             disk,
-            dir,
             paths: Mutex::default(),
         }
-    }
-
-    /// Durably turns segment `number` into a spare. If the result is `false`, the segment is still there.
-    pub(super) fn add(&self, number: u64) -> io::Result<bool> {
-        let (segment, spare) = (
-            self.dir.join(file_name(number)),
-            self.dir.join(spare_name(number)),
-        );
-        if self.paths().len() >= SPARES_MAX || self.disk.rename(&segment, &spare).is_err() {
-            return Ok(false);
-        }
-        // Before it can be overwritten: a power failure must not bring back the old name.
-        self.disk.sync_dir(&self.dir)?;
-        self.paths().push(spare);
-        Ok(true)
     }
 
     /// Renames a spare of `bytes` to `path`, and opens it. It still has its old content.
