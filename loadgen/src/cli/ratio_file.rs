@@ -306,6 +306,7 @@ fn number(ratio: f64) -> String {
         10.0..100.0 => format!("{ratio:.1}"),
         1.0..10.0 => format!("{ratio:.2}"),
         0.1..1.0 => format!("{ratio:.3}"),
+        0.01..0.1 => format!("{ratio:.4}"),
         _ => format!("{ratio:.2e}"),
     }
 }
