@@ -33,7 +33,7 @@ def arguments() -> argparse.Namespace:
     parser.add_argument("--programs", type=Path, default=ROOT / "target/release", metavar="DIR",
                         help="with loadgen and chaos [target/release]")
     parser.add_argument("--etcd", type=Path, default=ROOT / "target/tools/etcd", metavar="DIR",
-                        help="with a current etcd; the older one is that in PATH [target/tools/etcd]")
+                        help="with a current etcd [target/tools/etcd]")
     asked = parser.parse_args()
     if asked.trials < 1 or not 0.1 <= asked.seconds < math.inf:
         parser.error("--trials must be at least 1, and --seconds at least 0.1")

@@ -1,10 +1,10 @@
-"""The reference store against etcd and a bare gRPC server, under the load of `loadgen`."""
+"""The reference store against a current etcd, under the load of `loadgen`."""
 
 from collections.abc import Callable, Iterator
 from functools import partial
 from typing import Any
 
-from programs import Programs, Store, version
+from programs import Programs, Store
 from trials import Plan, Row
 
 RAFT = Store("raft", "raft", {})
@@ -22,15 +22,15 @@ MEASURES: dict[str, Callable[[Any, str], float]] = {
 class Stores:
     def __init__(self, programs: Programs, plan: Plan) -> None:
         self.programs, self.plan = programs, plan
-        self.peers = [programs.current_etcd(), Store(f"etcd {version('etcd')}", "etcd", {}), Store("echo", "echo", {})]
+        self.peer = programs.current_etcd()
 
     def rows(self) -> Iterator[Row]:
         for operation, name in OPERATIONS.items():
             load = f"{name}, {IN_FLIGHT} in flight"
-            done = self.plan.in_turns(load, {store.name: partial(self.trial, store, operation) for store in [RAFT, *self.peers]})
+            done = self.plan.in_turns(load, {store.name: partial(self.trial, store, operation) for store in (RAFT, self.peer)})
             for measure, read in MEASURES.items():
-                ours, *peers = ((side, [read(summary, operation) for summary in trials]) for side, trials in done.items())
-                yield from (Row(load, measure, *ours, *peer) for peer in peers)
+                ours, peer = ((side, [read(summary, operation) for summary in trials]) for side, trials in done.items())
+                yield Row(load, measure, *ours, *peer)
 
     def trial(self, store: Store, operation: str) -> Any:
         """On a new cluster, whose nodes reach each other directly."""
