@@ -70,7 +70,7 @@ fn loss_to_restore(terms: Terms<'_>, checks: &[Check]) -> Option<Breakage> {
 }
 
 /// A node that returns on altered files while no majority of the others is available decides what the cluster knows. Patroni, for one,
-/// can forget which standby is synchronous, and then promotes none.
+/// was seen to promote no standby after that.
 fn outage_after_altered_files(record: &RunRecord, measured: &Measured, terms: Terms<'_>) -> Option<Breakage> {
     if must_survive_damage(terms) || record.final_write_acknowledged == Some(true) {
         return None;
