@@ -95,7 +95,7 @@ async fn no_command_exits_with_0_if_the_store_refuses_once_the_clock_runs() {
             "load" => (Fault::RefusesAfter(3, Code::InvalidArgument), 5),
             _ => (Fault::RefusesAfter(2, Code::Unavailable), 98),
         };
-        let deadline = std::time::Instant::now() + TEST_TIMEOUT;
+        let deadline = testkit::Deadline::start();
         let printed = loop {
             stub.set(fault);
             let (code, printed) = outcome(&line(&command, &stub).await, &folder).await;
@@ -105,10 +105,8 @@ async fn no_command_exits_with_0_if_the_store_refuses_once_the_clock_runs() {
             }
             // If the machine stalls, operations time out before the store has refused them.
             let has_stalled = printed.contains("no answer before the deadline");
-            assert!(
-                has_stalled && std::time::Instant::now() < deadline,
-                "{command}: {printed}"
-            );
+            assert!(has_stalled, "{command}: {printed}");
+            tokio::time::sleep(deadline.pause("the refusal of the store", &printed)).await;
         };
         assert!(
             !printed.contains("other errors") && !printed.contains("overloaded"),

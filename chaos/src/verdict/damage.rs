@@ -28,6 +28,9 @@ pub(super) fn binding_samples<'a>(record: &'a RunRecord, terms: Terms<'_>) -> Co
 
 /// Whether only damaged nodes and their followers have returned values that nobody wrote, in a store that need not survive damage.
 pub(super) fn explains_corrupt_reads(record: &RunRecord, terms: Terms<'_>) -> bool {
+    if must_survive_damage(terms) {
+        return false;
+    }
     // The other nodes copy a leader.
     let leads = |sample: &&NodeSample| {
         sample.role == Role::Leader && record.errors.damage.covers(&sample.node, sample.time)
@@ -41,5 +44,5 @@ pub(super) fn explains_corrupt_reads(record: &RunRecord, terms: Terms<'_>) -> bo
                 .is_some_and(|node| record.errors.damage.covers(node, event.time))
     };
     let corrupt = History::new(&record.events).map_or(Vec::new(), |history| corrupt_reads(&history));
-    !must_survive_damage(terms) && !corrupt.is_empty() && corrupt.iter().all(is_damaged)
+    !corrupt.is_empty() && corrupt.iter().all(is_damaged)
 }

@@ -19,8 +19,11 @@ pub(super) fn invariant_checks(scenario: &ScenarioSpec, record: &RunRecord, term
     let samples = damage::binding_samples(record, terms);
     let judge = |samples: &[NodeSample]| invariants(scenario, &record.unsupported_checks).judge(samples);
     let mut checks = judge(&samples);
+    if !checks.iter().any(is_violation) {
+        return checks;
+    }
     let losses = history::unsynced_losses(terms);
-    if losses.is_empty() || !checks.iter().any(is_violation) {
+    if losses.is_empty() {
         return checks;
     }
     // The samples of one node or of all, between the losses that concern them.
