@@ -46,7 +46,13 @@ fn the_load_waits_for_a_slow_election_and_the_leader_is_known_from_a_command() {
     let leader = r#"leader: [bash, -c, 'exec 3<>/dev/tcp/127.0.0.1/$0; printf "GET /leader HTTP/1.1\r\n\r\n" >&3; timeout 0.2 cat <&3; true', '{api.port}']"#;
     let file = Variant::tiny().without("status").and(leader);
     let rest = "duration: 2600ms\nchecks: { min_acknowledged: 10 }\nfaults: [kill: { target: leader, at: 1500ms, for: 500ms }]";
-    printed(&run(&scratch, &file, rest, "election=1.5"), 0);
+    // With hot keys alone, a run may be unable to see a loss, and then does not pass.
+    let scenario = scratch.write(&(LOAD.replace("keys: 2", "keys: 2, fresh_keys: 50%") + rest));
+    let file = file.write(scratch.folder.path());
+    printed(
+        &scratch.run(&scenario, &["--target", &file, "--with", "election=1.5"]),
+        0,
+    );
     let reason = scratch.verdict().reason;
     assert!(reason.contains("the deadline for a recovery was"), "{reason}");
     assert!(faults(&scratch)[0].label.starts_with("kill leader n"));
