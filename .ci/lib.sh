@@ -11,6 +11,12 @@ unset UPDATE_GOLDEN
 tools=$(realpath --canonicalize-missing target/tools)
 PATH=$PATH:$tools/bin
 
+# Steps that only compute. In a run of all steps, they start after `build` with the lowest priority, and use the processors while the tests
+# wait. Their output comes in their turn, and their time is how long they had to be waited for.
+background_steps=()
+# The process group of each step that has started and not ended.
+declare -A groups=()
+
 # run_steps 'NAME…' ARGUMENTS…: runs the steps that the arguments name, or all. A failed step does not stop the others, unless it is one
 # that they need: `install` or `build`.
 run_steps() {
@@ -24,24 +30,20 @@ run_steps() {
         [[ $name == -h || $name == --help ]] && exit 0
         exit 2
     done
-    [ $# -gt 0 ] || set -- "${all[@]}"
+    if [ $# -eq 0 ]; then set -- "${all[@]}"; else background_steps=(); fi
 
     scratch=$(mktemp -d)
     # As root, some stores run as another user.
     chmod a+x "$scratch"
-    step_group=
-    trap 'end_step; rm -rf "$scratch"' EXIT
+    trap 'for name in "${!groups[@]}"; do end_step "$name"; done; rm -rf "$scratch"' EXIT
     trap 'exit 130' INT TERM HUP
     for name in "$@"; do
         printf '\n== %s\n' "$name"
         began=$SECONDS status=0
-        # Not as a condition, where `set -e` would not apply within the step. In a process group of its own, to end what it leaves.
-        set -m
-        run_step "$name" </dev/null &
-        step_group=$!
-        set +m
-        wait "$step_group" || status=$?
-        end_step
+        if [ -z "${groups[$name]:-}" ]; then start_step "$name"; fi
+        wait "${groups[$name]}" || status=$?
+        end_step "$name"
+        [ ! -e "$scratch/$name.output" ] || cat "$scratch/$name.output"
         case $status in
             0) status=ok ;;
             "$IGNORED") status=ignored ;;
@@ -49,10 +51,27 @@ run_steps() {
         esac
         report+=("$(printf '%-8s %5s s  %s' "$status" $((SECONDS - began)) "$name")")
         if [[ $status == FAILED && $name =~ ^(install|build)$ ]]; then break; fi
+        if [ "$name" = build ]; then start_background_steps; fi
     done
     printf '\n== %s of %s steps ran, in %s s\n' ${#report[@]} $# "$SECONDS"
     printf '%s\n' "${report[@]}"
     [ ${#failed[@]} -eq 0 ] || fail "to repeat what failed: $0 ${failed[*]}"
+}
+
+start_background_steps() {
+    local name
+    for name in "${background_steps[@]}"; do
+        start_step "$name" >"$scratch/$name.output" 2>&1
+        renice --priority 19 --pgrp "${groups[$name]}" >/dev/null
+    done
+}
+
+# In a process group of its own, to end what it leaves. Never call it as a condition, where `set -e` would not apply within the step.
+start_step() {
+    set -m
+    run_step "$1" </dev/null &
+    groups[$1]=$!
+    set +m
 }
 
 run_step() {
@@ -65,9 +84,8 @@ run_step() {
 }
 
 end_step() {
-    [ -n "$step_group" ] || return 0
-    local group=$step_group
-    step_group=
+    local group=${groups[$1]}
+    unset "groups[$1]"
     kill -TERM -- "-$group" 2>/dev/null || return 0
     for _ in {1..100}; do
         kill -0 -- "-$group" 2>/dev/null || return 0
