@@ -24,6 +24,9 @@ const READERS_MAX: usize = 16;
 const READER_KEYS_MIN: usize = 32;
 pub(super) const ROUND_PAUSE: Duration = Duration::from_millis(200);
 
+/// In place of the name of a value, for a text that no client has written.
+const CORRUPT: &str = "a corrupt value";
+
 /// What some nodes hold, by their names: a digest, or the name of a value.
 type Holdings = BTreeMap<String, String>;
 
@@ -32,16 +35,20 @@ pub(super) struct Readers {
     clients: Vec<(String, Client)>,
     /// How many of them have answered reads before any fault.
     serving: usize,
+    /// Whether there is a damaged node, from which the others may have corrupt values.
+    has_damage: bool,
 }
 
 impl Readers {
     /// Leaves out the damaged nodes, which may have been among those that were `serving`.
     pub(super) fn new(mut clients: Vec<(String, Client)>, serving: usize, damage: &DamageLog) -> Readers {
         let silent = clients.len() - serving;
+        let has_damage = clients.iter().any(|(node, _)| damage.lasts(node));
         clients.retain(|(node, _)| !damage.lasts(node));
         Readers {
             serving: clients.len().saturating_sub(silent),
             clients,
+            has_damage,
         }
     }
 
@@ -67,6 +74,9 @@ impl Readers {
                     CheckStatus::Pass,
                     format!("{nodes} returned the same values for {keys} after {took:.2} s"),
                 );
+            }
+            if let Some(undecided) = only_corrupt(&open) {
+                return undecided;
             }
             if is_last {
                 return self.disagreement(&open, deadline);
@@ -99,8 +109,8 @@ impl Readers {
         let keys: Vec<Arc<str>> = open.keys().cloned().collect();
         for keys in keys.chunks(keys.len().div_ceil(READERS_MAX).max(READER_KEYS_MIN)) {
             for (node, client) in self.clients.iter().cloned() {
-                let keys = keys.to_vec();
-                readers.spawn(async move { (node, read_keys(&client, keys).await) });
+                let (keys, has_damage) = (keys.to_vec(), self.has_damage);
+                readers.spawn(async move { (node, read_keys(&client, keys, has_damage).await) });
             }
         }
         open.values_mut().for_each(Holdings::clear);
@@ -138,15 +148,30 @@ impl Readers {
     }
 }
 
-/// The values that a node returns. A text that no client has written counts as an error.
-async fn read_keys(client: &Client, keys: Vec<Arc<str>>) -> Vec<(Arc<str>, String)> {
+/// The result if each of the `open` keys has a corrupt value at some node. The check `integrity` judges whether the damage explains that.
+fn only_corrupt(open: &BTreeMap<Arc<str>, Holdings>) -> Option<Agreement> {
+    let (key, held) = open.first_key_value()?;
+    let detail = format!(
+        "the nodes differ only in corrupt values, which they may have from a damaged node; {key}: {}",
+        listed(held)
+    );
+    let is_corrupt = |held: &Holdings| held.values().any(|value| value == CORRUPT);
+    open.values()
+        .all(is_corrupt)
+        .then(|| agreement(CheckStatus::Inconclusive, detail))
+}
+
+/// The values that a node returns. Without damage, a text that no client has written counts as an error, such as an error page.
+async fn read_keys(client: &Client, keys: Vec<Arc<str>>, has_damage: bool) -> Vec<(Arc<str>, String)> {
     let (mut values, mut errors) = (Vec::new(), 0);
     for key in keys {
         let name = match client.get(&key, Instant::now() + READ_TIMEOUT).await.outcome {
             Outcome::Ok(Answer::Read { value: None, .. }) => Some("no value".to_owned()),
             Outcome::Ok(Answer::Read {
                 value: Some(value), ..
-            }) => Workload::name_of(&key, &value).map(str::to_owned),
+            }) => Workload::name_of(&key, &value)
+                .or(has_damage.then_some(CORRUPT))
+                .map(str::to_owned),
             _ => None,
         };
         errors = if name.is_some() { 0 } else { errors + 1 };
@@ -257,4 +282,21 @@ fn listed(held: &Holdings) -> String {
         .map(|(node, one)| format!("{node} has {one:.40}"))
         .collect();
     parts.join(", ")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_corrupt_value_excuses_no_difference_in_another_key() {
+        let held = |value: &str| Holdings::from([("n2".into(), value.into()), ("n3".into(), "a".into())]);
+        let mut open = BTreeMap::from([("k0".into(), held(CORRUPT))]);
+        assert_eq!(
+            only_corrupt(&open).map(|found| found.check.status),
+            Some(CheckStatus::Inconclusive)
+        );
+        open.insert("k1".into(), held("b"));
+        assert!(only_corrupt(&open).is_none());
+    }
 }

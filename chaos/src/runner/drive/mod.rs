@@ -74,6 +74,8 @@ struct Driver<'a> {
     pacer: Option<Pacer>,
     /// How many nodes answered reads before the load.
     serving: usize,
+    /// The nodes that responded to a probe then.
+    responding: Vec<String>,
 }
 
 /// Waits until the cluster serves, runs the load and the faults, and then checks the final state. The record lacks the errors, which the
@@ -104,7 +106,10 @@ pub(super) async fn drive(
     }
     let run = &run.with_measured_time();
     let scenario = run.scenario;
-    let serving = node_reads::count_serving(&node_reads::clients(scenario, &service)?, keys.probe()).await;
+    let node_clients = node_reads::clients(scenario, &service)?;
+    let serving = node_reads::count_serving(&node_clients, keys.probe()).await;
+    let responding = node_reads::responding(scenario, &node_clients).await;
+    drop(node_clients);
     let settings_in_force = settings::in_force(run, testbed).await?;
     let guarantees = scenario.guarantees(&settings_in_force);
     // Faults hit a cluster that is older than what the system has not written yet.
@@ -144,6 +149,7 @@ pub(super) async fn drive(
         quota,
         pacer: pacing::pacer(run, start),
         serving,
+        responding,
     };
     driver.drive(testbed).await
 }

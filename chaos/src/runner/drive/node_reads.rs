@@ -1,6 +1,7 @@
 //! The nodes' part of the check `serves_again`: as many nodes as before the faults answer reads, and show the last write.
 //!
-//! Only their number counts, because in some stores only the leader answers, which may be another node by then.
+//! Only their number counts, because in some stores only the leader answers, which may be another node by then. The others still have
+//! to respond, if only with a refusal.
 
 use std::time::{Duration, Instant};
 
@@ -26,6 +27,8 @@ const STRAGGLER_TIMEOUT: Duration = Duration::from_secs(5);
 /// What a node has done with a read of the key that is written last.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Response {
+    /// It has not even responded to a probe, as it did before the faults.
+    Gone,
     Silent,
     Behind,
     Current,
@@ -61,6 +64,31 @@ pub(super) async fn count_serving(clients: &[(String, Client)], key: &str) -> us
     }
 }
 
+/// The nodes of a store file that respond to a probe. Those of built-in stores all answer reads.
+pub(super) async fn responding(scenario: &ScenarioSpec, clients: &[(String, Client)]) -> Vec<String> {
+    let mut nodes = Vec::new();
+    for (node, client) in clients {
+        if scenario.cluster.target.file().is_some() && responds(client).await {
+            nodes.push(node.clone());
+        }
+    }
+    nodes
+}
+
+async fn responds(client: &Client) -> bool {
+    for _ in 0..ERRORS_MAX {
+        if client
+            .presence_of_all(READ_TIMEOUT)
+            .await
+            .iter()
+            .all(Result::is_ok)
+        {
+            return true;
+        }
+    }
+    false
+}
+
 impl Driver<'_> {
     /// After the last write: waits for the nodes, whose time has run `since` then. Returns the check unless they pass it.
     pub(super) async fn wait_for_nodes(
@@ -79,7 +107,13 @@ impl Driver<'_> {
         let clients = clients(scenario, &self.service)?;
         loop {
             let is_last = Instant::now() >= deadline;
-            let responses = ask_all(&clients, self.keys.probe()).await;
+            let mut responses = ask_all(&clients, self.keys.probe()).await;
+            for ((_, response), (node, client)) in responses.iter_mut().zip(&clients) {
+                if *response == Response::Silent && self.responding.contains(node) && !responds(client).await
+                {
+                    *response = Response::Gone;
+                }
+            }
             let Some((status, what)) = judge(&responses, self.serving, must_agree, damage) else {
                 return Ok(None);
             };
@@ -150,12 +184,13 @@ fn judge(
     must_agree: bool,
     damage: &DamageLog,
 ) -> Option<(CheckStatus, String)> {
-    let damaged_and_sound = |wanted: Response| -> (Vec<&str>, Vec<&str>) {
-        let found = responses.iter().filter(|(_, response)| *response == wanted);
+    let damaged_and_sound = |wanted: &[Response]| -> (Vec<&str>, Vec<&str>) {
+        let found = responses.iter().filter(|(_, response)| wanted.contains(response));
         found.map(|(node, _)| *node).partition(|node| damage.lasts(node))
     };
-    let (damaged, silent) = damaged_and_sound(Response::Silent);
-    let (damaged_behind, behind) = damaged_and_sound(Response::Behind);
+    let (damaged, silent) = damaged_and_sound(&[Response::Silent, Response::Gone]);
+    let (damaged_gone, gone) = damaged_and_sound(&[Response::Gone]);
+    let (damaged_behind, behind) = damaged_and_sound(&[Response::Behind]);
     // If no node shows the write, none is behind another.
     let is_due = must_agree
         && responses
@@ -168,6 +203,11 @@ fn judge(
             CheckStatus::Liveness,
             format!("{silent} answered no read; {serving} did before the faults"),
         )
+    } else if !gone.is_empty() {
+        (
+            CheckStatus::Liveness,
+            format!("{} no longer responded to any request", gone.join(", ")),
+        )
     } else if is_due && !behind.is_empty() {
         (
             CheckStatus::Liveness,
@@ -176,7 +216,7 @@ fn judge(
                 behind.join(", ")
             ),
         )
-    } else if silent.len() + damaged.len() + serving > responses.len() {
+    } else if silent.len() + damaged.len() + serving > responses.len() || !damaged_gone.is_empty() {
         (
             CheckStatus::Inconclusive,
             format!("{} answered no read; {excuse}", damaged.join(", ")),
@@ -196,7 +236,7 @@ fn judge(
 
 #[cfg(test)]
 mod tests {
-    use super::Response::{Behind, Current, Silent};
+    use super::Response::{Behind, Current, Gone, Silent};
     use super::*;
 
     #[test]
@@ -207,6 +247,8 @@ mod tests {
         for (responses, serving, must_agree, expected) in [
             ([Current, Current, Current], 3, true, None),
             ([Silent, Silent, Current], 1, true, None),
+            ([Silent, Gone, Current], 1, true, accused),
+            ([Gone, Silent, Current], 1, true, doubted),
             ([Current, Behind, Current], 3, false, None),
             ([Current, Behind, Current], 3, true, accused),
             ([Current, Silent, Current], 3, false, accused),

@@ -67,6 +67,8 @@ impl Driver<'_> {
             CheckStatus::Pass => !were_read || sound != nodes,
             // If its reads may be stale, a node that differs may only be late.
             CheckStatus::Liveness => !self.guarantees.allows(Allows::StaleReads),
+            // The corrupt values belong into the history.
+            CheckStatus::Inconclusive => were_read,
             _ => false,
         };
         if let Some(store) = &mut record.own_store {

@@ -44,6 +44,7 @@ BUGS = {
     "lying-later": "the same, but only for the keys of a load",
     "skips": "n2 applies no change to the keys of a load",
     "mute": "n2 answers no read after a restart",
+    "closed": "n2 closes the connections of its clients after a restart, and never campaigns",
     "aborts": "n1 aborts soon after each of its first two restarts",
     "errors-200": "errors have the status 200",
     "newline": "values end with a newline",
@@ -447,12 +448,14 @@ async def run(options: argparse.Namespace, bugs: set[str]) -> None:
     node = Node(options.id, peers, options.data, bugs, options.election)
     for host, port in {address(options.peer), for_peers(options.peer)}:
         await asyncio.start_server(node.serve_peer, host, port, limit=2**28)
-    await asyncio.start_server(node.serve_client, *address(options.api))
+    is_closed = "closed" in bugs and node.name == "n2" and node.starts > 1
+    await asyncio.start_server((lambda _, writer: writer.close()) if is_closed else node.serve_client, *address(options.api))
     print(f"{node.name} listens", flush=True)
     connections = [asyncio.create_task(peer.connect()) for peer in peers.values()]
     while not any(connection.done() for connection in connections):
         await asyncio.sleep(HEARTBEAT)
-        node.tick()
+        if not is_closed:
+            node.tick()
 
 
 def main() -> None:

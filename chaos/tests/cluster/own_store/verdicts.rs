@@ -129,6 +129,24 @@ for line in sys.stdin:
     assert_eq!(scratch.status_of("recovers_within"), CheckStatus::Inconclusive);
 }
 
+#[test]
+fn a_follower_may_refuse_all_reads_but_has_to_respond() {
+    let rest = "duration: 3s\nchecks: { converges: 3s }\nfaults: [kill: { target: n2, at: 1s, for: 100ms }]";
+    for (bugs, expected) in [
+        ("bugs=closed", CheckStatus::Liveness),
+        ("bugs=none", CheckStatus::Pass),
+    ] {
+        let scratch = Scratch::new();
+        let output = run(&scratch, &Variant::tiny().without("status"), rest, bugs);
+        assert_eq!(
+            scratch.status_of("serves_again"),
+            expected,
+            "{}",
+            text(&output.stdout)
+        );
+    }
+}
+
 const DAMAGE: &str = "disk: { target: n1, effect: bit-flip, at: 1500ms, for: 100ms }";
 
 #[test]
