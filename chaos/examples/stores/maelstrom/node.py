@@ -1,4 +1,4 @@
-"""The simplest node for `lin-kv`: n1 has the data, and sends copies to the others. With --local-reads, these answer reads."""
+"""The simplest node for `lin-kv`: n1 has the data in memory, and sends copies to the others. With --local-reads, these answer reads."""
 import json
 import sys
 from typing import Any
