@@ -108,9 +108,9 @@ impl<'a> Replication<'a> {
         Replication { leaderships, steps }
     }
 
-    /// Whether the followers report an index.
+    /// Whether the followers report an index that was seen to follow that of a leader.
     pub fn has_indexes(&self) -> bool {
-        !self.steps.is_empty()
+        self.steps.iter().any(|step| self.source_of(step).is_some())
     }
 
     /// The periods between two changes of leadership, each with the nodes that led.
@@ -165,6 +165,28 @@ impl<'a> Replication<'a> {
             .iter()
             .find(has_all)
             .map(|step| step.time)
+    }
+
+    /// From `since` on, until when a follower was seen to stay behind its leader by more than `lag`: until it had caught up, or led.
+    pub fn lags_until(&self, node: &str, since: Nanos, lag: Nanos) -> Option<Nanos> {
+        let lag_of = |step: &Step<'_>| {
+            let leader = (step.node == node).then(|| self.source_of(step))??;
+            Some(step.time.saturating_sub(leader.last_at_most(step.applied)?))
+        };
+        let keeps_up = |step: &&Step<'_>| lag_of(step).is_some_and(|own| own <= lag);
+        // An index that never was close to a leader's counts something else.
+        self.steps_in(0, since).iter().find(keeps_up)?;
+        let promotion = self
+            .leaderships
+            .iter()
+            .find(|one| one.node == node && one.until > since);
+        let promotion = promotion.map_or(Nanos::MAX, |one| one.from);
+        Some(
+            self.steps_in(since, promotion)
+                .iter()
+                .find(keeps_up)
+                .map_or(promotion, |step| step.time),
+        )
     }
 
     /// Up to when the `new` leader had copied the `old` one, and still had those writes at its promotion.

@@ -1,7 +1,7 @@
 //! Some faults break a cluster in a way that its store does not promise to survive. What fails from then on is no finding, but what had
 //! failed before stays one.
 
-use analysis::history::{Terms, loss_by_altered_files, must_survive_damage};
+use analysis::history::{Terms, must_survive_damage, undecided_loss};
 use analysis::seconds;
 use record::effects::OnData;
 use record::{Check, CheckName, CheckStatus, FaultWindow, Nanos, Role};
@@ -59,7 +59,7 @@ pub(super) fn withdraw(
 
 /// Once a cluster has lost committed writes to a restored node, the nodes that still have them contradict its leader.
 fn loss_to_restore(terms: Terms<'_>, checks: &[Check]) -> Option<Breakage> {
-    loss_by_altered_files(checks)?;
+    undecided_loss(checks)?;
     let faults = terms.events.faults.iter().zip(terms.events.effects);
     let restores = faults.filter(|(_, effect)| effect.data == OnData::Restored);
     Some(Breakage {

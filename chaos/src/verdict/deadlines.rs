@@ -74,6 +74,7 @@ impl Deadlines {
         }
         let counts = record.load.load.counts;
         if counts.unsent * 2 > counts.total()
+            && recovery != Some(CheckStatus::Liveness)
             && (record.own_store.is_some() || traffic == Some(CheckStatus::Pass))
         {
             judgement.state(

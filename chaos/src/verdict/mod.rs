@@ -313,6 +313,10 @@ pub(crate) fn verdict(
     for note in notes.iter().chain(&errors.notes) {
         judgement.state(&format!("note: {note}"));
     }
+    if !whole_load && scenario.checks.lost_writes == LostWrites::None {
+        judgement
+            .state("note: the run stopped before the final reads; to count lost writes, add `--keep-going`");
+    }
     judgement.name_evidence(level);
     judgement.lead_with_loss();
     judgement

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use analysis::history::loss_by_altered_files;
+use analysis::history::undecided_loss;
 use record::{Anomaly, AnomalyKind, Check, CheckName, CheckStatus, EvidenceLevel, Outcome, Verdict};
 
 use crate::scenario::Reads;
@@ -74,7 +74,7 @@ impl Judgement {
         let Some(loss) = self.anomalies.iter().find(is_loss) else {
             let first = self.verdict.reason.lines().next().unwrap_or_default();
             if let Some(loss) =
-                loss_by_altered_files(&self.verdict.checks).filter(|loss| !first.ends_with(&loss.detail))
+                undecided_loss(&self.verdict.checks).filter(|loss| !first.ends_with(&loss.detail))
             {
                 self.verdict.reason = format!("{}\n{}", loss.detail, self.verdict.reason);
             }

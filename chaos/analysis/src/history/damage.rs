@@ -13,7 +13,7 @@ use stores::store::{Allows, Crashed, Ending};
 
 use super::causes::Cause;
 use super::operation::Operation;
-use super::{Judged, Terms, is_violation, judge};
+use super::{Judged, Terms, is_violation, judge, undecide};
 
 /// Makes the violations in `judged` inconclusive if altered files explain all of them.
 pub(super) fn withdraw(judged: &mut Judged, recorded: &[Operation], options: &Options, terms: Terms<'_>) {
@@ -56,10 +56,7 @@ pub(super) fn withdraw(judged: &mut Judged, recorded: &[Operation], options: &Op
         judged.anomalies.remove(violation).headline(),
         causes.join(" or ")
     );
-    for check in judged.checks.iter_mut().filter(|check| is_violation(check)) {
-        (check.status, check.detail) = (CheckStatus::Inconclusive, detail.clone());
-        check.witness.take_if(|_| check.name != CheckName::LostWrites);
-    }
+    undecide(&mut judged.checks, CheckStatus::Violation, &detail);
 }
 
 /// Whether the store promises to survive altered files, or the user demands it.
@@ -89,8 +86,8 @@ fn corruption_test(recorded: &[Operation]) -> impl Fn(&Operation) -> bool {
     }
 }
 
-/// The check `lost_writes`, if it has proof of a loss that altered files explain.
-pub fn loss_by_altered_files(checks: &[Check]) -> Option<&Check> {
+/// The check `lost_writes`, if it has proof of a loss that the run itself may have caused.
+pub fn undecided_loss(checks: &[Check]) -> Option<&Check> {
     let is_withdrawn = |check: &&Check| check.status == CheckStatus::Inconclusive && check.witness.is_some();
     checks
         .iter()

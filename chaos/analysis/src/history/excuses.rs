@@ -14,8 +14,8 @@ use crate::{Period, seconds};
 const SECOND: Nanos = 1_000_000_000;
 /// How far a healthy replica, or the sync of a healthy node, may lag.
 const LAG: Nanos = 2 * SECOND;
-/// For how long a node may go on lagging after a fault was healed, unless its samples show that it has caught up.
-const CATCH_UP: Nanos = 15 * SECOND;
+/// For how long a node may go on lagging after a fault was healed, unless its samples show how long it did.
+pub(super) const CATCH_UP: Nanos = 15 * SECOND;
 /// Roles are sampled, so a change may be seen that much before clients notice it.
 const SAMPLING: Nanos = SECOND / 2;
 
@@ -33,17 +33,9 @@ pub(super) struct Excuse {
     pub(super) until: Nanos,
     /// A crash or a failover may lose old writes, but nobody can miss them before it happens, which is at this time.
     visible_from: Nanos,
-    nodes: Nodes,
-}
-
-/// The nodes whose answers an excuse covers.
-#[derive(Debug, Clone)]
-enum Nodes {
-    All,
-    /// Not those of the node that leads after a failover.
-    AllBut(String),
-    /// Those of a leader that nobody has followed.
-    Only(String),
+    /// The leaders whose data has survived, and when they led. Their answers in that time are not covered. At other times, they may have
+    /// forwarded a request.
+    survivors: Vec<(String, Period)>,
 }
 
 impl Excuse {
@@ -54,7 +46,7 @@ impl Excuse {
             from: 0,
             until: Nanos::MAX,
             visible_from: 0,
-            nodes: Nodes::All,
+            survivors: Vec::new(),
         }
     }
 
@@ -65,17 +57,15 @@ impl Excuse {
             from,
             until,
             visible_from: from,
-            nodes: Nodes::All,
+            survivors: Vec::new(),
         }
     }
 
     pub(super) fn reaches(&self, operation: &Operation) -> bool {
-        let covers_node = operation.node().is_none_or(|node| match &self.nodes {
-            Nodes::All => true,
-            Nodes::AllBut(survivor) => node != survivor,
-            Nodes::Only(leader) => node == leader,
+        let is_of_survivor = self.survivors.iter().any(|(node, led)| {
+            operation.node() == Some(node) && (led.from..led.until).contains(&operation.finish())
         });
-        operation.start() <= self.until && operation.finish() >= self.from && covers_node
+        operation.start() <= self.until && operation.finish() >= self.from && !is_of_survivor
     }
 
     pub(super) fn is_loss(&self) -> bool {
@@ -97,12 +87,29 @@ impl Excuse {
     }
 }
 
+fn tenure(
+    &Leadership {
+        node, from, until, ..
+    }: &Leadership<'_>,
+) -> (String, Period) {
+    (node.to_owned(), Period { from, until })
+}
+
 /// The excuses that a store has in a run.
 pub(super) fn find(guarantees: &Guarantees, events: Events<'_>) -> Vec<Excuse> {
+    find_with(guarantees, events, |separation| separation.caught_up)
+}
+
+/// The same, but crashes count as simultaneous only if the record shows that their nodes had not caught up in between.
+pub(super) fn find_observed(guarantees: &Guarantees, events: Events<'_>) -> Vec<Excuse> {
+    find_with(guarantees, events, |separation| separation.seen_to_lag)
+}
+
+fn find_with(guarantees: &Guarantees, events: Events<'_>, recovered: Recovered) -> Vec<Excuse> {
     if guarantees.allowances.is_empty() {
         return Vec::new();
     }
-    let finder = Finder::new(events);
+    let finder = Finder::new(events, recovered);
     let of = |&allowance: &Allowance| match allowance.allows {
         Allows::StaleReads | Allows::LostUpdates | Allows::Divergence => {
             vec![Excuse::unlimited(allowance)]
@@ -120,28 +127,46 @@ struct Separation<'a> {
     cause: Cause<'a>,
     /// Until when its targets may lag.
     caught_up: Nanos,
+    /// Until when the samples show that, or a healthy node would lag too.
+    seen_to_lag: Nanos,
 }
+
+/// From when on the targets of a fault count as replicas again.
+type Recovered = fn(&Separation<'_>) -> Nanos;
 
 struct Finder<'a> {
     replicas: &'a [String],
     /// No other fault starts or prolongs an excuse.
     separations: Vec<Separation<'a>>,
     replication: Replication<'a>,
+    recovered: Recovered,
 }
 
 impl<'a> Finder<'a> {
-    fn new(events: Events<'a>) -> Finder<'a> {
+    fn new(events: Events<'a>, recovered: Recovered) -> Finder<'a> {
         let replication = events.replication();
         let separations = events.causes().filter(|cause| cause.separates()).map(|cause| {
             let (healed, targets) = (cause.healed(), cause.window.targets.iter());
-            let seen = targets.map(|node| replication.caught_up(node, healed).unwrap_or(Nanos::MAX));
+            let seen = targets
+                .clone()
+                .map(|node| replication.caught_up(node, healed).unwrap_or(Nanos::MAX));
             let caught_up = seen.max().unwrap_or(healed).min(healed.saturating_add(CATCH_UP));
-            Separation { cause, caught_up }
+            let lags = targets
+                .filter_map(|node| replication.lags_until(node, healed, LAG))
+                .max()
+                .unwrap_or(0);
+            let seen_to_lag = lags.max(caught_up.min(healed.saturating_add(LAG)));
+            Separation {
+                cause,
+                caught_up: caught_up.max(lags),
+                seen_to_lag,
+            }
         });
         Finder {
             replicas: events.replicas,
             separations: separations.collect(),
             replication,
+            recovered,
         }
     }
 
@@ -150,17 +175,20 @@ impl<'a> Finder<'a> {
     }
 
     fn outages(&self, allowance: Allowance) -> Vec<Excuse> {
-        let excuses = self.separations.iter().map(|&Separation { cause, caught_up }| {
-            let from = cause.window.injecting.saturating_sub(LAG);
-            Excuse::of(
-                allowance,
-                cause.named(),
-                Period {
-                    from,
-                    until: caught_up,
-                },
-            )
-        });
+        let excuses = self
+            .separations
+            .iter()
+            .map(|&Separation { cause, caught_up, .. }| {
+                let from = cause.window.injecting.saturating_sub(LAG);
+                Excuse::of(
+                    allowance,
+                    cause.named(),
+                    Period {
+                        from,
+                        until: caught_up,
+                    },
+                )
+            });
         excuses.collect()
     }
 
@@ -195,8 +223,13 @@ impl<'a> Finder<'a> {
                             return excuse(0, leader.from);
                         }
                         let restart = crash.window.healing.unwrap_or(leader.from);
+                        let others = self
+                            .replication
+                            .leaderships
+                            .iter()
+                            .filter(|one| one.node != leader.node);
                         Excuse {
-                            nodes: Nodes::Only(leader.node.to_owned()),
+                            survivors: others.map(tenure).collect(),
                             ..excuse(restart, leader.until.saturating_add(SAMPLING))
                         }
                     }));
@@ -253,7 +286,7 @@ impl<'a> Finder<'a> {
     fn lost_by(&self, crash: Cause<'_>, ending: Ending, needed: usize) -> Option<Period> {
         let back = crash.healed().saturating_add(LAG);
         let is_concurrent = |other: &&Separation<'_>| {
-            other.cause.window.injecting <= back && other.caught_up >= crash.begins()
+            other.cause.window.injecting <= back && (self.recovered)(other) >= crash.begins()
         };
         let lacking: Vec<Cause<'_>> = self
             .separations
@@ -328,7 +361,7 @@ impl<'a> Finder<'a> {
         };
         Excuse {
             visible_from: old.last_seen.min(new.from).saturating_sub(ROLE_AGE_MAX),
-            nodes: Nodes::AllBut(survivor.node.to_owned()),
+            survivors: vec![tenure(survivor)],
             ..Excuse::of(
                 allowance,
                 cause,
@@ -357,7 +390,7 @@ impl<'a> Finder<'a> {
         });
         faults.sort_by_key(|fault| Reverse(fault.caught_up));
         let (mut from, mut chain) = (old.last_seen.min(new.from), Vec::new());
-        for Separation { cause, caught_up } in faults {
+        for Separation { cause, caught_up, .. } in faults {
             if caught_up >= from {
                 from = from.min(cause.window.injecting);
                 chain.push(cause);

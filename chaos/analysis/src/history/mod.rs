@@ -22,7 +22,7 @@ use stores::store::{Allows, Guarantees, Statement};
 
 use self::anomalies::Search;
 pub use self::causes::Events;
-pub use self::damage::{corrupt_reads, loss_by_altered_files, must_survive_damage};
+pub use self::damage::{corrupt_reads, must_survive_damage, undecided_loss};
 pub use self::demands::Demanded;
 use self::excuses::Excuse;
 pub use self::guard::{Guarded, judge_guarded};
@@ -54,10 +54,8 @@ pub fn judge(history: &History, options: &Options, terms: Terms<'_>) -> Judged {
     let mut checks = checker::check(history, options);
     let guarantees = terms.guarantees;
     let recorded = LazyCell::new(|| Operation::all(history));
-    // Indexes show a loss even if all keys are overwritten.
-    let has_indexes = || history.operations().iter().any(|one| one.index().is_some());
     if let Some(check) = passed_lost_writes(&mut checks)
-        && !(terms.events.faults.is_empty() || has_indexes())
+        && !(terms.events.faults.is_empty() || indexes_show_losses(history))
         && let Some(why) = visibility::blind_spot(&recorded, terms, options.final_reads_from)
     {
         (check.status, check.detail) = (CheckStatus::Inconclusive, why);
@@ -77,8 +75,59 @@ pub fn judge(history: &History, options: &Options, terms: Terms<'_>) -> Judged {
     };
     checks.extend(case.check_writes(&recorded));
     let mut judged = classify(&case, checks);
+    doubt_assumed_lag(&case, &mut judged);
     damage::withdraw(&mut judged, &recorded, options, terms);
     judged
+}
+
+/// After a loss, a counter returns the same indexes again, even if all keys are overwritten. A timestamp keeps growing, and so does an index
+/// with an epoch in its upper half, such as a zxid.
+fn indexes_show_losses(history: &History) -> bool {
+    let highest = history.operations().iter().filter_map(|one| one.index()).max();
+    highest.is_some_and(|index| u32::try_from(index).is_ok())
+}
+
+/// Makes an allowed loss inconclusive if it needs several nodes to be down together, and nothing shows that they were.
+fn doubt_assumed_lag(case: &Case<'_>, judged: &mut Judged) {
+    let (
+        [loss],
+        Terms {
+            guarantees, events, ..
+        },
+    ) = (&judged.anomalies[..], case.terms)
+    else {
+        return;
+    };
+    let periods = |excuses: &[Excuse]| {
+        excuses
+            .iter()
+            .map(|one| (one.from, one.until))
+            .collect::<Vec<_>>()
+    };
+    let observed = excuses::find_observed(guarantees, events);
+    if !loss.allowed || periods(&observed) == periods(&excuses::find(guarantees, events)) {
+        return;
+    }
+    let weakened = weaken(case.recorded, &observed, case.options.final_reads_from);
+    if !case.check(&weakened, case.options).iter().any(is_violation) {
+        return;
+    }
+    let detail = format!(
+        "{}; that is allowed only if a node had not caught up when the next one went down, which the run does not show. Leave more than \
+         {} between the faults",
+        loss.headline(),
+        crate::seconds(excuses::CATCH_UP)
+    );
+    judged.anomalies.clear();
+    undecide(&mut judged.checks, CheckStatus::NotPromised, &detail);
+}
+
+/// Makes the checks with this `status` inconclusive. Only the proof of a loss stays, for [`undecided_loss`].
+fn undecide(checks: &mut [Check], status: CheckStatus, detail: &str) {
+    for check in checks.iter_mut().filter(|check| check.status == status) {
+        (check.status, check.detail) = (CheckStatus::Inconclusive, detail.to_owned());
+        check.witness.take_if(|_| check.name != CheckName::LostWrites);
+    }
 }
 
 /// Divides what fails the checks of the recorded history into a violation and an allowed anomaly.

@@ -346,7 +346,7 @@ fn a_restore_explains_only_the_loss_of_writes_since_its_copy() {
             anomalies,
         } = story.judge("target: etcd", &Demands::default());
         assert_eq!(
-            analysis::history::loss_by_altered_files(&checks).is_some(),
+            analysis::history::undecided_loss(&checks).is_some(),
             is_explained,
             "lost at {lost_at}"
         );
@@ -415,5 +415,94 @@ fn a_power_loss_lets_only_the_nodes_go_back_that_it_can_reach() {
             .find(|check| check.name == CheckName::Monotonic)
             .unwrap();
         assert_eq!(check.status, expected, "{targets:?} at {at}");
+    }
+}
+
+#[test]
+fn a_failover_excuses_what_the_new_leader_had_forwarded_as_a_follower() {
+    let story = Story::default()
+        .write(100, "a")
+        .swap(39_500, "n2", ("a", "b"))
+        .in_the_end(Some("a"));
+    let story = story.fault(40_000, "kill", &["n1"]).failover(44_000, 40_000);
+    assert_eq!(story.finding(DURABLE_REDIS), ALLOWED_LOSS);
+}
+
+#[test]
+fn an_excuse_lasts_for_as_long_as_the_replica_was_seen_to_lag() {
+    /// From 5 s on, n2 copies at half the speed. It has the first 22.5 s when it is promoted.
+    fn states(node: &str, at: u64) -> (Role, u64) {
+        match (node, at) {
+            ("n1", ..40_000) => (Role::Leader, at),
+            ("n1", _) => (Role::Down, 0),
+            (_, ..5_000) => (Role::Follower, at),
+            (_, ..44_000) => (Role::Follower, 2_500 + at.min(40_000) / 2),
+            _ => (Role::Leader, at - 21_500),
+        }
+    }
+    for (fault, lost_at, expected) in [
+        ("partition", 25_000, ALLOWED_LOSS),
+        ("partition", 15_000, LOST),
+        (HARMLESS[0], 25_000, LOST),
+    ] {
+        let story = loss(lost_at)
+            .fault(10_000, fault, &["n2"])
+            .fault(40_000, "kill", &["n1"]);
+        assert_eq!(
+            story.with_states(states).finding(DURABLE_REDIS),
+            expected,
+            "{fault}, {lost_at}"
+        );
+    }
+}
+
+#[test]
+fn an_index_that_does_not_follow_the_leader_prolongs_no_excuse() {
+    fn states(node: &str, at: u64) -> (Role, u64) {
+        match (node, at) {
+            ("n1", ..90_000) => (Role::Leader, at),
+            ("n1", _) => (Role::Down, 0),
+            (_, ..94_000) => (Role::Follower, 1_000_000 + at),
+            _ => (Role::Leader, 1_000_000 + at),
+        }
+    }
+    let story = loss(50_000)
+        .fault(10_000, "kill", &["n2"])
+        .fault(90_000, "kill", &["n1"]);
+    assert_eq!(story.with_states(states).finding("target: redis"), LOST);
+}
+
+#[test]
+fn a_rolling_restart_is_not_taken_for_a_crash_of_all_nodes() {
+    let cluster = "target: galera, with: { innodb_flush_log_at_trx_commit: 0 }";
+    for (gap, expected) in [
+        (0, Outcome::Pass),
+        (5_000, Outcome::Inconclusive),
+        (20_000, Outcome::Violation),
+    ] {
+        let story = loss(59_000)
+            .fault(60_000 - 2 * gap, "kill", &["n1"])
+            .fault(60_000 - gap, "kill", &["n2"])
+            .fault(60_000, "kill", &["n3"]);
+        assert_eq!(story.outcome(cluster, &Demands::default()), expected, "{gap}");
+    }
+}
+
+#[test]
+fn only_an_index_without_an_epoch_shows_the_loss_of_overwritten_keys() {
+    for (epoch, expected) in [(0, Outcome::Pass), (1 << 32, Outcome::Inconclusive)] {
+        let story = Story::default()
+            .write(100, "a")
+            .index(epoch + 1)
+            .fault(200, "kill", &ALL);
+        let story = story
+            .write(3000, "b")
+            .index(2 * epoch + 2)
+            .in_the_end(Some("b"))
+            .index(2 * epoch + 2);
+        assert_eq!(
+            story.outcome("target: zookeeper, with: { sync: quorum }", &Demands::default()),
+            expected
+        );
     }
 }

@@ -201,7 +201,7 @@ fn isolate(store: &str, target: &str) {
     )
     .unwrap();
     let scenario = format!(
-        "name: isolated\nduration: 30s\ncluster: {{ target: {store} }}\nworkload: {{ rate: 100/s }}\nfaults:\n  - partition: {{ shape: \
+        "name: isolated\nduration: 30s\ncluster: {{ target: {store} }}\nworkload: {{ rate: 100/s, fresh_keys: 50% }}\nfaults:\n  - partition: {{ shape: \
          isolate, target: {target}, at: 2s, for: 12s }}\n"
     );
     printed(

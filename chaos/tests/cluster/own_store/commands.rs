@@ -22,7 +22,7 @@ fn what_a_store_lacks_is_left_out_and_named() {
     bare.write(scratch.folder.path());
     let scenario = scratch.write(&format!(
         "name: bare\ncluster: {{ target: store/tiny.yaml }}\nduration: 3s\n{}faults: [pause: {{ target: leader, at: 1500ms, for: 200ms }}]\n",
-        LOAD.replace("keys: 4", "keys: 4, mix: { put: 1, get: 1, cas: 3, delete: 1 }")
+        LOAD.replace("keys: 4", "keys: 4, fresh_keys: 50%, mix: { put: 1, get: 1, cas: 3, delete: 1 }")
     ));
     let junit = scratch.folder.path().join("junit.xml");
     let text = passed_unless_thin(

@@ -24,7 +24,7 @@ setup: [sh, -c, 'echo setup {id} >> "$STEPS"; test -e tried || { touch tried; ex
 
 const FAULTS: &str = "name: processes
 duration: 4s
-workload: { rate: 100/s, clients: 4 }
+workload: { rate: 100/s, clients: 4, fresh_keys: 50% }
 faults:
   - kill: { target: n2, at: 1s, for: 200ms }
   - pause: { target: n3, at: 2s, for: 200ms }

@@ -6,7 +6,8 @@ use super::scenario;
 use crate::runs::{Scratch, text};
 
 /// Without compare-and-swap, in which NATS 2.9 has a race.
-const LOAD: &str = "workload: { mix: { put: 1, get: 1 }, keys: 4, clients: 4, rate: 30/s }\n";
+const LOAD: &str =
+    "workload: { mix: { put: 1, get: 1 }, keys: 4, fresh_keys: 50%, clients: 4, rate: 30/s }\n";
 const FAULTS: &str = "duration: 24s
 faults:
   - partition: { shape: isolate, mode: drop, target: n2, at: 3s, for: 3s }
