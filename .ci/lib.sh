@@ -123,6 +123,13 @@ exits_with() {
     [ "$code" -eq "$1" ] || { echo "error: exit code $code instead of $1 from: ${*:2}" >&2; return 1; }
 }
 
+# Runs `chaos` with new seeds. With a few of them a fault has no effect, which is inconclusive.
+finds_nothing() {
+    local code=0
+    "$@" || code=$?
+    [ "$code" -eq 0 ] || [ "$code" -eq 4 ]
+}
+
 # contains FILE TEXT
 contains() { grep --quiet --text --fixed-strings -- "$2" "$1" || { echo "error: $1 lacks \`$2\`" >&2; return 1; }; }
 

@@ -153,3 +153,10 @@ fn settings_that_the_simulator_would_ignore_are_refused() {
     let output = chaos(folder.path(), "run --engine sim a.yaml");
     assert!(crate::runs::printed(&output, 2).contains("under `with`"));
 }
+
+/// With this seed, a follower acknowledges older entries after it has installed a snapshot, and gets another one.
+#[test]
+fn a_second_snapshot_is_no_violation_if_the_leader_has_kept_its_log() {
+    let output = chaos(folder().path(), "run --engine sim disk-stall --seed 1960186755");
+    assert_eq!(output.status.code(), Some(0), "{output:?}");
+}

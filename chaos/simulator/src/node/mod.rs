@@ -79,8 +79,8 @@ pub(super) struct Node {
     release: Option<Index>,
     /// Open connections to peers.
     connections: BTreeMap<NodeId, Epoch>,
-    /// The term and connection in which each follower last installed a snapshot.
-    snapshots_sent: BTreeMap<NodeId, (Term, Epoch)>,
+    /// The term and connection in which each follower last installed a snapshot, and its last index.
+    snapshots_sent: BTreeMap<NodeId, ((Term, Epoch), Index)>,
     /// The open watches.
     watches: Vec<(Ticket, WatchCursor)>,
     /// Whether input is batched and processed in a [turn](Node::take_turn), as in the real node.

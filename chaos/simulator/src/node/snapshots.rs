@@ -30,8 +30,8 @@ impl Node {
         actions: &mut Actions,
     ) {
         let is_news = self.replica.snapshot_sent(peer, term, last);
-        if let Some(epoch) = self.connections.get(&peer).filter(|_| is_news && last.is_some()) {
-            self.snapshots_sent.insert(peer, (term, *epoch));
+        if let Some((epoch, last)) = self.connections.get(&peer).filter(|_| is_news).zip(last) {
+            self.snapshots_sent.insert(peer, ((term, *epoch), last));
         }
         self.after_input(actions);
     }
@@ -75,7 +75,13 @@ impl Node {
         let term = self.core().term();
         consume(&mut effects.send_snapshot, |peer| {
             let connection = self.connections.get(&peer).map(|epoch| (term, *epoch));
-            if connection.is_some() && self.snapshots_sent.get(&peer).copied() == connection {
+            // A late acknowledgement of older entries also leads to a second snapshot, although the log was kept.
+            let base = self.core().base().index;
+            if self
+                .snapshots_sent
+                .get(&peer)
+                .is_some_and(|(sent_on, last)| Some(*sent_on) == connection && *last < base)
+            {
                 actions.starved = Some(peer);
             }
             actions.snapshots.push(peer);
