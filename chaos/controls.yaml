@@ -25,7 +25,7 @@ stores:
 
   - target: redis
     with: { wait: 1, appendonly: yes, appendfsync: always }
-    except:
+    except: &redis
       - scenarios: [power-loss-all]
         verdicts: [pass, inconclusive faults_effective=inconclusive]
         reason: It syncs every write, so a power loss has something to drop only if it falls between a write and its sync.
@@ -54,6 +54,7 @@ stores:
 
   - target: valkey
     with: { wait: 1, appendonly: yes, appendfsync: always }
+    except: *redis
 
   - target: nats
     with: { sync_interval: always }
@@ -138,4 +139,4 @@ stores:
     with: { reads: log }
 
   - target: examples/stores/tarantool/tarantool.yaml
-    with: { masters: one }
+    with: { masters: one, wal_mode: fsync }
