@@ -3,7 +3,6 @@
 
 use analysis::history::{Terms, must_survive_damage, undecided_loss};
 use analysis::seconds;
-use record::effects::OnData;
 use record::{Check, CheckName, CheckStatus, FaultWindow, Nanos, Role};
 use stores::store::Ending;
 
@@ -26,7 +25,7 @@ pub(super) fn withdraw(
     terms: Terms<'_>,
     checks: &mut [Check],
 ) {
-    let Some(breakage) = loss_to_restore(terms, checks)
+    let Some(breakage) = loss_to_altered_files(terms, checks)
         .or_else(|| outage_after_altered_files(record, measured, terms))
         .or_else(|| total_outage(scenario, record, measured, terms))
     else {
@@ -57,14 +56,15 @@ pub(super) fn withdraw(
     }
 }
 
-/// Once a cluster has lost committed writes to a restored node, the nodes that still have them contradict its leader.
-fn loss_to_restore(terms: Terms<'_>, checks: &[Check]) -> Option<Breakage> {
+/// Once a cluster has lost committed writes to a damaged or restored node, the nodes that still have them contradict its leader.
+fn loss_to_altered_files(terms: Terms<'_>, checks: &[Check]) -> Option<Breakage> {
     undecided_loss(checks)?;
     let faults = terms.events.faults.iter().zip(terms.events.effects);
-    let restores = faults.filter(|(_, effect)| effect.data == OnData::Restored);
+    let altering = faults.filter(|(_, effect)| effect.alters_files());
     Some(Breakage {
-        at: restores.filter_map(|(window, _)| window.healing).min()?,
-        why: "the cluster had lost committed writes to a node that was restored from a backup".to_owned(),
+        at: altering.filter_map(|(window, _)| window.healing).min()?,
+        why: "the cluster had lost committed writes to a node whose files were damaged or restored"
+            .to_owned(),
         explains: &[CheckStatus::Liveness, CheckStatus::Violation],
     })
 }

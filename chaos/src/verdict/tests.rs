@@ -440,6 +440,42 @@ fn a_restore_explains_a_lasting_outage_only_without_an_intact_majority() {
 }
 
 #[test]
+fn damage_explains_a_later_outage_only_if_the_cluster_has_lost_writes_to_it() {
+    const SECOND: Nanos = 1_000_000_000;
+    let nodes = ["n1", "n2", "n3"].map(str::to_owned);
+    let text = "name: a\nduration: 200s\ncluster: { target: etcd }\nfaults: [disk: { target: n1, effect: bit-flip, at: 3s, for: 1s }]";
+    let scenario = ScenarioSpec::parse("a.yaml", text).unwrap();
+    for (in_the_end, expected) in [
+        (None, CheckStatus::Inconclusive),
+        (Some("a"), CheckStatus::Liveness),
+    ] {
+        let mut record = empty_record(&scenario);
+        record.windows = vec![window(&["n1"], 3 * SECOND, 4 * SECOND)];
+        let events = [
+            ("invoke", "write", Some("a"), 1),
+            ("ok", "write", Some("a"), 2),
+            ("invoke", "read", None, 201),
+            ("ok", "read", in_the_end, 202),
+        ];
+        let events = events.map(|(kind, f, value, second)| {
+            let event = serde_json::json!({
+                "process": 0, "type": kind, "f": f, "key": "k", "value": value, "time": second * SECOND, "node": "n2"
+            });
+            serde_json::from_str(&event.to_string()).unwrap()
+        });
+        record.events = events.into();
+        record.final_reads_from = Some(200 * SECOND);
+        record.final_write_acknowledged = Some(false);
+        let measured = measure(&scenario, &nodes, &mut record);
+        let checks = verdict((&scenario, &Demands::default()), &nodes, &record, &measured)
+            .verdict
+            .checks;
+        let check = checks.iter().find(|check| check.name == CheckName::ServesAgain);
+        assert_eq!(check.unwrap().status, expected, "{checks:#?}");
+    }
+}
+
+#[test]
 fn a_quorum_has_a_majority_of_the_replicas_and_of_all_members() {
     const SPLIT: &str = "partition: { shape: split, target: minority";
     const KILL: &str = "kill: { target: minority";

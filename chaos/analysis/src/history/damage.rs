@@ -8,10 +8,12 @@ use std::time::Duration;
 
 use checker::Options;
 use checker::history::History;
-use record::{Check, CheckName, CheckStatus, Event, EventKind, Nanos, NodeSample, Role};
+use record::{Check, CheckName, CheckStatus, Event, EventKind, Nanos, NodeSample, Role, Witness};
 use stores::store::{Allows, Crashed, Ending};
 
+use super::anomalies::Search;
 use super::causes::Cause;
+use super::excuses::{self, Excuse};
 use super::operation::Operation;
 use super::{Judged, Terms, is_violation, judge, undecide};
 
@@ -35,20 +37,27 @@ pub(super) fn withdraw(judged: &mut Judged, recorded: &[Operation], options: &Op
             "`survives_damage`",
         );
     }
-    let rest = without_reads_of_altered_data(recorded, &faults, terms.events.samples);
-    if judge(
-        &rest,
-        options,
-        Terms {
-            guarantees: &guarantees,
-            ..terms
-        },
-    )
-    .checks
-    .iter()
-    .any(is_violation)
-    {
-        return;
+    let lenient = Terms {
+        guarantees: &guarantees,
+        ..terms
+    };
+    let fails = |rest: &[&Operation]| {
+        judge(&history(rest), options, lenient)
+            .checks
+            .iter()
+            .any(is_violation)
+    };
+    let mut rest = without_reads_of_altered_data(recorded, &faults, terms.events.samples);
+    let mut proof_of_loss = None;
+    if fails(&rest) {
+        let Some((loss, proof)) = loss_by_majority(recorded, lenient) else {
+            return;
+        };
+        remove_diverged_keys(&mut rest, &loss);
+        if fails(&rest) {
+            return;
+        }
+        proof_of_loss = Some(proof);
     }
     let causes: Vec<String> = faults.iter().map(|fault| fault.named()).collect();
     let detail = format!(
@@ -57,6 +66,51 @@ pub(super) fn withdraw(judged: &mut Judged, recorded: &[Operation], options: &Op
         causes.join(" or ")
     );
     undecide(&mut judged.checks, CheckStatus::Violation, &detail);
+    // The final reads may have been answered by a node that still has the writes.
+    let lost_writes = judged
+        .checks
+        .iter_mut()
+        .find(|check| check.name == CheckName::LostWrites);
+    if let Some((check, proof)) = lost_writes.zip(proof_of_loss) {
+        (check.status, check.detail) = (CheckStatus::Inconclusive, detail);
+        check.witness.get_or_insert(proof);
+    }
+}
+
+/// The first time that altered files left a majority without some writes, and a later read that misses one of them.
+fn loss_by_majority(recorded: &[Operation], terms: Terms<'_>) -> Option<(Excuse, Witness)> {
+    let excuses = excuses::find(terms.guarantees, terms.events);
+    let is_of_majority = |excuse: &&Excuse| {
+        matches!(
+            excuse.allowance.allows,
+            Allows::LossInCrash {
+                after: Ending::Damage | Ending::Restore,
+                of: Crashed::Majority,
+                ..
+            }
+        )
+    };
+    let seen = excuses.iter().filter(is_of_majority).filter_map(|loss| {
+        let is_unrelated = |write: &Operation, read: &Operation| {
+            !loss.reaches(write)
+                || !loss.lies_between(write, read)
+                || excuses.iter().any(|one| one.allows_stale(read))
+        };
+        let stale = Search::new(recorded, recorded).stale_reads_unless(is_unrelated)?;
+        Some((loss.clone(), stale.witness?))
+    });
+    seen.min_by_key(|(loss, _)| loss.until)
+}
+
+/// A node that has applied the lost writes cannot undo them, and skips those that take their place in the log. So after the `loss`, the nodes
+/// need to agree only on the keys that were not written since it began.
+fn remove_diverged_keys(operations: &mut Vec<&Operation>, loss: &Excuse) {
+    let writes = operations
+        .iter()
+        .copied()
+        .filter(|one| one.written().is_some() && one.finish() >= loss.from);
+    let diverged: HashSet<&str> = writes.map(Operation::key).collect();
+    operations.retain(|one| one.start() <= loss.until || !diverged.contains(one.key()));
 }
 
 /// Whether the store promises to survive altered files, or the user demands it.
@@ -117,11 +171,11 @@ fn losses(terms: Terms<'_>) -> Vec<Allows> {
 
 /// The history without what the targets of `faults` have returned for keys that were not written again since. A target that leads
 /// passes its corrupt values on to the other nodes.
-fn without_reads_of_altered_data(
-    recorded: &[Operation],
+fn without_reads_of_altered_data<'a>(
+    recorded: &'a [Operation],
     faults: &[Cause<'_>],
     samples: &[NodeSample],
-) -> History {
+) -> Vec<&'a Operation> {
     let is_corrupt = corruption_test(recorded);
     let rewritten = faults.iter().map(|fault| {
         let mut first: HashMap<&str, Nanos> = HashMap::new();
@@ -148,7 +202,12 @@ fn without_reads_of_altered_data(
     let kept = recorded
         .iter()
         .filter(|one| !(observes(one) && is_of_altered_data(one)));
-    let events: Vec<Event> = kept
+    kept.collect()
+}
+
+fn history(operations: &[&Operation]) -> History {
+    let events: Vec<Event> = operations
+        .iter()
         .flat_map(|one| [&one.invoke].into_iter().chain(&one.end))
         .cloned()
         .collect();

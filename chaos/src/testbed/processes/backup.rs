@@ -103,8 +103,9 @@ pub(super) fn discard(backups: &mut [Backup], evidence: &mut Vec<Evidence>) {
 
 /// Whether a node that had reached `last` loses confirmed entries when it restarts on a copy that reaches at most `copied`.
 fn data_loss(name: &str, last: Option<&NodeSample>, copied: Option<&NodeSample>) -> Evidence {
-    let (Some(last), Some(copied)) = (last.map(confirmed), copied.map(confirmed)) else {
-        let what = format!("{name} did not report its progress, so it is unknown whether it lost anything");
+    // A store without indexes always reports 0.
+    let (Some(last @ 1..), Some(copied)) = (last.map(confirmed), copied.map(confirmed)) else {
+        let what = format!("{name} did not report an index, so it is unknown whether it lost anything");
         return evidence_of(false, what);
     };
     if last > copied {
@@ -143,5 +144,7 @@ mod tests {
             let seen = data_loss("n1", last, copied);
             assert!(!seen.effective && !seen.neutral, "{seen:?}");
         }
+        let without_indexes = data_loss("n1", Some(&at(0)), Some(&at(0)));
+        assert_eq!(without_indexes, data_loss("n1", None, None));
     }
 }

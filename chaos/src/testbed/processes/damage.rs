@@ -184,7 +184,7 @@ impl<C: DerefMut<Target = Cluster>> Processes<C> {
         }
     }
 
-    /// If a damaged node has failed, repairs and restarts it until it runs. Returns what has happened, one sentence each.
+    /// If a damaged node has failed, repairs and restarts it until it runs or no repair is left. Returns what has happened, one sentence each.
     async fn repair(&mut self, node: usize) -> Result<Vec<String>> {
         let (mut repairs, mut has_restarted) = (Vec::new(), false);
         self.note_start(node);
@@ -210,10 +210,10 @@ impl<C: DerefMut<Target = Cluster>> Processes<C> {
                 copy.put_back().await?;
                 "it got back its data from before the damage"
             } else if std::mem::replace(&mut has_restarted, true) {
-                return Err(ClusterError::Process {
-                    node: self.cluster.nodes()[node].name().to_owned(),
-                    what: format!("has built on damaged data, and does not start any more: {failure}"),
-                });
+                repairs.push(format!(
+                    "{when}, {failure}; it has run on damaged data, and stays down"
+                ));
+                break;
             } else {
                 "it was restarted"
             };

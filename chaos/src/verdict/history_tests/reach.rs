@@ -364,6 +364,64 @@ fn a_restore_explains_only_the_loss_of_writes_since_its_copy() {
 }
 
 #[test]
+fn nodes_may_disagree_only_once_a_majority_has_lost_a_write_to_a_restore() {
+    let old_key_is_lost = |story: Story| {
+        let mut old = Story::default()
+            .write(50, "x")
+            .read(FINAL_READS + 10, "n2", None)
+            .events;
+        for event in &mut old {
+            (event.key, event.process) = ("old".to_owned(), event.process + 100);
+        }
+        let events = [&old[..2], &story.events, &old[2..]].concat();
+        Story { events, ..story }
+    };
+    let disagree = |written_at, cut_at| {
+        Story::default()
+            .write(100, "a")
+            .write(written_at, "b")
+            .fault(40_000, "backup-restore", &["n3"])
+            .fault(cut_at, "partition", &["n2"])
+            .read(70_000, "n1", Some("b"))
+            .read(71_000, "n2", Some("a"))
+            .read(FINAL_READS, "n1", Some("b"))
+    };
+    for (case, story, expected) in [
+        (
+            "a majority lacks the write",
+            disagree(40_500, 40_000),
+            Outcome::Inconclusive,
+        ),
+        ("a majority has it", disagree(40_500, 100_000), Outcome::Violation),
+        ("it is in the copy", disagree(20_000, 40_000), Outcome::Violation),
+        (
+            "it follows the restore",
+            disagree(60_000, 40_000),
+            Outcome::Violation,
+        ),
+        (
+            "an older key is lost too",
+            old_key_is_lost(disagree(40_500, 40_000)),
+            Outcome::Violation,
+        ),
+    ] {
+        assert_eq!(
+            story.outcome("target: etcd", &Demands::default()),
+            expected,
+            "{case}"
+        );
+        let checks = story.judge("target: etcd", &Demands::default()).checks;
+        let loss = analysis::history::undecided_loss(&checks);
+        assert_eq!(loss.is_some(), expected == Outcome::Inconclusive, "{case}");
+        assert_eq!(
+            story.outcome("target: raft", &Demands::default()),
+            Outcome::Violation,
+            "{case}"
+        );
+    }
+}
+
+#[test]
 fn a_damaged_leader_does_not_explain_that_a_failed_write_was_applied() {
     for (value, expected) in [("#", Outcome::Inconclusive), ("b", Outcome::Violation)] {
         let mut story = Story::default()
