@@ -10,7 +10,6 @@ use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
-use std::time::Duration;
 
 use tokio::net::{TcpListener, TcpSocket, lookup_host};
 use tokio::sync::oneshot;
@@ -20,9 +19,6 @@ use super::connection::{ProxyContext, forward_connection};
 
 /// Connections that may wait to be accepted.
 const ACCEPT_BACKLOG: u32 = 1024;
-
-/// Pause before accepting again after an error, such as too many open files.
-const ACCEPT_RETRY_DELAY: Duration = Duration::from_millis(20);
 
 #[derive(Debug)]
 pub(super) enum ProxyListener {
@@ -118,17 +114,12 @@ async fn accept(listener: TcpListener, context: Arc<ProxyContext>, mut stopped: 
             biased;
             _ = &mut stopped => break,
             Some(_) = connections.join_next() => {}
-            accepted = listener.accept() => match accepted {
-                Ok((client, _)) if !context.callers.admit(&client) => {}
-                Ok((client, _)) => {
+            (client, _) = crate::relay::accept(&listener) => {
+                if context.callers.admit(&client) {
                     let number = context.counters.accepted.fetch_add(1, Relaxed);
                     connections.spawn(forward_connection(client, Arc::clone(&context), number));
                 }
-                Err(error) => {
-                    tracing::warn!(%error, "a proxy cannot accept connections, retrying");
-                    tokio::time::sleep(ACCEPT_RETRY_DELAY).await;
-                }
-            },
+            }
         }
     }
     drop(listener);

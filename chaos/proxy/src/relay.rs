@@ -3,6 +3,7 @@
 use std::borrow::Borrow;
 use std::io;
 use std::net::SocketAddr;
+use std::sync::Once;
 use std::time::Duration;
 
 use tokio::io::{AsyncRead, AsyncWrite, copy_bidirectional};
@@ -38,7 +39,9 @@ pub(crate) async fn accept(listener: &TcpListener) -> (TcpStream, SocketAddr) {
         match listener.accept().await {
             Ok(accepted) => return accepted,
             Err(error) => {
-                tracing::warn!(%error, "cannot accept a connection, trying again");
+                // Without free file descriptors, every listener fails many times a second.
+                static WARNING: Once = Once::new();
+                WARNING.call_once(|| tracing::warn!(%error, "cannot accept a connection, trying again; this is reported only once"));
                 sleep(ACCEPT_PAUSE).await;
             }
         }
