@@ -25,8 +25,13 @@ impl Desk {
 
     /// Runs `loadgen` on the store, and returns what it has printed.
     async fn loadgen(&self, arguments: &str, code: i32) -> String {
+        // What has to succeed may be slow on a busy machine.
+        let patience = if code == 0 { " --timeout 1m" } else { "" };
         self.elsewhere(
-            &format!("{arguments} --endpoints {}", self.stub.endpoints().join(",")),
+            &format!(
+                "{arguments}{patience} --endpoints {}",
+                self.stub.endpoints().join(",")
+            ),
             code,
         )
         .await

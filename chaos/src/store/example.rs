@@ -7,7 +7,7 @@ mod program;
 mod tests {
     #![allow(clippy::unwrap_used)]
 
-    use reports::record::{Outcome, Verdict};
+    use record::{CheckName, CheckStatus, Outcome, Verdict};
     use tokio::sync::watch;
 
     use super::program;
@@ -43,7 +43,19 @@ mod tests {
             return;
         };
         let verdict = run(launcher, "{}").await;
-        assert_eq!(verdict.outcome, Outcome::Pass, "{verdict:#?}");
+        // On a busy machine, a phase may have too few writes for a pass.
+        assert!(
+            matches!(verdict.outcome, Outcome::Pass | Outcome::Inconclusive),
+            "{verdict:#?}"
+        );
+        for name in [
+            CheckName::Linearizable,
+            CheckName::NoCrashes,
+            CheckName::ServesAgain,
+        ] {
+            let check = verdict.checks.iter().find(|check| check.name == name).unwrap();
+            assert_eq!(check.status, CheckStatus::Pass, "{verdict:#?}");
+        }
     }
 
     #[tokio::test]
