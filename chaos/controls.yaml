@@ -5,7 +5,8 @@ stores:
 
   - target: etcd
     except:
-      - scenarios: [power-loss-all]
+      - &synced
+        scenarios: [power-loss-all]
         verdicts: [pass, inconclusive faults_effective=inconclusive]
         reason: It syncs every write, so a power loss has something to drop only if it falls between a write and its sync.
       - scenarios: [episodes]
@@ -26,9 +27,7 @@ stores:
   - target: redis
     with: { wait: 1, appendonly: yes, appendfsync: always }
     except: &redis
-      - scenarios: [power-loss-all]
-        verdicts: [pass, inconclusive faults_effective=inconclusive]
-        reason: It syncs every write, so a power loss has something to drop only if it falls between a write and its sync.
+      - *synced
       - scenarios: [disk-stall, episodes, leader-isolated, leader-kill, leader-pauses]
         verdicts:
           - pass
@@ -91,9 +90,7 @@ stores:
   - target: zookeeper
     with: { sync: quorum }
     except:
-      - scenarios: [power-loss-all]
-        verdicts: [pass, inconclusive faults_effective=inconclusive]
-        reason: It syncs every write, so a power loss has something to drop only if it falls between a write and its sync.
+      - *synced
       - scenarios: [old-backup]
         verdicts: [inconclusive index_order=inconclusive linearizable=inconclusive lost_writes=inconclusive]
         reason: The restored node elects a leader that lacks committed writes.
@@ -124,19 +121,103 @@ stores:
 
   - target: examples/stores/consul/consul.yaml
     with: { reads: consistent }
+    except:
+      - *synced
+      - &restored-without-indexes
+        scenarios: [old-backup]
+        verdicts: [inconclusive faults_effective=inconclusive linearizable=inconclusive lost_writes=inconclusive]
+        reason: The restored node elects a leader that lacks committed writes. Without indexes, nothing shows what a restore has taken.
+      - &lasting-connections
+        scenarios: [torn-connections]
+        verdicts: [pass, inconclusive faults_effective=inconclusive]
+        reason: Its nodes keep their connections open, so `slow-close` has nothing to delay.
 
   - target: examples/stores/dqlite/dqlite.yaml
+    except:
+      - *synced
+      - *restored-without-indexes
+      - &no-sync-calls
+        scenarios: [disk-stall]
+        verdicts: [inconclusive faults_effective=inconclusive]
+        reason: A stall holds `fsync` and its like, and the store writes its log without them.
+      - scenarios: [leader-pauses]
+        verdicts:
+          - pass
+          - allowed-anomaly allowed(stale-reads) linearizable=not-promised
+          - allowed-anomaly allowed(not-linearizable) linearizable=not-promised
+        reason: A leader that was paused answers reads before it learns of its successor.
+      - scenarios: [random-mix]
+        verdicts: [inconclusive lost_writes=inconclusive]
+        reason: The scenario overwrites all its keys, and reads that may be stale cannot show a loss.
+      - scenarios: [bit-flip, misdirected-write]
+        verdicts:
+          - pass
+          - >-
+            inconclusive converges=inconclusive? linearizable=inconclusive? lost_writes=inconclusive? no_crashes=inconclusive?
+            serves_again=inconclusive?
+        reason: A node may start on damaged files, and then crash, or lead without the writes that they held.
 
   - target: examples/stores/etcd-http/etcd-http.yaml
     with: { serializable: false }
+    except:
+      - *synced
+      - &late-exit
+        scenarios: [misdirected-write]
+        verdicts: [pass, inconclusive no_crashes=inconclusive serves_again=inconclusive]
+        reason: A node that has run on damaged files may fail later, when the damage can no longer be undone.
+      - scenarios: [old-backup]
+        verdicts:
+          - >-
+            inconclusive faults_effective=inconclusive no_crashes=inconclusive serves_again=inconclusive linearizable=inconclusive?
+            lost_writes=inconclusive? recovers_within=inconclusive? traffic=inconclusive?
+        reason: As for `etcd`. Without indexes, nothing shows what a restore has taken.
 
   - target: examples/stores/maelstrom/maelstrom.yaml
+    except:
+      - *lasting-connections
+      - scenarios:
+          [alone, deposed-leaders, episodes, leader-kill, majority-lost, rolling-restart, split-votes, stopped-in-order, two-of-five,
+           waves-of-crashes]
+        verdicts: [allowed-anomaly allowed(lost-writes) linearizable=not-promised lost_writes=not-promised]
+        reason: The node of the example keeps its data in memory, and these scenarios restart it.
 
   - target: examples/stores/mongodb/mongodb.yaml
     with: { w: majority, read: linearizable }
+    except: [*synced, *restored-without-indexes, *lasting-connections]
 
   - target: examples/stores/pysyncobj/pysyncobj.yaml
     with: { reads: log }
+    except:
+      - *no-sync-calls
+      - *lasting-connections
+      - *late-exit
+      - scenarios: [power-loss-all]
+        versions: 0.3.17
+        verdicts: [violation forbidden(lost-writes) linearizable=violation lost_writes=violation]
+        reason: A finding. It never syncs its journal.
+      - scenarios: [old-backup]
+        verdicts:
+          - >-
+            inconclusive converges=inconclusive faults_effective=inconclusive linearizable=inconclusive lost_writes=inconclusive
+            serves_again=inconclusive?
+        reason: The restored node elects a leader that lacks committed writes. The node that has applied them keeps them.
 
   - target: examples/stores/tarantool/tarantool.yaml
     with: { masters: one, wal_mode: fsync }
+    except:
+      - *synced
+      - *restored-without-indexes
+      - *no-sync-calls
+      - *lasting-connections
+      - scenarios: [flapping-leader]
+        verdicts: [pass, inconclusive faults_effective=inconclusive]
+        reason: The end of a partition closes its connections. If they are not open again during the next, that has nothing to drop.
+      - scenarios: [episodes]
+        versions: 2.6.0
+        verdicts:
+          - >-
+            violation forbidden(stale-reads) linearizable=violation catches_up=liveness faults_effective=inconclusive lost_writes=inconclusive
+            no_crashes=liveness recovers_within=liveness serves_again=liveness serves_clients=liveness traffic=inconclusive
+        reason: >-
+          A finding, as in its `power-loss.yaml`. After a graceful stop it does not sync its log, so a power loss takes acknowledged writes.
+          The only master then fails to start on the torn file.

@@ -189,7 +189,7 @@ fn parsed<T: std::str::FromStr<Err = String>>(text: &Spanned<String>) -> Result<
         .map_err(|message: String| Problem::error(text.location(), message))
 }
 
-/// The built-in scenarios without those that need what the store lacks, or that have too few nodes for its settings.
+/// The built-in scenarios without those that need what the store lacks, or whose number of nodes does not suit it.
 fn admitted(
     store: &Store,
     settings: &BTreeMap<String, String>,
@@ -256,6 +256,13 @@ mod tests {
         assert_eq!(listed, built_in.chain(examples).collect());
         let raft = table.rows.iter().find(|row| row.name == "raft").unwrap();
         assert_eq!(raft.scenarios.len(), INCLUDED.len());
+        // Its file has `max_voters`.
+        let dqlite = table.rows.iter().find(|row| row.name == "dqlite").unwrap();
+        let sizes = dqlite
+            .scenarios
+            .iter()
+            .map(|(_, scenario)| scenario.cluster.nodes.value);
+        assert_eq!(sizes.max(), Some(3));
     }
 
     fn with_entry(entry: &str) -> Result<Table, Vec<Problem>> {

@@ -139,7 +139,14 @@ impl Store {
 
     /// Why a cluster of this size cannot run with these settings.
     pub(crate) fn size_error(&self, settings: &Settings, nodes: u32) -> Option<String> {
-        (self.info().size_error)(settings, nodes)
+        let info = self.info();
+        match info.file.and_then(|file| file.max_voters) {
+            Some(voters) if nodes > voters.get() => Some(format!(
+                "only {voters} of these {nodes} nodes would vote (`max_voters` in the store file), and the checks count every node towards a \
+                 majority; use at most {voters}"
+            )),
+            _ => (info.size_error)(settings, nodes),
+        }
     }
 
     /// Why a setting may not do what the user expects, although the store takes it.

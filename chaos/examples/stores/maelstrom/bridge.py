@@ -15,7 +15,7 @@ async def main(me: str, ports: dict[str, int], directory: str, command: str) -> 
                     source, to = (json.loads(line)[end] for end in ("src", "dest"))
                     if source[0] == "c" and source[-1] == me[-1]:
                         here.setdefault(source, writer)
-                    (here[to].write if to in here else away[f"n{to[-1]}"].put_nowait)(line)
+                    (here[to].write if to in here else away[f"n{to[-1]}"].put_nowait)(line.rstrip() + b"\n")
 
     async def send(name: str) -> None:
         while True:

@@ -92,6 +92,9 @@ pub struct Definition {
     pub recovers_within: Option<Spanned<String>>,
     /// `false` if the store does not go on by itself while a node is away. Writes then have to succeed only while no node is.
     pub failover: Option<bool>,
+    /// The most nodes that vote, if further ones only stand by. `chaos` refuses a larger cluster, since its checks count every node towards a
+    /// majority.
+    pub max_voters: Option<std::num::NonZeroU32>,
     /// The sizes and settings that `faults: { episodes: 1 }` and `chaos hunt` draw from.
     #[serde(default)]
     pub episodes: Episodes,
