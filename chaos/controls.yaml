@@ -206,9 +206,11 @@ stores:
     with: { masters: one, wal_mode: fsync }
     except:
       - *synced
-      - *restored-without-indexes
       - *no-sync-calls
       - *lasting-connections
+      - scenarios: [old-backup]
+        verdicts: [inconclusive faults_effective=inconclusive linearizable=inconclusive lost_writes=inconclusive]
+        reason: The restored node is the only master. Without indexes, nothing shows what a restore has taken.
       - scenarios: [flapping-leader]
         verdicts: [pass, inconclusive faults_effective=inconclusive]
         reason: The end of a partition closes its connections. If they are not open again during the next, that has nothing to drop.

@@ -167,26 +167,23 @@ impl<'a> Replication<'a> {
             .map(|step| step.time)
     }
 
-    /// From `since` on, until when a follower was seen to stay behind its leader by more than `lag`: until it had caught up, or led.
+    /// From `since` on, until when a follower was seen to stay behind its leader by more than `lag`: until it had caught up, led, or made
+    /// progress that cannot be compared with a leader's.
     pub fn lags_until(&self, node: &str, since: Nanos, lag: Nanos) -> Option<Nanos> {
-        let lag_of = |step: &Step<'_>| {
-            let leader = (step.node == node).then(|| self.source_of(step))??;
-            Some(step.time.saturating_sub(leader.last_at_most(step.applied)?))
+        let keeps_up = |step: &Step<'_>| {
+            let copied = self
+                .source_of(step)
+                .and_then(|leader| leader.last_at_most(step.applied));
+            copied.is_some_and(|until| step.time.saturating_sub(until) <= lag)
         };
-        let keeps_up = |step: &&Step<'_>| lag_of(step).is_some_and(|own| own <= lag);
         // An index that never was close to a leader's counts something else.
-        self.steps_in(0, since).iter().find(keeps_up)?;
-        let promotion = self
-            .leaderships
-            .iter()
-            .find(|one| one.node == node && one.until > since);
+        self.steps_in(0, since).iter().find(|step| keeps_up(step))?;
+        let mut leaderships = self.leaderships.iter();
+        let promotion = leaderships.find(|one| one.node == node && one.until > since && self.prevails(one));
         let promotion = promotion.map_or(Nanos::MAX, |one| one.from);
-        Some(
-            self.steps_in(since, promotion)
-                .iter()
-                .find(keeps_up)
-                .map_or(promotion, |step| step.time),
-        )
+        let mut steps = self.steps_in(since, promotion).iter();
+        let end = steps.find(|step| step.node == node && (keeps_up(step) || self.source_of(step).is_none()));
+        Some(end.map_or(promotion, |step| step.time))
     }
 
     /// Up to when the `new` leader had copied the `old` one, and still had those writes at its promotion.

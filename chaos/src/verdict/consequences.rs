@@ -3,7 +3,7 @@
 
 use analysis::history::{Terms, must_survive_damage, undecided_loss};
 use analysis::seconds;
-use record::{Check, CheckName, CheckStatus, FaultWindow, Nanos, Role};
+use record::{Check, CheckName, CheckStatus, FaultWindow, Function, Nanos, Role};
 use stores::store::Ending;
 
 use super::{Measured, RunRecord, invariants, liveness};
@@ -58,9 +58,19 @@ pub(super) fn withdraw(
 
 /// Once a cluster has lost committed writes to a damaged or restored node, the nodes that still have them contradict its leader.
 fn loss_to_altered_files(terms: Terms<'_>, checks: &[Check]) -> Option<Breakage> {
-    undecided_loss(checks)?;
+    let proof = undecided_loss(checks)
+        .filter(|_| !must_survive_damage(terms))?
+        .witness
+        .as_ref()?;
+    let writes = proof
+        .operations
+        .iter()
+        .filter(|(invoke, _)| invoke.f != Function::Read);
+    let lost_write = writes.map(|(invoke, _)| invoke.time).max().unwrap_or(0);
     let faults = terms.events.faults.iter().zip(terms.events.effects);
-    let altering = faults.filter(|(_, effect)| effect.alters_files());
+    // A fault that was over before the write has not taken it.
+    let altering = faults
+        .filter(|(window, effect)| effect.alters_files() && window.healed.is_none_or(|at| at >= lost_write));
     Some(Breakage {
         at: altering.filter_map(|(window, _)| window.healing).min()?,
         why: "the cluster had lost committed writes to a node whose files were damaged or restored"

@@ -53,8 +53,9 @@ pub(super) fn withdraw(judged: &mut Judged, recorded: &[Operation], options: &Op
         let Some((loss, proof)) = loss_by_majority(recorded, lenient) else {
             return;
         };
+        let impossible = Search::new(recorded, rest.iter().copied()).impossible_reads();
         remove_diverged_keys(&mut rest, &loss);
-        if fails(&rest) {
+        if impossible.is_some() || fails(&rest) {
             return;
         }
         proof_of_loss = Some(proof);
@@ -67,14 +68,23 @@ pub(super) fn withdraw(judged: &mut Judged, recorded: &[Operation], options: &Op
     );
     undecide(&mut judged.checks, CheckStatus::Violation, &detail);
     // The final reads may have been answered by a node that still has the writes.
+    let proof_of_loss =
+        proof_of_loss.or_else(|| undecided_loss(&judged.checks).and_then(|_| first_loss(recorded, options)));
     let lost_writes = judged
         .checks
         .iter_mut()
         .find(|check| check.name == CheckName::LostWrites);
     if let Some((check, proof)) = lost_writes.zip(proof_of_loss) {
         (check.status, check.detail) = (CheckStatus::Inconclusive, detail);
-        check.witness.get_or_insert(proof);
+        check.witness = Some(proof);
     }
+}
+
+/// The proof for the earliest of the lost writes. It tells which fault has broken the cluster.
+fn first_loss(recorded: &[Operation], options: &Options) -> Option<Witness> {
+    let lost = checker::lost_writes(&history(&Vec::from_iter(recorded)), options.final_reads_from?).lost;
+    lost.into_iter()
+        .min_by_key(|proof| proof.operations.first().map(|(write, _)| write.time))
 }
 
 /// The first time that altered files left a majority without some writes, and a later read that misses one of them.
@@ -102,13 +112,17 @@ fn loss_by_majority(recorded: &[Operation], terms: Terms<'_>) -> Option<(Excuse,
     seen.min_by_key(|(loss, _)| loss.until)
 }
 
-/// A node that has applied the lost writes cannot undo them, and skips those that take their place in the log. So after the `loss`, the nodes
-/// need to agree only on the keys that were not written since it began.
+/// A node that has applied the lost writes cannot undo them, and skips as many that take their place in the log. So after the `loss`, the
+/// nodes need not agree on the keys of either.
 fn remove_diverged_keys(operations: &mut Vec<&Operation>, loss: &Excuse) {
+    let replaced_until = loss
+        .until
+        .saturating_add(loss.until.saturating_sub(loss.from))
+        .saturating_add(excuses::CATCH_UP);
     let writes = operations
         .iter()
         .copied()
-        .filter(|one| one.written().is_some() && one.finish() >= loss.from);
+        .filter(|one| one.written().is_some() && one.finish() >= loss.from && one.start() <= replaced_until);
     let diverged: HashSet<&str> = writes.map(Operation::key).collect();
     operations.retain(|one| one.start() <= loss.until || !diverged.contains(one.key()));
 }

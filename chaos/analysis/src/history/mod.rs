@@ -190,7 +190,7 @@ fn classify(case: &Case<'_>, checks: Vec<Check>) -> Judged {
         .iter_mut()
         .find(|one| one.kind == AnomalyKind::ReadsOfLostWrites);
     if let Some((loss, check)) = hidden.zip(passed_lost_writes(&mut checks)) {
-        check.detail = loss.headline();
+        (check.detail, check.witness) = (loss.headline(), loss.witness.clone());
         check.status = if loss.allowed {
             CheckStatus::NotPromised
         } else {

@@ -105,11 +105,16 @@ impl Driver<'_> {
         let patience = limit.unwrap_or(CONVERGE_TIMEOUT);
         let deadline = (since + patience).max(Instant::now() + READ_TIMEOUT);
         let clients = clients(scenario, &self.service)?;
+        // Otherwise a healthy node may stop responding when it stops leading.
+        let do_followers_respond = self.responding.len() > 1;
         loop {
             let is_last = Instant::now() >= deadline;
             let mut responses = ask_all(&clients, self.keys.probe()).await;
             for ((_, response), (node, client)) in responses.iter_mut().zip(&clients) {
-                if *response == Response::Silent && self.responding.contains(node) && !responds(client).await
+                if *response == Response::Silent
+                    && do_followers_respond
+                    && self.responding.contains(node)
+                    && !responds(client).await
                 {
                     *response = Response::Gone;
                 }

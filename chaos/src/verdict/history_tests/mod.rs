@@ -15,6 +15,7 @@ use crate::fault::Fault;
 use crate::fault::tests::window;
 use crate::scenario::{Demands, ScenarioSpec, Store};
 
+mod altered_files;
 mod reach;
 
 type States = fn(&str, u64) -> (Role, u64);

@@ -3,10 +3,9 @@
 use record::{Anomaly, Outcome};
 
 use super::*;
-use crate::verdict::Judgement;
 
 const DURABLE_REDIS: &str = "target: redis, with: { appendonly: yes, appendfsync: always }";
-const BIT_FLIP: &str = "disk, effect: bit-flip";
+pub(super) const BIT_FLIP: &str = "disk, effect: bit-flip";
 const HARMLESS: [&str; 7] = [
     "latency, delay: 2ms",
     "latency, delay: 900ms, links: clients",
@@ -36,7 +35,7 @@ impl Story {
         }
     }
 
-    fn outcome(&self, cluster: &str, demands: &Demands) -> Outcome {
+    pub(super) fn outcome(&self, cluster: &str, demands: &Demands) -> Outcome {
         checker::verdict(self.judge(cluster, demands).checks).outcome
     }
 }
@@ -335,110 +334,6 @@ fn a_history_that_could_not_show_a_loss_does_not_pass() {
 }
 
 #[test]
-fn a_restore_explains_only_the_loss_of_writes_since_its_copy() {
-    for (lost_at, is_explained) in [(40_500, true), (20_000, false)] {
-        let story =
-            loss(lost_at)
-                .fault(40_000, "backup-restore", &["n3"])
-                .fault(40_000, "partition", &["n2"]);
-        let Judged {
-            mut checks,
-            anomalies,
-        } = story.judge("target: etcd", &Demands::default());
-        assert_eq!(
-            analysis::history::undecided_loss(&checks).is_some(),
-            is_explained,
-            "lost at {lost_at}"
-        );
-        checks.push(CheckName::Converges.check(CheckStatus::Liveness, "n1 is stuck".to_owned()));
-        let mut judgement = Judgement::new(checks, anomalies, None);
-        judgement.lead_with_loss();
-        assert!(
-            judgement
-                .verdict
-                .reason
-                .starts_with("1 of 2 acknowledged writes lost"),
-            "{judgement:?}"
-        );
-    }
-}
-
-#[test]
-fn nodes_may_disagree_only_once_a_majority_has_lost_a_write_to_a_restore() {
-    let old_key_is_lost = |story: Story| {
-        let mut old = Story::default()
-            .write(50, "x")
-            .read(FINAL_READS + 10, "n2", None)
-            .events;
-        for event in &mut old {
-            (event.key, event.process) = ("old".to_owned(), event.process + 100);
-        }
-        let events = [&old[..2], &story.events, &old[2..]].concat();
-        Story { events, ..story }
-    };
-    let disagree = |written_at, cut_at| {
-        Story::default()
-            .write(100, "a")
-            .write(written_at, "b")
-            .fault(40_000, "backup-restore", &["n3"])
-            .fault(cut_at, "partition", &["n2"])
-            .read(70_000, "n1", Some("b"))
-            .read(71_000, "n2", Some("a"))
-            .read(FINAL_READS, "n1", Some("b"))
-    };
-    for (case, story, expected) in [
-        (
-            "a majority lacks the write",
-            disagree(40_500, 40_000),
-            Outcome::Inconclusive,
-        ),
-        ("a majority has it", disagree(40_500, 100_000), Outcome::Violation),
-        ("it is in the copy", disagree(20_000, 40_000), Outcome::Violation),
-        (
-            "it follows the restore",
-            disagree(60_000, 40_000),
-            Outcome::Violation,
-        ),
-        (
-            "an older key is lost too",
-            old_key_is_lost(disagree(40_500, 40_000)),
-            Outcome::Violation,
-        ),
-    ] {
-        assert_eq!(
-            story.outcome("target: etcd", &Demands::default()),
-            expected,
-            "{case}"
-        );
-        let checks = story.judge("target: etcd", &Demands::default()).checks;
-        let loss = analysis::history::undecided_loss(&checks);
-        assert_eq!(loss.is_some(), expected == Outcome::Inconclusive, "{case}");
-        assert_eq!(
-            story.outcome("target: raft", &Demands::default()),
-            Outcome::Violation,
-            "{case}"
-        );
-    }
-}
-
-#[test]
-fn a_damaged_leader_does_not_explain_that_a_failed_write_was_applied() {
-    for (value, expected) in [("#", Outcome::Inconclusive), ("b", Outcome::Violation)] {
-        let mut story = Story::default()
-            .write(100, "a")
-            .fault(40_000, BIT_FLIP, &["n1"])
-            .write(45_000, "b");
-        story.events.last_mut().unwrap().kind = EventKind::Fail;
-        let story = story.read(50_000, "n2", Some(value)).in_the_end(Some("a"));
-        assert_eq!(
-            story.outcome("target: etcd", &Demands::default()),
-            expected,
-            "{value}"
-        );
-    }
-}
-
-#[test]
 fn a_power_loss_lets_only_the_nodes_go_back_that_it_can_reach() {
     let scenario = ScenarioSpec::parse("a.yaml", "name: a\nduration: 5s\ncluster: { target: nats }").unwrap();
     let mut record = crate::verdict::tests::empty_record(&scenario);
@@ -512,6 +407,54 @@ fn an_excuse_lasts_for_as_long_as_the_replica_was_seen_to_lag() {
             "{fault}, {lost_at}"
         );
     }
+}
+
+#[test]
+fn a_former_leader_may_be_seen_to_lag_too() {
+    /// n1 returns as a leader, is demoted, and copies n2 at half the speed.
+    fn states(node: &str, at: u64) -> (Role, u64) {
+        match (node, at) {
+            ("n1", ..10_000) | ("n2", 10_500..60_000) => (Role::Leader, at),
+            ("n1", ..11_000) | ("n2", 60_000..) => (Role::Down, 0),
+            ("n1", ..14_000) => (Role::Leader, 9_900),
+            ("n1", ..64_000) => (Role::Follower, 3_000 + at.min(60_000) / 2),
+            ("n1", _) => (Role::Leader, at - 31_000),
+            _ => (Role::Follower, at.min(9_900)),
+        }
+    }
+    for (lost_at, expected) in [(50_000, ALLOWED_LOSS), (25_000, LOST)] {
+        let story = Story::default()
+            .write(100, "a")
+            .swap(lost_at, "n2", ("a", "b"))
+            .in_the_end(Some("a"));
+        let story = story
+            .fault(10_000, "kill", &["n1"])
+            .fault(60_000, "kill", &["n2"]);
+        assert_eq!(
+            story.with_states(states).finding(DURABLE_REDIS),
+            expected,
+            "{lost_at}"
+        );
+    }
+}
+
+#[test]
+fn progress_beside_two_leaders_is_no_evidence_of_lag() {
+    let samples = (0..100).flat_map(|time| {
+        let n2 = if time < 10 { Role::Follower } else { Role::Leader };
+        [
+            ("n1", Role::Leader, time.min(10)),
+            ("n2", n2, time),
+            ("n3", Role::Follower, time),
+        ]
+        .map(|(node, role, applied)| NodeSample {
+            applied,
+            ..NodeSample::bare(node, time, role)
+        })
+    });
+    let samples: Vec<NodeSample> = samples.collect();
+    let replication = analysis::replication::Replication::new(&samples, Vec::new());
+    assert_eq!(replication.lags_until("n3", 21, 2), Some(21));
 }
 
 #[test]
