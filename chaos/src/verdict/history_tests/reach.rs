@@ -3,6 +3,7 @@
 use record::{Anomaly, Outcome};
 
 use super::*;
+use crate::verdict::Judgement;
 
 const DURABLE_REDIS: &str = "target: redis, with: { appendonly: yes, appendfsync: always }";
 pub(super) const BIT_FLIP: &str = "disk, effect: bit-flip";
