@@ -8,7 +8,7 @@ use std::future::poll_fn;
 use std::io;
 use std::pin::pin;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use std::task::{Context, Poll, Waker, ready};
+use std::task::{Poll, Waker, ready};
 use std::time::{Duration, Instant};
 
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
@@ -28,6 +28,9 @@ use crate::call::Call;
 
 /// Size of the read buffer.
 const READ_BYTES: usize = 128 << 10;
+
+/// Time limit of the reads after a failed write. On a connection that was reset, they end at once.
+const DRAIN_TIMEOUT: Duration = Duration::from_millis(100);
 
 /// A connection that is opened on first use, and again after it was lost. Clones share it.
 #[derive(Debug, Clone)]
@@ -485,14 +488,15 @@ async fn serve(link: &Link, socket: &mut Socket, keep_alive: Duration) -> io::Re
     let mut buffer = vec![0; READ_BYTES];
     let mut keep_alive_state = KeepAlive::new(keep_alive, Instant::now());
     let mut alarm = pin!(sleep_until(keep_alive_state.due().into()));
+    let mut has_write_failed = false;
     let serving = poll_fn(|context| {
         loop {
             let mut state = link.state();
             let blocked = match flush(&mut state.machine, socket) {
                 Ok(blocked) => blocked,
                 Err(error) => {
-                    drop(state);
-                    return Poll::Ready(drain_reads(link, socket, &mut buffer, context).and(Err(error)));
+                    has_write_failed = true;
+                    return Poll::Ready(Err(error));
                 }
             };
             if let Some(reason) = state.machine.unwritable() {
@@ -527,7 +531,13 @@ async fn serve(link: &Link, socket: &mut Socket, keep_alive: Duration) -> io::Re
             alarm.as_mut().reset(keep_alive_state.due().into());
         }
     });
-    serving.await
+    let served = serving.await;
+    if has_write_failed {
+        timeout(DRAIN_TIMEOUT, drain_reads(link, socket, &mut buffer))
+            .await
+            .unwrap_or(Ok(()))?;
+    }
+    served
 }
 
 /// Writes the pending bytes. Returns whether some must wait until the socket is writable.
@@ -542,14 +552,9 @@ fn flush(machine: &mut Machine<Reply>, socket: &mut Socket) -> io::Result<bool> 
     socket.flush()
 }
 
-/// Reads what arrived before a write failed: answers, and possibly a GOAWAY with the reason.
-fn drain_reads(
-    link: &Link,
-    socket: &mut Socket,
-    buffer: &mut [u8],
-    context: &mut Context<'_>,
-) -> io::Result<()> {
-    while let Poll::Ready(Ok(Some(bytes @ 1..))) = socket.poll(false, buffer, context) {
+/// Reads what arrived before a write failed: answers, and possibly the server's reason. The runtime may not have noticed them yet.
+async fn drain_reads(link: &Link, socket: &mut Socket, buffer: &mut [u8]) -> io::Result<()> {
+    while let Ok(Some(bytes @ 1..)) = poll_fn(|context| socket.poll(false, buffer, context)).await {
         receive(link, &buffer[..bytes], Instant::now())?;
     }
     Ok(())
