@@ -146,6 +146,9 @@ stores:
           - allowed-anomaly allowed(stale-reads) linearizable=not-promised
           - allowed-anomaly allowed(not-linearizable) linearizable=not-promised
         reason: A leader that was paused answers reads before it learns of its successor.
+      - scenarios: [deposed-leaders]
+        verdicts: [pass, liveness converges=liveness no_crashes=liveness nodes_serve=liveness serves_again=liveness]
+        reason: The demo exits with "failed to open database" if its connection to the leader is reset while it starts.
       - scenarios: [random-mix]
         verdicts: [inconclusive lost_writes=inconclusive]
         reason: The scenario overwrites all its keys, and reads that may be stale cannot show a loss.
@@ -163,7 +166,7 @@ stores:
       - *synced
       - &late-exit
         scenarios: [misdirected-write]
-        verdicts: [pass, inconclusive no_crashes=inconclusive serves_again=inconclusive]
+        verdicts: [pass, 'inconclusive serves_again=inconclusive no_crashes=inconclusive?']
         reason: A node that has run on damaged files may fail later, when the damage can no longer be undone.
       - scenarios: [old-backup]
         verdicts:
@@ -199,8 +202,9 @@ stores:
         verdicts:
           - >-
             inconclusive converges=inconclusive faults_effective=inconclusive linearizable=inconclusive lost_writes=inconclusive
-            serves_again=inconclusive?
-        reason: The restored node elects a leader that lacks committed writes. The node that has applied them keeps them.
+            one_leader_per_term=inconclusive? serves_again=inconclusive?
+        reason: >-
+          The restored node has forgotten its vote, and elects a leader that lacks committed writes. The node that has applied them keeps them.
 
   - target: examples/stores/tarantool/tarantool.yaml
     with: { masters: one, wal_mode: fsync }
