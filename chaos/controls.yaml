@@ -140,12 +140,12 @@ stores:
         scenarios: [disk-stall]
         verdicts: [inconclusive faults_effective=inconclusive]
         reason: A stall holds `fsync` and its like, and the store writes its log without them.
-      - scenarios: [leader-pauses]
+      - scenarios: [leader-pauses, majority-lost]
         verdicts:
           - pass
           - allowed-anomaly allowed(stale-reads) linearizable=not-promised
           - allowed-anomaly allowed(not-linearizable) linearizable=not-promised
-        reason: A leader that was paused answers reads before it learns of its successor.
+        reason: Its reads do not go through the log, so they may be stale around a change of leader.
       - scenarios: [deposed-leaders]
         verdicts: [pass, liveness converges=liveness no_crashes=liveness nodes_serve=liveness serves_again=liveness]
         reason: The demo exits with "failed to open database" if its connection to the leader is reset while it starts.
@@ -158,7 +158,7 @@ stores:
           - >-
             inconclusive converges=inconclusive? linearizable=inconclusive? lost_writes=inconclusive? no_crashes=inconclusive?
             serves_again=inconclusive?
-        reason: A node may start on damaged files, and then crash, or lead without the writes that they held.
+        reason: A node may start on damaged files, and then crash, or lead a cluster of its own.
 
   - target: examples/stores/etcd-http/etcd-http.yaml
     with: { serializable: false }

@@ -1,7 +1,7 @@
 //! Some faults break a cluster in a way that its store does not promise to survive. What fails from then on is no finding, but what had
 //! failed before stays one.
 
-use analysis::history::{Terms, must_survive_damage, undecided_loss};
+use analysis::history::{CATCH_UP, Terms, must_survive_damage, undecided_loss};
 use analysis::seconds;
 use record::{Check, CheckName, CheckStatus, FaultWindow, Function, Nanos, Role};
 use stores::store::Ending;
@@ -68,9 +68,10 @@ fn loss_to_altered_files(terms: Terms<'_>, checks: &[Check]) -> Option<Breakage>
         .filter(|(invoke, _)| invoke.f != Function::Read);
     let lost_write = writes.map(|(invoke, _)| invoke.time).max().unwrap_or(0);
     let faults = terms.events.faults.iter().zip(terms.events.effects);
-    // A fault that was over before the write has not taken it.
-    let altering = faults
-        .filter(|(window, effect)| effect.alters_files() && window.healed.is_none_or(|at| at >= lost_write));
+    // A fault that was over long before the write has not taken it.
+    let altering = faults.filter(|(window, effect)| {
+        effect.alters_files() && window.healed.is_none_or(|at| at + CATCH_UP >= lost_write)
+    });
     Some(Breakage {
         at: altering.filter_map(|(window, _)| window.healing).min()?,
         why: "the cluster had lost committed writes to a node whose files were damaged or restored"

@@ -13,9 +13,8 @@ use stores::store::{Allows, Crashed, Ending};
 
 use super::anomalies::Search;
 use super::causes::Cause;
-use super::excuses::{self, Excuse};
 use super::operation::Operation;
-use super::{Judged, Terms, is_violation, judge, undecide};
+use super::{Judged, Terms, fork, is_violation, judge, undecide};
 
 /// Makes the violations in `judged` inconclusive if altered files explain all of them.
 pub(super) fn withdraw(judged: &mut Judged, recorded: &[Operation], options: &Options, terms: Terms<'_>) {
@@ -50,15 +49,19 @@ pub(super) fn withdraw(judged: &mut Judged, recorded: &[Operation], options: &Op
     let mut rest = without_reads_of_altered_data(recorded, &faults, terms.events.samples);
     let mut proof_of_loss = None;
     if fails(&rest) {
-        let Some((loss, proof)) = loss_by_majority(recorded, lenient) else {
-            return;
-        };
-        let impossible = Search::new(recorded, rest.iter().copied()).impossible_reads();
-        remove_diverged_keys(&mut rest, &loss);
-        if impossible.is_some() || fails(&rest) {
+        let forks = fork::find(recorded, &faults, lenient);
+        if forks.is_empty()
+            || Search::new(recorded, rest.iter().copied())
+                .impossible_reads()
+                .is_some()
+        {
             return;
         }
-        proof_of_loss = Some(proof);
+        forks.iter().for_each(|fork| fork.remove_diverged_keys(&mut rest));
+        if fails(&rest) {
+            return;
+        }
+        proof_of_loss = forks.into_iter().find_map(|fork| fork.proof_of_loss);
     }
     let causes: Vec<String> = faults.iter().map(|fault| fault.named()).collect();
     let detail = format!(
@@ -85,46 +88,6 @@ fn first_loss(recorded: &[Operation], options: &Options) -> Option<Witness> {
     let lost = checker::lost_writes(&history(&Vec::from_iter(recorded)), options.final_reads_from?).lost;
     lost.into_iter()
         .min_by_key(|proof| proof.operations.first().map(|(write, _)| write.time))
-}
-
-/// The first time that altered files left a majority without some writes, and a later read that misses one of them.
-fn loss_by_majority(recorded: &[Operation], terms: Terms<'_>) -> Option<(Excuse, Witness)> {
-    let excuses = excuses::find(terms.guarantees, terms.events);
-    let is_of_majority = |excuse: &&Excuse| {
-        matches!(
-            excuse.allowance.allows,
-            Allows::LossInCrash {
-                after: Ending::Damage | Ending::Restore,
-                of: Crashed::Majority,
-                ..
-            }
-        )
-    };
-    let seen = excuses.iter().filter(is_of_majority).filter_map(|loss| {
-        let is_unrelated = |write: &Operation, read: &Operation| {
-            !loss.reaches(write)
-                || !loss.lies_between(write, read)
-                || excuses.iter().any(|one| one.allows_stale(read))
-        };
-        let stale = Search::new(recorded, recorded).stale_reads_unless(is_unrelated)?;
-        Some((loss.clone(), stale.witness?))
-    });
-    seen.min_by_key(|(loss, _)| loss.until)
-}
-
-/// A node that has applied the lost writes cannot undo them, and skips as many that take their place in the log. So after the `loss`, the
-/// nodes need not agree on the keys of either.
-fn remove_diverged_keys(operations: &mut Vec<&Operation>, loss: &Excuse) {
-    let replaced_until = loss
-        .until
-        .saturating_add(loss.until.saturating_sub(loss.from))
-        .saturating_add(excuses::CATCH_UP);
-    let writes = operations
-        .iter()
-        .copied()
-        .filter(|one| one.written().is_some() && one.finish() >= loss.from && one.start() <= replaced_until);
-    let diverged: HashSet<&str> = writes.map(Operation::key).collect();
-    operations.retain(|one| one.start() <= loss.until || !diverged.contains(one.key()));
 }
 
 /// Whether the store promises to survive altered files, or the user demands it.

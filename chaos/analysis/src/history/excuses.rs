@@ -15,7 +15,7 @@ const SECOND: Nanos = 1_000_000_000;
 /// How far a healthy replica, or the sync of a healthy node, may lag.
 const LAG: Nanos = 2 * SECOND;
 /// For how long a node may go on lagging after a fault was healed, unless its samples show how long it did.
-pub(super) const CATCH_UP: Nanos = 15 * SECOND;
+pub const CATCH_UP: Nanos = 15 * SECOND;
 /// Roles are sampled, so a change may be seen that much before clients notice it.
 const SAMPLING: Nanos = SECOND / 2;
 

@@ -8,6 +8,7 @@ mod causes;
 mod damage;
 mod demands;
 mod excuses;
+mod fork;
 mod guard;
 mod operation;
 mod visibility;
@@ -24,6 +25,7 @@ use self::anomalies::Search;
 pub use self::causes::Events;
 pub use self::damage::{corrupt_reads, must_survive_damage, undecided_loss};
 pub use self::demands::Demanded;
+pub use self::excuses::CATCH_UP;
 use self::excuses::Excuse;
 pub use self::guard::{Guarded, judge_guarded};
 pub use self::operation::FIRST_STRONG_READER;
@@ -116,7 +118,7 @@ fn doubt_assumed_lag(case: &Case<'_>, judged: &mut Judged) {
         "{}; that is allowed only if a node had not caught up when the next one went down, which the run does not show. Leave more than \
          {} between the faults",
         loss.headline(),
-        crate::seconds(excuses::CATCH_UP)
+        crate::seconds(CATCH_UP)
     );
     judged.anomalies.clear();
     undecide(&mut judged.checks, CheckStatus::NotPromised, &detail);

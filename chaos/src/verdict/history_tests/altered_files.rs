@@ -115,3 +115,31 @@ fn a_damaged_leader_does_not_explain_that_a_failed_write_was_applied() {
         );
     }
 }
+
+#[test]
+fn a_damaged_node_that_leads_beside_the_leader_explains_the_losses_of_that_time() {
+    fn split(node: &str, at: u64) -> (Role, u64) {
+        match (node, at) {
+            ("n2", _) | (_, 41_500..50_000 | 51_000..70_000) => (Role::Leader, 0),
+            _ => (Role::Follower, 0),
+        }
+    }
+    for (fault, lost_at, expected) in [
+        (BIT_FLIP, 65_000, Outcome::Inconclusive),
+        (BIT_FLIP, 80_000, Outcome::Violation),
+        (BIT_FLIP, 30_000, Outcome::Violation),
+        ("kill", 65_000, Outcome::Violation),
+    ] {
+        // n2 has passed the write on to n1.
+        let story = Story::default()
+            .write(100, "a")
+            .swap(lost_at, "n2", ("a", "b"))
+            .in_the_end(Some("a"));
+        let story = story.fault(40_000, fault, &["n1"]).with_states(split);
+        assert_eq!(
+            story.outcome("target: etcd", &Demands::default()),
+            expected,
+            "{fault}, {lost_at}"
+        );
+    }
+}

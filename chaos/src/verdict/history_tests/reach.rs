@@ -29,7 +29,7 @@ const SEPARATING: [&str; 9] = [
 ];
 
 impl Story {
-    fn with_states(self, states: States) -> Story {
+    pub(super) fn with_states(self, states: States) -> Story {
         Story {
             states: Some(states),
             ..self
