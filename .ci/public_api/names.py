@@ -18,7 +18,7 @@ OWNERS = {
     "engine": "loadgen",
     "proxy": "chaos",
     "simulator": "chaos",
-    "analysis": "chaos",
+    "harness": "chaos",
 }
 
 # Rustdoc knows where a foreign item is defined, which is often a private module. Its public path is taken to be

@@ -2,7 +2,9 @@
 
 use std::process::ExitCode;
 
-use allocator as _;
+/// Nodes run in this executable too, and have to perform like the `server` program.
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 fn main() -> ExitCode {
     chaos::cli::main()

@@ -184,7 +184,7 @@ fn a_rolling_restart_stops_every_node_once() {
 
 #[test]
 fn the_example_in_the_module_documentation_is_valid() {
-    let source = include_str!("../src/scenario/mod.rs");
+    let source = include_str!("../harness/src/scenario/mod.rs");
     let (_, rest) = source.split_once("//! ```yaml\n").unwrap();
     let (example, _) = rest.split_once("//! ```\n").unwrap();
     let text: String = example

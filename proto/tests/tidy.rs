@@ -496,11 +496,14 @@ fn imported(code: &str) -> BTreeSet<String> {
 fn faults_and_stores_are_known_to_their_own_folder_only() {
     // What a scenario is for that names no store.
     let usual = "Store::Raft";
-    for (folder, list) in [("chaos/src/fault", "Fault::"), ("chaos/src/store", "Store::")] {
+    for (folder, list) in [
+        ("chaos/harness/src/fault", "Fault::"),
+        ("chaos/harness/src/store", "Store::"),
+    ] {
         let kinds = files("rs").into_iter().filter(|path| path.starts_with(folder));
         assert!(kinds.count() > 1, "{folder} is elsewhere now");
         for path in files("rs") {
-            if path.starts_with(folder) || !path.starts_with("chaos/src") {
+            if path.starts_with(folder) || !path.starts_with("chaos/harness/src") {
                 continue;
             }
             let code = without_tests(&read(&path)).replace(usual, "");

@@ -1,0 +1,206 @@
+//! When clients tried to use a service of the store, and when it answered.
+
+use std::collections::BTreeMap;
+
+use record::{Event, EventKind, Function, MISMATCH, Nanos};
+
+use super::writes::AckedWrite;
+use super::{Period, invocations};
+
+/// Clients that pause for more than this part of a deadline have not kept trying.
+const PAUSES_PER_DEADLINE: Nanos = 3;
+
+/// The attempts to use one service, such as the reads at one node.
+#[derive(Debug, Default)]
+pub(crate) struct Attempts {
+    /// All of them, in the order of their ends.
+    tried: Vec<Period>,
+    /// When the service gave its answers, in order.
+    answered: Vec<Nanos>,
+}
+
+impl Attempts {
+    /// Those of a client that tries all the time during `period`, and of which only the answers are known.
+    pub(crate) fn without_pause(period: Period, mut answered: Vec<Nanos>) -> Attempts {
+        answered.sort_unstable();
+        Attempts {
+            tried: vec![period],
+            answered,
+        }
+    }
+
+    /// Those of a watch, which waits from the acknowledgement of each of `changes` until `end`, or until its first message after that
+    /// change was requested: the message may overtake the acknowledgement.
+    pub(crate) fn of_watch(changes: &[AckedWrite], mut messages: Vec<Nanos>, end: Nanos) -> Attempts {
+        messages.sort_unstable();
+        let waits = changes.iter().map(|change| {
+            let next = messages.get(messages.partition_point(|at| *at < change.started));
+            Period {
+                from: change.acked,
+                until: next.copied().unwrap_or(end),
+            }
+        });
+        let mut tried: Vec<Period> = waits.filter(|wait| wait.length() > 0).collect();
+        tried.sort_unstable_by_key(|wait| wait.until);
+        Attempts {
+            tried,
+            answered: messages,
+        }
+    }
+
+    fn add(&mut self, period: Period, is_answered: bool) {
+        self.tried.push(period);
+        self.answered.extend(is_answered.then_some(period.until));
+    }
+
+    /// From the first answer to the last one before `until`; `None` without any.
+    pub(crate) fn answered_before(&self, until: Nanos) -> Option<Period> {
+        let answered = &self.answered[..self.answered.partition_point(|at| *at < until)];
+        let (from, until) = (*answered.first()?, *answered.last()?);
+        Some(Period { from, until })
+    }
+
+    /// The number of attempts within `period` that got no answer.
+    pub(crate) fn unanswered(&self, period: Period) -> usize {
+        let is_within = |at: Nanos| period.from <= at && at <= period.until;
+        let tried = self.tried.iter().filter(|attempt| is_within(attempt.until));
+        tried.count() - self.answered.iter().filter(|at| is_within(**at)).count()
+    }
+
+    /// The first period of more than `limit` within one of `stretches` in which clients kept trying, and got no answer.
+    pub(crate) fn first_outage(&self, stretches: &[Period], limit: Nanos) -> Option<Period> {
+        let answers = || self.answered.iter().copied();
+        let silences = [0]
+            .into_iter()
+            .chain(answers())
+            .zip(answers().chain([Nanos::MAX]));
+        silences
+            .map(|(from, until)| Period { from, until })
+            .filter(|silence| silence.length() > limit)
+            .flat_map(|silence| stretches.iter().map(move |stretch| stretch.within(silence)))
+            .filter(|silence| silence.length() > limit)
+            .find_map(|silence| self.kept_trying(silence, limit))
+    }
+
+    /// The first part of `period` of more than `limit` that attempts cover, but for short pauses.
+    fn kept_trying(&self, period: Period, limit: Nanos) -> Option<Period> {
+        let ended = self.tried.partition_point(|attempt| attempt.until < period.from);
+        let attempts = self.tried[ended..].iter().map(|attempt| attempt.within(period));
+        let mut attempts: Vec<Period> = attempts.filter(|attempt| attempt.from <= attempt.until).collect();
+        attempts.sort_unstable_by_key(|attempt| attempt.from);
+        let mut covered: Vec<Period> = Vec::new();
+        for attempt in attempts {
+            match covered.last_mut() {
+                Some(last) if attempt.from <= last.until + limit / PAUSES_PER_DEADLINE => {
+                    last.until = last.until.max(attempt.until);
+                }
+                _ => covered.push(attempt),
+            }
+        }
+        covered.into_iter().find(|covered| covered.length() > limit)
+    }
+}
+
+/// The attempts in a history, by service.
+#[derive(Debug, Default)]
+pub(crate) struct Services<'a> {
+    /// Reads, wherever they went.
+    pub(crate) reads: Attempts,
+    /// Writes, wherever they went. A refusal is an answer too.
+    pub(crate) writes_or_refusals: Attempts,
+    /// The operations that ended at each node.
+    pub(crate) nodes: BTreeMap<&'a str, NodeServices>,
+}
+
+/// The attempts at one node.
+#[derive(Debug, Default)]
+pub(crate) struct NodeServices {
+    /// Its reads.
+    pub(crate) reads: Attempts,
+    /// Its writes.
+    pub(crate) writes: Attempts,
+    /// The same, but a refusal is an answer too.
+    pub(crate) writes_or_refusals: Attempts,
+}
+
+impl<'a> Services<'a> {
+    /// The attempts in a history.
+    pub(crate) fn from_events(events: &'a [Event]) -> Services<'a> {
+        let mut ended: Vec<(Nanos, &Event)> = invocations::ended(events).collect();
+        // Several clients append to a history, each in the order of its own events.
+        ended.sort_by_key(|(_, event)| event.time);
+        let mut services = Services::default();
+        for (from, event) in ended {
+            services.add(from, event);
+        }
+        services
+    }
+
+    fn add(&mut self, from: Nanos, end: &'a Event) {
+        let period = Period {
+            from,
+            until: end.time,
+        };
+        let is_served = end.kind == EventKind::Ok || end.error.as_deref() == Some(MISMATCH);
+        let node = end
+            .node
+            .as_deref()
+            .map(|node| self.nodes.entry(node).or_default());
+        if end.f == Function::Read {
+            self.reads.add(period, is_served);
+            if let Some(node) = node {
+                node.reads.add(period, is_served);
+            }
+        } else {
+            let is_answered = end.kind != EventKind::Info;
+            self.writes_or_refusals.add(period, is_answered);
+            if let Some(node) = node {
+                node.writes.add(period, is_served);
+                node.writes_or_refusals.add(period, is_answered);
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_watch_waits_only_for_a_change_that_it_has_not_received() {
+        let changes = [10, 50].map(|started| AckedWrite {
+            started,
+            acked: started + 2,
+        });
+        let run = Period { from: 0, until: 100 };
+        let outage = |messages| Attempts::of_watch(&changes, messages, run.until).first_outage(&[run], 5);
+        assert_eq!(outage(vec![11, 53]), None);
+        assert_eq!(outage(vec![11]), Some(Period { from: 52, until: 100 }));
+    }
+
+    /// An attempt of this length begins at each of these times. Only those before 10 and from 40 on are answered.
+    fn outage(
+        starts: impl Iterator<Item = Nanos>,
+        length: Nanos,
+        stretch: (Nanos, Nanos),
+    ) -> Option<(Nanos, Nanos)> {
+        let mut attempts = Attempts::default();
+        for from in starts {
+            let until = from + length;
+            attempts.add(Period { from, until }, !(10..40).contains(&from));
+        }
+        let (from, until) = stretch;
+        let outage = attempts.first_outage(&[Period { from, until }], 12)?;
+        Some((outage.from, outage.until))
+    }
+
+    #[test]
+    fn an_outage_needs_clients_that_keep_trying_within_one_stretch() {
+        assert_eq!(outage(0..50, 1, (0, 50)), Some((10, 41)));
+        assert_eq!(outage(0..50, 1, (20, 35)), Some((20, 35)));
+        assert_eq!(outage(0..50, 1, (20, 32)), None, "the stretch is too short");
+        assert_eq!(outage((0..50).step_by(10), 1, (0, 50)), None, "rare attempts");
+        assert_eq!(outage([10].into_iter(), 20, (0, 50)), Some((10, 30)), "one hangs");
+        assert_eq!(outage(0..15, 1, (0, 50)), None, "the clients have ended");
+    }
+}

@@ -1,0 +1,131 @@
+//! An episode in the making: a pattern with its choices made, or a chain of free steps.
+
+use std::collections::BTreeSet;
+
+use rand::seq::IndexedRandom;
+use rand_chacha::ChaCha8Rng;
+
+use super::choice::{Weighted, decide};
+use super::value::{Content, Fields, Value};
+
+/// The name of the episodes that follow no pattern.
+const FREE: &str = "free";
+/// As a role: as many followers as a minority has nodes. A leader and two of these are to a cluster of five or seven what they are to one
+/// of three.
+const HALF: &str = "half";
+/// In a start: one of the earlier steps.
+const EARLIER: &str = "earlier";
+/// The role of the one node that a run may damage.
+const DAMAGED: (&str, &str) = ("d", "n1");
+
+/// See the module documentation.
+#[derive(Clone)]
+pub(crate) struct Draft {
+    name: Value,
+    roles: Fields,
+    steps: Vec<Value>,
+}
+
+impl Draft {
+    /// A pattern with its choices made.
+    pub(crate) fn of(pattern: &Weighted, rng: &mut ChaCha8Rng) -> Draft {
+        let pattern = pattern.decide(rng).into_fields();
+        let field = |key| pattern.get(key).cloned().unwrap_or(Value::NULL);
+        Draft {
+            name: field("name"),
+            roles: field("roles").into_fields(),
+            steps: match field("steps").0 {
+                Content::List(steps) => steps,
+                _ => Vec::new(),
+            },
+        }
+    }
+
+    /// A free episode without steps.
+    pub(crate) fn free(roles: &Value, rng: &mut ChaCha8Rng) -> Draft {
+        Draft {
+            name: FREE.into(),
+            roles: decide(roles, rng).into_fields(),
+            steps: Vec::new(),
+        }
+    }
+
+    /// Appends a fault with one of these `starts`, by which it depends on one of the steps so far.
+    pub(crate) fn add(&mut self, fault: &Weighted, starts: &[Weighted], rng: &mut ChaCha8Rng) {
+        let mut step = fault.decide(rng);
+        let start = starts.choose_weighted(rng, |start| start.weight);
+        // Later steps more often, so that chains are common.
+        let numbers: Vec<usize> = (0..self.steps.len()).collect();
+        let earlier = numbers.choose_weighted(rng, |number| *number as u32 + 1);
+        if let (Ok(start), Ok(&earlier), Some(fields)) = (start, earlier, fields_of(&mut step))
+            && let Some(anchor) = fields_of(&mut self.steps[earlier])
+            && let Content::Map(start) = start.decide(rng).0
+        {
+            let id = anchor.get("id").cloned();
+            let id = id.unwrap_or_else(|| format!("step-{}", earlier + 1).as_str().into());
+            anchor.insert("id".into(), id.clone());
+            for (key, value) in start.0 {
+                let is_earlier = value.as_str() == Some(EARLIER);
+                fields.insert(key, if is_earlier { id.clone() } else { value });
+            }
+        }
+        self.steps.push(step);
+    }
+
+    /// The episode for a cluster of this size, with the roles that it needs. It may break the rules for episodes.
+    pub(crate) fn episode(&self, nodes: u32) -> Value {
+        let mut named = BTreeSet::new();
+        self.steps.iter().for_each(|step| add_words(step, &mut named));
+        let mut roles = Fields::default();
+        if named.contains(DAMAGED.0) {
+            roles.insert(DAMAGED.0.into(), DAMAGED.1.into());
+        }
+        let minority = nodes.saturating_sub(1) / 2;
+        for (name, meaning) in &self.roles.0 {
+            let name = name.as_str().unwrap_or_default();
+            // All roles decide who the rest is.
+            if !named.contains(name) && !named.contains("rest") {
+                continue;
+            }
+            let meaning = match meaning.as_str() {
+                Some(HALF) if minority > 1 => {
+                    let members: Vec<Value> = (1..=minority)
+                        .map(|number| format!("{name}{number}").as_str().into())
+                        .collect();
+                    for member in &members {
+                        roles.insert(member.clone(), "follower".into());
+                    }
+                    Value(Content::List(members))
+                }
+                Some(HALF) => "follower".into(),
+                _ => meaning.clone(),
+            };
+            roles.insert(name.into(), meaning);
+        }
+        Value(Content::Map(Fields(vec![
+            ("name".into(), self.name.clone()),
+            ("roles".into(), Value(Content::Map(roles))),
+            ("steps".into(), Value(Content::List(self.steps.clone()))),
+        ])))
+    }
+}
+
+/// The fields of a step, which is a map from its kind to those.
+fn fields_of(step: &mut Value) -> Option<&mut Fields> {
+    let Content::Map(kinds) = &mut step.0 else {
+        return None;
+    };
+    match kinds.0.first_mut()? {
+        (_, Value(Content::Map(fields))) => Some(fields),
+        _ => None,
+    }
+}
+
+fn add_words<'a>(value: &'a Value, words: &mut BTreeSet<&'a str>) {
+    match &value.0 {
+        Content::Text(text) => words.extend(text.split(' ')),
+        Content::List(items) => items.iter().for_each(|item| add_words(item, words)),
+        Content::Map(fields) => fields.0.iter().for_each(|(_, field)| add_words(field, words)),
+        _ => {}
+    }
+}

@@ -1,0 +1,79 @@
+//! What happened to the nodes during a run: the possible causes of anomalies.
+
+use record::effects::FaultEffect;
+use record::{FaultWindow, Nanos, NodeSample};
+use stores::store::Ending;
+
+use crate::analysis::replication::Replication;
+use crate::analysis::seconds;
+
+/// What happened to the nodes.
+#[derive(Clone, Copy)]
+pub(crate) struct Events<'a> {
+    /// The faults of the run.
+    pub(crate) faults: &'a [FaultWindow],
+    /// What each of them did.
+    pub(crate) effects: &'a [FaultEffect],
+    /// In order of time.
+    pub(crate) samples: &'a [NodeSample],
+    /// The nodes that hold the data.
+    pub(crate) replicas: &'a [String],
+}
+
+/// A fault that was injected.
+#[derive(Clone, Copy)]
+pub(super) struct Cause<'a> {
+    pub(super) window: &'a FaultWindow,
+    pub(super) effect: FaultEffect,
+}
+
+impl<'a> Events<'a> {
+    /// Who led when, and who followed.
+    pub(crate) fn replication(self) -> Replication<'a> {
+        // A node that is restored still runs when the healing begins.
+        let ended = self
+            .causes()
+            .filter(|cause| cause.effect.is_outage() && Ending::Restart.includes(cause.effect));
+        let restarts = ended.flat_map(|Cause { window, .. }| {
+            window
+                .targets
+                .iter()
+                .filter_map(|node| Some((window.healing?, node.as_str())))
+        });
+        Replication::new(self.samples, restarts.collect())
+    }
+
+    pub(super) fn causes(self) -> impl Iterator<Item = Cause<'a>> {
+        assert_eq!(self.faults.len(), self.effects.len(), "each fault has its effect");
+        let all = self.faults.iter().zip(self.effects);
+        all.filter(|(window, _)| window.injected.is_some())
+            .map(|(window, effect)| Cause {
+                window,
+                effect: *effect,
+            })
+    }
+}
+
+impl Cause<'_> {
+    pub(super) fn hits(self, node: &str) -> bool {
+        self.window.targets.iter().any(|target| target == node)
+    }
+
+    /// Whether a target may lack writes that were acknowledged while the fault was in force, or may be the only node that has them.
+    pub(super) fn separates(self) -> bool {
+        self.effect.blocks_replication || self.effect.alters_files()
+    }
+
+    pub(super) fn begins(self) -> Nanos {
+        self.effect.begins(self.window)
+    }
+
+    pub(super) fn healed(self) -> Nanos {
+        self.window.healed.unwrap_or(Nanos::MAX)
+    }
+
+    /// The fault in a sentence.
+    pub(super) fn named(self) -> String {
+        format!("{} at {}", self.window.label, seconds(self.window.injecting))
+    }
+}

@@ -1,0 +1,197 @@
+//! Guards a store against its adapter: the rules or the program with which a store file reads its responses.
+//!
+//! After a violation, the history is judged again without the answers that a [`Doubt`] covers. If the violation remains, it is reported
+//! from that history. If it is gone, either the adapter is wrong or the store is, and the checks are inconclusive.
+
+mod doubts;
+#[cfg(test)]
+mod tests;
+mod unexplained;
+
+use std::collections::HashSet;
+
+use checker::Options;
+use checker::history::History;
+use record::{Check, CheckName, CheckStatus, Event, EventKind};
+use stores::declared::Adapter;
+use stores::store::Allows;
+
+use self::doubts::Doubt;
+use super::operation::Operation;
+use super::{Judged, Terms, is_violation, judge};
+
+/// The first process for operations that have become unknown, and so need one each.
+const FIRST_SPARE_PROCESS: u64 = 1 << 41;
+
+/// The result of [`judge_guarded`].
+pub(crate) struct Guarded {
+    /// The checks, beginning with `adapter`.
+    pub(crate) judged: Judged,
+    /// The number of reads that returned a text which looks like no value of the load, or which a fault may have cut short.
+    pub(crate) foreign_values: u64,
+    /// What the user should know of the adapter, whatever the verdict is.
+    pub(crate) notes: Vec<String>,
+}
+
+/// The result for a built-in client.
+impl From<Judged> for Guarded {
+    fn from(judged: Judged) -> Guarded {
+        Guarded {
+            judged,
+            foreign_values: 0,
+            notes: Vec::new(),
+        }
+    }
+}
+
+/// [`judge`] for a history that an adapter has produced.
+pub(crate) fn judge_guarded(
+    history: &History,
+    options: &Options,
+    terms: Terms<'_>,
+    adapter: &Adapter,
+) -> Guarded {
+    let recorded = Operation::all(history);
+    let without = |doubts: &[&Doubt]| judge(&doubted(&recorded, doubts), options, terms);
+    let is_violated = |judged: &Judged| judged.checks.iter().any(is_violation);
+    let mut judged = judge(history, options, terms);
+    let mut notes = Vec::from_iter(unexplained::errors(&recorded));
+    let (mismatches, foreign) = (
+        doubts::mismatches(&recorded, adapter),
+        doubts::foreign_values(&recorded, adapter),
+    );
+    let truncated = doubts::truncated(&recorded, terms.events);
+    let truncated_writes = doubts::truncated_writes(&recorded, terms.events);
+    let texts = foreign
+        .iter()
+        .chain(&truncated)
+        .chain(&truncated_writes)
+        .flat_map(|doubt| &doubt.operations);
+    let texts = texts.filter(|number| recorded[**number].read().flatten().is_some());
+    let foreign_values = texts.collect::<HashSet<_>>().len() as u64;
+
+    // Only mismatches without a value make the search necessary. A store is not held to more because it says less.
+    let is_undecided =
+        |check: &Check| check.name == CheckName::Linearizable && check.status == CheckStatus::Inconclusive;
+    if let Some(mismatches) = mismatches
+        .as_ref()
+        .filter(|_| judged.checks.iter().any(is_undecided))
+    {
+        judged = without(&[mismatches]);
+        notes.push("the search gave up, so `linearizable` was checked without the compare-and-swaps that found another value".to_owned());
+    }
+
+    let mut suspicion = None;
+    if is_violated(&judged) {
+        let claims = [
+            doubts::applied_refusals(&recorded, adapter),
+            doubts::refused_deletes(&recorded),
+            // Where reads may be stale, a value that comes back is no sign of a mistake.
+            doubts::false_absences(&recorded, adapter)
+                .filter(|_| !terms.guarantees.allows(Allows::StaleReads)),
+            mismatches,
+        ];
+        let claims = claims.into_iter().filter(|_| !adapter.trusts_errors);
+        let misread = [
+            truncated,
+            truncated_writes,
+            foreign,
+            doubts::acknowledged_while_down(&recorded, terms.events, adapter),
+        ];
+        let doubts: Vec<Doubt> = misread.into_iter().chain(claims).flatten().collect();
+        let mut needed: Vec<&Doubt> = doubts.iter().collect();
+        match (!needed.is_empty()).then(|| without(&needed)) {
+            Some(cleared) if !is_violated(&cleared) => {
+                for doubt in doubts.iter().rev() {
+                    let mut others = needed.clone();
+                    others.retain(|other| !std::ptr::eq(*other, doubt));
+                    if !others.is_empty() && !is_violated(&without(&others)) {
+                        needed = others;
+                    }
+                }
+                let sentences: Vec<&str> = needed.iter().map(|doubt| doubt.sentence.as_str()).collect();
+                suspicion = Some(sentences.join(". Also: "));
+                withdraw(&mut judged);
+            }
+            remaining => {
+                judged = remaining.unwrap_or(judged);
+                // These come last, so that a violation which remains has its swaps in its proof.
+                let clears = |swaps: &Doubt| {
+                    let with_swaps: Vec<&Doubt> = doubts.iter().chain([swaps]).collect();
+                    !is_violated(&without(&with_swaps))
+                };
+                let all = doubts::all_swaps(&recorded, adapter).filter(clears);
+                let raced = doubts::raced_swaps(&recorded, terms.events.faults, adapter);
+                if let Some(raced) =
+                    raced.filter(|swaps| all.is_some() && !adapter.trusts_errors && clears(swaps))
+                {
+                    suspicion = Some(raced.sentence);
+                    withdraw(&mut judged);
+                } else {
+                    notes.extend(all.map(|swaps| swaps.sentence));
+                    notes.extend(unexplained::unseen_losses(&recorded, &judged.anomalies, adapter));
+                }
+            }
+        }
+    }
+    let check = match suspicion {
+        Some(suspicion) => CheckName::Adapter.check(CheckStatus::Inconclusive, suspicion),
+        None => {
+            let detail = ["no finding rests on a doubtful answer".to_owned()]
+                .into_iter()
+                .chain(notes.clone());
+            CheckName::Adapter.check(CheckStatus::Pass, detail.collect::<Vec<_>>().join("; "))
+        }
+    };
+    judged.checks.insert(0, check);
+    Guarded {
+        judged,
+        foreign_values,
+        notes,
+    }
+}
+
+/// Turns the violations into inconclusive checks.
+fn withdraw(judged: &mut Judged) {
+    judged.anomalies.clear();
+    for check in &mut judged.checks {
+        if matches!(check.status, CheckStatus::Violation | CheckStatus::NotPromised) {
+            check.status = CheckStatus::Inconclusive;
+            check.detail = format!(
+                "{} fails only if the adapter is right: {}",
+                check.name, check.detail
+            );
+        }
+    }
+}
+
+/// The history in which the operations that these doubts cover have no answer.
+fn doubted(recorded: &[Operation], doubts: &[&Doubt]) -> History {
+    let mut operations = recorded.to_vec();
+    let unconditional = doubts.iter().filter(|doubt| doubt.becomes == EventKind::Ok);
+    for number in unconditional.flat_map(|doubt| &doubt.operations) {
+        operations[*number] = recorded[*number].unconditional();
+    }
+    // An unknown write says more than a failed one, so it has the last word.
+    for kind in [EventKind::Fail, EventKind::Info] {
+        let doubts = doubts.iter().filter(|doubt| doubt.becomes == kind);
+        for number in doubts.flat_map(|doubt| &doubt.operations) {
+            let Operation { invoke, end, .. } = &mut operations[*number];
+            if kind == EventKind::Info {
+                invoke.process = FIRST_SPARE_PROCESS + *number as u64;
+            }
+            *end = end.take().map(|end| Event {
+                kind,
+                time: end.time,
+                node: end.node,
+                error: Some("doubted".to_owned()),
+                ..invoke.clone()
+            });
+        }
+    }
+    let events = operations
+        .into_iter()
+        .flat_map(|one| [one.invoke].into_iter().chain(one.end));
+    History::new(&events.collect::<Vec<_>>())
+        .expect("the processes have the same operations as before, or one each")
+}

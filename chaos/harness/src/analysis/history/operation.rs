@@ -1,0 +1,166 @@
+//! The operations of a history of registers, with what each one wrote and observed.
+
+use record::{Event, EventKind, Function, MISMATCH, Nanos, Value, Witness};
+
+use checker::history::History;
+
+/// Processes from this one on read in the strongest way that the store has.
+pub(crate) const FIRST_STRONG_READER: u64 = 1 << 42;
+
+/// The content of a key; `None` if it is absent.
+pub(super) type Content<'a> = Option<&'a str>;
+
+#[derive(Debug, Clone, PartialEq)]
+pub(super) struct Operation {
+    /// Its number in the recorded history.
+    pub(super) number: usize,
+    pub(super) invoke: Event,
+    pub(super) end: Option<Event>,
+}
+
+impl Operation {
+    /// In order of invocation.
+    pub(super) fn all(history: &History) -> Vec<Operation> {
+        let operations = (0..history.operations().len()).map(|number| {
+            let (invoke, end) = history.both_ends(number);
+            Operation { number, invoke, end }
+        });
+        operations.collect()
+    }
+
+    pub(super) fn key(&self) -> &str {
+        &self.invoke.key
+    }
+
+    pub(super) fn outcome(&self) -> EventKind {
+        self.end.as_ref().map_or(EventKind::Info, |end| end.kind)
+    }
+
+    pub(super) fn is_ok(&self) -> bool {
+        self.outcome() == EventKind::Ok
+    }
+
+    pub(super) fn start(&self) -> Nanos {
+        self.invoke.time
+    }
+
+    /// When its client stopped waiting.
+    pub(super) fn finish(&self) -> Nanos {
+        self.end.as_ref().map_or(Nanos::MAX, |end| end.time)
+    }
+
+    /// The latest time at which it can have taken effect.
+    pub(super) fn latest(&self) -> Nanos {
+        match self.outcome() {
+            EventKind::Info => Nanos::MAX,
+            _ => self.finish(),
+        }
+    }
+
+    pub(super) fn index(&self) -> Option<u64> {
+        self.end.as_ref()?.index
+    }
+
+    pub(super) fn node(&self) -> Option<&str> {
+        self.end.as_ref()?.node.as_deref()
+    }
+
+    /// The value that it was to write, whatever its outcome.
+    pub(super) fn attempted(&self) -> Option<&str> {
+        match &self.invoke.value {
+            Value::One(value) | Value::Pair(_, Some(value)) => Some(value),
+            _ => None,
+        }
+    }
+
+    /// What it has written, or may have.
+    pub(super) fn written(&self) -> Option<Content<'_>> {
+        match (self.invoke.f, &self.invoke.value) {
+            _ if self.outcome() == EventKind::Fail => None,
+            (Function::Read, _) => None,
+            (_, Value::One(value)) => Some(Some(value)),
+            (_, Value::Pair(_, new)) => Some(new.as_deref()),
+            _ => Some(None),
+        }
+    }
+
+    pub(super) fn is_acknowledged_write(&self) -> bool {
+        self.is_ok() && self.written().is_some()
+    }
+
+    /// What a compare-and-swap has replaced, or may have.
+    pub(super) fn replaced(&self) -> Option<Content<'_>> {
+        match &self.invoke.value {
+            Value::Pair(expected, _) if self.outcome() != EventKind::Fail => Some(expected.as_deref()),
+            _ => None,
+        }
+    }
+
+    /// What a read has returned, or what a failed compare-and-swap has found.
+    pub(super) fn read(&self) -> Option<Content<'_>> {
+        let end = self.end.as_ref()?;
+        match (end.f, end.kind, &end.value) {
+            (Function::Read, EventKind::Ok, Value::One(value)) => Some(Some(value)),
+            (Function::Read, EventKind::Ok, _) => Some(None),
+            (Function::Cas, EventKind::Fail, Value::Pair(found, _)) if end.value != self.invoke.value => {
+                Some(found.as_deref())
+            }
+            _ => None,
+        }
+    }
+
+    /// Why it has failed, or has an unknown outcome.
+    pub(super) fn error(&self) -> Option<&str> {
+        self.end.as_ref()?.error.as_deref()
+    }
+
+    /// What a compare-and-swap did not find, if the store says no more than that.
+    pub(super) fn missed(&self) -> Option<Content<'_>> {
+        match (&self.invoke.value, &self.end.as_ref()?.value) {
+            (Value::Pair(expected, _), Value::Absent) if self.error() == Some(MISMATCH) => {
+                Some(expected.as_deref())
+            }
+            _ => None,
+        }
+    }
+
+    /// The same write without its condition.
+    pub(super) fn unconditional(&self) -> Operation {
+        let mut write = self.clone();
+        if let Value::Pair(_, Some(new)) = &self.invoke.value {
+            for event in [&mut write.invoke].into_iter().chain(&mut write.end) {
+                (event.f, event.value) = (Function::Write, Value::One(new.clone()));
+            }
+        }
+        write
+    }
+}
+
+/// A history in which each operation has its number as its process, so that any of them may have an unknown outcome.
+pub(super) fn history_of(operations: &[Operation]) -> History {
+    let events = operations.iter().flat_map(|operation| {
+        let events = [&operation.invoke].into_iter().chain(&operation.end);
+        events.map(|event| Event {
+            process: operation.number as u64,
+            ..event.clone()
+        })
+    });
+    History::new(&events.collect::<Vec<_>>()).expect("each process has one operation of a valid history")
+}
+
+/// A proof that consists of these operations, as they are in the `recorded` history.
+pub(super) fn witness(
+    recorded: &[Operation],
+    sentence: String,
+    numbers: impl IntoIterator<Item = usize>,
+) -> Witness {
+    let operations: Vec<&Operation> = numbers.into_iter().map(|number| &recorded[number]).collect();
+    Witness {
+        key: operations.first().map_or("", |first| first.key()).to_owned(),
+        sentence,
+        operations: operations
+            .iter()
+            .map(|one| (one.invoke.clone(), one.end.clone()))
+            .collect(),
+    }
+}

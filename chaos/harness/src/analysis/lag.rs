@@ -1,0 +1,148 @@
+//! Whether nodes keep up with each other, according to their samples.
+
+use record::{Nanos, NodeSample};
+
+use super::Period;
+
+/// The applied index of one node over time, and the periods in which it had to keep up.
+pub(crate) struct Applied<'a> {
+    /// Its name.
+    pub(crate) node: &'a str,
+    /// The time of each poll, with the index if the node has answered.
+    polls: Vec<(Nanos, Option<u64>)>,
+    answers: Vec<(Nanos, u64)>,
+    /// Ordered by their starts and by their ends.
+    stretches: Vec<Period>,
+}
+
+/// A node that has not applied in time what another one had.
+#[derive(Debug, PartialEq, Eq)]
+pub(crate) struct Lag<'a> {
+    /// The node that is behind.
+    pub(crate) node: &'a str,
+    /// Its last index; absent if it did not answer in `period`.
+    pub(crate) applied: Option<u64>,
+    /// The other node.
+    pub(crate) ahead: &'a str,
+    /// The index of that one at the start of `period`.
+    pub(crate) wanted: u64,
+    /// For how long the node was seen to lack it.
+    pub(crate) period: Period,
+}
+
+impl<'a> Applied<'a> {
+    /// From the samples of all nodes, in order of time.
+    pub(crate) fn of(node: &'a str, samples: &[NodeSample], stretches: Vec<Period>) -> Applied<'a> {
+        let own = samples.iter().filter(|sample| sample.node == node);
+        let polls: Vec<_> = own
+            .map(|sample| (sample.time, sample.is_answer().then_some(sample.applied)))
+            .collect();
+        let answers = polls
+            .iter()
+            .filter_map(|(time, applied)| Some((*time, (*applied)?)));
+        Applied {
+            node,
+            answers: answers.collect(),
+            polls,
+            stretches,
+        }
+    }
+
+    /// The stretch that contains `period`.
+    fn stretch_around(&self, period: Period) -> Option<Period> {
+        let ended = self
+            .stretches
+            .partition_point(|stretch| stretch.until < period.until);
+        let stretch = self.stretches.get(ended)?;
+        (stretch.from <= period.from).then_some(*stretch)
+    }
+
+    /// Its last answer within `from..=until`.
+    fn last_answer(&self, from: Nanos, until: Nanos) -> Option<u64> {
+        let known = self.answers.partition_point(|(time, _)| *time <= until);
+        let (time, applied) = self.answers[..known].last()?;
+        (*time >= from).then_some(*applied)
+    }
+
+    /// The index that it had at the start of `period` and still had at its end, if it had to keep up all that time.
+    fn kept(&self, period: Period) -> Option<u64> {
+        let stretch = self.stretch_around(period)?;
+        let before = self.last_answer(stretch.from, period.from)?;
+        Some(before.min(self.last_answer(period.from, period.until)?))
+    }
+
+    /// The first time that this node lacked for `limit` what one of `all` had applied, while both had to keep up.
+    pub(crate) fn first_lag(&self, all: &[Applied<'a>], limit: Nanos) -> Option<Lag<'a>> {
+        self.polls.iter().find_map(|&(until, _)| {
+            let from = until.checked_sub(limit)?;
+            let period = Period { from, until };
+            self.stretch_around(period)?;
+            let others = all.iter().filter(|other| other.node != self.node);
+            let kept = others.filter_map(|other| Some((other.kept(period)?, other.node)));
+            let (wanted, ahead) = kept.max()?;
+            let applied = self.last_answer(from, until);
+            (applied.unwrap_or(0) < wanted).then_some(Lag {
+                node: self.node,
+                applied,
+                ahead,
+                wanted,
+                period,
+            })
+        })
+    }
+}
+
+/// When a node had first applied more than any had committed at `from`. `None` if it never had. `samples` are in order of time.
+pub(crate) fn caught_up(samples: &[NodeSample], node: &str, from: Nanos) -> Option<Nanos> {
+    let (before, later) = samples.split_at(samples.partition_point(|sample| sample.time <= from));
+    match before.iter().map(|sample| sample.commit).max() {
+        // The store has no index.
+        None | Some(0) => Some(from),
+        Some(committed) => {
+            let is_ahead = |sample: &&NodeSample| sample.node == node && sample.applied > committed;
+            later.iter().find(is_ahead).map(|sample| sample.time)
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use record::Role;
+
+    use super::*;
+
+    /// n1 applies one entry per unit of time until 100.
+    fn first_lag(n2: impl Fn(Nanos) -> Option<u64>, from: Nanos) -> Option<(Nanos, Option<u64>)> {
+        let sample = |node, time, applied: Option<u64>| NodeSample {
+            applied: applied.unwrap_or(0),
+            ..NodeSample::bare(node, time, applied.map_or(Role::Unreachable, |_| Role::Follower))
+        };
+        let both = |time| [sample("n1", time, Some(time)), sample("n2", time, n2(time))];
+        let samples: Vec<NodeSample> = (0..100).flat_map(both).collect();
+        let applied = |node, from| Applied::of(node, &samples, vec![Period { from, until: 100 }]);
+        let all = [applied("n1", 0), applied("n2", from)];
+        assert_eq!(all[0].first_lag(&all, 10), None);
+        let lag = all[1].first_lag(&all, 10)?;
+        Some((lag.period.until, lag.applied))
+    }
+
+    #[test]
+    fn a_node_may_lag_by_the_deadline_while_it_has_to_keep_up() {
+        assert_eq!(first_lag(|time| Some(time.saturating_sub(10)), 0), None);
+        assert_eq!(
+            first_lag(|time| Some(time / 2), 0),
+            Some((21, Some(10))),
+            "too slow"
+        );
+        assert_eq!(
+            first_lag(|time| Some(time.min(5)), 50),
+            Some((60, Some(5))),
+            "stuck"
+        );
+        assert_eq!(first_lag(|time| (time >= 59).then_some(time), 50), None);
+        assert_eq!(
+            first_lag(|time| (time >= 61).then_some(time), 50),
+            Some((60, None))
+        );
+    }
+}

@@ -1,0 +1,65 @@
+//! What the history and the samples of a run show.
+//!
+//! * [`history`] holds a history to the guarantees of its store; [`coverage()`] tells what a pass has shown.
+//! * [`writes`]: when writes were pending and acknowledged.
+//! * [`drawing`] makes the choices of the generator of episodes.
+//! * [`events`]: what a running cluster has done that a fault can wait for.
+//! * [`attempts`]: when clients tried to use a service in vain; [`lag`]: when a node stayed behind.
+//! * [`recovery`]: how long the cluster took to recover from each fault, and the throughput that it lost.
+//! * [`replication`]: who led when, and how far the followers had copied that leader.
+//! * [`situations`]: which of the situations in which stores go wrong a run has reached.
+//!
+//! This module knows no scenario and no kind of fault.
+
+pub(crate) mod attempts;
+mod coverage;
+pub(crate) mod drawing;
+pub(crate) mod events;
+pub(crate) mod history;
+mod invocations;
+pub(crate) mod lag;
+pub(crate) mod recovery;
+pub(crate) mod replication;
+pub(crate) mod situations;
+mod throughput;
+pub(crate) mod writes;
+
+use record::{FaultWindow, Nanos};
+
+pub(crate) use coverage::coverage;
+
+/// A part of a run. It is empty if `until` is before `from`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct Period {
+    /// Its start.
+    pub(crate) from: Nanos,
+    /// Its end.
+    pub(crate) until: Nanos,
+}
+
+impl Period {
+    /// Zero if it is empty.
+    pub(crate) fn length(self) -> Nanos {
+        self.until.saturating_sub(self.from)
+    }
+
+    /// What it has in common with another.
+    pub(crate) fn within(self, other: Period) -> Period {
+        Period {
+            from: self.from.max(other.from),
+            until: self.until.min(other.until),
+        }
+    }
+}
+
+/// The latest time at which one of these numbered faults was being injected or healed, or was healed.
+pub(crate) fn last_change(faults: &[(usize, FaultWindow)]) -> Nanos {
+    let change =
+        |(_, window): &(usize, FaultWindow)| Some(window.injecting).max(window.healing).max(window.healed);
+    faults.iter().filter_map(change).max().unwrap_or(0)
+}
+
+/// A time in a sentence.
+pub(crate) fn seconds(time: Nanos) -> String {
+    format!("{:.2} s", time as f64 / 1e9)
+}

@@ -1,0 +1,313 @@
+//! The situations that a run has reached: those in which replicated stores are known to go wrong.
+//!
+//! A pass says little if no read ever met a deposed leader. Situations are counted from what every store gives: the history, the periods
+//! of the faults, and who led. They never decide the verdict of a run. A situation counts once for each fault or leader at which it arose,
+//! however many operations were involved.
+
+mod course;
+#[cfg(test)]
+mod tests;
+
+use std::collections::BTreeMap;
+
+use record::{Event, Nanos, NodeSample};
+
+use self::course::{Course, Request};
+
+/// A crash this soon after an acknowledgement finds the write in the buffers of a store that does not sync before it responds.
+const SOON_AFTER_ACKNOWLEDGEMENT: Nanos = 10_000_000;
+
+/// What was observed in a run.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Observed<'a> {
+    /// The nodes that the cluster began with.
+    pub(crate) nodes: &'a [String],
+    /// The history.
+    pub(crate) events: &'a [Event],
+    /// The faults that took effect.
+    pub(crate) faults: &'a [NodeFault<'a>],
+    /// In order of time.
+    pub(crate) samples: &'a [NodeSample],
+    /// T, the time that the store takes to fail over.
+    pub(crate) failover_time: Nanos,
+}
+
+/// What one fault did to one node.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct NodeFault<'a> {
+    /// The node.
+    pub(crate) node: &'a str,
+    /// What happened to it.
+    pub(crate) effect: Effect,
+    /// Start of the injection.
+    pub(crate) from: Nanos,
+    /// Start of the healing; [`Nanos::MAX`] if the run ended first.
+    pub(crate) until: Nanos,
+}
+
+/// The effects of faults that situations consist of.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Effect {
+    /// The process ended without warning.
+    Crash,
+    /// It was asked to end.
+    Stop,
+    /// It was suspended.
+    Pause,
+    /// It could not exchange messages with a majority. Clients still reached it.
+    Cut,
+    /// Its disk stalled or was slow.
+    SlowDisk,
+    /// It was removed from the cluster.
+    Removal,
+}
+
+/// Effects that keep a node from taking part.
+const OUTAGES: &[Effect] = &[Effect::Crash, Effect::Stop, Effect::Pause, Effect::Cut];
+/// Effects after which a node restarts.
+const ENDS: &[Effect] = &[Effect::Crash, Effect::Stop];
+/// Effects that a leader survives without learning of its successor.
+const ISOLATIONS: &[Effect] = &[Effect::Cut, Effect::Pause];
+
+/// A situation, and what a run needs to reach it.
+#[derive(Debug)]
+pub(crate) struct Situation {
+    /// Its name in records. Programs rely on it: never change one.
+    pub(crate) name: &'static str,
+    /// What happened, as a sentence without a full stop.
+    pub(crate) about: &'static str,
+    /// Whether it has to be known who leads.
+    pub(crate) needs_leader: bool,
+    /// The smallest cluster in which it can arise.
+    pub(crate) nodes_min: u32,
+    /// The faults that it takes: one effect of each list.
+    pub(crate) needs: &'static [&'static [Effect]],
+    count: fn(&Course<'_>) -> usize,
+}
+
+/// All situations.
+pub(crate) const SITUATIONS: &[Situation] = &[
+    Situation {
+        name: "read_at_deposed_leader",
+        about: "a read was sent to the old leader after its successor's first write",
+        needs_leader: true,
+        nodes_min: 2,
+        needs: &[ISOLATIONS],
+        count: reads_at_deposed_leaders,
+    },
+    Situation {
+        name: "read_at_paused_leader",
+        about: "a read waited at a paused leader until it was resumed",
+        needs_leader: true,
+        nodes_min: 1,
+        needs: &[&[Effect::Pause]],
+        count: reads_at_paused_leaders,
+    },
+    Situation {
+        name: "write_at_isolated_leader",
+        about: "a write was sent to a leader that was cut off",
+        needs_leader: true,
+        nodes_min: 2,
+        needs: &[&[Effect::Cut]],
+        count: writes_at_isolated_leaders,
+    },
+    Situation {
+        name: "short_leadership",
+        about: "a leader lasted less than T",
+        needs_leader: true,
+        nodes_min: 2,
+        needs: &[OUTAGES],
+        count: short_leaderships,
+    },
+    Situation {
+        name: "restart_during_election",
+        about: "a node restarted during an election",
+        needs_leader: true,
+        nodes_min: 2,
+        needs: &[ENDS],
+        count: restarts_during_elections,
+    },
+    Situation {
+        name: "crash_after_acknowledgement",
+        about: "a crash came within 10 ms of an acknowledgement",
+        needs_leader: false,
+        nodes_min: 1,
+        needs: &[&[Effect::Crash]],
+        count: crashes_after_acknowledgements,
+    },
+    Situation {
+        name: "all_down_with_writes_in_flight",
+        about: "all nodes were down at once, with writes in flight",
+        needs_leader: false,
+        nodes_min: 1,
+        needs: &[&[Effect::Crash]],
+        count: total_outages,
+    },
+    Situation {
+        name: "crash_with_slow_disk",
+        about: "a node crashed while its disk was slow or stalled",
+        needs_leader: false,
+        nodes_min: 1,
+        needs: &[&[Effect::Crash], &[Effect::SlowDisk]],
+        count: crashes_with_slow_disks,
+    },
+    Situation {
+        name: "lagging_node_needed",
+        about: "a majority needed a node that had lagged",
+        needs_leader: false,
+        nodes_min: 3,
+        needs: &[OUTAGES],
+        count: lagging_nodes_needed,
+    },
+    Situation {
+        name: "crash_during_catch_up",
+        about: "a node that had lagged crashed within T of its return",
+        needs_leader: false,
+        nodes_min: 2,
+        needs: &[&[Effect::Crash]],
+        count: crashes_during_catch_up,
+    },
+    Situation {
+        name: "removal_while_cut_off",
+        about: "a member was removed while it was cut off",
+        needs_leader: false,
+        nodes_min: 3,
+        needs: &[&[Effect::Removal], &[Effect::Cut]],
+        count: removals_while_cut_off,
+    },
+];
+
+/// How often each situation arose, by its name. Those that did not are absent.
+pub(crate) type Reached = BTreeMap<&'static str, u64>;
+
+/// Counts the situations of a run.
+pub(crate) fn reached(observed: Observed<'_>) -> Reached {
+    let course = Course::of(observed);
+    let counts = SITUATIONS
+        .iter()
+        .map(|one| (one.name, (one.count)(&course) as u64));
+    counts.filter(|(_, count)| *count > 0).collect()
+}
+
+impl NodeFault<'_> {
+    fn is_in_force(&self, time: Nanos) -> bool {
+        (self.from..self.until).contains(&time)
+    }
+}
+
+fn reads_at_deposed_leaders(course: &Course<'_>) -> usize {
+    let is_reached = |fault: &&NodeFault<'_>| {
+        course.first_write_of_successor(fault).is_some_and(|written| {
+            let mut requests = course.requests_to(fault.node, written, fault.until);
+            requests.any(|request| request.is_read)
+        })
+    };
+    course.faults_of_leaders(ISOLATIONS).filter(is_reached).count()
+}
+
+fn reads_at_paused_leaders(course: &Course<'_>) -> usize {
+    let is_reached = |pause: &&NodeFault<'_>| {
+        let mut requests = course.requests_to(pause.node, pause.from, pause.until);
+        requests.any(|request| request.is_read && request.ended >= pause.until)
+    };
+    course
+        .faults_of_leaders(&[Effect::Pause])
+        .filter(is_reached)
+        .count()
+}
+
+fn writes_at_isolated_leaders(course: &Course<'_>) -> usize {
+    let is_reached = |cut: &&NodeFault<'_>| {
+        let mut requests = course.requests_to(cut.node, cut.from, cut.until);
+        requests.any(|request| !request.is_read)
+    };
+    course
+        .faults_of_leaders(&[Effect::Cut])
+        .filter(is_reached)
+        .count()
+}
+
+/// The first leader was elected before the first sample, so its age is unknown.
+fn short_leaderships(course: &Course<'_>) -> usize {
+    let later = course.leaderships.iter().skip(1);
+    later
+        .filter(|one| one.until != Nanos::MAX && one.until - one.from < course.observed.failover_time)
+        .count()
+}
+
+/// An election lasts from the end of one leadership to the next, and takes a majority: without one, the restart only makes it possible.
+fn restarts_during_elections(course: &Course<'_>) -> usize {
+    let is_reached = |end: &&NodeFault<'_>| {
+        let is_within =
+            |pair: &[course::Leadership<'_>]| pair[0].until <= end.until && end.until < pair[1].from;
+        course.leaderships.windows(2).any(is_within)
+            && course.taking_part(end.until.saturating_sub(1)) >= course.majority()
+    };
+    course.faults(ENDS).filter(is_reached).count()
+}
+
+fn crashes_after_acknowledgements(course: &Course<'_>) -> usize {
+    let is_reached = |at: &Nanos| {
+        course
+            .writes
+            .count_acked(at.saturating_sub(SOON_AFTER_ACKNOWLEDGEMENT), *at)
+            > 0
+    };
+    course.crash_times().into_iter().filter(is_reached).count()
+}
+
+/// A write counts if it was sent while a majority still ran: no store can have accepted a later one.
+fn total_outages(course: &Course<'_>) -> usize {
+    let down = |at: Nanos| course.nodes_with(ENDS, at);
+    let all = course.observed.nodes.len();
+    let is_reached = |last: &Nanos| {
+        let crashes = course.faults(ENDS).filter(|end| end.is_in_force(*last));
+        let without_majority = crashes
+            .map(|end| end.from)
+            .filter(|at| all - down(*at) < course.majority());
+        let is_in_flight = |at: Nanos| {
+            let is_pending = |request: &Request<'_>| !request.is_read && request.ended >= at;
+            course.requests_between(0, at).iter().rev().any(is_pending)
+        };
+        down(*last) == all && without_majority.min().is_some_and(is_in_flight)
+    };
+    course.crash_times().into_iter().filter(is_reached).count()
+}
+
+fn crashes_with_slow_disks(course: &Course<'_>) -> usize {
+    let is_reached = |crash: &&NodeFault<'_>| {
+        let mut disks = course.faults(&[Effect::SlowDisk]);
+        // A disk that is healed in the instant of the crash has synced nothing more.
+        disks.any(|disk| disk.node == crash.node && disk.from < crash.from && crash.from <= disk.until)
+    };
+    course.faults(&[Effect::Crash]).filter(is_reached).count()
+}
+
+/// Within T of its return, so many others were out that the node was part of the only majority.
+fn lagging_nodes_needed(course: &Course<'_>) -> usize {
+    let is_reached = |outage: &&NodeFault<'_>| {
+        let soon = outage.until..=outage.until.saturating_add(course.observed.failover_time);
+        let later = course.faults(OUTAGES).map(|other| other.from);
+        let mut moments = later.filter(|at| soon.contains(at)).chain([outage.until]);
+        moments.any(|at| !course.is_out(outage.node, at) && course.taking_part(at) == course.majority())
+    };
+    let can_spare_one = course.observed.nodes.len() > course.majority();
+    course.outages_with_lag().filter(is_reached).count() * usize::from(can_spare_one)
+}
+
+fn crashes_during_catch_up(course: &Course<'_>) -> usize {
+    let is_reached = |outage: &&NodeFault<'_>| {
+        let soon = outage.until + 1..outage.until.saturating_add(course.observed.failover_time);
+        let mut crashes = course.faults(&[Effect::Crash]);
+        crashes.any(|crash| crash.node == outage.node && soon.contains(&crash.from))
+    };
+    course.outages_with_lag().filter(is_reached).count()
+}
+
+fn removals_while_cut_off(course: &Course<'_>) -> usize {
+    let is_reached = |removal: &&NodeFault<'_>| {
+        let mut cuts = course.faults(&[Effect::Cut]);
+        cuts.any(|cut| cut.node == removal.node && cut.is_in_force(removal.from))
+    };
+    course.faults(&[Effect::Removal]).filter(is_reached).count()
+}

@@ -1,0 +1,505 @@
+//! `chaos check`.
+
+use std::path::{Path, PathBuf};
+use std::process::ExitCode;
+use std::time::{Duration, Instant};
+
+use crate::analysis::coverage;
+use crate::analysis::history::{Events, Judged, Terms, is_violation};
+use clap::Args;
+use edges::say;
+use indicatif::{ProgressBar, ProgressStyle};
+use record::{CheckName, EvidenceLevel};
+use reports::cli::run_path;
+use reports::record::{
+    Anomaly, AnomalyKind, Check, CheckStatus, Event, Manifest, Nanos, Observation, Outcome, RecordError, Run,
+    RunFolder, RunKind, Timeline, Verdict,
+};
+use reports::{JudgedRun, with_causes};
+
+use super::evidence::EvidenceArgs;
+use super::outputs::open_output;
+use super::{EXIT_FAILED, EXIT_USAGE, print_stdout, usage_error};
+use crate::checker::{self, Options};
+use crate::history::read::{Format, ReadError, locate};
+use crate::history::{History, LoadError, export, is_same_file, load};
+use crate::runner::SCENARIO_FILE;
+use crate::scenario::{Demands, ScenarioSpec};
+use crate::verdict::{
+    Agreement, Judgement, history_options, judge_history, limit_checks, limit_history, recorded_settings,
+    replicas,
+};
+
+#[derive(Debug, Args)]
+pub(super) struct CheckArgs {
+    /// History file, or - for standard input; or a run: its directory, its name in target/runs, or `latest`.
+    ///
+    /// The directory may also be that of a run of Jepsen or Maelstrom, such as store/latest.
+    ///
+    /// A file may be compressed with gzip or zstd.
+    history: PathBuf,
+
+    /// Format of the history [default: detected].
+    #[arg(long, value_enum)]
+    format: Option<Format>,
+
+    /// Data type of the keys [default: detected from the functions in the history].
+    #[arg(long, value_name = "TYPE", value_parser = clap::builder::PossibleValuesParser::new(checker::DATA_TYPES))]
+    model: Option<String>,
+
+    /// Initial value of every register or counter, such as 0 [default: registers start without a value].
+    #[arg(long, value_name = "VALUE", allow_hyphen_values = true)]
+    initial: Option<String>,
+
+    /// Search steps allowed for one key. A step visits one possible state of the key; ten million take seconds to
+    /// minutes.
+    ///
+    /// All keys together may take ten times as many, plus a hundred for each operation.
+    #[arg(long, value_name = "STEPS", default_value_t = checker::SEARCH_BUDGET, value_parser = parse_steps)]
+    budget: usize,
+
+    /// Treat reads that start at or after this time of the run (such as 31.5s) as the final reads of their keys, and
+    /// check registers for lost writes [default: as recorded in the run folder].
+    #[arg(long, value_name = "DURATION", value_parser = edges::units::duration)]
+    final_reads_from: Option<Duration>,
+
+    /// Also write the history as Jepsen's history.edn, so that other checkers can confirm the verdict. Histories in
+    /// porcupine's text format keep that format. `-` is standard output.
+    ///
+    /// In a history with several keys, values are written as [key value]. Jepsen's independent checker needs them as
+    /// tuples: (update op :value (fn [[k v]] (jepsen.independent/tuple k v))).
+    #[arg(long, value_name = "FILE")]
+    export: Option<PathBuf>,
+
+    /// For a run: count an anomaly as a violation even if the manual of the store allows it.
+    #[arg(long)]
+    strict: bool,
+
+    #[command(flatten)]
+    evidence: EvidenceArgs,
+
+    /// Print one JSON document on standard output.
+    #[arg(long)]
+    json: bool,
+}
+
+fn parse_steps(text: &str) -> Result<usize, String> {
+    match text.parse() {
+        Ok(0) | Err(_) => Err(String::from("expected a positive whole number of steps")),
+        Ok(steps) => Ok(steps),
+    }
+}
+
+pub(super) fn main(arguments: CheckArgs) -> ExitCode {
+    let history = run_path(&arguments.history);
+    let arguments = &CheckArgs { history, ..arguments };
+    let path = match locate(&arguments.history) {
+        Ok(path) => path,
+        Err(error) => return load_failed(&error.into()),
+    };
+    // The folder of another tool has several histories.
+    if path != arguments.history && !path.ends_with("history.jsonl") {
+        say!("reading {}", path.display());
+    }
+    if let Some(file) = &arguments.export
+        && is_same_file(&path, file).unwrap_or(false)
+    {
+        return usage_error(format!(
+            "error: --export would overwrite the history, {}",
+            path.display()
+        ));
+    }
+    // A pipe stays open, so that its reader waits for the export.
+    let _export = match arguments.export.as_deref().map(open_output).transpose() {
+        Ok(opened) => opened,
+        Err(error) => return usage_error(error),
+    };
+    let started = Instant::now();
+    let (mut history, is_truncated) = match read_history(&path, arguments.format) {
+        Ok(read) => read,
+        Err(error) => return load_failed(&error),
+    };
+    let read = started.elapsed();
+    let folder = RunFolder::open(&arguments.history).ok();
+    let manifest = folder
+        .as_ref()
+        .and_then(|folder| folder.read_manifest().ok().flatten());
+    let demands = manifest.as_ref().map(Demands::recorded).unwrap_or_default();
+    let level = arguments.evidence.level.unwrap_or(demands.evidence());
+    let demands = demands.or_strict(arguments.strict).with_evidence(level);
+    let scenario = recorded_scenario(&arguments.history).map(|scenario| demands.applied_to(scenario));
+    let timeline = recorded_timeline(&arguments.history).unwrap_or_default();
+    let effects = folder
+        .as_ref()
+        .filter(|_| !timeline.faults.is_empty())
+        .map(RunFolder::read_effects);
+    let effects = match effects.transpose() {
+        Ok(effects) => effects.unwrap_or_default(),
+        Err(error) => return usage_error(format!("error: {error}")),
+    };
+    let final_reads_from = final_reads_flag(arguments).or(timeline.final_reads_from);
+    let options = match check_options(arguments, &history, scenario.as_ref(), final_reads_from) {
+        Ok(options) => options,
+        Err(problem) => return usage_error(format!("error: {}: {problem}", path.display())),
+    };
+    let observed = match observations(&arguments.history) {
+        Ok(observations) => checker::check_observations(&history, &observations, final_reads_from),
+        Err(error) => return usage_error(format!("error: {error}")),
+    };
+    let left_out = limit_history(&mut history, &options, level);
+    let Judged {
+        mut checks,
+        anomalies,
+    } = match &scenario {
+        Some(scenario) => judge_run(
+            (scenario, &demands),
+            (manifest.as_ref(), folder.as_ref().and_then(recorded_divergence)),
+            &timeline,
+            &effects,
+            &history,
+            &options,
+        ),
+        None => Judged {
+            checks: checker::check(&history, &options),
+            anomalies: Vec::new(),
+        },
+    };
+    checks.extend(left_out.into_iter().chain(observed));
+    if is_truncated {
+        let what = "the history is truncated in the middle of an event".to_owned();
+        checks.push(CheckName::Complete.check(CheckStatus::Inconclusive, what));
+    }
+    let recorded = match recorded_verdict(&arguments.history) {
+        Ok(recorded) => recorded,
+        Err(error) => return usage_error(format!("error: {error}")),
+    };
+    let coverage = scenario
+        .as_ref()
+        .and_then(|_| coverage(&history, options.final_reads_from));
+    let mut judgement = with_recorded((checks, anomalies), coverage, recorded, level);
+    if let Some(scenario) = &scenario {
+        judgement.explain_reads(scenario.workload.reads);
+    }
+    judgement.name_evidence(level);
+    judgement.lead_with_loss();
+    let Judgement { verdict, anomalies } = judgement;
+    let text = if arguments.json {
+        serde_json::to_string(&verdict.document(&anomalies)).expect("a verdict is plain data") + "\n"
+    } else {
+        let (checked, operations) = (started.elapsed() - read, history.operations().len());
+        let operations = reports::count(operations, "operation");
+        let took = format!("{operations} read in {read:.2?}, checked in {checked:.2?}\n");
+        let run = Run {
+            verdict: Some(verdict.clone()),
+            ..Run::default()
+        };
+        let opening = scenario.map(|_| JudgedRun::new(&run, anomalies).verdict_text() + "\n");
+        opening.unwrap_or_default() + &format_verdict(&verdict) + &took
+    };
+    print_stdout(text);
+    let exported = arguments
+        .export
+        .as_ref()
+        .is_none_or(|file| write_export(&history, file));
+    match verdict.outcome.exit_code() {
+        0 if !exported => ExitCode::from(EXIT_FAILED),
+        code => ExitCode::from(code),
+    }
+}
+
+/// Checks the history of a run, with the excuses and the demands in its record.
+fn judge_run(
+    (scenario, demands): (&ScenarioSpec, &Demands),
+    (manifest, divergence): (Option<&Manifest>, Option<Agreement>),
+    timeline: &Timeline,
+    effects: &[record::effects::FaultEffect],
+    history: &History,
+    options: &Options,
+) -> Judged {
+    let guarantees = &scenario.guarantees(&recorded_settings(scenario, manifest));
+    let nodes = manifest.iter().flat_map(|manifest| &manifest.nodes);
+    let nodes: Vec<String> = nodes.map(|node| node.id.clone()).collect();
+    let terms = Terms {
+        guarantees,
+        demands,
+        events: Events {
+            faults: &timeline.faults,
+            effects,
+            samples: &timeline.samples,
+            replicas: &replicas(&nodes, guarantees, &timeline.samples),
+        },
+    };
+    let mut judged = judge_history(scenario, history, options, terms).judged;
+    // A run that was killed has no timeline, so the causes are unknown.
+    if timeline.samples.is_empty()
+        && terms
+            .demands
+            .tighten(guarantees)
+            .needs_causes(scenario.cuts_power())
+    {
+        judged.anomalies.clear();
+        for check in judged.checks.iter_mut().filter(|check| is_violation(check)) {
+            check.status = CheckStatus::Inconclusive;
+            check.detail = format!(
+                "without a timeline, it is unknown whether the manual allows this: {}",
+                check.detail
+            );
+        }
+    }
+    if let Some(divergence) = divergence {
+        let divergence = divergence.limited_to(demands.evidence());
+        divergence.judge(terms, &mut judged.checks, &mut judged.anomalies);
+    }
+    judged
+}
+
+/// The nodes that have kept different data, if the manual of their store allows that.
+fn recorded_divergence(folder: &RunFolder) -> Option<Agreement> {
+    let mut anomalies = folder.read_anomalies().ok()?.into_iter();
+    let anomaly = anomalies.find(|anomaly| anomaly.kind == AnomalyKind::Divergence)?;
+    let mut checks = folder.read_verdict().ok()??.checks.into_iter();
+    Some(Agreement {
+        check: checks.find(|check| check.name == CheckName::Converges)?,
+        differing: Some((anomaly.count, anomaly.of)),
+    })
+}
+
+/// The verdict from the end of the run; absent for a history that is not from a run.
+fn recorded_verdict(path: &Path) -> Result<Option<Verdict>, RecordError> {
+    if !path.is_dir() {
+        return Ok(None);
+    }
+    let folder = match RunFolder::open(path) {
+        Err(RecordError::NotARun { .. }) => return Ok(None),
+        folder => folder?,
+    };
+    let is_run = folder
+        .read_manifest()?
+        .is_some_and(|run| run.kind == RunKind::Chaos);
+    let unfinished = || Verdict {
+        outcome: Outcome::Inconclusive,
+        reason: "the run was killed before its verdict, so only its history was checked".to_owned(),
+        checks: Vec::new(),
+    };
+    if is_run {
+        Ok(Some(folder.read_verdict()?.unwrap_or_else(unfinished)))
+    } else {
+        Ok(None)
+    }
+}
+
+/// Adds the recorded checks of nodes, faults and recoveries, which a history cannot reproduce.
+fn with_recorded(
+    (mut checks, anomalies): (Vec<Check>, Vec<Anomaly>),
+    coverage: Option<String>,
+    recorded: Option<Verdict>,
+    level: EvidenceLevel,
+) -> Judgement {
+    let Some(recorded) = recorded else {
+        limit_checks(&mut checks, level);
+        return Judgement::new(checks, anomalies, coverage);
+    };
+    let is_new = |check: &Check| checks.iter().all(|judged| judged.name != check.name);
+    let others: Vec<Check> = recorded.checks.into_iter().filter(is_new).collect();
+    // A run that ended without these checks never got to them.
+    let is_unfinished =
+        others.is_empty() || matches!(recorded.outcome, Outcome::Error | Outcome::Interrupted);
+    checks.extend(others.into_iter().map(|check| Check {
+        detail: format!("as recorded: {}", check.detail),
+        ..check
+    }));
+    limit_checks(&mut checks, level);
+    let mut judgement = Judgement::new(checks, anomalies, coverage);
+    let verdict = &mut judgement.verdict;
+    // The errors of the run may explain why the store did not recover.
+    let is_excused = (recorded.outcome, verdict.outcome) == (Outcome::Error, Outcome::Liveness);
+    if is_excused || (is_unfinished && recorded.outcome > verdict.outcome) {
+        (verdict.outcome, verdict.reason) = (recorded.outcome, recorded.reason);
+    }
+    judgement
+}
+
+/// The checks that the scenario and the command line ask for; without a scenario, all of them. Returns an error if an option does
+/// not fit the data type of the history.
+fn check_options(
+    arguments: &CheckArgs,
+    history: &History,
+    scenario: Option<&ScenarioSpec>,
+    final_reads_from: Option<Nanos>,
+) -> Result<Options, String> {
+    let data_type =
+        checker::data_type(history, arguments.model.as_deref()).map_err(|error| error.to_string())?;
+    if let Some(initial) = &arguments.initial {
+        match data_type {
+            "register" => {}
+            "counter" if initial.parse::<i64>().is_ok() => {}
+            "counter" => {
+                return Err(format!(
+                    "--initial {initial} is not a whole number, but the keys are counters"
+                ));
+            }
+            other => {
+                return Err(format!(
+                    "--initial requires registers or counters, but the keys are {other}s"
+                ));
+            }
+        }
+    }
+    let from_flag = final_reads_flag(arguments);
+    if from_flag.is_some() && data_type != "register" {
+        return Err(format!(
+            "--final-reads-from requires registers, but the keys are {data_type}s"
+        ));
+    }
+    let requested = match scenario {
+        Some(scenario) => history_options(scenario, final_reads_from),
+        None => Options {
+            final_reads_from,
+            ..Options::default()
+        },
+    };
+    Ok(Options {
+        model: Some(data_type.to_owned()),
+        initial: arguments.initial.clone(),
+        // The flag asks for lost writes even if the scenario allows them.
+        final_reads_from: from_flag.or(requested.final_reads_from),
+        search_budget: arguments.budget,
+        ..requested
+    })
+}
+
+fn final_reads_flag(arguments: &CheckArgs) -> Option<Nanos> {
+    arguments.final_reads_from.map(|from| from.as_nanos() as Nanos)
+}
+
+fn write_export(history: &History, file: &Path) -> bool {
+    let Err(error) = export(history, file) else {
+        return true;
+    };
+    say!("error: cannot write {}: {}", file.display(), with_causes(&error));
+    false
+}
+
+/// Also returns whether the end of the file is missing.
+fn read_history(path: &Path, format: Option<Format>) -> Result<(History, bool), LoadError> {
+    // Drawn on a terminal only, and not for files that load at once.
+    let bar = ProgressBar::no_length().with_style(
+        ProgressStyle::with_template("reading {wide_bar} {bytes} of {total_bytes}, {eta} left")
+            .expect("the template is valid"),
+    );
+    let loaded = load(path, format, |bytes, total| {
+        if let Some(total) = total.filter(|total| Some(*total) != bar.length()) {
+            bar.set_length(total);
+        }
+        bar.set_position(bytes);
+    });
+    bar.finish_and_clear();
+    let (history, summary) = loaded?;
+    if summary.has_left_out() {
+        say!("{summary}");
+    }
+    Ok((history, summary.cut_short.is_some()))
+}
+
+/// Returns a usage error for what the user can correct, and a failure for I/O errors.
+fn load_failed(error: &LoadError) -> ExitCode {
+    say!("error: {error}");
+    match error {
+        LoadError::Read(ReadError::Unreadable { source, .. }) => {
+            say!("  {source}");
+            ExitCode::from(match source.kind() {
+                std::io::ErrorKind::NotFound => EXIT_USAGE,
+                _ => EXIT_FAILED,
+            })
+        }
+        _ => ExitCode::from(EXIT_USAGE),
+    }
+}
+
+/// The verdict as text.
+fn format_verdict(verdict: &Verdict) -> String {
+    let mut text = String::new();
+    for check in &verdict.checks {
+        let status = match check.status {
+            CheckStatus::Pass => "pass",
+            CheckStatus::Violation => "VIOLATION",
+            CheckStatus::Liveness => "LIVENESS",
+            CheckStatus::Inconclusive => "inconclusive",
+            CheckStatus::Skipped => "skipped",
+            CheckStatus::NotPromised => "allowed",
+        };
+        text += &format!("{status:12} {:14} {}\n", check.name, check.detail);
+        for (invocation, completion) in check.witness.iter().flat_map(|witness| &witness.operations) {
+            text += &format!(
+                "{:12} {:14}   {}\n",
+                "",
+                "",
+                format_operation(invocation, completion.as_ref())
+            );
+        }
+    }
+    text
+}
+
+/// An operation of a witness, as JSON lines from the history.
+fn format_operation(invocation: &Event, completion: Option<&Event>) -> String {
+    let json = |event: &Event| serde_json::to_string(event).expect("an event is plain data");
+    let completion = completion.map_or(String::from("never ended"), json);
+    format!("{} … {completion}", json(invocation))
+}
+
+/// Observations of watches, scans and sessions, if `folder` is a run that has them.
+fn observations(folder: &Path) -> Result<Vec<Observation>, RecordError> {
+    let Ok(folder) = RunFolder::open(folder) else {
+        return Ok(Vec::new());
+    };
+    let observations = folder.read_observations()?;
+    Ok(observations.map(|lines| lines.events).unwrap_or_default())
+}
+
+/// The scenario, if `folder` is a run that has one. Prints a note if it cannot be read.
+fn recorded_scenario(folder: &Path) -> Option<ScenarioSpec> {
+    let path = folder.join(SCENARIO_FILE);
+    if !path.exists() {
+        return None;
+    }
+    let note = "note: the scenario of this run cannot be read, so all checks apply, even if the run left them out or the store \
+                does not guarantee to pass them";
+    // The version that ran it may have taken settings that are refused now.
+    let unchecked = || {
+        let mut scenario = ScenarioSpec::unchecked(&reports::text_file::read(&path).ok()?).ok()?;
+        scenario.cluster.target.value = scenario.cluster.target.resolved(folder).ok()?;
+        Some(scenario)
+    };
+    let scenario = ScenarioSpec::load(&path).or_else(|error| unchecked().ok_or(error));
+    scenario.inspect_err(|error| say!("{note}\n{error}")).ok()
+}
+
+/// The timeline, if `folder` is a run that has one.
+fn recorded_timeline(folder: &Path) -> Option<Timeline> {
+    RunFolder::open(folder).ok()?.read_timeline().ok()?
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_outage_that_the_run_has_excused_stays_excused() {
+        let detail = "no write was acknowledged for 9 s".to_owned();
+        let outage = Check::new("recovers_within", CheckStatus::Liveness, detail);
+        for outcome in [Outcome::Liveness, Outcome::Error] {
+            let recorded = Verdict {
+                outcome,
+                reason: "as printed by the run".to_owned(),
+                checks: vec![outage.clone()],
+            };
+            assert_eq!(
+                with_recorded(Default::default(), None, Some(recorded), EvidenceLevel::All)
+                    .verdict
+                    .outcome,
+                outcome
+            );
+        }
+    }
+}

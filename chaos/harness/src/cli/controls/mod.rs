@@ -1,0 +1,234 @@
+//! `chaos controls`.
+
+mod cells;
+mod report;
+
+use std::error::Error;
+use std::path::PathBuf;
+use std::process::ExitCode;
+use std::time::{Duration, Instant};
+
+use clap::{Args, ValueEnum};
+use reports::record::{Outcome, own_sha256, rfc3339, unix_time_ms};
+use reports::with_causes;
+use tokio::sync::watch;
+
+use self::cells::{Cell, PartArgs};
+use self::report::{Origin, Report};
+use super::outputs::folder_error;
+use super::selection::ScenarioSource;
+use super::usage_error;
+use crate::controls::{CellFolder, CellRun, Results, Signature, Table};
+use crate::runner::{self, Engine, RunOptions};
+
+const EXAMPLES: &str = "\
+Examples:
+  chaos controls --list                      all cells, with what the table expects
+  chaos controls --store etcd --budget 10m   as many as start in ten minutes; the same command goes on from there
+  chaos controls --table my-controls.yaml    those of your own store";
+
+#[derive(Debug, Args)]
+#[command(after_help = EXAMPLES)]
+pub(super) struct ControlArgs {
+    /// The stores, their settings, and the verdicts that are not a pass.
+    #[arg(long, value_name = "FILE", default_value = "chaos/controls.yaml")]
+    table: PathBuf,
+
+    /// Directory of the results. A cell that has one there is compared with the table, and not run.
+    #[arg(long, value_name = "DIR", default_value = "target/controls")]
+    out: PathBuf,
+
+    /// Start no cell after this time; with 0s, only compare the kept results.
+    #[arg(long, value_name = "DURATION", value_parser = edges::units::duration)]
+    budget: Option<Duration>,
+
+    /// Run these cells although they have a result. Their earlier mismatches stay visible.
+    #[arg(long, value_enum, value_name = "CELLS")]
+    again: Option<Again>,
+
+    /// Print the cells with what the table expects, and run nothing.
+    #[arg(long, conflicts_with_all = ["budget", "again"])]
+    list: bool,
+
+    #[command(flatten, next_help_heading = "Parts")]
+    part: PartArgs,
+}
+
+#[derive(Debug, Clone, Copy, ValueEnum)]
+enum Again {
+    Mismatches,
+    OtherBuilds,
+    All,
+}
+
+pub(super) fn main(arguments: &ControlArgs) -> ExitCode {
+    super::start_logging();
+    if let Some(error) = folder_error(&arguments.out).filter(|_| !arguments.list) {
+        return usage_error(error);
+    }
+    let table = match Table::read(&arguments.table) {
+        Ok(table) => table,
+        Err(error) => return usage_error(error),
+    };
+    match arguments.part.select(&table) {
+        Err(error) => usage_error(error),
+        Ok(cells) if arguments.list => {
+            report::list(&cells);
+            ExitCode::SUCCESS
+        }
+        Ok(cells) => super::exit_code(run(arguments, cells)),
+    }
+}
+
+fn run(arguments: &ControlArgs, mut cells: Vec<Cell<'_>>) -> Result<Outcome, Box<dyn Error>> {
+    let build = own_sha256().ok_or("cannot read this program, whose checksum is kept with each result")?;
+    if arguments.again.is_some() {
+        // Otherwise a repeated command would spend its budget on the same cells.
+        cells.sort_by_cached_key(|cell| {
+            let results = Results::read(&cell.folder(&arguments.out)).unwrap_or_default();
+            results.runs.iter().filter(|run| run.build == build).count()
+        });
+    }
+    super::runtime()?.block_on(async {
+        let mut controls = Controls {
+            arguments,
+            build,
+            started: Instant::now(),
+            interrupt: super::watch_for_interrupt()?,
+            report: Report::default(),
+        };
+        let mut least = Outcome::Pass;
+        for cell in &cells {
+            if let Err(error) = controls.visit(cell).await {
+                let folder = cell.folder(&arguments.out);
+                let why = format!(
+                    "cannot use {}: {}; remove it, or name another --out",
+                    folder.display(),
+                    with_causes(&*error)
+                );
+                controls.report.add_not_run(cell, &why);
+                least = Outcome::Error;
+            }
+        }
+        let outcome = controls.report.finish(&arguments.out).max(least);
+        let is_interrupted = *controls.interrupt.borrow() && outcome <= Outcome::Inconclusive;
+        Ok(if is_interrupted {
+            Outcome::Interrupted
+        } else {
+            outcome
+        })
+    })
+}
+
+struct Controls<'a> {
+    arguments: &'a ControlArgs,
+    /// SHA-256 of this program.
+    build: String,
+    started: Instant,
+    interrupt: watch::Receiver<bool>,
+    report: Report,
+}
+
+impl Controls<'_> {
+    /// Runs a cell if that is due, and reports it.
+    async fn visit(&mut self, cell: &Cell<'_>) -> Result<(), Box<dyn Error>> {
+        let folder = cell.folder(&self.arguments.out);
+        let mut results = Results::read(&folder)?;
+        let is_over = *self.interrupt.borrow()
+            || self
+                .arguments
+                .budget
+                .is_some_and(|budget| self.started.elapsed() >= budget);
+        let starts = !is_over && self.is_due(cell, &results);
+        if let Some(why) = cell.missing.clone().or_else(|| starts.then(|| cell.refusal())?) {
+            self.report.add_not_run(cell, &why);
+            return Ok(());
+        }
+        let mut new_run = None;
+        if starts {
+            let Some(locked) = CellFolder::lock(&folder)? else {
+                self.report.add_not_run(cell, "another process is running it");
+                return Ok(());
+            };
+            // Another process may have finished it before the lock was taken.
+            results = Results::read(&folder)?;
+            if self.is_due(cell, &results)
+                && let Some(run) = self.execute(cell, locked.next_number(&results)).await?
+            {
+                new_run = Some(run.number);
+                results.runs.push(run);
+                locked.write(&results)?;
+            }
+        }
+        let origin = Origin {
+            folder: &folder,
+            build: &self.build,
+            new_run,
+        };
+        let is_left = new_run.is_none() && self.is_due(cell, &results);
+        match results.deciding(&cell.inputs, &cell.expected) {
+            // A kept match does not stand in for a run that was asked for.
+            Some(run) if !is_left || !cell.expected.matches(&run.verdict) => {
+                self.report.add(cell, &results, run, &origin)
+            }
+            _ => self.report.left += 1,
+        }
+        Ok(())
+    }
+
+    fn is_due(&self, cell: &Cell<'_>, results: &Results) -> bool {
+        results
+            .deciding(&cell.inputs, &cell.expected)
+            .is_none_or(|run| match self.arguments.again {
+                None => false,
+                Some(Again::Mismatches) => !cell.expected.matches(&run.verdict),
+                Some(Again::OtherBuilds) => run.build != self.build,
+                Some(Again::All) => true,
+            })
+    }
+
+    /// Runs a cell once. An interrupted run has no result, unless it has proved a violation.
+    async fn execute(&self, cell: &Cell<'_>, number: usize) -> Result<Option<CellRun>, Box<dyn Error>> {
+        let options = RunOptions {
+            engine: Engine::Process,
+            folder: cell.folder(&self.arguments.out).join(number.to_string()),
+            seed: cell.inputs.seed,
+            command: cell.command(),
+            node_command: super::node_command()?,
+            node_arguments: Vec::new(),
+            toxiproxy: None,
+            proxy_api: None,
+            keep_data: false,
+            keep_going: false,
+        };
+        let (started, started_at) = (Instant::now(), rfc3339(unix_time_ms()));
+        let demands = ScenarioSource::BuiltIn(cell.included).demands();
+        let executed = runner::execute(
+            None,
+            (cell.scenario, &demands),
+            &options,
+            self.interrupt.clone(),
+            &|_| {},
+        )
+        .await;
+        let finished = executed.result?;
+        if *self.interrupt.borrow() && finished.verdict().outcome != Outcome::Violation {
+            return Ok(None);
+        }
+        let verdict = Signature::of(finished.verdict(), &finished.folder.read_anomalies()?);
+        match (cell.expected.matches(&verdict), verdict.is_pass()) {
+            (true, true) => std::fs::remove_dir_all(&options.folder)?,
+            (true, false) => runner::remove_data(&finished.folder),
+            (false, _) => {}
+        }
+        Ok(Some(CellRun {
+            number,
+            build: self.build.clone(),
+            inputs: cell.inputs.clone(),
+            started_at,
+            seconds: started.elapsed().as_secs(),
+            verdict,
+            reason: finished.verdict().reason.clone(),
+        }))
+    }
+}

@@ -1,0 +1,427 @@
+//! Runs scenarios one after the other, displays and records each, and summarizes them at the end.
+//!
+//! A single run has its own directory. Several runs form a suite: one directory holds theirs and the index `suite.json`,
+//! which is rewritten after each run, so that it exists even if the suite is killed.
+
+use std::collections::BTreeMap;
+use std::error::Error;
+use std::path::{Path, PathBuf};
+use std::time::Instant;
+
+use hosts::place::Inventory;
+use hosts::yaml::show_problems;
+use reports::record::{
+    DEFAULT_RUNS_ROOT, Outcome, RunFolder, SUITE_FILE, Suite, Verdict, default_run_path, rfc3339,
+    unix_time_ms,
+};
+use reports::{JudgedRun, with_causes};
+use tokio::sync::watch;
+
+use super::display::RunDisplay;
+use super::run::{RunArgs, options};
+use super::selection::SelectedScenario;
+use super::{next_steps, print_stderr, print_stdout};
+use crate::runner::{self, Finished};
+use crate::suite::{Collection, Ended};
+
+/// A scenario and the seeds of its runs.
+pub(super) struct PlannedRuns {
+    pub(super) selected: SelectedScenario,
+    pub(super) seeds: Vec<u64>,
+}
+
+/// The result of all runs.
+pub(super) struct SessionResult {
+    /// The record of all runs.
+    pub(super) suite: Suite,
+    /// In order of the runs.
+    pub(super) verdicts: Vec<Verdict>,
+    /// The directory of the run, or of all of them.
+    pub(super) root: PathBuf,
+    /// The most severe outcome; `Error` if a result could not be written or printed.
+    pub(super) outcome: Outcome,
+}
+
+/// Runs all scenarios and reports the results. A failed run is not an `Err`. The nodes run in `place`, or on
+/// this machine.
+pub(super) fn run(
+    arguments: &RunArgs,
+    place: Option<&Inventory>,
+    name: String,
+    entries: Vec<PlannedRuns>,
+) -> Result<SessionResult, Box<dyn Error>> {
+    run_with_retries(arguments, place, name, entries, &|_, _, _| None)
+}
+
+/// Decides on one more run of a scenario, from its index, the directory of the suite and the runs so far. That run needs a label of its own.
+pub(super) type Retry<'a> = &'a dyn Fn(usize, &Path, &Suite) -> Option<PlannedRuns>;
+
+/// Like [`run`], and asks `retry` after the planned runs of each scenario.
+pub(super) fn run_with_retries(
+    arguments: &RunArgs,
+    place: Option<&Inventory>,
+    name: String,
+    entries: Vec<PlannedRuns>,
+    retry: Retry<'_>,
+) -> Result<SessionResult, Box<dyn Error>> {
+    let runtime = super::runtime().map_err(|error| format!("cannot start the runtime: {error}"))?;
+    runtime.block_on(async {
+        let interrupt = super::watch_for_interrupt()?;
+        let mut session = Session::new(arguments, place, name, &entries, interrupt)?;
+        session.run_all(&entries, retry).await;
+        Ok(session.finish())
+    })
+}
+
+struct Session<'a> {
+    arguments: &'a RunArgs,
+    place: Option<&'a Inventory>,
+    interrupt: watch::Receiver<bool>,
+    layout: FolderLayout,
+    collection: Collection,
+    verdicts: Vec<Verdict>,
+    /// The name and version of the store of each scenario that has a store file.
+    stores: BTreeMap<String, String>,
+    /// Some results could not be written or printed.
+    has_output_error: bool,
+    /// Set once an external cluster has to be spared. No other run follows.
+    abort_notice: Option<String>,
+}
+
+/// Where the directories of the runs are.
+enum FolderLayout {
+    /// The only run.
+    Run(PathBuf),
+    /// Several runs, in subdirectories by scenario name, by number, or both.
+    Suite {
+        root: PathBuf,
+        by_name: bool,
+        by_number: bool,
+    },
+}
+
+impl FolderLayout {
+    fn new(arguments: &RunArgs, name: &str, entries: &[PlannedRuns]) -> Result<FolderLayout, Box<dyn Error>> {
+        let root = match &arguments.out {
+            Some(out) => out.clone(),
+            None => default_run_path(Path::new(DEFAULT_RUNS_ROOT), name, unix_time_ms())?,
+        };
+        let (by_name, by_number) = (
+            entries.len() > 1 || arguments.gallery,
+            entries.iter().any(|entry| entry.seeds.len() > 1),
+        );
+        Ok(if by_name || by_number {
+            FolderLayout::Suite {
+                root,
+                by_name,
+                by_number,
+            }
+        } else {
+            FolderLayout::Run(root)
+        })
+    }
+
+    fn root(&self) -> &Path {
+        match self {
+            FolderLayout::Run(root) | FolderLayout::Suite { root, .. } => root,
+        }
+    }
+
+    /// The directory of a run, relative to the root.
+    fn folder(&self, label: &str, number: usize) -> PathBuf {
+        match self {
+            FolderLayout::Run(_) => PathBuf::new(),
+            FolderLayout::Suite {
+                by_name, by_number, ..
+            } => {
+                let number = (number + 1).to_string();
+                let parts = [by_name.then_some(label), by_number.then_some(number.as_str())];
+                parts.into_iter().flatten().collect()
+            }
+        }
+    }
+}
+
+impl<'a> Session<'a> {
+    fn new(
+        arguments: &'a RunArgs,
+        place: Option<&'a Inventory>,
+        name: String,
+        entries: &[PlannedRuns],
+        interrupt: watch::Receiver<bool>,
+    ) -> Result<Session<'a>, Box<dyn Error>> {
+        let labels: Vec<String> = entries.iter().map(|entry| entry.selected.label.clone()).collect();
+        let planned = entries.iter().map(|entry| entry.seeds.len() as u64).sum();
+        let layout = FolderLayout::new(arguments, &name, entries)?;
+        let command = super::planted::with_variable(reports::command_line());
+        Ok(Session {
+            arguments,
+            place,
+            interrupt,
+            layout,
+            collection: Collection::new(name, &labels, planned, command, rfc3339(unix_time_ms())),
+            verdicts: Vec::new(),
+            stores: BTreeMap::new(),
+            has_output_error: false,
+            abort_notice: None,
+        })
+    }
+
+    async fn run_all(&mut self, entries: &[PlannedRuns], retry: Retry<'_>) {
+        for (scenario, entry) in entries.iter().enumerate() {
+            print_warnings(&entry.selected);
+            for number in 0.. {
+                let again;
+                let (entry, number) = if number < entry.seeds.len() {
+                    (entry, number)
+                } else if let Some(planned) = retry(scenario, self.layout.root(), self.collection.suite()) {
+                    self.collection.plan_another();
+                    again = planned;
+                    (&again, 0)
+                } else {
+                    break;
+                };
+                let outcome = self.run_one(scenario, entry, number).await;
+                self.spare_external_cluster(outcome);
+                let enough = self.arguments.fail_fast && outcome >= Outcome::Error;
+                if enough || self.abort_notice.is_some() || *self.interrupt.borrow() {
+                    return;
+                }
+            }
+        }
+    }
+
+    /// An external cluster keeps what a violation has left of it, so later runs would show the same again, and may make it worse.
+    fn spare_external_cluster(&mut self, outcome: Outcome) {
+        let suite = self.collection.suite();
+        let left = suite.planned - suite.runs.len() as u64;
+        if outcome >= Outcome::Liveness && runner::is_external(self.place) && left > 0 {
+            let left = reports::count(left, "further run");
+            self.abort_notice.get_or_insert(format!(
+                "{left} left out after this violation: check the external cluster before you test it again"
+            ));
+        }
+    }
+
+    /// Runs a scenario once, and reports and records the result. If reporting fails, the outcome of the run still
+    /// counts.
+    async fn run_one(&mut self, scenario: usize, entry: &PlannedRuns, number: usize) -> Outcome {
+        let (selected, seed) = (&entry.selected, entry.seeds[number]);
+        let subfolder = self.layout.folder(&selected.label, number);
+        let folder = self.layout.root().join(&subfolder);
+        // Joining an empty path leaves a trailing slash.
+        let folder: PathBuf = folder.components().collect();
+        let name = format!("{}{}", selected.label, self.suite_position());
+        print_stderr(&format!("{name}: {} (seed {seed})", folder.display()));
+        let started = Instant::now();
+        let (command, finished) = self.execute(selected, &folder, seed, name).await;
+        let (mut verdict, printed) = match &finished {
+            Ok(finished) => (finished.verdict().clone(), self.print_result(finished)),
+            Err(error) => {
+                let verdict = error_verdict(&**error);
+                print_stderr(&format!("error: {}", verdict.reason));
+                (verdict, Ok(()))
+            }
+        };
+        if let Err(error) = printed {
+            print_stderr(&format!("error: {}: {error}", selected.label));
+            if verdict.outcome < Outcome::Error {
+                verdict = error_verdict(&*error);
+            }
+        }
+        let finished = finished.as_ref().ok();
+        let store = finished.and_then(|finished| finished.manifest().store());
+        self.stores
+            .extend(store.map(|store| (selected.label.clone(), store)));
+        // A run that was stopped early has no complete recovery times.
+        let complete = finished.filter(|finished| !finished.manifest().partial && finished.halt().is_none());
+        let timeline = complete.and_then(|finished| finished.run.timeline.as_ref());
+        let plan = finished.map_or(&[][..], |finished| &finished.plan);
+        self.collection.add(Ended {
+            scenario,
+            folder: subfolder,
+            seed,
+            command,
+            took: started.elapsed(),
+            verdict: &verdict,
+            plan: plan.iter().map(ToString::to_string).collect(),
+            faults: timeline.map_or(&[], |timeline| &timeline.faults),
+        });
+        let saved = self.save();
+        self.report_failure(saved);
+        let outcome = verdict.outcome;
+        self.verdicts.push(verdict);
+        outcome
+    }
+
+    /// `, run 3 of 20` in a suite.
+    fn suite_position(&self) -> String {
+        let suite = self.collection.suite();
+        match suite.planned {
+            1 => String::new(),
+            planned => format!(", run {} of {planned}", suite.runs.len() + 1),
+        }
+    }
+
+    /// Returns the command that repeats the run, and its results. Keeps its abort notice.
+    async fn execute(
+        &mut self,
+        selected: &SelectedScenario,
+        folder: &Path,
+        seed: u64,
+        name: String,
+    ) -> (Vec<String>, Result<Finished, Box<dyn Error>>) {
+        let options = match options(self.arguments, &selected.source, folder.to_owned(), seed) {
+            Ok(options) => options,
+            Err(error) => return (Vec::new(), Err(error.into())),
+        };
+        // At the start, because the run may be killed. If the directory is not free, the run says so.
+        if RunFolder::create(folder).is_ok() {
+            reports::cli::mark_latest(folder, self.layout.root());
+        }
+        let title = match selected.scenario.cluster.target.file() {
+            Some(file) => format!("{name} on {}, seed {seed}", *file.name),
+            None => format!("{name}, seed {seed}"),
+        };
+        let display = RunDisplay::new(&self.arguments.show, self.arguments.json, title);
+        let on_event = |event| display.event(event);
+        let interrupt = self.interrupt.clone();
+        let executed = runner::execute(
+            self.place,
+            (&selected.scenario, &selected.demands),
+            &options,
+            interrupt,
+            &on_event,
+        )
+        .await;
+        display.finish();
+        self.abort_notice = executed.abort_notice;
+        (options.command, executed.result.map_err(Into::into))
+    }
+
+    /// Prints the result; passes in a suite take only one line, unless all details are wanted.
+    fn print_result(&self, finished: &Finished) -> Result<(), Box<dyn Error>> {
+        if self.arguments.gallery {
+            return Ok(());
+        }
+        let report = match &finished.report {
+            Some(report) => report.display().to_string(),
+            None => "none (it could not be written)".to_owned(),
+        };
+        let (judged, verdict) = (finished.judged(), finished.verdict());
+        let is_one_of_many = self.collection.suite().planned > 1 && !self.arguments.show.verbose;
+        edges::streams::print_coloured(match verdict.outcome {
+            _ if self.arguments.json => format!("{}\n", serde_json::to_string(&judged.summary_json())?),
+            Outcome::Pass if is_one_of_many && !verdict.is_allowed_anomaly() => {
+                let headline = verdict.reason.lines().next().unwrap_or_default();
+                format!("pass  {headline}  report: {report}\n")
+            }
+            _ => {
+                self.run_summary(&judged, &report)
+                    + &next_steps::describe(finished, self.arguments.on.as_deref())
+            }
+        });
+        Ok(())
+    }
+
+    /// The summary of a run, and where its report is.
+    fn run_summary(&self, run: &JudgedRun<'_>, report: &str) -> String {
+        let show = &self.arguments.show;
+        if show.verbose {
+            run.full_summary_in(show.color) + &format!("report: {report}\n")
+        } else {
+            run.brief_summary_in(show.color, &[]) + &format!("  page:   {report}\n")
+        }
+    }
+
+    fn save(&self) -> Result<(), Box<dyn Error>> {
+        if let FolderLayout::Suite { root, .. } = &self.layout {
+            self.collection.write(root)?;
+        }
+        self.arguments
+            .results
+            .update_junit(self.collection.suite(), &self.stores)
+    }
+
+    fn report_failure(&mut self, result: Result<(), Box<dyn Error>>) {
+        if let Err(error) = result {
+            print_stderr(&format!("error: {error}"));
+            self.has_output_error = true;
+        }
+    }
+
+    /// Prints the summary of all runs.
+    fn finish(mut self) -> SessionResult {
+        let (suite, results) = (self.collection.suite(), &self.arguments.results);
+        let written = [
+            self.print_summary(),
+            results.finish_junit(suite, &self.stores),
+            self.append_summary(),
+        ];
+        for result in written {
+            self.report_failure(result);
+        }
+        self.abort_notice.iter().for_each(|notice| print_stderr(notice));
+        let suite = self.collection.suite();
+        let least = if self.has_output_error {
+            Outcome::Error
+        } else if *self.interrupt.borrow() && (suite.runs.len() as u64) < suite.planned {
+            // The finished runs may have passed, but the others never started.
+            Outcome::Interrupted
+        } else {
+            Outcome::Pass
+        };
+        SessionResult {
+            outcome: suite.worst().max(least),
+            suite: suite.clone(),
+            verdicts: self.verdicts,
+            root: self.layout.root().to_owned(),
+        }
+    }
+
+    fn print_summary(&self) -> Result<(), Box<dyn Error>> {
+        let FolderLayout::Suite { root, .. } = &self.layout else {
+            return Ok(());
+        };
+        if self.arguments.gallery {
+            return Ok(());
+        }
+        let suite = self.collection.suite();
+        let mut text = reports::suite::table(suite);
+        if let [only] = &suite.scenarios[..] {
+            text += &reports::suite::faults(only);
+        }
+        text += &format!("index: {}\n", root.join(SUITE_FILE).display());
+        print_stdout(if self.arguments.json {
+            format!("{}\n", serde_json::to_string(suite)?)
+        } else {
+            text
+        });
+        Ok(())
+    }
+
+    fn append_summary(&self) -> Result<(), Box<dyn Error>> {
+        Ok(self.arguments.results.append_summary(self.collection.suite())?)
+    }
+}
+
+/// Prints warnings about a valid but suspicious scenario.
+pub(super) fn print_warnings(selected: &SelectedScenario) {
+    let warnings = selected.scenario.warnings();
+    if !warnings.is_empty() {
+        let (file, text) = (selected.source.to_string(), selected.source.text());
+        print_stderr(&(show_problems(&warnings, "\n", |warning| warning.render(&file, &text)) + "\n"));
+    }
+    if let Some(note) = selected.scenario.note_on_roles() {
+        print_stderr(&format!("note: {}: {note}", selected.label));
+    }
+}
+
+/// The verdict of a run that could not be completed.
+fn error_verdict(error: &dyn Error) -> Verdict {
+    Verdict {
+        outcome: Outcome::Error,
+        reason: with_causes(error),
+        checks: Vec::new(),
+    }
+}

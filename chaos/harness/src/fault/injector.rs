@@ -1,0 +1,511 @@
+//! Injects and heals the faults of a run, and collects evidence that they took effect.
+//!
+//! A target such as `leader` is resolved when the fault is injected. Evidence is, for example, that the old process is gone, or that a
+//! request through a link times out, is delayed or is refused. A fault without evidence makes the run inconclusive.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use reports::record::{Evidence, FaultWindow, Nanos, Recovery};
+
+use super::target::{TargetPicker, needs_leader};
+use super::{Data, Fault, Hit, PlannedFault};
+use crate::cluster::ClusterError;
+use crate::monitor::Monitor;
+use crate::syntax::Condition;
+use crate::testbed::{Injection, LinkFault, Result, Route, Testbed, evidence_of, neutral_evidence};
+
+/// How long healing may take after a run: a new node may have to wait for three membership changes of up to ten seconds each.
+pub(super) const HEAL_TIMEOUT: Duration = Duration::from_secs(35);
+const HEAL_POLL_INTERVAL: Duration = Duration::from_millis(50);
+
+pub(crate) struct Injector {
+    /// Whether injecting and healing only act. What takes time is then proven beside the schedule, and added to the window later.
+    pub(crate) acts_at_once: bool,
+    /// The faults whose proof is still to come, by their index in the plan.
+    unproven: BTreeSet<usize>,
+    target_picker: TargetPicker,
+    active: Vec<Active>,
+    /// Each with the index of its fault in the plan.
+    windows: Vec<(usize, FaultWindow)>,
+    /// Damage that a node read without reporting it, one sentence each.
+    overlooked: Vec<String>,
+}
+
+struct Active {
+    plan_index: usize,
+    window: usize,
+    fault: Fault,
+    length: Duration,
+    /// The nodes that the fault was applied to, and that have to be healed. A node that was already down belongs to another fault.
+    nodes: Vec<usize>,
+    /// Set if it hits other links than those of its kind.
+    links: Option<LinkFault>,
+    removal: Option<Removal>,
+}
+
+/// The name of a [`Removal`].
+pub(crate) const REMOVE: &str = "remove";
+
+/// The removal of an original member, for which [`Fault`] has no variant. It is injected instead of the planned fault.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Removal {
+    /// The node that gets the one request.
+    pub(crate) via: Option<usize>,
+}
+
+/// What a fault hits.
+#[derive(Debug, Default)]
+pub(crate) struct Aim {
+    /// Their order matters to some routes. Empty for a fault that adds its own node.
+    pub(crate) nodes: Vec<usize>,
+    /// Replaces the route of a fault of links.
+    pub(crate) route: Option<Route>,
+    /// Replaces the usual label.
+    pub(crate) label: Option<String>,
+    pub(crate) removal: Option<Removal>,
+}
+
+enum Step {
+    Inject,
+    Heal,
+    /// The run ends before the fault can complete.
+    Abandon,
+}
+
+impl Injector {
+    /// An injector whose random choices are derived from `seed`.
+    pub(crate) fn new(seed: u64) -> Injector {
+        Injector {
+            acts_at_once: false,
+            unproven: BTreeSet::new(),
+            target_picker: TargetPicker::new(seed),
+            active: Vec::new(),
+            windows: Vec::new(),
+            overlooked: Vec::new(),
+        }
+    }
+
+    /// Whether the target can be resolved now. Some targets need a leader.
+    pub(crate) fn has_target(monitor: &Monitor, fault: &PlannedFault) -> bool {
+        !needs_leader(fault.target) || monitor.leader().is_some()
+    }
+
+    /// Injects a fault, and returns its label. `plan_index` identifies it for [`Injector::heal`].
+    pub(crate) async fn inject(
+        &mut self,
+        testbed: &mut impl Testbed,
+        plan_index: usize,
+        fault: &PlannedFault,
+    ) -> Result<String> {
+        let nodes = self
+            .target_picker
+            .pick(fault, &testbed.running(), testbed.monitor());
+        let aim = Aim {
+            nodes,
+            ..Aim::default()
+        };
+        self.inject_at(testbed, plan_index, fault, aim).await
+    }
+
+    /// Derives the random choices of the next faults from this seed.
+    pub(super) fn reseed(&mut self, seed: u64) {
+        self.target_picker = TargetPicker::new(seed);
+    }
+
+    /// Like [`Injector::inject`], with the target already resolved.
+    pub(crate) async fn inject_at(
+        &mut self,
+        testbed: &mut impl Testbed,
+        plan_index: usize,
+        fault: &PlannedFault,
+        Aim {
+            mut nodes,
+            route,
+            label,
+            removal,
+        }: Aim,
+    ) -> Result<String> {
+        self.collect_proofs(testbed);
+        let injecting = testbed.now();
+        let running = testbed.running();
+        assert!(
+            nodes.iter().all(|node| *node < running.len()),
+            "`{fault}` is aimed at {nodes:?} of {} nodes",
+            running.len()
+        );
+        let names: Vec<String> = if fault.action.node_effects().adds_member {
+            vec![testbed.next_name()]
+        } else {
+            nodes.iter().map(|node| testbed.name(*node)).collect()
+        };
+        if names.is_empty() {
+            let why = format!("no node matches `{}`; nothing was done", fault.target);
+            return Ok(self.give_up(testbed.now(), plan_index, (fault, label), why));
+        }
+        let window = self.open(plan_index, (fault, label), names, injecting);
+        if removal.is_some() {
+            self.rename_last(REMOVE);
+        }
+        nodes.retain(|&node| {
+            let Some(obstacle) = self.obstacle((&fault.action, removal), node, running[node]) else {
+                return true;
+            };
+            let (name, window) = (testbed.name(node), &mut self.windows[window].1);
+            let what = format!("{name} {obstacle}; nothing was done to it");
+            window.evidence.push(evidence_of(false, what));
+            // The other fault excuses it, and only until it is healed.
+            window.targets.retain(|target| *target != name);
+            false
+        });
+        let active = Active {
+            plan_index,
+            window,
+            fault: fault.action.clone(),
+            length: fault.length,
+            nodes,
+            links: route
+                .zip(fault.action.on_links())
+                .map(|(route, links)| LinkFault { route, ..links }),
+            removal,
+        };
+        let result = self.step(testbed, &active, Step::Inject).await;
+        self.windows[window].1.injected =
+            (result.is_ok() && !self.unproven.contains(&plan_index)).then(|| testbed.now());
+        // Even after an error: a partial injection must be undone.
+        self.active.push(active);
+        result?;
+        Ok(self.windows[window].1.label.clone())
+    }
+
+    /// Sets the kind of the fault that was recorded last, since a planned fault may only stand in for a step.
+    pub(super) fn rename_last(&mut self, kind: &str) {
+        if let Some((_, window)) = self.windows.last_mut() {
+            kind.clone_into(&mut window.kind);
+        }
+    }
+
+    /// Why a fault cannot hit a node now. A member can be removed while it is down, but not while its data or its address is at stake.
+    fn obstacle(
+        &self,
+        (fault, removal): (&Fault, Option<Removal>),
+        node: usize,
+        runs: bool,
+    ) -> Option<&'static str> {
+        let changes_place =
+            |fault: &Fault| fault.node_effects().data != Data::Kept || matches!(fault, Fault::Move(_));
+        let mut others = self.active.iter().filter(|other| other.nodes.contains(&node));
+        if (removal.is_some() || changes_place(fault)) && others.clone().any(|other| other.removal.is_some())
+        {
+            Some("was being removed")
+        } else if removal.is_some() {
+            let is_taken = others.any(|other| changes_place(&other.fault));
+            is_taken.then_some("was being damaged, restored or moved")
+        } else {
+            (!runs && fault.needs_running_node()).then_some("was not running")
+        }
+    }
+
+    /// Records a fault that could not be injected, and why. Returns its label, which is the usual one unless another is given.
+    pub(crate) fn give_up(
+        &mut self,
+        now: Nanos,
+        plan_index: usize,
+        fault: (&PlannedFault, Option<String>),
+        why: String,
+    ) -> String {
+        let window = self.open(plan_index, fault, Vec::new(), now);
+        let window = &mut self.windows[window].1;
+        window.evidence.push(evidence_of(false, why));
+        window.label.clone()
+    }
+
+    fn open(
+        &mut self,
+        plan_index: usize,
+        (fault, own_label): (&PlannedFault, Option<String>),
+        names: Vec<String>,
+        injecting: Nanos,
+    ) -> usize {
+        let window = FaultWindow {
+            kind: fault.action.name().to_owned(),
+            label: own_label.unwrap_or_else(|| label(fault, &names)),
+            targets: names,
+            injecting,
+            injected: None,
+            healing: None,
+            healed: None,
+            evidence: Vec::new(),
+            recovery: Recovery::default(),
+        };
+        self.windows.push((plan_index, window));
+        self.windows.len() - 1
+    }
+
+    /// Performs a step and records the evidence. Returns false if the step is still in progress.
+    async fn step(&mut self, testbed: &mut impl Testbed, active: &Active, step: Step) -> Result<bool> {
+        testbed.act_at_once(self.acts_at_once);
+        let rng = self.target_picker.rng();
+        let mut injection = Injection::new(active.plan_index, &active.nodes, active.length, rng);
+        let result = match (step, &active.links) {
+            (Step::Inject, None) if active.removal.is_some() => {
+                let via = active.removal.and_then(|removal| removal.via);
+                testbed.remove_original(via, &mut injection).await.map(|()| true)
+            }
+            (Step::Heal, None) if active.removal.is_some() => testbed.replace_removed(&mut injection).await,
+            (Step::Inject, None) => active.fault.inject(testbed, &mut injection).await.map(|()| true),
+            (Step::Inject, Some(links)) => testbed
+                .inject_link_fault(links, &mut injection)
+                .await
+                .map(|()| true),
+            (Step::Heal, None) => active.fault.heal(testbed, &mut injection).await,
+            (Step::Heal, Some(links)) => testbed
+                .heal_link_fault(links, &mut injection)
+                .await
+                .map(|()| true),
+            (Step::Abandon, _) => {
+                testbed.discard_copies(&mut injection);
+                Ok(true)
+            }
+        };
+        let Injection {
+            evidence,
+            overlooked,
+            took_effect,
+            ..
+        } = injection;
+        self.overlooked.extend(overlooked);
+        if testbed.is_proving(active.plan_index) {
+            self.unproven.insert(active.plan_index);
+        }
+        let window = &mut self.windows[active.window].1;
+        window.evidence.extend(evidence);
+        if took_effect.is_some() && window.injected.is_some() {
+            // Its nodes served normally until then, so the outage starts here.
+            (window.injected, window.healing) = (took_effect, took_effect);
+        }
+        result
+    }
+
+    /// Adds the proofs that have arrived to their windows.
+    pub(crate) fn collect_proofs(&mut self, testbed: &mut impl Testbed) {
+        for proof in testbed.take_proofs() {
+            self.unproven.remove(&proof.number);
+            let mut windows = self.windows.iter_mut();
+            let Some((_, window)) = windows.rfind(|(plan_index, _)| *plan_index == proof.number) else {
+                continue;
+            };
+            window.evidence.extend(proof.evidence);
+            // Healing waits for the proof of the injection.
+            match (proof.result, window.healing) {
+                (Ok(()), None) => window.injected = Some(proof.at),
+                (Ok(()), Some(_)) => window.healed = Some(proof.at),
+                (Err(error), None) => {
+                    let doing = format!("could not be injected: {}", window.label);
+                    testbed.errors().add_tool_error(&error, &doing);
+                }
+                (Err(error), Some(_)) => {
+                    let doing = format!("could not be healed: {}", window.label);
+                    testbed.errors().add(&error, &doing);
+                }
+            }
+        }
+    }
+
+    /// Heals a fault, and returns its label. Returns `None` if the fault is not in force, or if healing takes longer: then it stays
+    /// [in force](Injector::is_in_force) until a later call.
+    pub(crate) async fn heal(
+        &mut self,
+        testbed: &mut impl Testbed,
+        plan_index: usize,
+    ) -> Result<Option<String>> {
+        self.collect_proofs(testbed);
+        let at = self
+            .active
+            .iter()
+            .position(|active| active.plan_index == plan_index);
+        let Some(at) = at.filter(|_| !self.unproven.contains(&plan_index)) else {
+            return Ok(None);
+        };
+        let active = self.active.remove(at);
+        let window = active.window;
+        self.windows[window].1.healing.get_or_insert(testbed.now());
+        let healed = self.step(testbed, &active, Step::Heal).await;
+        if !matches!(healed, Ok(true)) {
+            // It is still in force, at least in part.
+            self.active.insert(at, active);
+            return healed.map(|_| None);
+        }
+        if !self.unproven.contains(&plan_index) {
+            let earlier = self.windows[window].1.healed.replace(testbed.now());
+            debug_assert!(earlier.is_none(), "fault {plan_index} was healed twice");
+        }
+        Ok(Some(self.windows[window].1.label.clone()))
+    }
+
+    /// Records whether the `until` condition of a fault held, before it is healed.
+    pub(crate) fn ended_by(&mut self, now: Nanos, plan_index: usize, until: Condition, held: bool) {
+        let Some(active) = self.active.iter().find(|active| active.plan_index == plan_index) else {
+            return;
+        };
+        let window = &mut self.windows[active.window].1;
+        // Already recorded: a fault that takes long to heal comes here again.
+        if window.healing.is_some() {
+            return;
+        }
+        let lasted = Duration::from_nanos(now.saturating_sub(window.injecting));
+        // That the condition held does not prove that the fault had an effect.
+        window.evidence.push(if held {
+            neutral_evidence(format!("ended {lasted:.1?} after it began, when {until}"))
+        } else {
+            evidence_of(false, format!("{until} did not hold within {lasted:.1?}"))
+        });
+    }
+
+    /// Adds to the evidence of a fault that is in force.
+    pub(super) fn note(&mut self, plan_index: usize, evidence: Evidence) {
+        if let Some(active) = self.active.iter().find(|active| active.plan_index == plan_index) {
+            self.windows[active.window].1.evidence.push(evidence);
+        }
+    }
+
+    /// Whether a fault was injected and is not healed yet.
+    pub(crate) fn is_in_force(&self, plan_index: usize) -> bool {
+        self.active.iter().any(|active| active.plan_index == plan_index)
+    }
+
+    /// All faults so far, each with its index in `plan`. Only those in force have their sides.
+    pub(super) fn hits<'a>(&'a self, plan: &'a [PlannedFault]) -> impl Iterator<Item = (usize, Hit<'a>)> {
+        self.windows.iter().map(move |(plan_index, window)| {
+            let active = self.active.iter().find(|active| active.plan_index == *plan_index);
+            let first_side = match active.and_then(|active| active.links).map(|links| links.route) {
+                Some(Route::Between { first, .. }) => Some(first),
+                _ => None,
+            };
+            let fault = &plan[*plan_index].action;
+            (
+                *plan_index,
+                Hit {
+                    window,
+                    fault,
+                    first_side,
+                },
+            )
+        })
+    }
+
+    /// When a fault has last begun or ended.
+    pub(super) fn last_change(&self) -> Nanos {
+        crate::analysis::last_change(&self.windows)
+    }
+
+    /// When a fault that is in force was confirmed.
+    pub(crate) fn injected_at(&self, plan_index: usize) -> Option<Nanos> {
+        let active = self
+            .active
+            .iter()
+            .find(|active| active.plan_index == plan_index)?;
+        self.windows[active.window].1.injected
+    }
+
+    /// Heals all faults that are still in force. Continues after errors, and returns them.
+    pub(crate) async fn heal_all(&mut self, testbed: &mut impl Testbed) -> Vec<ClusterError> {
+        for active in std::mem::take(&mut self.active) {
+            // This only discards pending work and cannot fail.
+            let _ = self.step(testbed, &active, Step::Abandon).await;
+            self.active.push(active);
+        }
+        let until = testbed.now() + HEAL_TIMEOUT.as_nanos() as Nanos;
+        let mut failed = Vec::new();
+        loop {
+            // In reverse order, because faults can build on each other.
+            let in_force: Vec<usize> = self.active.iter().map(|active| active.plan_index).collect();
+            let mut waits = false;
+            for plan_index in in_force.into_iter().rev() {
+                match self.heal(testbed, plan_index).await {
+                    Ok(healed) => waits |= healed.is_none(),
+                    Err(error) => failed.push(error),
+                }
+            }
+            let next = testbed.now() + HEAL_POLL_INTERVAL.as_nanos() as Nanos;
+            self.collect_proofs(testbed);
+            // A proof has a deadline of its own.
+            let is_over = self.unproven.is_empty() && (!waits || next > until);
+            if is_over || !failed.is_empty() || !testbed.wait_until(next).await {
+                return failed;
+            }
+        }
+    }
+
+    /// Damage that no node reported, one sentence each.
+    pub(crate) fn take_unreported_damage(&mut self) -> Vec<String> {
+        std::mem::take(&mut self.overlooked)
+    }
+
+    /// All faults that were injected or given up, in the order of the plan, each with its index there.
+    pub(crate) fn into_windows(mut self) -> Vec<(usize, FaultWindow)> {
+        self.windows.sort_by_key(|(plan_index, _)| *plan_index);
+        self.windows
+    }
+}
+
+impl Fault {
+    /// Whether it has no effect on a node that is not running.
+    pub(crate) fn needs_running_node(&self) -> bool {
+        self.on_links().is_none() && !self.node_effects().adds_member
+    }
+}
+
+/// Why a fault that waited for its `when` condition was not injected.
+pub(crate) fn condition_never_held(fault: &PlannedFault) -> String {
+    let when = fault.when.map_or_else(String::new, |when| when.to_string());
+    format!("{when} never held; nothing was done")
+}
+
+/// One line for reports: the fault with its target as resolved.
+fn label(fault: &PlannedFault, names: &[String]) -> String {
+    let targets = names.join(" ");
+    let asked = fault.target.to_string();
+    match asked == targets || names.is_empty() {
+        true => fault.action.describe(&asked),
+        false if fault.action.node_effects().adds_member => fault.action.describe(&targets),
+        false => fault.action.describe(&format!("{asked} {targets}")),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used)]
+
+    use reports::record::{NodeSample, Role};
+
+    use super::*;
+    use crate::scenario::ScenarioSpec;
+    use crate::testbed::fake::Fake;
+    use crate::testbed::run_now;
+
+    #[test]
+    fn a_fault_restarts_only_the_nodes_that_it_has_ended() {
+        let text = "name: kills\nduration: 20s\nfaults:\n\
+                    - kill: { target: leader, at: 5s, for: 4s }\n- kill: { target: n2, at: 6s, for: 1s }\n";
+        let scenario = ScenarioSpec::parse("kills.yaml", text).unwrap_or_else(|error| panic!("{error}"));
+        let mut testbed = Fake::new(3);
+        testbed
+            .monitor()
+            .log()
+            .note(1, NodeSample::bare("n2", 0, Role::Leader));
+        let mut injector = Injector::new(1);
+        for (number, fault) in scenario.expand().iter().enumerate() {
+            run_now(injector.inject(&mut testbed, number, fault)).unwrap();
+        }
+        run_now(injector.heal(&mut testbed, 1)).unwrap();
+        assert_eq!(testbed.running(), [true, false, true]);
+        run_now(injector.heal(&mut testbed, 0)).unwrap();
+        assert_eq!(testbed.running(), [true; 3]);
+
+        let windows = injector.into_windows();
+        let doubts: Vec<Option<&str>> = windows.iter().map(|(_, window)| window.doubt()).collect();
+        assert_eq!(doubts, [None, Some("n2 was not running; nothing was done to it")]);
+        assert_eq!(windows[1].1.targets, [""; 0], "only the first fault excuses n2");
+    }
+}

@@ -1,0 +1,261 @@
+//! The monitor polls the state of every node directly and keeps the samples.
+//!
+//! It reaches nodes that clients cannot, so it also knows a leader behind a partition. Its samples prove nothing about the time between
+//! two polls. A poll costs a node one response from memory. From time to time it costs a second one for the state digest at a common
+//! index, so that states can be compared while they change.
+
+use std::sync::{Arc, Mutex, MutexGuard};
+use std::time::Duration;
+
+use loadgen::RunClock;
+use record::sample_log::SampleLog;
+use record::{Nanos, NodeSample, Role};
+use tokio::task::JoinSet;
+use tokio::time::{Instant, MissedTickBehavior, sleep, timeout};
+
+use crate::cluster::{Cluster, NodeNames, SharedPid};
+use crate::store::Observer;
+use crate::syntax::{Condition, Occurrence, Quantity};
+
+pub(crate) use crate::analysis::events::{Awaited, ClusterEvent, ClusterEvents};
+pub use record::sample_log::{OnSample, SAMPLE_INTERVAL};
+
+#[doc(hidden)]
+pub use crate::compat::monitor::*;
+
+/// Upper bound for two polls of a node, with or without a response.
+const TWO_POLLS_TIMEOUT: Duration = Duration::from_secs(10);
+type Observers = Vec<Option<Box<dyn Observer>>>;
+
+/// All samples so far. Clones share them.
+#[derive(Clone)]
+pub struct Monitor {
+    log: SampleLog,
+    events: ClusterEvents,
+    /// That of the samples; `None` where time is virtual.
+    clock: Option<RunClock>,
+    /// New observers for nodes that have moved, to use from the next poll on.
+    new_observers: Arc<Mutex<Observers>>,
+}
+
+/// Stops the monitor when dropped.
+pub struct MonitorGuard {
+    _tasks: JoinSet<()>,
+}
+
+impl Monitor {
+    /// Starts to poll the nodes of a cluster. Samples have the time of `clock`.
+    pub fn start(cluster: &Cluster, clock: RunClock, on_sample: OnSample) -> (Monitor, MonitorGuard) {
+        let nodes = cluster.nodes();
+        let names = nodes.iter().map(|node| node.name().to_owned()).collect();
+        let events = ClusterEvents::new(names, cluster.serves_anywhere());
+        let monitor = Monitor {
+            clock: Some(clock),
+            ..Monitor::with_events(nodes.len(), events, on_sample)
+        };
+        let mut tasks = JoinSet::new();
+        for (number, (node, observer)) in nodes.iter().zip(cluster.observers()).enumerate() {
+            let poller = NodePoller {
+                number,
+                name: node.name().to_owned(),
+                process: node.shared_pid(),
+                observer,
+                limit: cluster.sample_timeout(),
+                names: cluster.names().clone(),
+            };
+            tasks.spawn(poller.run(monitor.clone(), clock));
+        }
+        (monitor, MonitorGuard { _tasks: tasks })
+    }
+
+    /// Creates an observer without samples.
+    pub(crate) fn of(nodes: usize, on_sample: OnSample) -> Monitor {
+        Monitor::with_events(nodes, ClusterEvents::of(nodes), on_sample)
+    }
+
+    fn with_events(nodes: usize, events: ClusterEvents, mut on_sample: OnSample) -> Monitor {
+        let follower = events.clone();
+        let on_sample = move |sample: &NodeSample| {
+            on_sample(sample);
+            follower.sampled(sample);
+        };
+        Monitor {
+            log: SampleLog::new(nodes, Box::new(on_sample)),
+            events,
+            clock: None,
+            new_observers: Arc::new(Mutex::new((0..nodes).map(|_| None).collect())),
+        }
+    }
+
+    /// Where the samples are kept.
+    pub(crate) fn log(&self) -> &SampleLog {
+        &self.log
+    }
+
+    /// What the cluster has done, according to the samples and to whoever else reports there.
+    pub(crate) fn events(&self) -> &ClusterEvents {
+        &self.events
+    }
+
+    /// Records an event of this moment in a cluster of real nodes.
+    pub(crate) fn note_now(&self, kind: Occurrence, node: usize) {
+        self.events.note(kind, node, self.now());
+    }
+
+    fn now(&self) -> Nanos {
+        self.clock.map_or(0, |clock| clock.now())
+    }
+
+    /// Records that the process of a node has ended or started. Samples from before its end no longer count.
+    pub fn set_down(&self, node: usize, down: bool) {
+        self.log.set_down(node, down);
+        if down {
+            self.events.ended(node);
+        } else {
+            self.events.started(node, self.now());
+        }
+    }
+
+    /// Replaces the observer of a node that has moved to another address.
+    pub(crate) fn follow(&self, node: usize, observer: Option<Box<dyn Observer>>) {
+        self.new_observers()[node] = observer;
+    }
+
+    /// The leader of the latest term, according to the last samples.
+    pub fn leader(&self) -> Option<usize> {
+        self.log.leader()
+    }
+
+    /// The name of the leader according to all nodes. It may be a node that is not observed.
+    pub fn leader_name(&self) -> Option<String> {
+        self.log.leader_name()
+    }
+
+    /// Term and index of the last log entry of a node in its last response, in the order in which Raft compares logs (§5.4.1 of the
+    /// paper). A deposed leader may have the longest log, but not the most up-to-date one.
+    pub fn up_to_date(&self, node: usize) -> (u64, u64) {
+        self.log.up_to_date(node)
+    }
+
+    /// Whether a condition holds, according to the last response of each node.
+    pub fn holds(&self, condition: Condition) -> bool {
+        let (quantity, comparison, value) = match condition {
+            Condition::Leader { is, node } => {
+                let wanted = node.map(|number| usize::from(number) - 1);
+                return (self.leader() == wanted) == is;
+            }
+            Condition::Number {
+                quantity,
+                comparison,
+                value,
+            } => (quantity, comparison, value),
+        };
+        let number = match quantity {
+            Quantity::Term => self.log.term(),
+            Quantity::Commit => self.log.commit(),
+            Quantity::FollowerLag => self.log.follower_lag(),
+        };
+        comparison.holds(number, value)
+    }
+
+    /// All samples by time.
+    pub fn samples(&self) -> Vec<NodeSample> {
+        self.log.samples()
+    }
+
+    /// All samples after the first `known` ones, in the order of the responses.
+    pub fn since(&self, known: usize) -> Vec<NodeSample> {
+        self.log.since(known)
+    }
+
+    /// Waits for a complete new poll of every node, with or without a response.
+    pub async fn sample_now(&self) {
+        let nodes: Vec<usize> = (0..self.log.polls().len()).collect();
+        self.wait_for_samples_of(&nodes).await;
+    }
+
+    /// Waits for a complete new poll of these nodes.
+    pub(crate) async fn wait_for_samples_of(&self, nodes: &[usize]) {
+        let before = self.log.polls();
+        // The current poll may have begun before this call, but the next one has not.
+        let is_polled = |polls: &[u64]| nodes.iter().all(|node| polls[*node] >= before[*node] + 2);
+        let deadline = Instant::now() + TWO_POLLS_TIMEOUT;
+        while !is_polled(&self.log.polls()) {
+            if Instant::now() > deadline {
+                // A polling task has ended, so no more samples will come.
+                return tracing::error!("a node was not polled within {TWO_POLLS_TIMEOUT:?}");
+            }
+            sleep(SAMPLE_INTERVAL / 2).await;
+        }
+    }
+
+    fn new_observers(&self) -> MutexGuard<'_, Observers> {
+        self.new_observers
+            .lock()
+            .expect("no thread panics while it holds the lock")
+    }
+}
+
+/// The polling task of a node.
+struct NodePoller {
+    number: usize,
+    name: String,
+    process: SharedPid,
+    observer: Box<dyn Observer>,
+    /// Without a response within this time, the node is unreachable.
+    limit: Duration,
+    /// What all nodes call themselves.
+    names: NodeNames,
+}
+
+impl NodePoller {
+    async fn run(mut self, monitor: Monitor, clock: RunClock) {
+        let mut ticks = tokio::time::interval(SAMPLE_INTERVAL);
+        ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        let mut compared_at = 0;
+        loop {
+            ticks.tick().await;
+            if let Some(observer) = monitor.new_observers()[self.number].take() {
+                self.observer = observer;
+            }
+            let mut sample = self.poll().await;
+            sample.time = clock.now();
+            let comparison = monitor.log.comparison(sample.time);
+            if sample.is_answer() && comparison != compared_at {
+                let digest = timeout(self.limit, self.observer.digest_at(comparison)).await;
+                sample.compared = digest.ok().flatten().map(|digest| (comparison, digest));
+                if sample.compared.is_some() {
+                    compared_at = comparison;
+                }
+            }
+            monitor.log.note(self.number, sample);
+        }
+    }
+
+    async fn poll(&mut self) -> NodeSample {
+        let process = self.process.get();
+        let response = timeout(self.limit, self.observer.sample()).await;
+        let Ok(Some(mut sample)) = response else {
+            return NodeSample::bare(&self.name, 0, Role::Unreachable);
+        };
+        sample.node.clone_from(&self.name);
+        self.names.translate_sample(&mut sample);
+        if sample.incarnation.is_none() && process == self.process.get() {
+            // The node does not report its incarnation. The process id identifies it if it did not change during the poll.
+            sample.incarnation = process.map(|process| format!("{:x}", process.as_raw()));
+        }
+        sample
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// A run must end even if a polling task has ended before.
+    #[tokio::test(start_paused = true)]
+    async fn samples_of_a_node_that_nobody_polls_are_not_awaited_forever() {
+        let monitor = Monitor::of(1, Box::new(|_| {}));
+        assert!(timeout(2 * TWO_POLLS_TIMEOUT, monitor.sample_now()).await.is_ok());
+    }
+}

@@ -1,0 +1,132 @@
+//! Holds that `chaos/docs/matrix.md` says what the declarations say. `UPDATE_GOLDEN=1` rewrites its tables.
+
+#![allow(clippy::unwrap_used)]
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
+
+use storefile::StoreFile;
+
+use super::site::{Control, Site};
+use crate::fault::tests::samples;
+use crate::store::{Capability, Store};
+use crate::testbed::Engine;
+
+/// The line of the page after which everything is generated.
+const MARKER: &str = "<!-- Generated from the declarations: UPDATE_GOLDEN=1 cargo test -p chaos matrix -->\n";
+
+/// A title, and whether a capability is offered under it.
+type Column<'a> = (&'a str, Box<dyn Fn(Capability) -> bool + 'a>);
+
+/// Each kind of fault with what its faults may need, and then what is no fault.
+fn rows() -> Vec<(String, BTreeSet<Vec<Capability>>)> {
+    let mut faults = BTreeMap::<String, BTreeSet<_>>::new();
+    for fault in samples() {
+        faults
+            .entry(format!("`{}`", fault.name()))
+            .or_default()
+            .insert(fault.capabilities());
+    }
+    let others = [
+        ("`remove`", Capability::Removal),
+        ("`target: leader`, `follower` …", Capability::Leader),
+        ("`watches`", Capability::Watches),
+        ("`scans`", Capability::Scans),
+        ("`sessions`", Capability::Sessions),
+    ];
+    let others = others.map(|(name, capability)| (name.to_owned(), BTreeSet::from([vec![capability]])));
+    faults.into_iter().chain(others).collect()
+}
+
+fn line(first: &str, cells: impl Iterator<Item = String>) -> String {
+    format!("| {first} | {} |\n", cells.collect::<Vec<_>>().join(" | "))
+}
+
+fn head(titles: &[&str]) -> String {
+    line("", titles.iter().map(ToString::to_string)) + &"|---".repeat(titles.len() + 1) + "|\n"
+}
+
+fn table(columns: &[Column<'_>]) -> String {
+    let mut text = head(&columns.iter().map(|(title, _)| *title).collect::<Vec<_>>());
+    for (name, variants) in rows() {
+        let cell = |(_, offers): &Column<'_>| {
+            let possible = variants
+                .iter()
+                .filter(|needs| needs.iter().all(|need| offers(*need)));
+            match possible.count() {
+                0 => "–".to_owned(),
+                count if count == variants.len() => "yes".to_owned(),
+                _ if name == "`power-loss`" && !offers(Capability::TornWrites) => "not torn".to_owned(),
+                _ if name == "`disk`" && !offers(Capability::Disks) => "no errors".to_owned(),
+                _ => panic!("the legend has no word for a part of {name}"),
+            }
+        };
+        text += &line(&name, columns.iter().map(cell));
+    }
+    text
+}
+
+fn tables() -> String {
+    // Only tests know the example.
+    let names = Store::names().into_iter().filter(|name| *name != "lines");
+    let mut stores: Vec<(&str, Store)> = names.map(|name| (name, name.parse().unwrap())).collect();
+    let command = serde_json::json!({ "command": ["my-store", "{data}"] });
+    stores.push(("command", serde_json::from_value(command).unwrap()));
+    let text = concat!(
+        include_str!("../../../../tests/cluster/own_store/tiny.yaml"),
+        include_str!("../../../../tests/cluster/own_store/operators.fragment")
+    );
+    let file = StoreFile::parse(Path::new("/tiny.yaml"), text).unwrap();
+    stores.push(("store file", Store::from_file(file)));
+    let by_store = stores
+        .iter()
+        .map(|(name, store)| -> Column<'_> { (name, Box::new(|need| store.offers(need))) });
+    let by_store = table(&by_store.collect::<Vec<_>>());
+
+    let sites = [
+        ("this machine", Site::ThisMachine),
+        ("other hosts", Site::OtherHosts),
+        ("external, `restart`", Site::External(Control::Restart)),
+        ("external, no `restart`", Site::External(Control::NoCommand)),
+        ("external containers", Site::External(Control::Container)),
+        ("external pods", Site::External(Control::Pod)),
+    ];
+    let by_site = sites.map(|(title, site)| -> Column<'_> {
+        (title, Box::new(move |need| site.offers(need, &Store::Raft)))
+    });
+    let simulator: Column<'_> = ("simulator", Box::new(|need| Store::Raft.offers(need)));
+    let by_site = table(&by_site.into_iter().chain([simulator]).collect::<Vec<_>>());
+
+    let mut places = head(&stores.iter().map(|(name, _)| *name).collect::<Vec<_>>());
+    let mut row = |title: &str, is_possible: fn(&Store) -> bool| {
+        let cells = stores
+            .iter()
+            .map(|(_, store)| if is_possible(store) { "yes" } else { "–" });
+        places += &line(title, cells.map(str::to_owned));
+    };
+    row("this machine", |store| Engine::Process.runs(store));
+    row("other hosts", |store| store.info().needs_this_machine.is_none());
+    row("other hosts, with `power-loss`", |store| {
+        store.info().needs_this_machine.is_none() && Site::OtherHosts.offers(Capability::PowerLoss, store)
+    });
+    row("external", |store| {
+        Site::External(Control::Restart).offers(Capability::PeerLinks, store)
+    });
+    row("external, with `tls`", |store| store.info().takes_tls);
+    row("simulator", |store| Engine::Sim.runs(store));
+    format!(
+        "\n## Faults by store\n\n{by_store}\n## Faults by place and engine\n\n{by_site}\n## Places and engines by store\n\n{places}"
+    )
+}
+
+#[test]
+fn the_page_has_the_tables_of_the_declarations() {
+    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs/matrix.md");
+    let page = std::fs::read_to_string(&path).unwrap();
+    let (head, stored) = page.split_once(MARKER).unwrap();
+    let tables = tables();
+    if std::env::var_os("UPDATE_GOLDEN").is_some() {
+        return std::fs::write(&path, [head, MARKER, &tables].concat()).unwrap();
+    }
+    assert!(stored == tables, "UPDATE_GOLDEN=1 writes these tables:\n{tables}");
+}

@@ -1,0 +1,310 @@
+//! `faults: { episodes: 1 }`: draws the size, the settings, the load, the background and the episodes of a run from its seed.
+//!
+//! What can be drawn is data, in `chaos/generator`: patterns, the steps of free episodes, loads and backgrounds, all in the syntax of
+//! scenarios, with [choices](crate::analysis::drawing). The generator makes the choices, and draws again if the linter or the [`Limits`] of the run refuse the
+//! result. So it knows no kind of fault and no store.
+//!
+//! This is swarm testing (Groce et al., ISSTA 2012): a run has only some of the patterns and faults. They are [dealt](Topic::deal), not
+//! drawn, so that a few consecutive seeds have them all.
+//!
+//! Any change of what a seed draws, here or in the data, needs a new [version](Generator::NEWEST) once this one is released.
+
+mod library;
+mod limits;
+mod setup;
+#[cfg(test)]
+mod tests;
+
+use std::time::Duration;
+
+use crate::analysis::drawing::{Draft, Topic, Weighted, decide};
+use rand::RngExt;
+use rand::seq::IndexedRandom;
+use rand_chacha::ChaCha8Rng;
+use storefile::model::Episodes;
+
+use self::library::{Background, Library};
+use self::limits::Limits;
+use super::admit::Site;
+use super::{FaultsSpec, Problem, ScenarioSpec, Share, Spanned, Store};
+use crate::fault::episode::{Episode, Step};
+use crate::store::Capability;
+
+/// Steps are drawn without knowing the state of the cluster: many wait for an event that does not come, or find their node down.
+const EFFECTIVE_FAULTS_DEFAULT: Share = Share(40);
+/// Enough episodes are drawn for a store with this failover time, unless the scenario has one. The run starts those that fit.
+const FAILOVER_TIME_MIN: Duration = Duration::from_millis(200);
+/// In multiples of `T`, with the wait before it. Episodes take longer on average.
+const EPISODE_LENGTH: u32 = 4;
+/// A run that has had all of these ends early.
+const EPISODES_MAX: u32 = 5_000;
+/// So many draws of a pattern or a step that are all refused mean that the run cannot have it.
+const ATTEMPTS: usize = 12;
+/// Two of five runs remove members, if the store can.
+const REMOVALS: [bool; 5] = [true, true, false, false, false];
+
+/// The generator of episodes, in one of its versions.
+#[derive(Debug, Clone, PartialEq)]
+pub struct Generator {
+    version: Spanned<u32>,
+    site: Site,
+    /// What the store and the site offer, but this machine does not.
+    lacks: Vec<Capability>,
+}
+
+impl Generator {
+    /// The newest version, which is also the only one.
+    pub(crate) const NEWEST: u32 = 1;
+
+    pub(super) fn new(version: Spanned<u32>) -> Generator {
+        Generator {
+            version,
+            site: Site::ThisMachine,
+            lacks: Vec::new(),
+        }
+    }
+
+    /// Lets it draw only what this site offers.
+    pub(super) fn limit_to(&mut self, site: Site) {
+        self.site = site;
+    }
+
+    fn offers(&self, capability: Capability, store: &Store) -> bool {
+        store.offers(capability) && self.site.offers(capability, store) && !self.lacks.contains(&capability)
+    }
+
+    pub(super) fn version(&self) -> u32 {
+        self.version.value
+    }
+
+    /// Reports why nothing can be drawn for a scenario.
+    pub(super) fn check(&self, scenario: &ScenarioSpec, problems: &mut Vec<Problem>) {
+        let place = self.version.location();
+        if self.version() != Generator::NEWEST {
+            let message = format!(
+                "there is no version {} of the generator of episodes",
+                self.version()
+            );
+            problems.push(Problem::error(place, message).note(format!("allowed: {}", Generator::NEWEST)));
+        }
+        if scenario.steps().next().is_some() {
+            let message = "the generator draws `episodes` and `background`, and the scenario has its own";
+            problems.push(Problem::error(place, message).note("leave out these, or `faults`"));
+        }
+        match Library::get() {
+            Ok(library) => scenario.check_drawn_settings(&library.of(&scenario.cluster.target), problems),
+            Err(error) => problems.push(Problem::error(place, error.to_owned())),
+        }
+    }
+
+    /// The scenario with everything drawn.
+    pub(super) fn draw(&self, mut scenario: ScenarioSpec, seed: u64) -> ScenarioSpec {
+        scenario.faults = FaultsSpec::default();
+        // The linter has reported it.
+        let Ok(library) = Library::get() else {
+            return scenario;
+        };
+        let store = &library.of(&scenario.cluster.target);
+        scenario
+            .checks
+            .effective_faults
+            .get_or_insert(EFFECTIVE_FAULTS_DEFAULT);
+        // Elsewhere, the hosts have been counted for the size that the scenario has.
+        if self.site == Site::ThisMachine {
+            scenario.draw_size(&library.runs, store, seed);
+        }
+        if self.offers(Capability::Settings, &scenario.cluster.target) {
+            scenario.draw_settings(store, seed);
+        }
+        scenario.draw_load(&library.runs, seed);
+        let limits = Limits {
+            scenario: &scenario,
+            generator: self,
+            store,
+            removes: Topic::Removal.deal(&REMOVALS, 1, (seed, 0))[0]
+                && self.offers(Capability::Removal, &scenario.cluster.target),
+        };
+        let swarm = Swarm::deal(library, limits, seed);
+        let episodes = swarm.episodes();
+        let first = episodes.first().filter(|_| store.survives_delays);
+        let background = first.map(|first| swarm.background(first));
+        (scenario.episodes, scenario.background) = (episodes, background.unwrap_or_default());
+        scenario
+    }
+}
+
+impl Library {
+    /// What a store allows to be drawn.
+    fn of(&self, store: &Store) -> Episodes {
+        match store.info().file {
+            Some(file) => file.episodes.clone(),
+            None if *store == Store::Raft => self.reference_store.clone(),
+            None => Episodes::default(),
+        }
+    }
+}
+
+impl ScenarioSpec {
+    /// The scenario whose generator, if it has one, draws nothing that needs this capability, unless this machine `has_it`.
+    pub(crate) fn drawing_if(
+        mut self,
+        capability: Capability,
+        has_it: impl FnOnce() -> bool,
+    ) -> ScenarioSpec {
+        if let FaultsSpec::Episodes(generator) = &mut self.faults
+            && !has_it()
+        {
+            generator.lacks.push(capability);
+        }
+        self
+    }
+}
+
+/// The patterns and the faults of one run.
+struct Swarm<'a> {
+    library: &'a Library,
+    limits: Limits<'a>,
+    seed: u64,
+    patterns: Vec<&'a Weighted>,
+    /// The patterns that every run has.
+    regular: Vec<&'a Weighted>,
+    faults: Vec<&'a Weighted>,
+}
+
+impl<'a> Swarm<'a> {
+    /// Passes over what the run cannot have.
+    fn deal(library: &'a Library, limits: Limits<'a>, seed: u64) -> Swarm<'a> {
+        let (runs, steps) = (&library.runs, &library.steps);
+        let mut swarm = Swarm {
+            library,
+            limits,
+            seed,
+            patterns: Vec::new(),
+            regular: Vec::new(),
+            faults: Vec::new(),
+        };
+        let rng = &mut Topic::Patterns.rng(seed, 0);
+        let mut is_possible = |pattern: &&Weighted| swarm.pattern(pattern, rng).is_some();
+        let regular = Weighted::copies(&runs.regular)
+            .into_iter()
+            .filter(&mut is_possible)
+            .collect();
+        let dealt = Topic::Patterns.deal(&Weighted::copies(&library.patterns), runs.patterns, (seed, 0));
+        let patterns = dealt
+            .into_iter()
+            .filter(is_possible)
+            .take(runs.patterns)
+            .collect();
+
+        let rng = &mut Topic::Faults.rng(seed, 0);
+        let mut is_possible = |fault: &&Weighted| {
+            swarm
+                .extended(&Draft::free(&steps.roles, rng), &[*fault], rng)
+                .is_some()
+        };
+        let mut faults: Vec<_> = Weighted::copies(&steps.common)
+            .into_iter()
+            .filter(&mut is_possible)
+            .collect();
+        let dealt = Topic::Faults.deal(&Weighted::copies(&steps.faults), runs.faults, (seed, 0));
+        faults.extend(dealt.into_iter().filter(is_possible).take(runs.faults));
+        (swarm.patterns, swarm.regular, swarm.faults) = (patterns, regular, faults);
+        swarm
+    }
+
+    fn episodes(&self) -> Vec<Episode> {
+        let scenario = self.limits.scenario;
+        let failover_time = scenario.failover_time.map_or(FAILOVER_TIME_MIN, |time| time.0);
+        let count = scenario
+            .duration
+            .0
+            .div_duration_f64(failover_time * EPISODE_LENGTH)
+            .ceil() as u32;
+        (0..count.min(EPISODES_MAX))
+            .filter_map(|number| self.episode(number))
+            .collect()
+    }
+
+    /// The episode of this number. It depends on no other.
+    fn episode(&self, number: u32) -> Option<Episode> {
+        let (runs, rng) = (
+            &self.library.runs,
+            &mut Topic::Episode.rng(self.seed, number.into()),
+        );
+        let mut happens = |percent: u32| rng.random_range(0..100) < percent;
+        let (is_free, is_extended, is_hurried) =
+            (happens(runs.free), happens(runs.extended), happens(runs.hurried));
+        let is_regular = (number as usize + 1).is_multiple_of(runs.every);
+        let pattern = match self.regular.choose(rng) {
+            Some(regular) if is_regular => Some(regular),
+            _ if is_free => None,
+            _ => self.patterns.choose(rng),
+        };
+        let drawn = pattern.and_then(|pattern| self.pattern(pattern, rng));
+        let (_, episode) = match drawn {
+            Some(drawn) if is_extended && !is_regular => {
+                self.extended(&drawn.0, &self.faults, rng).unwrap_or(drawn)
+            }
+            Some(drawn) => drawn,
+            None => self.free(rng)?,
+        };
+        Some(Episode {
+            // Nodes that are still down would count towards an outage.
+            wait: !is_hurried || is_regular || number == 0 || !self.limits.store.survives_total_outages,
+            stream: Some(number),
+            ..episode
+        })
+    }
+
+    fn pattern(&self, pattern: &Weighted, rng: &mut ChaCha8Rng) -> Option<(Draft, Episode)> {
+        (0..ATTEMPTS).find_map(|_| self.accepted(Draft::of(pattern, rng)))
+    }
+
+    fn free(&self, rng: &mut ChaCha8Rng) -> Option<(Draft, Episode)> {
+        let steps = &self.library.steps;
+        let length = decide(&steps.length, rng).read::<u64>().unwrap_or(1);
+        let mut chain = self.extended(&Draft::free(&steps.roles, rng), &self.faults, rng)?;
+        for _ in 1..length {
+            chain = self.extended(&chain.0, &self.faults, rng).unwrap_or(chain);
+        }
+        Some(chain)
+    }
+
+    /// The draft with one more step, which is one of these faults.
+    fn extended(
+        &self,
+        draft: &Draft,
+        faults: &[&Weighted],
+        rng: &mut ChaCha8Rng,
+    ) -> Option<(Draft, Episode)> {
+        (0..ATTEMPTS).find_map(|_| {
+            let mut longer = draft.clone();
+            longer.add(faults.choose(rng)?, &self.library.steps.starts, rng);
+            self.accepted(longer)
+        })
+    }
+
+    fn accepted(&self, draft: Draft) -> Option<(Draft, Episode)> {
+        let episode = draft
+            .episode(self.limits.scenario.cluster.nodes.value)
+            .read()
+            .ok()?;
+        self.limits.allow(&episode, &[]).then_some((draft, episode))
+    }
+
+    /// A background that is possible with this episode, and so with every other.
+    fn background(&self, episode: &Episode) -> Vec<Spanned<Step>> {
+        let (all, rng) = (
+            &self.library.runs.backgrounds,
+            &mut Topic::Background.rng(self.seed, 0),
+        );
+        let dealt = Topic::Background.deal(&Weighted::copies(all), 1, (self.seed, 0));
+        let backgrounds = dealt
+            .into_iter()
+            .filter_map(|one| one.decide(rng).read::<Background>().ok());
+        let mut steps = backgrounds.map(|background| background.steps);
+        steps
+            .find(|steps| self.limits.allow(episode, steps))
+            .unwrap_or_default()
+    }
+}

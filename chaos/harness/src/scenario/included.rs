@@ -1,0 +1,98 @@
+//! The built-in scenarios: the files of `chaos/scenarios`, which the program has with it wherever it runs.
+
+use super::{ScenarioError, ScenarioSpec, Store};
+
+/// A built-in scenario.
+#[derive(Debug)]
+pub(crate) struct Included {
+    /// Its name, which its file has too.
+    pub(crate) name: &'static str,
+    /// The contents of its file.
+    pub(crate) text: &'static str,
+}
+
+macro_rules! included {
+    ($($name:literal,)*) => {
+        &[$(Included {
+            name: $name,
+            text: include_str!(concat!("../../../scenarios/", $name, ".yaml")),
+        },)*]
+    };
+}
+
+/// The files of `chaos/scenarios`, sorted by name. The gallery has more.
+pub(crate) const INCLUDED: &[Included] = included! {
+    "alone",
+    "bit-flip",
+    "bridge-and-chain",
+    "clients-cut-off",
+    "clock-drift",
+    "clock-jump",
+    "deaf-leader",
+    "deposed-leaders",
+    "disk-errors",
+    "disk-full",
+    "disk-stall",
+    "episodes",
+    "flapping-leader",
+    "handover-and-crash",
+    "handovers",
+    "lagging-follower",
+    "large-values",
+    "leader-isolated",
+    "leader-kill",
+    "leader-pauses",
+    "majority-lost",
+    "minority-partition",
+    "misdirected-write",
+    "new-address",
+    "newcomers",
+    "old-backup",
+    "old-messages",
+    "one-hot-key",
+    "power-loss-all",
+    "power-loss-torn",
+    "random-mix",
+    "rare-reads",
+    "rolling-restart",
+    "slow-disk",
+    "slow-links",
+    "split-votes",
+    "stopped-in-order",
+    "torn-connections",
+    "two-of-five",
+    "waves-of-crashes",
+};
+
+impl Included {
+    /// The one with this name.
+    pub(crate) fn find(name: &str) -> Option<&'static Included> {
+        INCLUDED.iter().find(|one| one.name == name)
+    }
+
+    /// Parses it; `store` replaces the one that it names.
+    pub(crate) fn load(&self, store: Option<&Store>) -> Result<ScenarioSpec, ScenarioError> {
+        ScenarioSpec::parse_for(self.name, self.text, store)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used)]
+
+    use std::path::Path;
+
+    use super::*;
+
+    #[test]
+    fn every_file_of_the_folder_is_built_in() {
+        let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../scenarios");
+        let files = std::fs::read_dir(folder).unwrap();
+        let mut files: Vec<String> = files
+            .map(|file| file.unwrap().file_name().into_string().unwrap())
+            .collect();
+        files.sort();
+        let included: Vec<String> = INCLUDED.iter().map(|one| format!("{}.yaml", one.name)).collect();
+        assert_eq!(included, files, "the list in this file, and the folder");
+    }
+}

@@ -1,0 +1,24 @@
+//! The value types of scenario files: numbers with units, targets, links and conditions, each with its location in the
+//! file, and the problems reported about them.
+//!
+//! This module does not depend on scenarios, faults or clusters, which are built from these types.
+
+mod condition;
+mod error;
+mod links;
+mod schema;
+mod target;
+mod time;
+mod units;
+
+pub(crate) use crate::analysis::events::Occurrence;
+pub use condition::{Comparison, Condition, Quantity};
+pub use error::ScenarioError;
+pub use hosts::yaml::{Location, Problem, Severity, Spanned};
+pub use links::{Links, Mode, Shape};
+pub use target::Target;
+pub(crate) use time::Time;
+pub use units::{ByteRate, Drift, Jump, Rate, Share, Span, Within};
+
+#[doc(hidden)]
+pub use crate::compat::syntax::*;

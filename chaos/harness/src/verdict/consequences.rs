@@ -1,0 +1,166 @@
+//! Some faults break a cluster in a way that its store does not promise to survive. What fails from then on is no finding, but what had
+//! failed before stays one.
+
+use crate::analysis::history::{CATCH_UP, Terms, must_survive_damage, undecided_loss};
+use crate::analysis::seconds;
+use record::{Check, CheckName, CheckStatus, FaultWindow, Function, Nanos, Role};
+use stores::store::Ending;
+
+use super::{Measured, RunRecord, invariants, liveness};
+use crate::scenario::ScenarioSpec;
+
+/// The moment at which the faults broke the cluster.
+struct Breakage {
+    at: Nanos,
+    why: String,
+    /// The results that this explains.
+    explains: &'static [CheckStatus],
+}
+
+/// Makes the checks inconclusive that have only failed after the faults broke the cluster.
+pub(super) fn withdraw(
+    scenario: &ScenarioSpec,
+    record: &RunRecord,
+    measured: &Measured,
+    terms: Terms<'_>,
+    checks: &mut [Check],
+) {
+    let Some(breakage) = loss_to_altered_files(terms, checks)
+        .or_else(|| outage_after_altered_files(record, measured, terms))
+        .or_else(|| total_outage(scenario, record, measured, terms))
+    else {
+        return;
+    };
+    let samples = &record.samples[..record.samples.partition_point(|sample| sample.time < breakage.at)];
+    let mut earlier = invariants(scenario, &record.unsupported_checks).judge(samples);
+    earlier.extend(liveness::checks_until(
+        scenario,
+        terms.events.replicas,
+        record,
+        measured,
+        breakage.at,
+    ));
+    let has_crashed = has_crashed_before(terms, breakage.at);
+    for check in checks
+        .iter_mut()
+        .filter(|check| breakage.explains.contains(&check.status))
+    {
+        let had_failed = earlier
+            .iter()
+            .any(|one| one.name == check.name && one.status == check.status)
+            || (check.name == CheckName::NoCrashes && has_crashed);
+        if !had_failed {
+            check.status = CheckStatus::Inconclusive;
+            check.detail += &format!("; but {}", breakage.why);
+        }
+    }
+}
+
+/// Once a cluster has lost committed writes to a damaged or restored node, the nodes that still have them contradict its leader.
+fn loss_to_altered_files(terms: Terms<'_>, checks: &[Check]) -> Option<Breakage> {
+    let proof = undecided_loss(checks)
+        .filter(|_| !must_survive_damage(terms))?
+        .witness
+        .as_ref()?;
+    let writes = proof
+        .operations
+        .iter()
+        .filter(|(invoke, _)| invoke.f != Function::Read);
+    let lost_write = writes.map(|(invoke, _)| invoke.time).max().unwrap_or(0);
+    let faults = terms.events.faults.iter().zip(terms.events.effects);
+    // A fault that was over long before the write has not taken it.
+    let altering = faults.filter(|(window, effect)| {
+        effect.alters_files() && window.healed.is_none_or(|at| at + CATCH_UP >= lost_write)
+    });
+    Some(Breakage {
+        at: altering.filter_map(|(window, _)| window.healing).min()?,
+        why: "the cluster had lost committed writes to a node whose files were damaged or restored"
+            .to_owned(),
+        explains: &[CheckStatus::Liveness, CheckStatus::Violation],
+    })
+}
+
+/// A node that returns on altered files while no majority of the others is available decides what the cluster knows. Patroni, for one,
+/// was seen to promote no standby after that.
+fn outage_after_altered_files(record: &RunRecord, measured: &Measured, terms: Terms<'_>) -> Option<Breakage> {
+    if must_survive_damage(terms) || record.final_write_acknowledged == Some(true) {
+        return None;
+    }
+    let faults = || terms.events.faults.iter().zip(terms.events.effects);
+    let is_away = |node: &String, at: Nanos| {
+        faults().any(|(window, effect)| {
+            (effect.blocks_replication || effect.alters_files())
+                && window.targets.contains(node)
+                && (effect.begins(window)..=window.healed.unwrap_or(Nanos::MAX)).contains(&at)
+        })
+    };
+    let replicas = terms.events.replicas;
+    faults()
+        .filter(|(_, effect)| effect.alters_files())
+        .find_map(|(window, _)| {
+            let at = window.healing?;
+            let intact = replicas.iter().filter(|node| !is_away(node, at)).count();
+            let is_cause =
+                2 * intact <= replicas.len() && measured.writes.first_ack_from(window.healed?).is_none();
+            let why = format!(
+                "{} left no majority with intact files at {}, and the store does not promise to survive that",
+                window.label,
+                seconds(at)
+            );
+            is_cause.then_some(Breakage {
+                at,
+                why,
+                explains: &[CheckStatus::Liveness],
+            })
+        })
+}
+
+/// Some clusters wait for an operator once a process has ended and no majority was left.
+fn total_outage(
+    scenario: &ScenarioSpec,
+    record: &RunRecord,
+    measured: &Measured,
+    terms: Terms<'_>,
+) -> Option<Breakage> {
+    let file = scenario.cluster.target.info().file?;
+    if file.episodes.survives_total_outages || record.final_write_acknowledged == Some(true) {
+        return None;
+    }
+    let window = endings(terms).find(|window| {
+        measured.availability.requires_progress(window) == Some(false)
+            && window
+                .healing
+                .is_none_or(|restart| measured.writes.first_ack_from(restart).is_none())
+    })?;
+    Some(Breakage {
+        at: window.injecting,
+        why: format!(
+            "{} at {} left no majority, and this store then needs an operator (`survives_total_outages: false`)",
+            window.label,
+            seconds(window.injecting)
+        ),
+        explains: &[CheckStatus::Liveness],
+    })
+}
+
+/// The faults that have ended processes.
+fn endings(terms: Terms<'_>) -> impl Iterator<Item = &FaultWindow> {
+    let faults = terms.events.faults.iter().zip(terms.events.effects);
+    faults.filter_map(|(window, effect)| Ending::Restart.includes(*effect).then_some(window))
+}
+
+/// Whether a node was down before `time`, although no fault had ended it.
+fn has_crashed_before(terms: Terms<'_>, time: Nanos) -> bool {
+    let earlier = terms
+        .events
+        .samples
+        .iter()
+        .take_while(|sample| sample.time < time);
+    earlier.filter(|sample| sample.role == Role::Down).any(|down| {
+        !endings(terms).any(|fault| {
+            fault.targets.contains(&down.node)
+                && fault.injecting <= down.time
+                && fault.healed.is_none_or(|at| down.time <= at)
+        })
+    })
+}

@@ -1,0 +1,168 @@
+//! What a run with episodes has explored, whatever its verdict: the situations that it reached, and the episode during which it failed.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use crate::analysis::situations::{self, Effect, NodeFault, Observed, Reached};
+use record::{CheckStatus, EpisodeRun, FaultWindow, Function, Halt, Nanos, NodeInfo, Verdict};
+
+use super::RunRecord;
+use crate::fault::PlannedFault;
+use crate::scenario::ScenarioSpec;
+
+/// The default is that of a run without episodes.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct Exploration {
+    pub(crate) failover_time: Option<Duration>,
+    /// The number of episodes that began.
+    pub(crate) episodes: u64,
+    pub(crate) acknowledged: u64,
+    /// The length of the load.
+    pub(crate) load: Duration,
+    pub(crate) situations: Reached,
+    /// See [`suspect`].
+    pub(crate) suspect: Option<usize>,
+}
+
+impl Exploration {
+    /// `scenario` is the one that ran, with its failover time.
+    pub(crate) fn of(
+        scenario: &ScenarioSpec,
+        nodes: &[NodeInfo],
+        record: &RunRecord,
+        verdict: &Verdict,
+    ) -> Exploration {
+        if scenario.episodes.is_empty() {
+            return Exploration::default();
+        }
+        let nodes: Vec<String> = nodes.iter().map(|node| node.id.clone()).collect();
+        let faults = record.windows.iter().zip(&record.plan);
+        let faults: Vec<NodeFault<'_>> = faults
+            .flat_map(|(window, fault)| node_faults(&nodes, window, fault))
+            .collect();
+        Exploration {
+            failover_time: scenario.failover_time.map(|time| time.0),
+            episodes: record.episodes.runs.len() as u64,
+            acknowledged: record.load.load.counts.ok,
+            load: Duration::from_nanos(record.load.ended.saturating_sub(record.load.started)),
+            situations: situations::reached(Observed {
+                nodes: &nodes,
+                events: &record.events,
+                faults: &faults,
+                samples: &record.samples,
+                failover_time: scenario.failover_time_or_nominal().as_nanos() as Nanos,
+            }),
+            suspect: suspect(
+                verdict,
+                &record.episodes.runs,
+                record.halt.as_ref(),
+                record.final_reads_from,
+            ),
+        }
+    }
+}
+
+/// What a fault did to each node. Nothing, if it was not injected, or if it has been shown to have had no effect.
+fn node_faults<'a>(nodes: &'a [String], window: &'a FaultWindow, fault: &PlannedFault) -> Vec<NodeFault<'a>> {
+    let is_refuted = window.evidence.iter().any(|one| !one.effective && !one.neutral);
+    let effect = fault.action.situation_effect(window);
+    let Some(effect) = effect.filter(|_| window.injected.is_some() && !is_refuted) else {
+        return Vec::new();
+    };
+    let targets: BTreeSet<&String> = window.targets.iter().collect();
+    // If a majority is parted from the others, it is those that are cut off.
+    let hits_targets = effect != Effect::Cut || 2 * targets.len() <= nodes.len();
+    let hit = nodes.iter().filter(|node| targets.contains(node) == hits_targets);
+    hit.map(|node| NodeFault {
+        node,
+        effect,
+        from: window.injecting,
+        until: window.healing.unwrap_or(Nanos::MAX),
+    })
+    .collect()
+}
+
+/// The index in the scenario of the episode that most likely caused the failure of a run. It is a guess, which only decides what is tried
+/// first, and how finds are grouped.
+pub(crate) fn suspect(
+    verdict: &Verdict,
+    episodes: &[EpisodeRun],
+    halt: Option<&Halt>,
+    final_reads_from: Option<Nanos>,
+) -> Option<usize> {
+    let mut violated = verdict
+        .checks
+        .iter()
+        .filter(|check| check.status == CheckStatus::Violation);
+    let proof = violated.find_map(|check| check.witness.as_ref());
+    let operations = proof.iter().flat_map(|proof| &proof.operations);
+    let (during, afterwards): (Vec<_>, Vec<_>) =
+        operations.partition(|(invoke, _)| invoke.time < final_reads_from.unwrap_or(Nanos::MAX));
+    let last = during.into_iter().max_by_key(|(invoke, _)| invoke.time);
+    let episode = match last {
+        // A write that the final reads lack was lost after its acknowledgement.
+        Some((write, Some(end))) if write.f != Function::Read && !afterwards.is_empty() => episodes
+            .iter()
+            .find(|one| one.ended.is_none_or(|ended| ended >= end.time)),
+        // An operation may wait until the next episode has begun. None follows one from which the cluster does not recover.
+        _ => {
+            let seen = last.map(|(invoke, _)| invoke.time).or(halt.map(|halt| halt.seen));
+            episodes
+                .iter()
+                .rfind(|one| one.began <= seen.unwrap_or(Nanos::MAX))
+        }
+    };
+    episode.map(|episode| episode.index)
+}
+
+#[cfg(test)]
+mod tests {
+    use record::{CheckName, Event, EventKind, Outcome, Value, Witness};
+
+    use super::*;
+
+    /// With episodes from 10 to 20 and from 22 to 30, and final reads from 40 on.
+    fn suspect_of(proof: &[(Function, Nanos, Nanos)]) -> Option<usize> {
+        let episode = |index, began, ended| EpisodeRun {
+            index,
+            name: String::new(),
+            began,
+            ended: Some(ended),
+            roles: Default::default(),
+            steps: Vec::new(),
+        };
+        let operation = |&(f, from, until): &(Function, Nanos, Nanos)| {
+            let event = |kind, time| Event::bare(0, kind, f, "k".into(), Value::Absent, time);
+            (event(EventKind::Invoke, from), Some(event(EventKind::Ok, until)))
+        };
+        let mut check = CheckName::Linearizable.check(CheckStatus::Violation, String::new());
+        check.witness = Some(Witness {
+            key: "k".into(),
+            sentence: String::new(),
+            operations: proof.iter().map(operation).collect(),
+        });
+        let verdict = Verdict {
+            outcome: Outcome::Violation,
+            reason: String::new(),
+            checks: vec![check],
+        };
+        suspect(
+            &verdict,
+            &[episode(0, 10, 20), episode(1, 22, 30)],
+            None,
+            Some(40),
+        )
+    }
+
+    #[test]
+    fn a_wrong_read_points_to_the_episode_before_it_and_a_lost_write_to_the_one_after_it() {
+        use Function::{Read, Write};
+        assert_eq!(
+            suspect_of(&[(Write, 17, 18), (Read, 19, 23), (Read, 41, 42)]),
+            Some(0)
+        );
+        assert_eq!(suspect_of(&[(Write, 20, 21), (Read, 41, 42)]), Some(1));
+        assert_eq!(suspect_of(&[(Write, 1, 2), (Read, 3, 4)]), None);
+        assert_eq!(suspect_of(&[]), Some(1));
+    }
+}

@@ -1,0 +1,138 @@
+//! The checks `serves_clients` and `nodes_serve`: clients that keep trying get an answer.
+
+use crate::analysis::attempts::{Attempts, NodeServices};
+use crate::analysis::seconds;
+use crate::analysis::writes::Writes;
+use record::format::count_all;
+use record::{Check, CheckName, Nanos, Observation};
+
+use super::{Facts, conclude};
+use crate::fault::Needs;
+use crate::scenario::Group;
+
+/// An auxiliary client may lose so many timeouts at nodes that were away before: it asks one node at a time.
+const TIMEOUTS_LOST: Nanos = 2;
+
+/// Reads are answered while the same majority is available; scans, watches and sessions while all nodes are.
+pub(super) fn serves_clients(facts: &Facts<'_>) -> Option<Check> {
+    let name = CheckName::ServesClients;
+    let (mut watches, mut scans, mut sessions) = (Vec::new(), Vec::new(), Vec::new());
+    for observation in &facts.record.observations {
+        match observation {
+            Observation::Watch(message) => watches.push(message.time),
+            Observation::Scan(scan) => scans.push(scan.time),
+            Observation::Stamped(answer) => sessions.push(answer.time),
+        }
+    }
+    let changes = Writes::of_values(&facts.record.events).acked;
+    let auxiliary = [
+        (
+            "no watch received a change",
+            Attempts::of_watch(&changes, watches, facts.end),
+        ),
+        (
+            "no scan was answered",
+            Attempts::without_pause(facts.load(), scans),
+        ),
+        (
+            "no write in a session was answered",
+            Attempts::without_pause(facts.load(), sessions),
+        ),
+    ];
+    let patience = facts.limit + TIMEOUTS_LOST * facts.scenario.workload.timeout.0.as_nanos() as Nanos;
+    // One that never got an answer may not have been able to ask. That makes its own check inconclusive.
+    let auxiliary = auxiliary
+        .into_iter()
+        .filter(|(_, attempts)| attempts.answered_before(Nanos::MAX).is_some());
+    let auxiliary = auxiliary.filter_map(|(what, attempts)| {
+        let outage = attempts.first_outage(&facts.during_load(Needs::AllNodes), patience)?;
+        // An outage of the whole store is a finding of `recovers_within`.
+        let is_due = facts.writes.count_acked(outage.from, outage.until - facts.limit) > 0;
+        let what = facts.although(what, outage, Needs::AllNodes);
+        is_due.then(|| facts.missed(name, (outage, patience), &what))
+    });
+    let reads = outage(
+        facts,
+        name,
+        &facts.services.reads,
+        Needs::Majority,
+        "no read was answered",
+    );
+    // Readers that stay with a single node show nothing about the others.
+    let (groups, nodes) = (
+        &facts.scenario.workload.groups,
+        facts.scenario.cluster.nodes.value,
+    );
+    let reads_anywhere = |group: &Group| group.mix.get > 0 && group.is_anywhere(nodes);
+    let reads = reads.filter(|_| groups.is_empty() || groups.iter().any(reads_anywhere));
+    let missed: Vec<Check> = reads.into_iter().chain(auxiliary).collect();
+    let passed = format!("no kind of client waited in vain for {}", seconds(facts.limit));
+    let applies = !missed.is_empty() || facts.services.reads.answered_before(facts.end).is_some();
+    applies.then(|| conclude(name, missed.into_iter(), passed))
+}
+
+/// A node that no fault disturbs serves again what every node served before the first fault. Otherwise it at least refuses writes,
+/// instead of leaving them unanswered. Absent if clients did not use every node.
+pub(super) fn nodes_serve(facts: &Facts<'_>) -> Option<Check> {
+    type Service = fn(&NodeServices) -> &Attempts;
+    let services: [(Service, &str); 3] = [
+        (|node| &node.reads, "answered no read"),
+        (|node| &node.writes, "acknowledged no write"),
+        (
+            |node| &node.writes_or_refusals,
+            "neither acknowledged nor refused a write",
+        ),
+    ];
+    let name = CheckName::NodesServe;
+    let nodes = facts
+        .nodes
+        .iter()
+        .map(|node| facts.services.nodes.get_key_value(node.as_str()));
+    let nodes: Vec<_> = nodes.collect::<Option<_>>()?;
+    let calm_until = facts.first_disturbance();
+    let is_everywhere = |(service, _): &(Service, &str)| {
+        // At the same time, and not as one leader after the other.
+        let answered = nodes
+            .iter()
+            .map(|(_, node)| service(node).answered_before(calm_until));
+        let common = answered.reduce(|one, other| Some(one?.within(other?)));
+        common.flatten().is_some_and(|common| common.from <= common.until)
+    };
+    let services: Vec<_> = services.into_iter().filter(is_everywhere).collect();
+    let missed = services.iter().flat_map(|(service, what)| {
+        nodes.iter().filter_map(move |(node, attempts)| {
+            let what = format!("{node} {what}");
+            outage(facts, name, service(attempts), Needs::Node(node), &what)
+        })
+    });
+    let passed = format!(
+        "{} answered within {} whenever no fault kept them from it",
+        count_all(nodes.len(), "node"),
+        seconds(facts.limit)
+    );
+    (!services.is_empty()).then(|| conclude(name, missed, passed))
+}
+
+/// The result for the first outage of a service, if it had one.
+fn outage(
+    facts: &Facts<'_>,
+    name: CheckName,
+    attempts: &Attempts,
+    needs: Needs<'_>,
+    what: &str,
+) -> Option<Check> {
+    let outage = attempts.first_outage(&facts.during_load(needs), facts.limit)?;
+    Some(facts.missed(name, (outage, facts.limit), &facts.although(what, outage, needs)))
+}
+
+impl Facts<'_> {
+    /// When the first fault began that does more than delay messages or syncs.
+    fn first_disturbance(&self) -> Nanos {
+        let faults = self.record.windows.iter().zip(&self.record.plan);
+        let disturbing = faults.filter(|(_, fault)| fault.action.delay().is_none());
+        disturbing
+            .map(|(window, _)| window.injecting)
+            .min()
+            .unwrap_or(self.end)
+    }
+}

@@ -1,0 +1,199 @@
+//! Whatever must end, ends: while the same majority is available, each service of the store answers within a deadline.
+//!
+//! The faults in the record decide when a service is [due](Availability::stretches). A missed deadline is a liveness violation, unless
+//! the machine itself stalled.
+
+mod blind_clients;
+mod clients;
+pub(super) mod last_error;
+mod nodes;
+mod requests;
+mod writes;
+
+#[cfg(test)]
+mod tests;
+
+use crate::analysis::attempts::Services;
+use crate::analysis::writes::Writes;
+use crate::analysis::{Period, seconds};
+use record::effects::FaultEffect;
+use record::{Check, CheckName, CheckStatus, Nanos};
+
+use super::{Measured, RunRecord};
+use crate::fault::{Availability, Needs};
+use crate::scenario::ScenarioSpec;
+use crate::testbed::{Stall, stalled};
+
+/// What the checks are based on.
+struct Facts<'a> {
+    scenario: &'a ScenarioSpec,
+    nodes: &'a [String],
+    record: &'a RunRecord,
+    effects: Vec<FaultEffect>,
+    availability: &'a Availability,
+    writes: &'a Writes,
+    services: Services<'a>,
+    /// The deadline for an answer.
+    limit: Nanos,
+    /// The deadline for what may need a copy of all data.
+    copy_limit: Nanos,
+    /// The end of the load.
+    end: Nanos,
+    /// The stalls of the machine that may excuse the store.
+    stalls: &'a [Stall],
+}
+
+/// The checks of a run whose load has run to its end; none if the scenario has no deadline.
+pub(super) fn checks(
+    scenario: &ScenarioSpec,
+    nodes: &[String],
+    record: &RunRecord,
+    measured: &Measured,
+) -> Vec<Check> {
+    checks_until(scenario, nodes, record, measured, record.load.ended)
+}
+
+/// The same for the load up to `end`.
+pub(super) fn checks_until(
+    scenario: &ScenarioSpec,
+    nodes: &[String],
+    record: &RunRecord,
+    measured: &Measured,
+    end: Nanos,
+) -> Vec<Check> {
+    let Some(facts) = Facts::new(scenario, nodes, record, measured) else {
+        return Vec::new();
+    };
+    let facts = Facts { end, ..facts };
+    let checks = [
+        Some(writes::check(&facts)),
+        clients::serves_clients(&facts),
+        clients::nodes_serve(&facts),
+        requests::check(&facts),
+        nodes::catches_up(&facts),
+        nodes::elections_end(&facts),
+    ];
+    // Without a fault, there was nothing to recover from.
+    let says_something = |check: &Check| !record.windows.is_empty() || check.status != CheckStatus::Pass;
+    checks.into_iter().flatten().filter(says_something).collect()
+}
+
+impl<'a> Facts<'a> {
+    fn new(
+        scenario: &'a ScenarioSpec,
+        nodes: &'a [String],
+        record: &'a RunRecord,
+        measured: &'a Measured,
+    ) -> Option<Facts<'a>> {
+        let limit = record.recovery_limit(scenario)?;
+        let copy_limit = record.convergence_limit(scenario).unwrap_or_default().max(limit);
+        Some(Facts {
+            scenario,
+            nodes,
+            record,
+            effects: record.effects(scenario),
+            availability: &measured.availability,
+            writes: &measured.writes,
+            services: Services::from_events(&record.events),
+            limit: limit.as_nanos() as Nanos,
+            copy_limit: copy_limit.as_nanos() as Nanos,
+            end: record.load.ended,
+            stalls: record
+                .deadlines
+                .as_ref()
+                .map_or(&record.stalls[..], |deadlines| deadlines.excusing(&record.stalls)),
+        })
+    }
+
+    fn load(&self) -> Period {
+        Period {
+            from: self.record.load.started,
+            until: self.end,
+        }
+    }
+
+    /// The parts of the load in which a service with these needs was due.
+    fn during_load(&self, needs: Needs<'_>) -> Vec<Period> {
+        let stretches = self.availability.stretches(needs).into_iter();
+        let stretches = stretches.map(|stretch| stretch.within(self.load()));
+        let Needs::Node(node) = needs else {
+            return stretches.collect();
+        };
+        // A damaged node may refuse to serve. If it still does at the end, `serves_again` is inconclusive.
+        let stretches: Vec<Period> = stretches.collect();
+        let sound = self.record.errors.damage.sound_periods(node).into_iter();
+        let due = sound.flat_map(|period| stretches.iter().map(move |stretch| stretch.within(period)));
+        due.filter(|due| due.length() > 0).collect()
+    }
+
+    /// The sentence for something that went on for `period` although its needs were met.
+    fn although(&self, what: &str, period: Period, needs: Needs<'_>) -> String {
+        let met = match needs {
+            Needs::Majority => "the same majority was available".to_owned(),
+            Needs::Node(node) | Needs::Place(node) => format!("{node} and the same majority were available"),
+            Needs::AllBut(_) | Needs::AllNodes => "all nodes were available".to_owned(),
+        };
+        let begun = self
+            .record
+            .windows
+            .iter()
+            .filter(|window| window.injecting <= period.from + self.limit);
+        let last = begun.max_by_key(|window| window.injecting);
+        let last = last.map_or_else(String::new, |window| {
+            format!(
+                "; the last fault was {} at {}",
+                window.label,
+                seconds(window.injecting)
+            )
+        });
+        let (length, from) = (seconds(period.length()), seconds(period.from));
+        format!("{what} for {length} from {from} on, although {met}{last}")
+    }
+
+    /// The result for a deadline that was missed in `period`: inconclusive if the clients could not have seen a service, or if the
+    /// machine never ran for that long without a stall.
+    fn missed(&self, name: CheckName, (period, limit): (Period, Nanos), what: &str) -> Check {
+        let what = format!("{what} (limit {})", seconds(limit));
+        if let Some(why) = self.blind_clients(name, period, limit) {
+            return name.check(CheckStatus::Inconclusive, format!("{what}; but {why}"));
+        }
+        let mut breaks = self.record.own_store.iter().flat_map(|store| &store.breaks);
+        let is_of_clients = matches!(
+            name,
+            CheckName::RecoversWithin | CheckName::ServesClients | CheckName::NodesServe
+        );
+        if is_of_clients && breaks.any(|one| one.from <= period.until && one.until >= period.from) {
+            return name.check(
+                CheckStatus::Inconclusive,
+                what + "; but the client program did not work all that time",
+            );
+        }
+        let after_stalls = self.stalls.iter().map(|stall| stall.to.max(period.from));
+        let mut starts = after_stalls.chain([period.from]);
+        if starts.any(|from| from + limit <= period.until && stalled(self.stalls, from, from + limit) == 0) {
+            let error = match name {
+                CheckName::RecoversWithin => last_error::during(&self.record.events, period, false),
+                CheckName::ServesClients => last_error::during(&self.record.events, period, true),
+                _ => String::new(),
+            };
+            let deadlines = self
+                .record
+                .deadlines
+                .as_ref()
+                .filter(|_| name == CheckName::RecoversWithin);
+            let origin = deadlines.map(|deadlines| format!("; the deadline is {}", deadlines.recovery.why));
+            return name.check(CheckStatus::Liveness, what + &error + &origin.unwrap_or_default());
+        }
+        let detail = format!(
+            "{what}; but the test machine or one with nodes stalled for {} of that time (disk, CPU or network)",
+            seconds(stalled(self.stalls, period.from, period.until))
+        );
+        name.check(CheckStatus::Inconclusive, detail)
+    }
+}
+
+/// The most severe of the results for missed deadlines, or a pass.
+fn conclude(name: CheckName, missed: impl Iterator<Item = Check>, passed: String) -> Check {
+    let worst = missed.min_by_key(|check| check.status != CheckStatus::Liveness);
+    worst.unwrap_or_else(|| name.check(CheckStatus::Pass, passed))
+}

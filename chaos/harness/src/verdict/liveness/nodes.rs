@@ -1,0 +1,172 @@
+//! The checks `catches_up` and `elections_end`, which need samples of the nodes.
+
+use crate::analysis::history::Events;
+use crate::analysis::lag::{Applied, Lag};
+use crate::analysis::recovery::Leaders;
+use crate::analysis::{Period, seconds};
+use record::format::count;
+use record::{Check, CheckName, Nanos};
+
+use super::{Facts, conclude};
+use crate::fault::Needs;
+
+/// A leader that lasts for less than this part of the deadline has not ended the elections.
+const TENURES_PER_DEADLINE: Nanos = 4;
+
+/// A node that no fault disturbs has applied in time what another one had, although the load goes on. Absent if the nodes need not
+/// converge, or their indexes cannot be compared.
+pub(super) fn catches_up(facts: &Facts<'_>) -> Option<Check> {
+    let name = CheckName::CatchesUp;
+    facts.scenario.checks.converges.deadline()?;
+    let samples = &facts.record.samples;
+    let has_index = |node: &String| {
+        samples
+            .iter()
+            .any(|sample| sample.node == *node && sample.applied > 0)
+    };
+    if facts.record.own_store.is_some() || facts.nodes.len() < 2 || !facts.nodes.iter().all(has_index) {
+        return endless_wait(facts);
+    }
+    let (limit, histories) = (facts.copy_limit, histories(facts));
+    let lags = histories.iter().flat_map(|(period, leaders)| match leaders[..] {
+        [] => lags(facts, *period, None),
+        [leader] => lags(facts, *period, Some(leader)),
+        _ => Vec::new(),
+    });
+    let rivals = histories
+        .iter()
+        .filter_map(|(period, leaders)| rival_leaders(facts, *period, leaders));
+    let missed = lags.map(|lag| {
+        let what = match lag.applied {
+            Some(applied) => format!(
+                "{} got only to index {applied}, and lacked index {} of {}",
+                lag.node, lag.wanted, lag.ahead
+            ),
+            None => format!("{} did not report its state", lag.node),
+        };
+        let what = facts.although(&what, lag.period, Needs::Node(lag.node));
+        facts.missed(name, (lag.period, limit), &what)
+    });
+    let passed = format!("no node stayed behind for {} without a fault", seconds(limit));
+    Some(conclude(
+        name,
+        missed.chain(rivals).chain(endless_wait(facts)),
+        passed,
+    ))
+}
+
+/// The periods within which indexes can be compared, each with the leaders whose history they count. A store that has only one history, or
+/// no leaders, has one period without any.
+fn histories<'a>(facts: &'a Facts<'_>) -> Vec<(Period, Vec<&'a str>)> {
+    let record = facts.record;
+    let mut periods = Vec::new();
+    if facts.scenario.guarantees(&record.settings_in_force).may_fork() {
+        let events = Events {
+            faults: &record.windows,
+            effects: &facts.effects,
+            samples: &record.samples,
+            replicas: facts.nodes,
+        };
+        periods = events.replication().periods();
+        periods.retain(|(_, leaders)| !leaders.is_empty());
+    }
+    if periods.is_empty() {
+        vec![(facts.load(), Vec::new())]
+    } else {
+        periods
+    }
+}
+
+/// The nodes that stayed behind within `period`: behind the `leader`, or else behind any node.
+fn lags<'a>(facts: &Facts<'a>, period: Period, leader: Option<&str>) -> Vec<Lag<'a>> {
+    if period.length() < facts.copy_limit {
+        return Vec::new();
+    }
+    let nodes = facts.nodes.iter().map(|node| {
+        let stretches = facts.during_load(Needs::Node(node)).into_iter();
+        Applied::of(
+            node,
+            &facts.record.samples,
+            stretches.map(|stretch| stretch.within(period)).collect(),
+        )
+    });
+    let nodes: Vec<Applied<'a>> = nodes.collect();
+    let leader = nodes.iter().find(|one| Some(one.node) == leader);
+    let ahead = leader.map_or(&nodes[..], std::slice::from_ref);
+    nodes
+        .iter()
+        .filter_map(|node| node.first_lag(ahead, facts.copy_limit))
+        .collect()
+}
+
+/// The result if several nodes went on leading without a fault. A store that has to settle gets that time too, to demote the old leader.
+fn rival_leaders(facts: &Facts<'_>, period: Period, leaders: &[&str]) -> Option<Check> {
+    let settle_time = facts.scenario.tolerance().settle_time.unwrap_or_default();
+    let limit = facts.copy_limit + settle_time.as_nanos() as Nanos;
+    let [old, .., new] = leaders else { return None };
+    let mut calm = facts
+        .during_load(Needs::AllNodes)
+        .into_iter()
+        .map(|stretch| stretch.within(period));
+    let calm = calm.find(|calm| calm.length() > limit)?;
+    let what = facts.although(
+        &format!("neither of the leaders {old} and {new} followed the other"),
+        calm,
+        Needs::AllNodes,
+    );
+    Some(facts.missed(CheckName::CatchesUp, (calm, limit), &what))
+}
+
+/// The result for a wait after an episode that the nodes did not end. The wait before the first shows that they can.
+fn endless_wait(facts: &Facts<'_>) -> Option<Check> {
+    let wait = facts
+        .record
+        .episodes
+        .waits
+        .iter()
+        .skip(1)
+        .find(|wait| !wait.has_ended)?;
+    let (from, until, limit) = (wait.from, wait.until, facts.copy_limit);
+    let nodes = wait
+        .not_serving
+        .iter()
+        .filter(|node| facts.nodes.contains(node) && !facts.record.errors.damage.covers(node, until));
+    let nodes = nodes.map(|node| (Needs::Node(node), format!("{node} was not of use again")));
+    let cluster = wait.not_serving.is_empty();
+    let cluster = cluster.then(|| (Needs::Majority, "the cluster was not of use again".to_owned()));
+    nodes.chain(cluster).find_map(|(needs, what)| {
+        let stretches = facts.availability.stretches(needs).into_iter();
+        let mut due = stretches.map(|stretch| stretch.within(Period { from, until }));
+        let due = due.find(|due| due.length() > limit)?;
+        Some(facts.missed(
+            CheckName::CatchesUp,
+            (due, limit),
+            &facts.although(&what, due, needs),
+        ))
+    })
+}
+
+/// While no fault begins or ends, one leader after another is not replaced for a whole deadline. Absent without terms.
+pub(super) fn elections_end(facts: &Facts<'_>) -> Option<Check> {
+    let name = CheckName::ElectionsEnd;
+    let mut unsupported = facts.record.unsupported_checks.iter();
+    if unsupported.any(|(check, _)| *check == CheckName::OneLeaderPerTerm) {
+        return None;
+    }
+    let (leaders, limit) = (Leaders::from_samples(&facts.record.samples), facts.limit);
+    let tenure = limit / TENURES_PER_DEADLINE;
+    let churns = facts.availability.steady_periods();
+    let churns = churns.filter_map(|period| leaders.longest_churn(period.within(facts.load()), tenure));
+    let missed = churns
+        .filter(|(churn, _)| churn.length() > limit)
+        .map(|(churn, leaders)| {
+            let what = format!("{} replaced each other", count(leaders, "leader"));
+            facts.missed(
+                name,
+                (churn, limit),
+                &facts.although(&what, churn, Needs::Majority),
+            )
+        });
+    let passed = format!("no series of elections without a fault lasted {}", seconds(limit));
+    Some(conclude(name, missed, passed))
+}

@@ -1,0 +1,513 @@
+//! Turns the record of a run into its verdict.
+
+mod consequences;
+mod damage;
+mod deadlines;
+mod evidence;
+mod exploration;
+mod latency;
+mod liveness;
+mod nodes;
+mod own_store;
+mod reason;
+mod run_record;
+mod validity;
+
+#[cfg(test)]
+mod history_tests;
+#[cfg(test)]
+mod tests;
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use crate::analysis::coverage;
+use crate::analysis::history::{self, Events, Guarded, Judged, Terms};
+use crate::analysis::recovery::{self, Leaders};
+use crate::analysis::writes::Writes;
+use record::hlog::IntervalLog;
+use record::percentiles::Latencies;
+use record::requests::Request;
+use record::{
+    Check, CheckName, CheckStatus, Event, EvidenceLevel, FaultWindow, Halt, Load, Manifest, Messages, Nanos,
+    NodeSample, Observation, Outcome, Phase, RecordError, RunFolder, Timeline,
+};
+use stores::declared::Adapter;
+
+pub(crate) use self::deadlines::Deadlines;
+pub(crate) use self::evidence::{limit_checks, limit_history};
+pub(crate) use self::exploration::{Exploration, suspect};
+pub(crate) use self::nodes::{convergence_check, invariants};
+use self::nodes::{invariant_checks, node_checks};
+pub(crate) use self::own_store::{Agreement, ClientBreak, OwnStore};
+pub(crate) use self::reason::Judgement;
+use crate::checker::history::History;
+use crate::checker::{self, Options};
+use crate::fault::{Availability, Hit, PlannedFault, Process};
+use crate::scenario::{Demands, LostWrites, ScenarioSpec, Target};
+use crate::store::{Guarantees, Settings};
+use crate::testbed::{RunErrors, Stall, evidence_of, neutral_evidence};
+
+/// With fewer answered scans, the check is inconclusive.
+const SCANS_MIN: usize = 10;
+
+/// The load of a run, with its period.
+pub(crate) struct LoadPeriod {
+    pub(crate) load: Load,
+    /// Of its successful operations: from the scheduled start, or without a schedule from the first attempt.
+    pub(crate) response_times: Latencies,
+    pub(crate) started: Nanos,
+    pub(crate) ended: Nanos,
+}
+
+/// Everything observed during a run.
+pub(crate) struct RunRecord {
+    pub(crate) events: Vec<Event>,
+    pub(crate) observations: Vec<Observation>,
+    pub(crate) load: LoadPeriod,
+    pub(crate) windows: Vec<FaultWindow>,
+    /// The planned fault of each window. Shorter than the plan of the scenario if the run ended early.
+    pub(crate) plan: Vec<PlannedFault>,
+    pub(crate) episodes: record::Episodes,
+    pub(crate) samples: Vec<NodeSample>,
+    /// The leadership transfers, snapshots and membership changes that were repeated until they were done or given up.
+    pub(crate) requests: Vec<Request>,
+    /// Start of the final reads; absent if the run was interrupted before.
+    pub(crate) final_reads_from: Option<Nanos>,
+    pub(crate) final_integrity_errors: u64,
+    /// Whether the write after the final reads was acknowledged; absent if there was none.
+    pub(crate) final_write_acknowledged: Option<bool>,
+    /// The check `serves_again`, if a node could not be read after that write.
+    pub(crate) unread_nodes: Option<Check>,
+    pub(crate) errors: RunErrors,
+    /// Corruption that a node read without reporting it, one sentence each.
+    pub(crate) unreported_damage: Vec<String>,
+    pub(crate) interrupted: bool,
+    /// Periods in which the test machine itself, or one with nodes, stalled.
+    pub(crate) stalls: Vec<Stall>,
+    /// The violation that stopped the run early.
+    pub(crate) halt: Option<Halt>,
+    /// Checks that the store does not support, each with the reason.
+    pub(crate) unsupported_checks: Vec<(CheckName, &'static str)>,
+    /// The settings of the store: as a node has told them, or else as they were given.
+    pub(crate) settings_in_force: Settings,
+    /// For the page: the latencies of a load on real processes.
+    pub(crate) latencies: Option<IntervalLog>,
+    /// For the page: the last messages between simulated nodes.
+    pub(crate) messages: Option<Messages>,
+    /// Set if the run has measured them.
+    pub(crate) deadlines: Option<Deadlines>,
+    /// Set for a user's store file.
+    pub(crate) own_store: Option<OwnStore>,
+}
+
+/// What the verdict is based on, beside the record.
+pub(crate) struct Measured {
+    phases: Vec<Phase>,
+    writes: Writes,
+    availability: Availability,
+    /// Whether the cluster is external.
+    is_external: bool,
+}
+
+/// Writes the record, checks it, and returns the verdict with the timeline.
+pub(crate) fn judge(
+    (scenario, demands): (&ScenarioSpec, &Demands),
+    folder: &RunFolder,
+    manifest: &mut Manifest,
+    record: &mut RunRecord,
+) -> Result<(Judgement, Timeline), RecordError> {
+    assert_eq!(
+        record.windows.len(),
+        record.plan.len(),
+        "each window has its planned fault"
+    );
+    let nodes: Vec<String> = manifest.nodes.iter().map(|node| node.id.clone()).collect();
+    let guarantees = scenario.guarantees(&record.settings_in_force);
+    let nodes = replicas(&nodes, &guarantees, &record.samples);
+    if !record.settings_in_force.is_empty() {
+        manifest.configuration["cluster"]["in_force"] = serde_json::json!(record.settings_in_force);
+    }
+    let measured = Measured {
+        is_external: manifest.is_external(),
+        ..measure(scenario, &nodes, record)
+    };
+    manifest.partial = record.interrupted;
+    manifest.duration = record.load.ended.saturating_sub(record.load.started);
+    if let Some(load) = record.load_statistics() {
+        folder.write_load(load)?;
+    }
+    let timeline = Timeline {
+        phases: measured.phases.clone(),
+        faults: record.windows.clone(),
+        samples: record.samples.clone(),
+        final_reads_from: record.final_reads_from,
+        halt: record.halt.clone(),
+    };
+    folder.write_timeline_with(&timeline, &record.effects(scenario), &record.episodes)?;
+    let judgement = verdict((scenario, demands), &nodes, record, &measured);
+    Ok((judgement, timeline))
+}
+
+/// The settings in force during a recorded run.
+pub(crate) fn recorded_settings(scenario: &ScenarioSpec, manifest: Option<&Manifest>) -> Settings {
+    let recorded = manifest.map(|manifest| manifest.configuration["cluster"]["in_force"].clone());
+    let recorded = recorded.and_then(|settings| serde_json::from_value(settings).ok());
+    recorded.unwrap_or_else(|| scenario.given_settings(&[]))
+}
+
+/// The nodes that hold the data. If not all do, these are the ones that have shown some, and further ones if they are too few.
+pub(crate) fn replicas(nodes: &[String], guarantees: &Guarantees, samples: &[NodeSample]) -> Vec<String> {
+    let Some(needed) = guarantees.replicas else {
+        return nodes.to_vec();
+    };
+    let has_data = |node: &String| {
+        samples
+            .iter()
+            .any(|sample| sample.node == *node && sample.digest.is_some())
+    };
+    let (mut replicas, others): (Vec<String>, Vec<String>) = nodes.iter().cloned().partition(has_data);
+    let missing = needed.saturating_sub(replicas.len());
+    replicas.extend(others.into_iter().take(missing));
+    replicas
+}
+
+/// The members beside the `replicas`.
+fn without_data(scenario: &ScenarioSpec, replicas: &[String], record: &RunRecord) -> Vec<String> {
+    if scenario.guarantees(&record.settings_in_force).replicas.is_none() {
+        return Vec::new();
+    }
+    let members: BTreeSet<&String> = record.samples.iter().map(|sample| &sample.node).collect();
+    members
+        .into_iter()
+        .filter(|node| !replicas.contains(node))
+        .cloned()
+        .collect()
+}
+
+/// Measures the recovery from each fault.
+pub(crate) fn measure(scenario: &ScenarioSpec, nodes: &[String], record: &mut RunRecord) -> Measured {
+    let writes = Writes::from_events(&record.events);
+    let end = record.load.ended;
+    let faults = record.windows.iter().zip(&record.plan);
+    let faults = faults.map(|(window, planned)| Hit {
+        window,
+        fault: &planned.action,
+        first_side: None,
+    });
+    let mut faults: Vec<Hit<'_>> = faults.collect();
+    for step in record.episodes.steps() {
+        if let Some(hit) = faults.get_mut(step.fault) {
+            hit.first_side = step.between.first().map(Vec::len);
+        }
+    }
+    let first_ack = |from| writes.first_ack_from(from);
+    let availability = Availability::new(
+        (nodes, &without_data(scenario, nodes, record)),
+        scenario.tolerance(),
+        &faults,
+        &record.samples,
+        &first_ack,
+    );
+    // A pool at a node that is cut off gets no answers however well the cluster has recovered, and a full pool starts nothing.
+    let throughput = if scenario.workload.groups.is_empty() {
+        &record.events[..]
+    } else {
+        &[]
+    };
+    recovery::measure(
+        &mut record.windows,
+        &|window| availability.requires_progress(window),
+        throughput,
+        &writes,
+        &record.samples,
+        end,
+    );
+    // Without terms, a leader that was killed may come back as the leader. So it may if they are not those of Raft.
+    let has_terms = |(check, _): &(CheckName, &str)| *check != CheckName::OneLeaderPerTerm;
+    if record.own_store.is_none() && record.unsupported_checks.iter().all(has_terms) {
+        leaders_replaced(&mut record.windows, &record.plan, &record.samples);
+    }
+    Measured {
+        phases: validity::phases(&record.windows, record.load.started, end),
+        writes,
+        availability,
+        // Only the manifest knows otherwise.
+        is_external: false,
+    }
+}
+
+/// Runs all checks. The verdict only depends on the record, whether it comes from processes or the simulator.
+pub(crate) fn verdict(
+    (scenario, demands): (&ScenarioSpec, &Demands),
+    nodes: &[String],
+    record: &RunRecord,
+    measured: &Measured,
+) -> Judgement {
+    let writes = &measured.writes;
+    let terms = Terms {
+        guarantees: &scenario.guarantees(&record.settings_in_force),
+        demands,
+        events: Events {
+            faults: &record.windows,
+            effects: &record.effects(scenario),
+            samples: &record.samples,
+            replicas: nodes,
+        },
+    };
+    let level = demands.evidence();
+    let (Guarded { judged, notes, .. }, coverage) = history_checks(scenario, record, terms, level);
+    let Judged {
+        mut checks,
+        mut anomalies,
+    } = judged;
+    let own_store = record.own_store.as_ref();
+    checks.extend(unobserved(scenario, record));
+    checks.extend(invariant_checks(scenario, record, terms));
+    let agreement = own_store.and_then(|store| store.agreement.clone());
+    let agreement = agreement.map(|agreement| agreement.limited_to(level));
+    if let Some(agreement) = agreement.filter(|_| scenario.checks.converges.deadline().is_some()) {
+        agreement.judge(terms, &mut checks, &mut anomalies);
+    }
+    checks.extend(node_checks(scenario, terms, record, measured.is_external));
+    // Added last: the same violation found in the full history is the better reason, with a name and witnesses.
+    checks.extend(record.halt.as_ref().map(online_check));
+    // A load that was stopped early says nothing about the remaining faults and recoveries.
+    let whole_load = record.halt.is_none() || record.final_reads_from.is_some();
+    if whole_load && !(record.windows.is_empty() && scenario.episodes.is_empty()) {
+        checks.push(validity::faults_effective(scenario, record));
+    }
+    if whole_load {
+        checks.push(validity::traffic(scenario, record, &measured.phases, writes));
+    }
+    if whole_load && !record.interrupted {
+        checks.extend(liveness::checks(scenario, nodes, record, measured));
+    }
+    checks.extend(record.unread_nodes.clone().or_else(|| final_write(record)));
+    // An outage is the better reason, and makes operations slow too.
+    if whole_load && !record.interrupted {
+        checks.extend(latency::check(scenario, record));
+    }
+    if let Some(store) = own_store {
+        store.revise(&mut checks, record);
+    }
+    consequences::withdraw(scenario, record, measured, terms, &mut checks);
+    limit_checks(&mut checks, level);
+    let mut judgement = Judgement::new(checks, anomalies, coverage);
+    judgement.explain_reads(scenario.workload.reads);
+    if let Some(deadlines) = &record.deadlines {
+        deadlines.explain(&mut judgement, record);
+    }
+    if let Some(store) = own_store {
+        store.explain(&mut judgement);
+    }
+    let errors = &record.errors;
+    judgement.report_errors(&errors.outage_errors, errors.explain_outage());
+    judgement.report_errors(&errors.tool_errors, false);
+    let verdict = &mut judgement.verdict;
+    if verdict.outcome < Outcome::Error && record.interrupted {
+        verdict.outcome = Outcome::Interrupted;
+        verdict.reason =
+            "interrupted; all faults were healed, and no violation was found until then".to_owned();
+    }
+    for note in notes.iter().chain(&errors.notes) {
+        judgement.state(&format!("note: {note}"));
+    }
+    if !whole_load && scenario.checks.lost_writes == LostWrites::None {
+        judgement
+            .state("note: the run stopped before the final reads; to count lost writes, add `--keep-going`");
+    }
+    judgement.name_evidence(level);
+    judgement.lead_with_loss();
+    judgement
+}
+
+/// The checks of the history that the scenario asks for.
+pub(crate) fn history_options(scenario: &ScenarioSpec, final_reads_from: Option<Nanos>) -> Options {
+    let lost = scenario.checks.lost_writes == LostWrites::None;
+    Options {
+        linearizable: scenario.checks.linearizable,
+        index_order: scenario.wants_fresh_answers(),
+        final_reads_from: final_reads_from.filter(|_| lost),
+        ..Options::default()
+    }
+}
+
+/// Checks the history of a run. The client of a user's store file is not taken at its word.
+pub(crate) fn judge_history(
+    scenario: &ScenarioSpec,
+    history: &History,
+    options: &Options,
+    terms: Terms<'_>,
+) -> Guarded {
+    match scenario.cluster.target.file().and_then(Adapter::of) {
+        Some(adapter) => history::judge_guarded(history, options, terms, &adapter),
+        None => history::judge(history, options, terms).into(),
+    }
+}
+
+/// Checks of the history and the observations, and the [`coverage()`] of a pass.
+fn history_checks(
+    scenario: &ScenarioSpec,
+    record: &RunRecord,
+    terms: Terms<'_>,
+    level: EvidenceLevel,
+) -> (Guarded, Option<String>) {
+    let from = record.final_reads_from;
+    let (mut guarded, coverage) = match History::new(&record.events) {
+        Ok(mut history) => {
+            let options = history_options(scenario, from);
+            let observed = checker::check_observations(&history, &record.observations, from);
+            let left_out = limit_history(&mut history, &options, level);
+            let mut guarded = judge_history(scenario, &history, &options, terms);
+            guarded.judged.checks.extend(left_out.into_iter().chain(observed));
+            (guarded, coverage(&history, from))
+        }
+        Err(error) => {
+            let checks = vec![
+                CheckName::History.check(CheckStatus::Inconclusive, format!("invalid history: {error}")),
+            ];
+            let anomalies = Vec::new();
+            (Judged { checks, anomalies }.into(), None)
+        }
+    };
+    let damaged = record.load.load.integrity_errors + record.final_integrity_errors;
+    let (status, detail) = match damaged {
+        0 => (
+            CheckStatus::Pass,
+            "every value read was intact and had been written to its key".to_owned(),
+        ),
+        _ if damage::explains_corrupt_reads(record, terms) => (
+            CheckStatus::Inconclusive,
+            record::format::count(damaged, "read")
+                + " returned a corrupt value from a damaged node; but the store does not promise to survive damage",
+        ),
+        _ => (
+            // The check `adapter` explains these.
+            if damaged <= guarded.foreign_values {
+                CheckStatus::Inconclusive
+            } else {
+                CheckStatus::Violation
+            },
+            record::format::count(damaged, "read") + " returned a value that was never written to that key",
+        ),
+    };
+    guarded
+        .judged
+        .checks
+        .push(CheckName::Integrity.check(status, detail));
+    (guarded, coverage)
+}
+
+/// Inconclusive checks for watches, scans and sessions that got no responses, or too few.
+fn unobserved(scenario: &ScenarioSpec, record: &RunRecord) -> Vec<Check> {
+    if record.halt.is_some() || record.interrupted {
+        return Vec::new();
+    }
+    let (mut watches, mut sessions, mut scans) = (BTreeSet::new(), BTreeSet::new(), 0);
+    for observation in &record.observations {
+        match observation {
+            Observation::Watch(message) => drop(watches.insert(message.watch)),
+            Observation::Scan(_) => scans += 1,
+            // Each session has its own key.
+            Observation::Stamped(answer) => drop(sessions.insert(answer.key.as_str())),
+        }
+    }
+    let workload = &scenario.workload;
+    let scans_expected = match workload.scans.value {
+        0 => 0,
+        _ => SCANS_MIN,
+    };
+    let expectations = [
+        (
+            CheckName::Watches,
+            workload.watches.value as usize,
+            watches.len(),
+            "watches received events",
+        ),
+        (
+            CheckName::Scans,
+            scans_expected,
+            scans,
+            "required scans were answered",
+        ),
+        (
+            CheckName::ExactlyOnce,
+            workload.sessions.value as usize,
+            sessions.len(),
+            "sessions had an acknowledged write",
+        ),
+    ];
+    let insufficient = expectations
+        .into_iter()
+        .filter(|(_, expected, actual, _)| actual < expected);
+    insufficient
+        .map(|(name, expected, actual, what)| {
+            name.check(
+                CheckStatus::Inconclusive,
+                format!("only {actual} of {expected} {what}"),
+            )
+        })
+        .collect()
+}
+
+/// The violation that stopped the run.
+fn online_check(halt: &Halt) -> Check {
+    let what = match &halt.invariant {
+        None => "response".to_owned(),
+        Some(check) => format!("sample of a node, which violated {check}"),
+    };
+    let detail = format!(
+        "{}; the run was stopped {:?} after this {what}",
+        halt.sentence,
+        Duration::from_nanos(halt.frozen.saturating_sub(halt.seen))
+    );
+    let status = match halt.invariant.as_deref().and_then(CheckName::parse) {
+        // It loses no data.
+        Some(CheckName::MessageStorm) => CheckStatus::Liveness,
+        _ => CheckStatus::Violation,
+    };
+    CheckName::Online.check(status, detail)
+}
+
+/// Adds evidence that a killed node was the leader: in that case, a later term has to begin.
+fn leaders_replaced(windows: &mut [FaultWindow], plan: &[PlannedFault], samples: &[NodeSample]) {
+    let leaders = Leaders::from_samples(samples);
+    let begins: Vec<Nanos> = windows.iter().map(|window| window.injecting).collect();
+    for (window, fault) in windows.iter_mut().zip(plan) {
+        if fault.target != Target::Leader || fault.action.node_effects().process != Process::Ends {
+            continue;
+        }
+        let Some(injected) = window.injected else { continue };
+        let next = begins.iter().copied().filter(|begin| *begin > injected).min();
+        // A leader that is stopped hands over first, so its successor may be seen before the fault is confirmed.
+        window.evidence.push(match leaders.next(window.injecting) {
+            // The next fault may have caused the change of leader.
+            Some(leader) if next.is_some_and(|next| leader.at > next) => neutral_evidence(format!(
+                "{} leads in term {}, but only after another fault began",
+                leader.node, leader.term
+            )),
+            Some(leader) => evidence_of(
+                true,
+                format!("{} leads in term {} after the fault", leader.node, leader.term),
+            ),
+            None => evidence_of(false, "no leader of a later term was observed".to_owned()),
+        });
+    }
+}
+
+fn final_write(record: &RunRecord) -> Option<Check> {
+    let (status, detail) = if record.final_write_acknowledged? {
+        (
+            CheckStatus::Pass,
+            "a write after the run was acknowledged".to_owned(),
+        )
+    } else {
+        (
+            CheckStatus::Liveness,
+            "the write after the run was not acknowledged, although all faults were over".to_owned()
+                + &liveness::last_error::of_last_writes(&record.events),
+        )
+    };
+    Some(CheckName::ServesAgain.check(status, detail))
+}

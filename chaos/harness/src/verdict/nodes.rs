@@ -1,0 +1,219 @@
+//! The checks of the nodes themselves: their invariants, their convergence, their crashes, and the damage that they have read.
+
+use std::borrow::Cow;
+use std::time::Duration;
+
+use crate::analysis::history::{self, Terms, is_violation};
+use record::{Check, CheckName, CheckStatus, Nanos, NodeSample, Role};
+
+use super::{RunRecord, damage, reason};
+use crate::checker::{self, Invariants};
+use crate::fault::{Data, PlannedFault};
+use crate::node::Cause;
+use crate::scenario::ScenarioSpec;
+use crate::store::Capability;
+use crate::testbed::{RunErrors, Stall, stalled};
+
+/// The invariants of Raft. A node that may lose what it has not synced breaks them across that moment, but at no other.
+pub(super) fn invariant_checks(scenario: &ScenarioSpec, record: &RunRecord, terms: Terms<'_>) -> Vec<Check> {
+    let samples = damage::binding_samples(record, terms);
+    let judge = |samples: &[NodeSample]| invariants(scenario, &record.unsupported_checks).judge(samples);
+    let mut checks = judge(&samples);
+    if !checks.iter().any(is_violation) {
+        return checks;
+    }
+    let losses = history::unsynced_losses(terms);
+    if losses.is_empty() {
+        return checks;
+    }
+    // The samples of one node or of all, between the losses that concern them.
+    let violations = |node: Option<&String>| -> Vec<Check> {
+        let losses = losses
+            .iter()
+            .filter(|(_, nodes)| node.is_none_or(|node| nodes.contains(node)));
+        let own = samples
+            .iter()
+            .filter(|sample| node.is_none_or(|node| sample.node == *node));
+        let own: Vec<NodeSample> = own.cloned().collect();
+        own.chunk_by(|one, next| !losses.clone().any(|(at, _)| (one.time..next.time).contains(at)))
+            .flat_map(judge)
+            .filter(is_violation)
+            .collect()
+    };
+    let scopes = terms.events.replicas.iter().map(Some).chain([None]);
+    let within: Vec<Check> = scopes.flat_map(violations).collect();
+    for check in checks.iter_mut().filter(|check| is_violation(check)) {
+        let demand = CheckName::parse(&check.name).and_then(|name| terms.demands.source(name));
+        if demand.is_none() && within.iter().all(|broken| broken.name != check.name) {
+            check.status = CheckStatus::NotPromised;
+        }
+    }
+    checks
+}
+
+/// Checks of convergence and of node crashes.
+pub(super) fn node_checks(
+    scenario: &ScenarioSpec,
+    terms: Terms<'_>,
+    record: &RunRecord,
+    is_external: bool,
+) -> Vec<Check> {
+    let mut checks = Vec::new();
+    let settled = record
+        .final_reads_from
+        .filter(|_| record.halt.is_none() && record.own_store.is_none());
+    let replicas = record.errors.damage.sound(terms.events.replicas);
+    if settled.is_some() && replicas.len() < terms.events.replicas.len().min(2) {
+        checks.push(CheckName::Converges.check(
+            CheckStatus::Skipped,
+            "fewer than two nodes hold data that was not damaged".to_owned(),
+        ));
+    } else if let (Some(within), Some(from)) = (record.convergence_limit(scenario), settled) {
+        let converges = convergence_check(is_external);
+        // The nodes need not get back to an index that they were allowed to lose.
+        let last_loss = history::unsynced_losses(terms)
+            .iter()
+            .map(|(at, _)| *at)
+            .max()
+            .unwrap_or(0);
+        let since = record.samples.partition_point(|sample| sample.time < last_loss);
+        let mut samples = Cow::Borrowed(&record.samples[since..]);
+        // Damage may have changed the index that a node reports.
+        for damaged in terms
+            .events
+            .replicas
+            .iter()
+            .filter(|node| !replicas.contains(node))
+        {
+            samples.to_mut().retain(|sample| sample.node != *damaged);
+        }
+        checks.push(converges(&samples, &replicas, from, within.as_nanos() as Nanos));
+    }
+    checks.push(crash_check(&record.errors, &record.stalls));
+    // Only the reference store says so in a known way.
+    checks.extend(damage_noticed(record).filter(|_| scenario.cluster.target.offers(Capability::Disks)));
+    checks
+}
+
+/// The check that all nodes kept running, or came back after a fault. It names every exit.
+pub(super) fn crash_check(errors: &RunErrors, stalls: &[Stall]) -> Check {
+    let mut facts = [&errors.crashes[..], &errors.late_starts].concat();
+    let mut status = if facts.is_empty() {
+        CheckStatus::Pass
+    } else {
+        CheckStatus::Liveness
+    };
+    if let Some(stalled) = stalled_starts(errors, stalls).filter(|_| errors.crashes.is_empty()) {
+        status = CheckStatus::Inconclusive;
+        facts.push(format!(
+            "but the test machine or one with nodes stalled for {stalled:.1?} of that time"
+        ));
+    }
+    if status == CheckStatus::Pass {
+        facts.extend(
+            errors
+                .down_at_end
+                .iter()
+                .map(|node| format!("{node} was down at the end of the run")),
+        );
+        if !facts.is_empty() || errors.exits.iter().any(|(cause, _)| cause.is_uncertain()) {
+            status = CheckStatus::Inconclusive;
+        }
+    }
+    let mut exits: Vec<_> = errors.exits.iter().collect();
+    exits.sort_by_key(|(cause, _)| !cause.is_uncertain());
+    facts.extend(exits.into_iter().map(|(cause, exit)| match cause {
+        Cause::Removal => format!("allowed after its removal: {exit}"),
+        Cause::Damage => format!("allowed after damage to its files: {exit}"),
+        Cause::Restore => format!("after it was restored from a backup, which may explain this: {exit}"),
+        Cause::EarlierDamage => format!("{exit}; its damage was gone by then, but it may have copied it"),
+    }));
+    if facts.is_empty() {
+        facts.push("no node exited unexpectedly".to_owned());
+    }
+    CheckName::NoCrashes.check(status, reason::distinct(&facts).join("; "))
+}
+
+/// For how long the machine stalled during late starts, if that was at least a tenth of the time for each.
+fn stalled_starts(errors: &RunErrors, stalls: &[Stall]) -> Option<Duration> {
+    let stalled = errors.waits_for_starts.iter().map(|wait| {
+        Some(stalled(stalls, wait.start, wait.end)).filter(|stalled| stalled * 10 >= wait.end - wait.start)
+    });
+    stalled
+        .sum::<Option<Nanos>>()
+        .filter(|sum| *sum > 0)
+        .map(Duration::from_nanos)
+}
+
+/// The check that all nodes reach the same state after the load. Others may go on writing to an external cluster.
+pub(crate) fn convergence_check(is_external: bool) -> fn(&[NodeSample], &[String], Nanos, Nanos) -> Check {
+    if is_external {
+        converges_or_catches_up
+    } else {
+        checker::converges
+    }
+}
+
+/// Most stores report only their newest state, and with their default settings, some report none. While others write, it is then only
+/// known whether all nodes have got as far as the load.
+fn converges_or_catches_up(samples: &[NodeSample], nodes: &[String], from: Nanos, within: Nanos) -> Check {
+    let check = checker::converges_while_others_write(samples, nodes, from, within);
+    if check.status == CheckStatus::Pass || samples.iter().any(|sample| sample.compared.is_some()) {
+        return check;
+    }
+    let in_time = samples
+        .iter()
+        .filter(|sample| (from..=from.saturating_add(within)).contains(&sample.time));
+    let ends = nodes.iter().map(|node| {
+        let mut own = in_time.clone().filter(|sample| sample.node == *node);
+        let first = own.find(|sample| sample.is_answer())?;
+        Some((first.applied, own.next_back().filter(|last| last.is_answer())?))
+    });
+    let Some((first, last)) = ends.collect::<Option<(Vec<u64>, Vec<&NodeSample>)>>() else {
+        return check;
+    };
+    let reached = first.into_iter().max().unwrap_or_default();
+    let contradict = |one: &NodeSample, other: &NodeSample| {
+        let differ = one.digest.is_some() && other.digest.is_some() && one.digest != other.digest;
+        let both_lead = one.node != other.node && one.role == Role::Leader && other.role == Role::Leader;
+        both_lead || (differ && one.applied == other.applied)
+    };
+    if last
+        .iter()
+        .any(|one| one.applied < reached || last.iter().any(|other| contradict(one, other)))
+    {
+        return check;
+    }
+    let detail = format!(
+        "all nodes have reached index {reached}, where the load ended, but their states were not compared: they reported no digests \
+         for a common index"
+    );
+    CheckName::Converges.check(CheckStatus::Skipped, detail)
+}
+
+/// Whether every node that read corrupted data reported it. Otherwise it may serve that data, or vote based on it.
+pub(super) fn damage_noticed(record: &RunRecord) -> Option<Check> {
+    let causes_damage = |fault: &&PlannedFault| fault.action.node_effects().data == Data::Damaged;
+    let count = record.plan.iter().filter(causes_damage).count();
+    let (status, detail) = match &record.unreported_damage[..] {
+        [] => (
+            CheckStatus::Pass,
+            "every node that read corrupted data reported it".to_owned(),
+        ),
+        overlooked => (CheckStatus::Violation, overlooked.join("; ")),
+    };
+    (count > 0).then(|| CheckName::DamageNoticed.check(status, detail))
+}
+
+/// The Raft invariants to check, during the run and after it.
+pub(crate) fn invariants(
+    scenario: &ScenarioSpec,
+    unsupported_checks: &[(CheckName, &'static str)],
+) -> Invariants {
+    let nodes = scenario.cluster.nodes.value as usize;
+    let by_name: Vec<_> = unsupported_checks
+        .iter()
+        .map(|(check, reason)| (check.as_str(), *reason))
+        .collect();
+    Invariants::of_cluster(nodes, scenario.checks.one_leader_per_term).without(&by_name)
+}

@@ -1,0 +1,217 @@
+//! Whether a run is conclusive: its faults took effect, and clients sent enough traffic to notice.
+
+use crate::analysis::seconds;
+use crate::analysis::writes::Writes;
+use record::format::count_all;
+use record::{Check, CheckName, CheckStatus, FaultWindow, LoadVerdict, Nanos, Phase};
+
+use super::RunRecord;
+use crate::scenario::{ScenarioSpec, Span};
+
+/// Minimum number of acknowledged operations, unless the scenario sets another.
+const ACKNOWLEDGED_MIN: u64 = 100;
+/// Minimum number of acknowledged writes that shows that the cluster served before and after the faults.
+pub(super) const PHASE_WRITES_MIN: usize = 10;
+/// Number of reasons listed; the rest are only counted.
+const REASONS_MAX: usize = 4;
+/// The phase in which faults are in force.
+const DURING: &str = "during";
+/// The phase that follows the last fault.
+const AFTER: &str = "after";
+/// If that is shorter, the load has ended with the fault.
+const TAIL_MAX: Nanos = 500_000_000;
+/// Assumed length of faults that are over at once, such as a reset.
+const INSTANT_FAULT_LENGTH: Nanos = 1_000_000_000;
+
+/// Whether every fault took effect, or the share that the scenario requires.
+pub(super) fn faults_effective(scenario: &ScenarioSpec, record: &RunRecord) -> Check {
+    if let Some(why) = untested_episodes(scenario, record) {
+        return CheckName::FaultsEffective.check(CheckStatus::Inconclusive, why);
+    }
+    let windows = &record.windows;
+    let ineffective = windows.iter().filter_map(|window| {
+        let doubt = window.doubt()?;
+        Some(format!("{}: {doubt}", window.label))
+    });
+    let ineffective: Vec<String> = ineffective.collect();
+    let (count, effective) = (windows.len(), windows.len() - ineffective.len());
+    let (status, detail) = match scenario.checks.effective_faults {
+        _ if ineffective.is_empty() => (
+            CheckStatus::Pass,
+            format!(
+                "{} measurably took effect and {} healed",
+                count_all(count, "fault"),
+                if count == 1 { "was" } else { "were" }
+            ),
+        ),
+        Some(share) if effective > 0 && 100 * effective >= usize::from(share.0) * count => {
+            let detail = format!(
+                "{effective} of {count} faults took effect, {share} required; without effect: {}",
+                join_reasons(ineffective)
+            );
+            (CheckStatus::Pass, detail)
+        }
+        _ => (CheckStatus::Inconclusive, join_reasons(ineffective)),
+    };
+    let planned: usize = scenario
+        .episodes
+        .iter()
+        .map(|episode| episode.repetitions() as usize)
+        .sum();
+    let episodes = match record.episodes.runs.len() {
+        0 => String::new(),
+        ran if ran < planned => format!("; {ran} of {planned} episodes fitted into `duration`"),
+        ran => format!("; {} ran", record::format::count(ran, "episode")),
+    };
+    CheckName::FaultsEffective.check(status, detail + &episodes)
+}
+
+/// Why the episodes of a scenario have not tested what they should.
+fn untested_episodes(scenario: &ScenarioSpec, record: &RunRecord) -> Option<String> {
+    if let Some(wait) = record.episodes.waits.iter().find(|wait| !wait.has_ended) {
+        let who = match &wait.not_serving[..] {
+            [] => "the cluster".to_owned(),
+            nodes => nodes.join(" and "),
+        };
+        let (from, length) = (seconds(wait.from), seconds(wait.until - wait.from));
+        return Some(format!(
+            "{who} did not serve for {length} from {from} on, so no further episode began"
+        ));
+    }
+    let is_idle = !scenario.episodes.is_empty() && record.episodes.runs.is_empty() && !record.interrupted;
+    is_idle.then(|| {
+        let failover_time = Span(scenario.failover_time_or_nominal());
+        format!("no episode fitted into the run, with T = {failover_time}; raise `duration`")
+    })
+}
+
+/// Whether there was enough traffic before, during and after the faults.
+pub(super) fn traffic(
+    scenario: &ScenarioSpec,
+    record: &RunRecord,
+    phases: &[Phase],
+    writes: &Writes,
+) -> Check {
+    let counts = record.load.load.counts;
+    let required = scenario.checks.min_acknowledged.unwrap_or(ACKNOWLEDGED_MIN);
+    let inconclusive = |detail| CheckName::Traffic.check(CheckStatus::Inconclusive, detail);
+    if counts.ok < required {
+        return inconclusive(format!(
+            "{} acknowledged, {required} required",
+            record::format::count(counts.ok, "operation")
+        ));
+    }
+    // A rate that was not chosen for this store is not held against it.
+    let is_rate_demanded =
+        record.own_store.is_none() && scenario.checks.recovers_within != crate::syntax::Within::ADAPTIVE;
+    if is_rate_demanded && counts.unsent * 2 > counts.total() {
+        return inconclusive(format!(
+            "{} of {} operations were never sent; lower `workload.rate`, or raise `workload.clients`",
+            record::format::grouped(counts.unsent),
+            record::format::grouped(counts.total())
+        ));
+    }
+    let silent = phases.iter().filter(|phase| {
+        // A paced load does not go on after a fault that ends with it, but its last operations take a moment.
+        let is_tail = record.deadlines.is_some() && phase.name == AFTER && phase.end - phase.start < TAIL_MAX;
+        // `recovers_within` checks the writes during the faults.
+        phase.name != DURING && !is_tail && writes.count_acked(phase.start, phase.end) < PHASE_WRITES_MIN
+    });
+    let silent: Vec<&str> = silent.map(|phase| phase.name.as_str()).collect();
+    if !silent.is_empty() {
+        return inconclusive(format!(
+            "fewer than {PHASE_WRITES_MIN} writes were acknowledged {} the faults",
+            silent.join(" and ")
+        ));
+    }
+    let without_writes = without_writes(record, writes);
+    if !without_writes.is_empty() {
+        return inconclusive(format!(
+            "no write was attempted during {}; raise the `rate` of writes or the fault's `for`",
+            join_reasons(without_writes)
+        ));
+    }
+    let limit = match &record.load.load.verdict {
+        LoadVerdict::GeneratorBound(why) => {
+            format!("; the load generator was the bottleneck ({why}), so latencies are too high")
+        }
+        _ => String::new(),
+    };
+    let detail = format!(
+        "{} acknowledged, {} failed, {} unknown, {} not sent{limit}",
+        record::format::count(counts.ok, "operation"),
+        counts.failed,
+        counts.unknown,
+        counts.unsent
+    );
+    CheckName::Traffic.check(CheckStatus::Pass, detail)
+}
+
+/// The faults during which no client had a pending write, so that none could notice them.
+fn without_writes(record: &RunRecord, writes: &Writes) -> Vec<String> {
+    let faults = record.windows.iter().zip(&record.plan);
+    let without_writes = faults.filter(|(window, fault)| {
+        let until = if fault.length.is_zero() {
+            window.injecting + INSTANT_FAULT_LENGTH
+        } else if !record.episodes.is_empty() {
+            // A step may be shorter than the time between two writes. The next ones show what it has done.
+            window
+                .healed
+                .unwrap_or(Nanos::MAX)
+                .max(window.injecting + INSTANT_FAULT_LENGTH)
+        } else {
+            window.healed.unwrap_or(Nanos::MAX)
+        };
+        let write_at = writes.first_pending_from(window.injecting);
+        window.injected.is_some() && write_at.is_none_or(|write_at| write_at > until)
+    });
+    without_writes.map(|(window, _)| window.label.clone()).collect()
+}
+
+/// Joins the first reasons, with a count for repeated ones.
+fn join_reasons(reasons: Vec<String>) -> String {
+    let mut counted: Vec<(String, usize)> = Vec::new();
+    for reason in reasons {
+        match counted.iter_mut().find(|(known, _)| *known == reason) {
+            Some((_, times)) => *times += 1,
+            None => counted.push((reason, 1)),
+        }
+    }
+    let more = counted.len().saturating_sub(REASONS_MAX);
+    let shown = counted.into_iter().take(REASONS_MAX);
+    let shown = shown.map(|(reason, times)| match times {
+        1 => reason,
+        _ => format!("{times} times {reason}"),
+    });
+    let more = (more > 0).then(|| format!("and {more} more, in timeline.json"));
+    shown.chain(more).collect::<Vec<_>>().join("; ")
+}
+
+/// The phases before, during and after the faults. Empty phases are left out.
+pub(super) fn phases(windows: &[FaultWindow], begin: Nanos, end: Nanos) -> Vec<Phase> {
+    let first = windows
+        .iter()
+        .map(|window| window.injecting)
+        .min()
+        .unwrap_or(end)
+        .clamp(begin, end);
+    let last = windows
+        .iter()
+        .filter_map(|window| window.healed)
+        .max()
+        .unwrap_or(end)
+        .clamp(first, end);
+    let edges = [
+        ("before", begin, first),
+        (DURING, first, last),
+        (AFTER, last, end),
+    ];
+    let phases = edges.into_iter().filter(|(_, start, end)| start < end);
+    phases
+        .map(|(name, start, end)| Phase {
+            name: name.to_owned(),
+            start,
+            end,
+        })
+        .collect()
+}
