@@ -16,7 +16,7 @@ pub enum Encoding {
     Json,
     /// For the inside of an SQL string in single quotes.
     Sql,
-    /// As it is, without the encoding that its place would add.
+    /// Unchanged, without the encoding that its position in the request would add.
     Raw,
 }
 
@@ -30,7 +30,7 @@ const ENCODINGS: [(&str, Encoding); 6] = [
     (".raw", Encoding::Raw),
 ];
 
-/// The name of a placeholder without its encodings, and these in the order in which they apply.
+/// The name of a placeholder without its encodings, and the encodings in the order in which they apply.
 pub fn split(placeholder: &str) -> (&str, Vec<Encoding>) {
     let (mut name, mut encodings) = (placeholder, Vec::new());
     while let Some((rest, encoding)) = ENCODINGS

@@ -1,4 +1,4 @@
-//! What follows from the fields of a file.
+//! Properties of a store that are derived from the fields of its file.
 
 use std::time::Duration;
 
@@ -13,16 +13,16 @@ const STARTS_WITHIN: Duration = Duration::from_secs(60);
 /// A port that each node has.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Port<'a> {
-    /// Its name, without the protocols.
+    /// The port's name, without the protocols.
     pub name: &'a str,
-    /// Whether it carries TCP.
+    /// Whether the port carries TCP.
     pub tcp: bool,
-    /// Whether it carries UDP.
+    /// Whether the port carries UDP.
     pub udp: bool,
 }
 
 impl Port<'_> {
-    /// Parses an entry of `ports`. With unknown protocols, it carries none.
+    /// Parses an entry of `ports`. With unknown protocols, the port carries neither TCP nor UDP.
     pub(crate) fn parse(entry: &str) -> Port<'_> {
         let (name, protocols) = entry.split_once('/').unwrap_or((entry, "tcp"));
         let is_both = ["tcp+udp", "udp+tcp"].contains(&protocols);
@@ -35,12 +35,12 @@ impl Port<'_> {
 }
 
 impl Definition {
-    /// The ports of a node, that for clients first.
+    /// The ports of a node, the client port first.
     pub fn port_list(&self) -> Vec<Port<'_>> {
         self.ports.iter().map(|entry| Port::parse(entry)).collect()
     }
 
-    /// The place of a port among those of a node, counted from 0.
+    /// The index of a port among the ports of a node, counted from 0.
     pub fn port_number(&self, name: &str) -> Option<usize> {
         self.ports
             .iter()
@@ -65,7 +65,7 @@ impl Definition {
             && !patterns().any(|pattern| pattern.strip_prefix('!').is_some_and(fits))
     }
 
-    /// What its client can do.
+    /// The operations that the store's client supports.
     pub fn operations(&self) -> Vec<Operation> {
         match (&self.client.http, &self.client.operations) {
             (Some(http), _) => Operation::ALL
@@ -83,7 +83,7 @@ impl Definition {
         self.leader.is_some() || self.operations().contains(&Operation::Status)
     }
 
-    /// How long a node may take until it is ready, and each step before and after that.
+    /// The time limit for a node to become ready, and for each step before and after that.
     pub fn starts_within(&self) -> Duration {
         duration(self.node.starts_within.as_ref()).unwrap_or(STARTS_WITHIN)
     }
@@ -135,7 +135,7 @@ impl Definition {
         names.any(|name| wanted(name) || self.reached_from(name).into_iter().any(&wanted))
     }
 
-    /// The placeholders within a list or a choice, at any depth. That of the first node, `first.NAME`, has the same.
+    /// The placeholders within a list or a choice, at any depth. `first.NAME` contains the same ones as `NAME`.
     pub(crate) fn reached_from(&self, name: &str) -> Vec<&str> {
         let within = |name: &str| -> Vec<&str> {
             let name = name.trim_start_matches("first.");

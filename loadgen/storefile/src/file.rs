@@ -13,9 +13,9 @@ use crate::model::Definition;
 /// A valid store file.
 #[derive(Debug)]
 pub struct StoreFile {
-    /// Where it was read from; absolute.
+    /// The absolute path of the file.
     pub path: PathBuf,
-    /// Its contents.
+    /// The file's contents.
     pub text: String,
     definition: Definition,
     /// The same file as `loadgen` reads it, if that differs.
@@ -25,7 +25,7 @@ pub struct StoreFile {
 /// Why a store file cannot be used.
 #[derive(Debug, thiserror::Error)]
 pub enum FileError {
-    /// It cannot be read.
+    /// The file cannot be read.
     #[error("cannot read the store file {}: {source}", path.display())]
     Read {
         /// The file.
@@ -33,12 +33,12 @@ pub enum FileError {
         /// The error of the system.
         source: io::Error,
     },
-    /// It has mistakes.
+    /// The file has mistakes.
     #[error("{}", render(path, text, problems))]
     Invalid {
         /// The file.
         path: PathBuf,
-        /// Its contents.
+        /// The file's contents.
         text: String,
         /// The mistakes.
         problems: Vec<Problem>,
@@ -80,7 +80,7 @@ impl StoreFile {
         static PARSED: Mutex<Vec<&'static StoreFile>> = Mutex::new(Vec::new());
         let mut parsed = PARSED.lock().unwrap_or_else(PoisonError::into_inner);
         let absolute = std::path::absolute(path).unwrap_or_else(|_| path.to_owned());
-        // The path may have travelled as a text, and lost the bytes that are not UTF-8.
+        // The path may have been converted to a string, and lost the bytes that are not UTF-8.
         let as_text = |path: &Path| PathBuf::from(path.display().to_string());
         if let Some(known) = parsed
             .iter()
@@ -118,7 +118,7 @@ impl StoreFile {
         parsed.unwrap_or_else(|error| panic!("{error}"))
     }
 
-    /// Whether it is [compiled in](StoreFile::built_in), so that a user cannot open it.
+    /// Whether the file is [compiled in](StoreFile::built_in), so that a user cannot open it.
     pub fn is_built_in(&self) -> bool {
         self.here() == Path::new("/") && !self.path.exists()
     }

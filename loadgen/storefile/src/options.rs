@@ -10,7 +10,7 @@ use crate::{encoding, template};
 /// Values by name.
 pub type Settings = BTreeMap<String, String>;
 
-/// The argument of [`Options`] that stands for several.
+/// The placeholder in the arguments of [`Options`] that expands to several arguments.
 pub(crate) const VALUE_WORDS: &str = "value.words";
 
 /// What a text means as a switch in YAML.
@@ -23,7 +23,7 @@ pub fn yaml_switch(text: &str) -> Option<bool> {
 }
 
 impl Definition {
-    /// All its settings: those that are given, and the defaults of the others. Fails if it does not take one, or not with that value.
+    /// All settings of the store: the given ones, and the defaults of the others. Fails if a name or a value is not allowed.
     pub fn settings_with(&self, given: &Settings) -> Result<Settings, String> {
         for (name, value) in given {
             if self.reserved.iter().any(|one| one.eq_ignore_ascii_case(name)) {
@@ -108,7 +108,7 @@ impl Definition {
 }
 
 impl Options {
-    /// `{name}` for a setting, if they take it.
+    /// `{name}` for a setting, if these options take it.
     fn name_of<'a>(&self, setting: &'a str) -> Option<&'a str> {
         let is_named = self.names.iter().any(|name| name == setting);
         match &self.prefix {
@@ -119,7 +119,7 @@ impl Options {
     }
 }
 
-/// A setting in the words of the store.
+/// A setting that is passed through to the store, in the store's own spelling.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct Passed<'a> {
     /// `{name}`.
@@ -130,7 +130,7 @@ pub struct Passed<'a> {
 }
 
 impl Passed<'_> {
-    /// The value of one of its placeholders.
+    /// The value of `{name}`, `{value}` or `{value.typed}` for this setting.
     pub(crate) fn placeholder(self, placeholder: &str) -> Option<String> {
         // A store may read `0600` as octal.
         let is_number = self
@@ -147,7 +147,7 @@ impl Passed<'_> {
         Some(encoding::encode(plain, &encodings))
     }
 
-    /// Its line.
+    /// The setting as a line of a configuration file.
     pub(crate) fn line(self, each: &str, options: &Options) -> String {
         let value = |name: &str| match name {
             "value" if self.value.is_empty() => Some(options.empty.clone()),
@@ -156,7 +156,7 @@ impl Passed<'_> {
         template::fill(each, &value)
     }
 
-    /// Its arguments.
+    /// The setting as command-line arguments.
     pub(crate) fn arguments(self, options: &Options) -> Vec<String> {
         let words = options
             .arguments

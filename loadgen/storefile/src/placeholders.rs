@@ -11,7 +11,7 @@ const HOST: &str = "127.0.0.1";
 /// The place of the arguments of `--node-arg`, as a whole argument of a command.
 pub const ARGUMENTS: &str = "arguments";
 
-/// A cluster, as far as placeholders tell of it. Nodes are counted from 0.
+/// The values of the placeholders for one cluster. Nodes are counted from 0.
 #[derive(Debug, Clone)]
 pub struct Placeholders {
     /// The file with the ports and lists, and the defaults of the settings.
@@ -24,13 +24,13 @@ pub struct Placeholders {
     pub token: String,
     /// The nodes. Without any, only `{here}`, `{with.NAME}` and `{token}` have a value.
     pub nodes: Vec<NodeValues>,
-    /// Those that lists leave out, because they are no members.
+    /// The nodes that lists leave out, because they are not members.
     pub absent: Vec<usize>,
     /// The node that an operator's request is about, and `{target.member}`.
     pub target: Option<(usize, String)>,
 }
 
-/// What differs between nodes.
+/// The values of the placeholders that differ between nodes.
 #[derive(Debug, Clone, Default)]
 pub struct NodeValues {
     /// `{id}`.
@@ -39,14 +39,14 @@ pub struct NodeValues {
     pub folder: PathBuf,
     /// `{data}`; absolute.
     pub data: PathBuf,
-    /// Its ports, in the order of the file.
+    /// The node's ports, in the order of the file.
     pub ports: Vec<u16>,
-    /// For each of them, the host and port at which other nodes reach it.
+    /// For each port, the address (host:port) at which other nodes reach it.
     pub advertised: Vec<String>,
 }
 
 impl Placeholders {
-    /// For what belongs to no cluster, such as the command `version`.
+    /// The placeholders for a text that belongs to no cluster, such as the command `version`.
     pub fn without_nodes(file: &'static StoreFile, settings: &Settings) -> Placeholders {
         Placeholders {
             file,
@@ -153,7 +153,7 @@ impl Placeholders {
         self.words_with(node, command, &[])
     }
 
-    /// The same, with these words for `{arguments}`.
+    /// Like [`Placeholders::words`], with these words for `{arguments}`.
     pub fn words_with(&self, node: usize, command: &[Text], additional: &[String]) -> Vec<String> {
         let words = command.iter().flat_map(|text| match template::whole(text) {
             Some(ARGUMENTS) => additional.to_vec(),

@@ -1,7 +1,7 @@
 //! Keeps the passwords in a command line out of the process list, of records and of errors.
 //!
-//! A program that finds one replaces itself at once with a copy whose arguments are masked, and hands the real ones over in a pipe. From
-//! then on, [`std::env::args`] has no secret, and neither has the environment that children inherit.
+//! A program that finds a password replaces itself at once with a copy whose arguments are masked, and hands the real ones over in a pipe.
+//! From then on, [`std::env::args`] has no secret, and neither has the environment that children inherit.
 
 use std::ffi::OsString;
 use std::io::{self, Write};
@@ -33,7 +33,7 @@ const USAGE: u8 = 2;
 pub fn main<P: Parser>(run: impl FnOnce(P) -> ExitCode) -> ExitCode {
     let (mut command, shown) = (P::command(), Vec::from_iter(env::args_os()));
     let subcommand = shown.get(1).and_then(|name| command.find_subcommand(name));
-    // Those that users do not call pass command lines on, which have to stay as they are.
+    // Hidden subcommands pass command lines on, which must not be masked.
     if subcommand.is_some_and(Command::is_hide_set) {
         return edges::arguments::main(run);
     }
@@ -56,7 +56,7 @@ pub fn main<P: Parser>(run: impl FnOnce(P) -> ExitCode) -> ExitCode {
     }
 }
 
-/// [`Command::try_get_matches_from`] with errors that have no secret: they are those of the masked arguments.
+/// [`Command::try_get_matches_from`] with errors that have no secret: they come from parsing the masked arguments.
 ///
 /// # Errors
 /// If the arguments are invalid.
@@ -78,7 +78,8 @@ pub fn matches(
     })
 }
 
-/// The arguments that the user has given, if others are shown. Does not return if they have a secret that the process list shows.
+/// The arguments that the user has given, if this process runs with masked ones. Does not return if they have a secret that the process
+/// list shows.
 fn real(shown: Vec<OsString>) -> io::Result<Option<Vec<OsString>>> {
     if let Some(pipe) = own_pipe() {
         let handed = fs::read(format!("/dev/fd/{pipe}"))?;
@@ -95,7 +96,7 @@ fn real(shown: Vec<OsString>) -> io::Result<Option<Vec<OsString>>> {
         return Ok(None);
     }
     let (reader, mut writer) = io::pipe()?;
-    // Nobody reads yet, so what does not fit has to be an error.
+    // Nobody reads the pipe yet, so a write that does not fit must fail instead of blocking.
     fcntl(&writer, FcntlArg::F_SETFL(OFlag::O_NONBLOCK))?;
     fcntl(&reader, FcntlArg::F_SETFD(FdFlag::empty()))?;
     for (at, real) in shown.iter().enumerate() {

@@ -53,7 +53,7 @@ impl Call {
         !matches!(self, Call::Get { .. } | Call::Scan { .. })
     }
 
-    /// Its key, or the first one of a scan.
+    /// The key of the operation, or the first key of a scan.
     #[doc(hidden)]
     #[inline]
     pub fn key(&self) -> &str {

@@ -1,7 +1,7 @@
 //! `target: { command: […] }`: any program that implements `KeyValueService`.
 //!
-//! It is short for a store file with one port, the client and the observer `raft`, and the network of the machine. `chaos/docs/stores.md`
-//! says what the program has to do.
+//! This target is short for a store file with one port, the client and the observer `raft`, and the network of the machine.
+//! `chaos/docs/stores.md` says what the program has to do.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -77,7 +77,7 @@ fn translated(argument: &str) -> String {
         .collect()
 }
 
-/// A text that stays as it is: in a store file, more names are placeholders, and these characters decide where one begins.
+/// Escapes a text so that it stays literal. In a store file, more names are placeholders, and these characters decide where one begins.
 fn literal(text: &str) -> String {
     text.replace('{', "{with.brace}")
         .replace('$', "{with.dollar}")

@@ -1,11 +1,11 @@
-//! What earlier releases had on the types of this package.
+//! Keeps the API that earlier releases had on the types of this package.
 
 use crate::store::Feature;
 use crate::wire::CodecError;
 
 /// The `Fault` of `chaos`, which this package cannot name.
 pub trait NeedsFeature {
-    /// What a store needs for it.
+    /// The feature that a store needs for this fault.
     fn needed_feature(self) -> Option<Feature>;
 }
 
@@ -58,7 +58,7 @@ mod tests {
     use super::*;
     use crate::wire::{Codec, Received, Request};
 
-    /// Has only the methods with errors as text, and always fails with this one.
+    /// A codec that has only the methods with errors as text, and always fails with this text.
     #[derive(Debug)]
     struct Failing(&'static str);
 

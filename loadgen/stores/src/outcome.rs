@@ -53,13 +53,13 @@ pub enum Answer {
     },
 }
 
-/// In place of the index of a mismatch: the store has not said which value it found.
+/// A sentinel in place of the index of a mismatch: the store has not said which value it found.
 const NOTHING_REPORTED: u64 = u64::MAX;
-/// In place of the index of another answer: see [`Answer::may_be_truncated`].
+/// A sentinel in place of the index of another answer: see [`Answer::may_be_truncated`].
 pub(crate) const UNFRAMED: u64 = u64::MAX - 1;
 
 impl Answer {
-    /// Whether it was taken from a body that ended with its connection, as one does that a fault cuts short.
+    /// Whether the answer came from a body that ended with its connection, so that a fault may have cut it short.
     #[doc(hidden)]
     #[inline]
     pub fn may_be_truncated(&self) -> bool {
@@ -134,22 +134,22 @@ impl Answer {
 /// Whether an operation was executed.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Outcome {
-    /// It was executed.
+    /// The operation was executed.
     Ok(Answer),
-    /// It was not executed and never will be.
+    /// The operation was not executed and never will be.
     Failed(Failure),
-    /// It may have been executed, or may be later.
+    /// The operation may have been executed, or may be later.
     Unknown(Failure),
 }
 
 /// The outcome of an operation and the attempts that led to it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct OperationResult {
-    /// Whether it was executed.
+    /// Whether the operation was executed.
     pub outcome: Outcome,
     /// Node that answered.
     pub node: Option<Arc<str>>,
-    /// Term in which it answered.
+    /// Term in which the node answered.
     pub term: Option<u64>,
     /// Attempts made because a node redirected the client.
     pub redirects: u32,
@@ -159,7 +159,7 @@ pub struct OperationResult {
     pub answered_after: Option<Duration>,
     /// Outcome and latency of each earlier attempt.
     pub refused: Vec<(OutcomeKind, Duration)>,
-    /// When it ended.
+    /// When the operation ended.
     pub at: Instant,
 }
 
@@ -201,7 +201,7 @@ impl OperationResult {
 pub struct Failure {
     /// The kind of failure; never a kind that belongs to an answer.
     pub kind: OutcomeKind,
-    /// The endpoint that caused it; empty if there is none.
+    /// The endpoint that caused the failure; empty if there is none.
     pub place: String,
     /// Details for the reader.
     pub detail: String,
@@ -306,7 +306,7 @@ pub enum Disposition {
     NotSent,
     /// Rejected for good: do not retry.
     Rejected,
-    /// It may have been executed: do not retry.
+    /// The operation may have been executed: do not retry.
     Ambiguous(OutcomeKind),
 }
 
@@ -329,11 +329,11 @@ impl Disposition {
 #[doc(hidden)]
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Obstacle {
-    /// It has too much to do.
+    /// The node is overloaded.
     Overload,
     /// Another operation on the same key came first.
     Conflict,
-    /// Its disk is full.
+    /// The node's disk is full.
     Space,
 }
 

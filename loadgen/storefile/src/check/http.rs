@@ -18,7 +18,7 @@ impl Purpose {
         }
     }
 
-    /// The placeholders that only it has.
+    /// The placeholders that only a request with this purpose has.
     pub(super) fn operands(self) -> &'static [&'static str] {
         match self {
             Purpose::Operation(Operation::Read | Operation::Delete) => &["key"],
@@ -36,7 +36,7 @@ pub(super) fn operations(http: &Http) -> impl Iterator<Item = (Purpose, &Spanned
         .filter_map(|operation| Some((Purpose::Operation(operation), http.exchange(operation)?)))
 }
 
-/// A word of an enum as the file has it.
+/// The name of an enum variant, as a store file spells it.
 fn word(variant: impl std::fmt::Debug) -> String {
     format!("{variant:?}").to_lowercase()
 }
@@ -211,7 +211,7 @@ impl Check<'_> {
         }
     }
 
-    /// Checks the rules of a request; without a purpose, those for all operations.
+    /// Checks the rules of a request; without a purpose, the shared rules for all operations.
     fn rules(&mut self, rules: &[Spanned<Rule>], purpose: Option<Purpose>, further: &[String]) {
         let scope = purpose.map_or(Scope::Settings, Purpose::scope);
         for rule in rules.iter().map(|rule| &rule.value) {
@@ -239,7 +239,7 @@ impl Check<'_> {
         }
     }
 
-    /// Checks that the meaning of a rule fits its request, and its fields the meaning.
+    /// Checks that the meaning of a rule fits its request, and that its fields fit the meaning.
     fn meaning(&mut self, rule: &Rule, purpose: Option<Purpose>) {
         let is = *rule.is;
         if let Some(purpose) = purpose {

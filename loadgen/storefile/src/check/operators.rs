@@ -1,4 +1,4 @@
-//! What an operator can ask of the store.
+//! Validates the requests under `operators`.
 
 use hosts::yaml::Spanned;
 use regex_lite::Regex;

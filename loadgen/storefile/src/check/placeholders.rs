@@ -7,7 +7,7 @@ use crate::model::Text;
 use crate::options::VALUE_WORDS;
 use crate::{ARGUMENTS, Passed, encoding, template};
 
-/// What is known where a text is used. Each scope has the placeholders of those before it.
+/// What is known where a text is used. Each scope has the placeholders of the scopes before it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Scope {
     /// The settings: for operations on keys, which go to any node.
@@ -221,7 +221,7 @@ impl<'a> Check<'a> {
         })
     }
 
-    /// The name of a setting may end like an encoding.
+    /// The name of a placeholder without its encodings. The full name is tried first, because a setting's name may end like an encoding.
     fn without_encodings<'n>(&self, written: &'n str) -> &'n str {
         match self.scope_of(written) {
             Some(_) => written,
@@ -239,7 +239,7 @@ impl<'a> Check<'a> {
         inner.chain([self.own_scope(name)?]).max()
     }
 
-    /// The same, without regard to the placeholders within a list or a choice.
+    /// Like `scope_of`, but without regard to the placeholders within a list or a choice.
     fn own_scope(&self, name: &str) -> Option<Scope> {
         let file = self.file;
         let (head, rest) = name.split_once('.').unwrap_or((name, ""));
@@ -274,7 +274,7 @@ impl<'a> Check<'a> {
         }
     }
 
-    /// Whether it may stand for several arguments, or for none.
+    /// Whether a placeholder may stand for several arguments, or for none.
     fn is_arguments(&self, name: &str) -> bool {
         self.is_only_arguments(name)
             || self
@@ -284,7 +284,7 @@ impl<'a> Check<'a> {
                 .is_some_and(|options| !options.arguments.is_empty())
     }
 
-    /// Whether it has no value as a text.
+    /// Whether a placeholder stands only for arguments, and cannot be used inside a text.
     fn is_only_arguments(&self, name: &str) -> bool {
         name == ARGUMENTS
             || self.file.lists.get(name).is_some_and(|list| list.each.is_none())

@@ -1,4 +1,4 @@
-//! What is valid, but cannot be meant. Only a file on disk is held to this: its copy in a run folder has to open in any case.
+//! Finds what is valid but almost certainly a mistake. Only the user's file is checked: its copy in a run folder must always open.
 
 use std::path::Path;
 
@@ -8,7 +8,7 @@ use super::Check;
 use super::http::operations;
 use crate::StoreFile;
 
-/// The mistakes of this kind in a valid file.
+/// The likely mistakes in a valid file.
 pub(crate) fn implausibilities(file: &StoreFile) -> Vec<Problem> {
     let mut check = Check::of(file, &file.text);
     check.port_is_passed();

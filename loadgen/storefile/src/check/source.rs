@@ -41,7 +41,7 @@ impl Source<'_> {
     }
 }
 
-/// Explains an error of the parser that is due to a placeholder outside of quotes: it goes away without that pair of braces.
+/// Explains an error of the parser that is due to a placeholder outside of quotes: the error goes away without that pair of braces.
 pub(crate) fn with_advice_on_quotes(problem: Problem, text: &str) -> Problem {
     let (source, Some(place)) = (Source(text), problem.place) else {
         return problem;

@@ -13,8 +13,8 @@ use super::Text;
 pub struct Episodes {
     /// The sizes that a cluster may have. The default is 3 and 5.
     pub nodes: Vec<u32>,
-    /// Named lists of values for `with`. A run takes one entry of each list, unless the user has given one of its settings. They should make
-    /// rare paths common, as short timeouts and frequent snapshots do, and must not weaken a guarantee.
+    /// Named lists of values for `with`. A run takes one entry of each list, unless the user has given one of its settings. The values
+    /// should make rare paths common, as short timeouts and frequent snapshots do, and must not weaken a guarantee.
     pub settings: BTreeMap<String, Vec<BTreeMap<String, String>>>,
     /// `false` if the cluster does not form again by itself after a process has ended and no majority was left. An episode that
     /// ends a process then disturbs only a minority.
@@ -22,8 +22,8 @@ pub struct Episodes {
     /// `true` if the cluster gives no wrong answer and loses no write when the files of one node are damaged, or restored from a backup.
     /// Only then is damage drawn, and only then is such an answer or loss a violation.
     pub survives_damage: bool,
-    /// `false` if it has timeouts that are much shorter than its failover time `T`. No slow links or disks are then drawn as a background, and
-    /// only delays of up to 50 ms have to be harmless, instead of `T`/4.
+    /// `false` if the store has timeouts that are much shorter than its failover time `T`. No slow links or disks are then drawn as a
+    /// background, and only delays of up to 50 ms have to be harmless, instead of `T`/4.
     pub survives_delays: bool,
     /// For a store that cannot serve with just any majority, such as one that promotes only its synchronous standby: how long all nodes have
     /// to be available before it can lose one again. Episodes and the measurement of `T` wait that long, and after a shorter time, no

@@ -30,7 +30,7 @@ pub struct Guarantee {
 #[derive(Debug, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Holds {
-    /// In one sentence.
+    /// The guarantee, in one sentence.
     pub says: String,
     /// The address of the page that says it.
     pub source: String,
@@ -68,13 +68,13 @@ pub enum Cause {
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum Hit {
-    /// Any one.
+    /// Any one node.
     #[default]
     Any,
-    /// One that leads afterwards.
+    /// A node that leads afterwards.
     Leader,
-    /// A majority.
+    /// A majority of the nodes.
     Majority,
-    /// All.
+    /// All nodes.
     All,
 }

@@ -65,7 +65,7 @@ impl Purpose {
             || self.answers().contains(&meaning)
     }
 
-    /// Its definite answers.
+    /// The definite answers that a request with this purpose can get.
     pub(crate) fn answers(self) -> &'static [Meaning] {
         match self {
             Purpose::Start | Purpose::Operation(Operation::Write) => &[Meaning::Ok],
@@ -162,11 +162,11 @@ pub struct Rule {
     pub keep: BTreeMap<String, Spanned<Extraction>>,
 }
 
-/// Status codes, of which one has to be that of the response.
+/// The status codes that a rule matches.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Statuses(pub Vec<u16>);
 
-/// A response with a lower code is followed by another one.
+/// The lowest status code of a final response. Lower codes belong to interim responses.
 const STATUS_MIN: u16 = 200;
 const STATUS_MAX: u16 = 599;
 

@@ -8,7 +8,7 @@ use serde::Deserialize;
 
 use super::{Command, Definition, Text};
 
-/// What differs when `loadgen` starts the nodes. It injects no faults, and measures.
+/// What differs when `loadgen` starts the nodes. `loadgen` only measures, and injects no faults.
 #[derive(Debug, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Load {
@@ -27,7 +27,7 @@ pub struct Load {
 }
 
 impl Definition {
-    /// Moves the fields of `loadgen` to the places of those that they replace.
+    /// Overrides the regular fields with the fields under `loadgen`.
     pub(crate) fn into_load(mut self) -> Definition {
         let (Some(load), node) = (&mut self.loadgen, &mut self.node.value) else {
             return self;

@@ -57,7 +57,7 @@ pub struct Definition {
     /// Placeholders that pass further settings on to the store, by the names in its own manual.
     #[serde(default)]
     pub options: BTreeMap<String, Spanned<Options>>,
-    /// The names that `options` do not take, because the file sets them, in any case of letters.
+    /// The names that `options` do not take, because the file sets them. Case is ignored.
     #[serde(default)]
     pub reserved: Vec<String>,
     /// Placeholders that depend on a condition, such as a line for all nodes but the first.
@@ -90,7 +90,7 @@ pub struct Definition {
     pub guarantees: Vec<Spanned<Guarantee>>,
     /// The usual time from the loss of the leader to the next acknowledged write, at most. By default, a run measures it.
     pub recovers_within: Option<Spanned<String>>,
-    /// `false` if the store does not go on by itself while a node is away. Writes then have to succeed only while no node is.
+    /// `false` if the store does not go on by itself while a node is away. Writes then have to succeed only while no node is away.
     pub failover: Option<bool>,
     /// The most nodes that vote, if further ones only stand by. `chaos` refuses a larger cluster, since its checks count every node towards a
     /// majority.

@@ -27,21 +27,21 @@ pub struct Node {
     /// Whether the store creates `{data}` itself, as a file or a directory. It is then missing before the first start.
     #[serde(default)]
     pub creates_data: bool,
-    /// The working directory of the commands; `{folder}` by default. It has to exist, and is an absolute path such as `{here}`,
-    /// or `.` for that of `chaos` or `loadgen`.
+    /// The working directory of the commands; `{folder}` by default. It has to exist, and is an absolute path such as `{here}`, or `.` for
+    /// the working directory of `chaos` or `loadgen`.
     pub directory: Option<Text>,
     /// Environment variables that the commands do not inherit. `*` at the end stands for any text, and `!` at the start makes an exception.
     #[serde(default)]
     pub withhold: Vec<String>,
-    /// Programs that scripts run. Like those of commands, they are looked for before anything starts.
+    /// Programs that scripts run. Like the programs of commands, they are looked for before anything starts.
     #[serde(default)]
     pub needs: Vec<Text>,
-    /// If the run is root's: the user who gets `{data}`, and as whom `prepare` and the node's first command run.
+    /// If the run is started by root: the user who gets `{data}`, and as whom `prepare` and the node's first command run.
     pub user: Option<String>,
     /// Whether the one command starts no other process. It then runs without a supervisor, and its exit code after SIGTERM is checked.
     #[serde(default)]
     pub single_process: bool,
-    /// The exit code after SIGTERM. With it or with `single_process`, any other but 0 is a crash; otherwise any will do.
+    /// The exit code after SIGTERM. With this field or with `single_process`, any other code but 0 is a crash; otherwise any will do.
     pub stop_code: Option<u8>,
     /// Files by their path below `{folder}`. They are written once, before the first start.
     #[serde(default)]
@@ -57,26 +57,26 @@ pub struct Node {
     pub network: Network,
 }
 
-/// Signs that a node has started. All that are given have to be there.
+/// The readiness checks of a node. All that are given have to pass.
 #[derive(Debug, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Ready {
-    /// It listens on the port of this name.
+    /// The node listens on the port of this name.
     pub port: Option<Spanned<String>>,
-    /// It answers this request with `ok`; without `answers`, with a status from 200 to 299.
+    /// The node answers this request with `ok`; without `answers`, with a status from 200 to 299.
     pub http: Option<Spanned<Exchange>>,
-    /// Since its start, it has printed a line that matches this regular expression.
+    /// Since its start, the node has printed a line that matches this regular expression.
     pub log: Option<Pattern>,
     /// This command exits with 0.
     pub command: Option<Command>,
-    /// Whether they are demanded after a restart too, in which case they must not need a quorum. Otherwise a restarted node is also
+    /// Whether the checks have to pass after a restart too, in which case they must not need a quorum. Otherwise a restarted node is also
     /// ready when it listens on any of its ports.
     #[serde(default)]
     pub after_restart: bool,
 }
 
 impl Ready {
-    /// Whether it names any.
+    /// Whether any readiness check is given.
     pub fn has_sign(&self) -> bool {
         self.port.is_some() || self.http.is_some() || self.log.is_some() || self.command.is_some()
     }
@@ -86,14 +86,14 @@ impl Ready {
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum Network {
-    /// Each in a network namespace of its own, if the system allows that. It reaches only the declared ports of the other nodes.
+    /// Each node runs in a network namespace of its own, if the system allows that. It reaches only the declared ports of the other nodes.
     #[default]
     Namespace,
-    /// In that of the machine. Faults between nodes then need `{PORT.advertised}`.
+    /// The nodes run in the network of the machine. Faults between nodes then need `{PORT.advertised}`.
     Host,
 }
 
-/// Something for each node: a text, or arguments.
+/// A placeholder that expands to a text, or to arguments, for each node.
 #[derive(Debug, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct List {
@@ -103,10 +103,10 @@ pub struct List {
     /// argument of a command.
     #[serde(default)]
     pub arguments: Vec<Text>,
-    /// Which nodes.
+    /// The nodes that the list includes.
     #[serde(default)]
     pub of: Members,
-    /// The text between two of them; a comma by default.
+    /// The separator between the texts of two nodes; a comma by default.
     pub join: Option<String>,
 }
 
@@ -119,6 +119,6 @@ pub enum Members {
     All,
     /// All but the node for which the placeholder is replaced.
     Others,
-    /// Those before the node for which the placeholder is replaced.
+    /// The nodes before the node for which the placeholder is replaced.
     Earlier,
 }

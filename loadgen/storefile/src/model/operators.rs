@@ -7,7 +7,7 @@ use serde::Deserialize;
 use super::{Command, Exchange, Pattern, Text};
 
 /// What an operator can ask of a running cluster. A request has the placeholders of the node that is asked, and as `{target.id}`,
-/// `{target.PORT}` and so on those of the node that it is about.
+/// `{target.PORT}` and so on the placeholders of the node that it is about.
 #[derive(Debug, Default, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Operators {
@@ -19,14 +19,14 @@ pub struct Operators {
     pub snapshot_file: Option<Pattern>,
     /// Prints the members of the cluster, without changes that are not committed.
     pub members: Option<Spanned<Request>>,
-    /// A regular expression with placeholders, which matches the output of `members` if the target is one; `\b{target.id}\b` by default.
-    /// Its first group is `{target.member}` in `transfer` and `remove`.
+    /// A regular expression with placeholders, which matches the output of `members` if the target is a member; `\b{target.id}\b` by
+    /// default. Its first group is `{target.member}` in `transfer` and `remove`.
     pub member: Option<Text>,
     /// Removes the target from the cluster. For the step `remove`, which also needs `add` and `members`.
     pub remove: Option<Spanned<Request>>,
     /// Adds the target as a voter after its removal, before it starts with empty data.
     pub add: Option<Spanned<Request>>,
-    /// The command for that start, if it is not `node.command`. Its lists leave out the nodes that are no members.
+    /// The command that starts a node after `add`, if it is not `node.command`. Its lists leave out the nodes that are no members.
     pub rejoin: Option<Command>,
 }
 
@@ -34,9 +34,9 @@ pub struct Operators {
 #[derive(Debug, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Request {
-    /// It succeeds with the exit code 0.
+    /// A command, which succeeds with the exit code 0.
     pub command: Option<Command>,
-    /// It succeeds with an answer that is `ok`; without `answers`, with a status from 200 to 299.
+    /// An HTTP request, which succeeds with an answer that is `ok`; without `answers`, with a status from 200 to 299.
     pub http: Option<Spanned<Exchange>>,
 }
 

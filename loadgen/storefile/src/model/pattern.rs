@@ -10,7 +10,7 @@ use serde::{Deserialize, Deserializer};
 /// A regular expression. It has no placeholders.
 #[derive(Debug)]
 pub struct Pattern {
-    /// As it was written.
+    /// The expression as it was written.
     pub text: Spanned<String>,
     pub(crate) compiled: Result<Regex, regex_lite::Error>,
 }

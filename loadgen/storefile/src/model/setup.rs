@@ -25,12 +25,12 @@ pub enum Setup {
 #[serde(deny_unknown_fields)]
 #[schemars(rename = "Setup")]
 pub struct SetupSteps {
-    /// It succeeds with the exit code 0.
+    /// A command, which succeeds with the exit code 0.
     pub command: Option<Command>,
-    /// Each succeeds with an answer that is `ok`; without `answers`, with a status from 200 to 299.
+    /// HTTP requests. Each succeeds with an answer that is `ok`; without `answers`, with a status from 200 to 299.
     #[serde(default)]
     pub http: Vec<Spanned<Exchange>>,
-    /// The nodes for which it runs, one after the other.
+    /// The nodes for which the set-up runs, one after the other.
     #[serde(default)]
     pub on: SetupNodes,
 }
@@ -49,7 +49,7 @@ pub enum SetupNodes {
 }
 
 impl Setup {
-    /// Its command.
+    /// The command of the set-up.
     pub fn command(&self) -> Option<&[Text]> {
         match self {
             Setup::Command(command) => Some(command),
@@ -57,7 +57,7 @@ impl Setup {
         }
     }
 
-    /// Its requests.
+    /// The HTTP requests of the set-up.
     pub fn requests(&self) -> &[Spanned<Exchange>] {
         match self {
             Setup::Command(_) => &[],
@@ -65,7 +65,7 @@ impl Setup {
         }
     }
 
-    /// The numbers of the nodes for which it runs, in a cluster of `nodes`.
+    /// The numbers of the nodes for which the set-up runs, in a cluster of `nodes`.
     pub fn nodes(&self, nodes: usize) -> std::ops::Range<usize> {
         match self {
             Setup::Steps(steps) if steps.on == SetupNodes::All => 0..nodes,

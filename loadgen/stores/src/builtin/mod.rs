@@ -18,11 +18,11 @@ pub(crate) struct Builtin {
     pub(crate) file: &'static LazyLock<&'static StoreFile>,
     /// `client: { builtin: NAME }`, and the target `NAME://`.
     pub(crate) client: fn() -> Arc<dyn Target>,
-    /// The URLs of its own tools.
+    /// The URL syntax of the store's own tools.
     pub(crate) dialect: &'static Dialect,
     /// `observer: NAME`.
     pub(crate) inspector: &'static dyn Inspector,
-    /// `guarantees_of: NAME`, unless its file says all.
+    /// `guarantees_of: NAME`, unless the store file states all guarantees.
     pub(crate) manual: Option<&'static Manual>,
 }
 
@@ -89,7 +89,7 @@ pub(crate) fn named(name: &str) -> Option<&'static Builtin> {
     ALL.iter().find(|store| store.name == name)
 }
 
-/// Their names.
+/// The names of the built-in stores.
 pub fn names() -> Vec<&'static str> {
     ALL.iter().map(|store| store.name).collect()
 }
@@ -99,12 +99,12 @@ pub fn file(name: &str) -> Option<&'static StoreFile> {
     named(name).map(|store| **store.file)
 }
 
-/// The text of that file. It needs no other file, so a copy works anywhere.
+/// The text of a built-in store's file. It needs no other file, so a copy works anywhere.
 pub fn text(name: &str) -> Option<&'static str> {
     file(name).map(|file| file.text.as_str())
 }
 
-/// Whether a file is one of theirs, which the user has not written and cannot open.
+/// Whether a file belongs to a built-in store, so that the user has not written it and cannot open it.
 pub(crate) fn has(other: &StoreFile) -> bool {
     file(&other.name).is_some_and(|file| file.path == other.path && file.text == other.text)
 }

@@ -259,7 +259,8 @@ fn a_node_of_galera_founds_a_cluster_only_if_no_other_can_exist() {
 
     let files = &named("galera").unwrap().file.node.files;
     let (_, script) = files.iter().find(|(name, _)| name.ends_with("start.sh")).unwrap();
-    // The sizes of its primary components, `safe_to_bootstrap`, and the members of its view; whether it founds one, and keeps the view.
+    // Given: the sizes of the node's primary components, `safe_to_bootstrap`, and the members of its view. Expected: whether the node
+    // bootstraps a cluster, and whether it keeps the view.
     for (case, components, is_safe, members, expected) in [
         ("the first start", &[][..], Some(1), 1, (true, true)),
         ("that of another node", &[], Some(0), 1, (false, true)),

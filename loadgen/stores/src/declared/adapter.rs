@@ -8,18 +8,18 @@ use storefile::model::{Exchange, Meaning};
 pub struct Adapter {
     /// `trust_errors` of the file.
     pub trusts_errors: bool,
-    /// What says that a write was acknowledged.
+    /// The rules or the program that report that a write was acknowledged.
     pub acknowledges: String,
-    /// What takes the value from the response to a read.
+    /// The rules or the program that take the value from the response to a read.
     pub finds_value: String,
-    /// What says that a key is absent.
+    /// The rules or the program that report that a key is absent.
     pub finds_absent: String,
-    /// What says that a compare-and-swap found another value.
+    /// The rules or the program that report that a compare-and-swap found another value.
     pub finds_mismatch: String,
 }
 
 impl Adapter {
-    /// `None` for a built-in client, which nobody doubts.
+    /// `None` for a built-in client, whose answers a verdict trusts.
     pub fn of(file: &StoreFile) -> Option<Adapter> {
         let cite = |exchanges: &[Option<&Exchange>], meaning: Meaning| {
             let Some(http) = &file.client.http else {

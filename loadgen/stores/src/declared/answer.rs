@@ -16,7 +16,7 @@ use crate::wire::RpcStatus;
 
 /// The most characters of an error that are kept.
 const WORDS_MAX: usize = 300;
-/// The same for a client that broke, whose error ends with its last lines.
+/// The most characters that are kept of a broken client's error, which ends with its last lines of output.
 const LAST_LINES_MAX: usize = 1200;
 
 /// The answer to an operation that was executed. A codec returns [`Executed::encode`], and its target calls [`decode`].
@@ -43,7 +43,7 @@ impl Executed {
         }
     }
 
-    /// The same for an answer that [may be truncated](Answer::may_be_truncated).
+    /// Like [`Executed::encode`], for an answer that [may be truncated](Answer::may_be_truncated).
     pub(crate) fn encode_unframed(&self) -> Vec<u8> {
         [&b"?"[..], &self.encode()].concat()
     }
@@ -85,9 +85,9 @@ pub fn decode(call: &Call, body: &[u8]) -> Result<Reply<'static>, Malformed> {
 /// the place of its command.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Claim<'a> {
-    /// By this rule, it was not executed and never will be.
+    /// By this rule, the operation was not executed and never will be.
     Fail(&'a str),
-    /// By this rule, its outcome is unknown.
+    /// By this rule, the outcome is unknown.
     Unknown(&'a str),
     /// No rule covers the response, so its outcome is unknown.
     NoRule,
@@ -96,7 +96,7 @@ pub enum Claim<'a> {
 }
 
 impl<'a> Claim<'a> {
-    /// The error that a codec returns. `words` are those of the store, or what happened to the client, with its last lines.
+    /// The error that a codec returns. `words` are the store's message, or what happened to the client, with its last lines.
     pub fn error(self, words: &str) -> RpcStatus {
         let limit = match self {
             Claim::BrokenClient => LAST_LINES_MAX,
@@ -109,7 +109,7 @@ impl<'a> Claim<'a> {
         RpcStatus::of_store(format!("{words} [{self}]"))
     }
 
-    /// The claim at the end of an error, also of one in a history, and the text before it.
+    /// The claim at the end of an error, also of an error in a history, and the text before it.
     pub fn of(error: &'a str) -> Option<(Claim<'a>, &'a str)> {
         let marked = error.strip_suffix(']')?;
         let mut marks = marked.rmatch_indices(" [");
@@ -128,7 +128,7 @@ impl<'a> Claim<'a> {
     }
 }
 
-/// The mark in a history. It is a part of that format: [`Claim::of`] reads it.
+/// Writes the claim as it appears in a history. This text is a part of the history format: [`Claim::of`] reads it.
 impl fmt::Display for Claim<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
@@ -157,7 +157,7 @@ pub fn disposition(status: &RpcStatus) -> Disposition {
 pub struct NodeReport {
     /// [`Role::Leader`] or [`Role::Follower`].
     pub role: Option<Role>,
-    /// A number that grows with each election. No two nodes lead in the same one.
+    /// A number that grows with each election. No two nodes lead in the same term.
     pub term: Option<u64>,
     /// A number that grows with each change of the data.
     pub index: Option<u64>,

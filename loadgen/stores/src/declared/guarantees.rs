@@ -51,7 +51,7 @@ fn add_allowances(file: &'static StoreFile, setup: &Setup<'_>, guarantees: &mut 
     }
 }
 
-/// The allowances for an anomaly of an entry, and what its manual says if the file does not.
+/// The allowances for an anomaly of an entry, and the default text for an entry without `says`.
 fn meaning(anomaly: Anomaly, entry: &Guarantee, shows_leader: bool) -> (Vec<Allows>, &'static str) {
     let of = match entry.of {
         Hit::Leader if shows_leader => Crashed::Leader,

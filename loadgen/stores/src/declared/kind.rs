@@ -16,7 +16,7 @@ use crate::store::{
 };
 use crate::target::{Installed, LocalError, Plan, Startup, Target};
 
-/// What is known of the store of a file before anything is started. The same file gives the same reference.
+/// What is known of a file's store before anything is started. The same file gives the same reference.
 pub fn info(file: &'static StoreFile) -> &'static StoreInfo {
     static KNOWN: Mutex<Vec<&'static StoreInfo>> = Mutex::new(Vec::new());
     let mut known = KNOWN.lock().unwrap_or_else(PoisonError::into_inner);
@@ -155,7 +155,7 @@ impl StoreKind for DeclaredStore {
         parts::protocol(self.file, port)
     }
 
-    /// Other clients than the built-in ones cannot know who leads, and a leader that is cut off has to be asked too.
+    /// Only built-in clients know who leads, and a leader that is cut off has to be asked too.
     fn serves_anywhere(&self) -> bool {
         self.file.client.builtin.is_none()
             || !(self.target.only_leaders_write() || self.target.gives_leader_hints())

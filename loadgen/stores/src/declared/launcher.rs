@@ -164,7 +164,8 @@ impl Launcher {
         process
     }
 
-    /// The same words with the path of their program. One that is missing fails when it is started, and says so in its output.
+    /// Replaces the program's name in a command with its path. A program that is missing fails when it is started, and says so in its
+    /// output.
     fn located(&self, values: &Placeholders, node: usize, mut words: Vec<String>) -> Vec<String> {
         if let Some(program) = words.first_mut()
             && let Some(path) = programs::find(&self.installed, values, node, program)
@@ -255,7 +256,7 @@ impl Startup for Launcher {
             let (nodes, written) = (full_path(&plan.folder), files(&values, node));
             let written = written.iter().map(|(path, _)| path).chain([folder]);
             let parts = written.flat_map(|path| path.ancestors().take_while(|part| part.starts_with(&nodes)));
-            // The data belongs to that user, and some stores refuse it if it is open to others.
+            // The data belongs to `node.user`, and some stores refuse it if it is open to others.
             for path in parts.filter(|part| part != data) {
                 open_to_all(path).map_err(failed(&path.to_owned()))?;
             }

@@ -18,9 +18,9 @@ use crate::target::{
 /// A store file with its settings. Its nodes start through [`Launch::startup`]; `command` and `files` only describe them.
 #[derive(Debug, Clone)]
 pub(super) struct FileLaunch {
-    /// With the fields under `loadgen` in force.
+    /// The store file, with the fields under `loadgen` in force.
     pub(super) file: &'static StoreFile,
-    /// Those that were given.
+    /// The settings that were given.
     pub(super) settings: Settings,
     pub(super) has_leader: bool,
     /// `node.withhold` as [`NodeCommand`] needs it. Only a file that is compiled in has such a function.
@@ -120,7 +120,7 @@ impl Launch for FileLaunch {
             let usual = given.map(|(name, value)| ((manual.usual_name)(name), value.clone()));
             Some((manual.durability)(&usual.collect()))
         };
-        // What the file states is about its defaults.
+        // `loadgen.durability` describes only the default settings.
         let weakened = self.file.guarantees.iter().find(|entry| {
             let are_given = entry
                 .when

@@ -9,7 +9,7 @@ use crate::raft::status::StatusInspector;
 use crate::store::{Formation, Inspector, Manual, Protocol, Settings};
 use crate::target::Plan;
 
-/// Its `observer`.
+/// The inspector that the file's `observer` selects.
 pub(super) fn inspector(file: &StoreFile) -> Option<&'static dyn Inspector> {
     match file.observer.as_ref()?.as_str() {
         "raft" => Some(&StatusInspector),
@@ -17,7 +17,7 @@ pub(super) fn inspector(file: &StoreFile) -> Option<&'static dyn Inspector> {
     }
 }
 
-/// What is computed for `guarantees_of`.
+/// The manual that the file's `guarantees_of` selects.
 pub(super) fn manual(file: &StoreFile) -> Option<&'static Manual> {
     builtin::named(file.guarantees_of.as_ref()?)?.manual
 }

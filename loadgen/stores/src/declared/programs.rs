@@ -21,16 +21,16 @@ const VERSION_TIMEOUT: Duration = Duration::from_secs(20);
 /// A program that is not installed, or cannot be run.
 #[derive(Debug)]
 pub(super) struct MissingProgram {
-    /// Its name or path.
+    /// The program's name or path.
     pub(super) name: String,
     /// Where the file names it, and what to do.
     pub(super) advice: String,
-    /// Whether there is such a file.
+    /// Whether the program's file exists.
     exists: bool,
 }
 
 impl MissingProgram {
-    /// That error was made for constants. It ends the command, so the texts may as well stay in memory.
+    /// Converts to a [`LocalError`], which needs static strings. Leaking them is harmless, because the error ends the command.
     pub(super) fn into_error(self, file: &'static StoreFile) -> LocalError {
         if self.exists {
             let source = io::Error::other(format!("`{}`: {}", self.name, self.advice));
@@ -48,7 +48,7 @@ impl MissingProgram {
     }
 }
 
-/// What `install` says.
+/// The package that the file's `install` names.
 pub(super) fn package(file: &'static StoreFile) -> Package {
     let advice = file.install.as_deref().map_or("install it", str::trim);
     let is_in_names = |c: char| c.is_ascii_alphanumeric() || " -+.".contains(c);
@@ -82,7 +82,7 @@ pub(super) fn client_commands(file: &StoreFile) -> Vec<&[Text]> {
     commands.map(|command| command.as_slice()).collect()
 }
 
-/// Looks for the programs of these commands. Those that differ between nodes are left out: `files` or `prepare` may create them.
+/// Looks for the programs of these commands. Programs that differ between nodes are left out: `files` or `prepare` may create them.
 pub(super) fn find_all(
     installed: &Installed,
     values: &Placeholders,
@@ -170,7 +170,7 @@ pub fn version(file: &'static StoreFile, settings: &Settings) -> Option<String> 
         runtime.ok()?.block_on(step.succeed(VERSION_TIMEOUT)).ok()
     });
     let ran = thread.join().ok()??;
-    // Some programs print it to standard error.
+    // Some programs print their version to standard error.
     Some(format!("{}\n{}", ran.output, ran.errors).trim().to_owned())
 }
 

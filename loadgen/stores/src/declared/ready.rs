@@ -1,4 +1,4 @@
-//! The signs that a node of a store file has started.
+//! The readiness checks for a node of a store file.
 
 use std::fs::File;
 use std::io::{BufRead, BufReader, Seek, SeekFrom};
@@ -16,14 +16,14 @@ use super::{Launcher, parts};
 use crate::store::{ProbeConnection, Protocol, SAMPLE_TIMEOUT};
 use crate::target::{Plan, Started};
 
-/// The time for one request or command of `ready`. One that hangs is tried again.
+/// The time for one request or command of `ready`. An attempt that hangs is tried again.
 const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(10);
 
 impl Launcher {
-    /// Looks once whether a node is ready, and says what is missing.
+    /// Checks once whether a node is ready, and says what is missing.
     ///
     /// After a restart, any of its ports will do unless the file says otherwise. Many stores serve only with a quorum, which another fault
-    /// may withhold, and such a node has not failed to start.
+    /// may prevent, and such a node has not failed to start.
     pub(super) async fn check_signs(
         &self,
         plan: &Plan,
@@ -98,8 +98,8 @@ impl Launcher {
         Ok(())
     }
 
-    /// The ports at which its `observer` can tell that a node has started: those for other nodes, which respond without a quorum.
-    /// A single node may not open those, so its port for clients is probed instead.
+    /// The ports at which the file's `observer` can tell that a node has started: the peer ports, which respond without a quorum. A single
+    /// node may not open those, so its port for clients is probed instead.
     fn probed_ports(&self, nodes: usize) -> Vec<(usize, Protocol)> {
         let all = self.file.ports.len();
         let probed = |number| Some((number, parts::protocol(self.file, number)?));
@@ -122,7 +122,7 @@ impl Launcher {
         self.request_with(&values, node, exchange, limit).await.map(drop)
     }
 
-    /// The same with these placeholders. Returns the body of the last response.
+    /// Like [`Launcher::request`], with these placeholders. Returns the body of the last response.
     pub(super) async fn request_with(
         &self,
         values: &Placeholders,
@@ -148,7 +148,7 @@ impl Launcher {
     }
 }
 
-/// Where a node listens instead.
+/// Describes the ports on which a node does listen, for an error.
 fn instead(found: &[Listener]) -> String {
     let shown = |one: &Listener| format!("{}{}", one.address, if one.is_udp { " (UDP)" } else { "" });
     if found.is_empty() {

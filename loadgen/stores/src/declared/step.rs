@@ -18,24 +18,24 @@ const OUTPUT_BYTES_MAX: u64 = 64 << 10;
 pub struct Step {
     /// The program and its arguments.
     pub words: Vec<String>,
-    /// Its place, as `my-store.yaml:12`.
+    /// The command's place in the file, as `my-store.yaml:12`.
     pub place: String,
     pub(super) command: Command,
 }
 
-/// What a [`Step`] has done.
+/// The exit status and the output of a [`Step`].
 #[derive(Debug)]
 pub struct Ran {
-    /// How it has ended; `None` if it was killed at its time limit.
+    /// How the command has ended; `None` if it was killed at its time limit.
     pub exit: Option<Exit>,
-    /// Its standard output.
+    /// The command's standard output.
     pub output: String,
-    /// Its standard error.
+    /// The command's standard error.
     pub errors: String,
 }
 
 impl Step {
-    /// Runs it. Nothing that it has started is left afterwards, even if this future is dropped.
+    /// Runs the command. Nothing that it has started is left afterwards, even if this future is dropped.
     pub async fn run(self, limit: Duration) -> io::Result<Ran> {
         let (mut output, mut errors) = (tempfile::tempfile()?, tempfile::tempfile()?);
         let mut command = tokio::process::Command::from(self.command);
@@ -56,7 +56,7 @@ impl Step {
         })
     }
 
-    /// Runs it, and demands the exit code 0. An error has the command, and the cause in its output.
+    /// Runs the command, and demands the exit code 0. An error has the command, and the cause in its output.
     pub async fn succeed(self, limit: Duration) -> Result<Ran, String> {
         let shown = self.to_string();
         let ran = self

@@ -119,7 +119,7 @@ impl Redis {
             .collect()
     }
 
-    /// The program of the server, and what contains it.
+    /// The program of the server, and the package that contains it.
     pub fn program(&self) -> (&'static str, Package) {
         let file = self.file();
         (&file.node.needs[0], programs::package(file))

@@ -1,9 +1,8 @@
 //! `echo://`: a bare tonic server that echoes requests, without a store behind it.
 //!
-//! It measures the minimum cost of gRPC on this machine; whatever a store needs beyond that is its own. A message has
-//! one field with the key and value, and one with the kind of operation, so that answers have a realistic size. A write
-//! is answered with the first bytes of its payload. A read is answered with the whole payload of the last write, or
-//! with the key if there was none.
+//! It measures the minimum cost of gRPC on this machine; whatever a store needs beyond that is the store's own cost. A message has one
+//! field with the key and value, and one with the kind of operation, so that answers have a realistic size. A write is answered with the
+//! first bytes of its payload. A read is answered with the whole payload of the last write, or with the key if there was none.
 //!
 //! The server stores no data, so reads find no value. Operations that need a store (compare-and-swap, scan) are not
 //! supported, and a mix with them is refused.
@@ -70,7 +69,7 @@ impl Target for Echo {
         let received = payload(body)?;
         let expected = match kind(call) {
             WRITE => received.iter().copied().eq(request.take(WRITTEN_BYTES)),
-            // Any earlier write.
+            // A read returns the payload of any earlier write.
             _ => key.is_empty() || !received.is_empty(),
         };
         if !expected {

@@ -48,8 +48,7 @@ pub enum EchoServerError {
     Serve(#[from] tonic::transport::Error),
 }
 
-/// Serves on `port` of 127.0.0.1 (0: any free port) until `stop`. Calls `listening` with the actual port once it
-/// listens. Neither generic nor `async`, so that the server is compiled here, with optimisation, and not in the caller's package.
+/// Serves on `port` of 127.0.0.1 (0: any free port) until `stop`. Calls `listening` with the actual port once it listens.
 pub fn serve_echo(
     port: u16,
     listening: fn(u16),

@@ -23,11 +23,11 @@ const OFFER_TIMEOUT: Duration = Duration::from_secs(2);
 impl Endpoints {
     /// The TLS and login of a client: what the target says, together with these files.
     ///
-    /// With `sslmode=prefer`, this blocks until a node has said whether it offers TLS. If the target names a user and there is no
-    /// password, the store's usual environment variable has it, such as `PGPASSWORD`.
+    /// With `sslmode=prefer`, this blocks until a node has said whether it offers TLS. If the target names a user and there is no password,
+    /// the store's usual environment variable supplies the password, such as `PGPASSWORD`.
     ///
     /// # Errors
-    /// If they contradict each other, or a file is invalid.
+    /// If the target and the files contradict each other, or a file is invalid.
     pub fn security(&self, mut files: SecurityFiles) -> Result<Security, String> {
         if self.parameters.settings.values().any(|value| value == MASK) {
             return Err(format!(
@@ -120,12 +120,12 @@ impl Endpoints {
         })
     }
 
-    /// Leaves an authority in `files` exactly if TLS is used. Returns what is verified, if that is not everything.
+    /// Leaves a CA in `files` exactly if TLS is used. Returns what is verified, if that is not everything.
     fn settle_tls(&self, files: &mut SecurityFiles) -> Result<Option<Verify>, String> {
         let has_files = files.ca.is_some() || files.certificate.is_some();
         let names_system = files.ca.as_deref() == Some(Path::new(SYSTEM));
         let verify = match self.mode() {
-            // libpq trusts the authorities of the system only together with the name of the host, and then demands TLS.
+            // libpq trusts the system's CAs only together with the name of the host, and then demands TLS.
             Some(Mode::Prefer) if names_system && self.dialect.is_libpq => None,
             Some(Mode::VerifyCa) if (names_system || files.ca.is_none()) && self.dialect.is_libpq => None,
             None if files.ca.is_none() && has_files => {
@@ -150,7 +150,7 @@ impl Endpoints {
             }
             Some(Mode::Prefer | Mode::Require) => match &files.ca {
                 None => Some(Verify::Nothing),
-                // Anybody can have a certificate from one of these.
+                // Anybody can get a certificate from one of the system's CAs.
                 Some(_) if names_system => None,
                 Some(_) => Some(Verify::Authority),
             },

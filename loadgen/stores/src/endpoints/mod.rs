@@ -51,9 +51,9 @@ pub struct Endpoints {
     addresses: Vec<String>,
     parameters: Parameters,
     dialect: &'static Dialect,
-    /// Its store file, and the path as it was given.
+    /// The target's store file, and the path as it was given.
     file: Option<(String, &'static StoreFile)>,
-    /// A program makes the connections.
+    /// Whether a client program makes the connections.
     has_client_program: bool,
 }
 
@@ -166,7 +166,7 @@ impl Endpoints {
         Ok(endpoints)
     }
 
-    /// Whether a URL has only our own scheme and settings. Any other without nodes has lost them, and must not start a cluster.
+    /// Whether a URL has only our own scheme and settings. Any other URL without nodes is incomplete, and must not start a cluster.
     fn means_no_nodes(&self, url: &Url<'_>) -> bool {
         let is_own = |scheme: &str| scheme.eq_ignore_ascii_case(self.target.scheme());
         let names_host = |parameter: &&str| {
@@ -343,7 +343,7 @@ fn scheme_of(url: &Url<'_>, given: &str) -> Result<Scheme, InvalidEndpoints> {
     })
 }
 
-/// A parameter has an IPv6 address without them.
+/// Puts an IPv6 address in brackets, which the parameter `host` omits.
 fn in_brackets(host: &str) -> String {
     match host.trim().parse::<std::net::Ipv6Addr>() {
         Ok(address) => format!("[{address}]"),
@@ -354,7 +354,7 @@ fn in_brackets(host: &str) -> String {
 impl FromStr for Endpoints {
     type Err = InvalidEndpoints;
 
-    /// An error is that of the masked text, so no part of the parser can repeat a secret.
+    /// An error comes from parsing the masked text, so no part of the parser can repeat a secret.
     fn from_str(given: &str) -> Result<Endpoints, InvalidEndpoints> {
         let given = given.trim();
         Endpoints::parse(given).map_err(|_| {

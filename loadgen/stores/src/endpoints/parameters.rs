@@ -14,7 +14,7 @@ use crate::store::dialect::{Dialect, Login, PASSWORD, Rule, SSL_MODE, USER};
 pub(super) struct Parameters {
     pub(super) settings: Settings,
     pub(super) password: Option<Secret>,
-    /// About those that have no effect.
+    /// Warnings about parameters that have no effect.
     pub(super) warnings: Vec<String>,
     pub(super) tls: Tls,
 }
@@ -87,7 +87,7 @@ impl Parameters {
         }
     }
 
-    /// Joins all that was said about TLS in one `sslmode`.
+    /// Combines the scheme and all TLS parameters into one `sslmode`.
     pub(super) fn settle_tls(&mut self, has_tls_scheme: bool) -> Result<(), InvalidEndpoints> {
         if has_tls_scheme {
             self.tls.turn(true).map_err(|why| invalid(SSL_MODE, why))?;
@@ -133,7 +133,7 @@ fn name_and_value(parameter: &str) -> Result<(String, String), InvalidEndpoints>
     }
 }
 
-/// A percent sign without two hexadecimal digits stands for itself.
+/// Percent-decodes a text. A percent sign without two hexadecimal digits stands for itself.
 fn decoded(text: &str) -> Result<String, InvalidEndpoints> {
     match percent_decode_str(text).decode_utf8() {
         Ok(decoded) if !decoded.contains(char::is_control) => Ok(decoded.into_owned()),

@@ -6,7 +6,7 @@ use crate::store::dialect::{Dialect, Login};
 use crate::target::Target;
 use crate::{builtin, targets};
 
-/// The port is that of `server ctl`.
+/// The URL syntax of the reference store, with the default port of `server ctl`.
 const REFERENCE_STORE: Dialect = Dialect {
     default_port: Some(50051),
     ..Dialect::PLAIN

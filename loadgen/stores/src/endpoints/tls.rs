@@ -1,6 +1,7 @@
 //! What the parameters of a URL say about TLS, joined in one `sslmode`.
 //!
-//! Each means what the manual of its driver says. Where drivers disagree, or two parameters about what to verify, the stricter one counts.
+//! Each parameter means what the manual of its driver says. Where drivers disagree, or two parameters about what to verify, the stricter
+//! one counts.
 
 use crate::store::dialect::{TlsRule, spelling};
 use crate::store::settings::switch;
@@ -20,7 +21,7 @@ pub(super) enum Mode {
 impl Mode {
     const EXPECTED: &str = "expected disable, prefer, require, verify-ca or verify-full";
 
-    /// In the words of libpq, or of a driver for MySQL, MariaDB or Redis.
+    /// Parses a mode in the spelling of libpq, or of a driver for MySQL, MariaDB or Redis.
     pub(super) fn named(value: &str) -> Option<Mode> {
         Some(match spelling(value).as_str() {
             "disable" | "disabled" | "none" => Mode::Disable,
@@ -43,15 +44,15 @@ impl Mode {
     }
 }
 
-/// What has been said so far.
+/// The TLS parameters that have been parsed so far.
 #[derive(Clone, Default)]
 pub(super) struct Tls {
     /// The parameters, for messages.
     pub(super) written: Vec<String>,
     mode: Option<Mode>,
-    /// By a scheme or a switch.
+    /// Whether a scheme or a switch has turned TLS on or off.
     is_on: Option<bool>,
-    /// The least that parameters imply if no other one sets a mode or a switch.
+    /// The weakest mode that parameters imply if no other one sets a mode or a switch.
     least: Option<Mode>,
     verifies: Option<bool>,
     verifies_name: Option<bool>,
@@ -71,7 +72,7 @@ impl Tls {
                 self.turn(true)?;
                 self.verify(match spelling(value).trim_start_matches("cert") {
                     "none" => false,
-                    // For a client, Python makes no difference between them.
+                    // For a client, Python makes no difference between `optional` and `required`.
                     "optional" | "required" => true,
                     _ => return Err("expected none, optional or required"),
                 });
@@ -101,7 +102,7 @@ impl Tls {
         Ok(())
     }
 
-    /// `None` if nothing turns TLS on or off.
+    /// The resulting mode; `None` if nothing turns TLS on or off.
     pub(super) fn settled(&self) -> Result<Option<Mode>, &'static str> {
         let verified = if self.verifies_name == Some(false) {
             Mode::VerifyCa

@@ -1,4 +1,5 @@
-//! Splits a target into its parts, and finds the secrets among them. Any text can be split, so a malformed URL keeps its secrets too.
+//! Splits a target into its parts, and finds the secrets among them. Any text can be split, so the secrets of a malformed URL are masked
+//! too.
 
 use edges::secrets::{begins_with_parameter, is_secret, named_secrets, replaced, secret_value};
 
@@ -11,7 +12,7 @@ pub(super) struct Url<'a> {
     pub(super) scheme: Option<&'a str>,
     pub(super) login: Option<&'a str>,
     pub(super) nodes: &'a str,
-    /// Without the first slash.
+    /// The path, without the first slash.
     pub(super) path: &'a str,
     pub(super) query: &'a str,
 }
@@ -106,7 +107,7 @@ fn ends_with_nodes(text: &str) -> bool {
     nodes.all(|node| !node.starts_with(':') && !node.ends_with(':') && instead_of_port(node).is_none())
 }
 
-/// What follows the colon if that is no port: it may be the password of a URL that has lost its host.
+/// What follows the colon if that is no port: it may be the password of a URL that lacks its host.
 fn instead_of_port(node: &str) -> Option<&str> {
     let (_, port) = node.trim().split_once(':')?;
     let after_digits = port.trim_start_matches(|c: char| c.is_ascii_digit());
@@ -159,7 +160,7 @@ pub fn mask(target: &str) -> String {
     replaced(target, secrets)
 }
 
-/// The same for a text that need not be a target: a login counts only after a scheme.
+/// Like [`mask`], for a text that need not be a target: a login counts only after a scheme.
 pub fn mask_text(text: &str) -> String {
     if text.contains("://") {
         mask(text)

@@ -9,18 +9,18 @@ use std::sync::{Arc, Mutex, PoisonError};
 /// The number of hashed revisions to remember, the highest ones: more than half an hour of comparisons.
 const REVISIONS_MAX: usize = 10_000;
 
-/// For each hashed revision, how far the first member was compacted that has hashed it. Clones share this.
+/// For each hashed revision, the compact revision of the first member that hashed it. Clones share this.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Compactions(Arc<Mutex<BTreeMap<u64, i64>>>);
 
 impl Compactions {
-    /// Whether the hash of `revision` on a member that is compacted up to `compacted` can be compared with the others. The first one
-    /// always can, and decides about those that follow.
+    /// Whether the hash of `revision` on a member that is compacted up to `compacted` can be compared with the others. The first hash
+    /// always can, and sets the compact revision that later ones need.
     pub(super) fn are_equal(&self, revision: u64, compacted: i64) -> bool {
         let mut known = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         known.entry(revision).or_insert(compacted);
         if known.len() > REVISIONS_MAX {
-            // If it is this one, it may not be the first hash of it: that may be forgotten.
+            // This may evict `revision` itself, which is then not comparable: an earlier hash of it may have been evicted too.
             known.pop_first();
         }
         known.get(&revision) == Some(&compacted)
@@ -37,7 +37,7 @@ mod tests {
         let other = one.clone();
         assert!(one.are_equal(70, -1) && other.are_equal(70, -1));
         assert!(one.are_equal(80, -1));
-        // The other one has compacted first.
+        // The other member has compacted first.
         assert!(!other.are_equal(80, 60));
         assert!(other.are_equal(90, 60) && one.are_equal(90, 60));
         assert!(!one.are_equal(90, 85));

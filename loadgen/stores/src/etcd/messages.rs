@@ -1,12 +1,13 @@
 //! The messages of etcd, as named and numbered in `api/etcdserverpb/rpc.proto` and `api/mvccpb/kv.proto` of its repository.
 //!
-//! The client encodes and decodes those of operations field by field, because prost would allocate. Its tests hold it to the ones here.
+//! The client encodes and decodes the messages of operations field by field, because prost would allocate. Its tests compare it with these
+//! types.
 
 use prost::Message;
 
 use crate::wire::Method;
 
-/// Its request is empty.
+/// The method for a member's status. Its request is empty.
 pub(super) const STATUS: Method = Method::new("/etcdserverpb.Maintenance/Status");
 pub(super) const HASH_KV: Method = Method::new("/etcdserverpb.Maintenance/HashKV");
 

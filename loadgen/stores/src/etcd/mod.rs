@@ -29,10 +29,10 @@ use crate::wire::{Connection, Options};
 use compactions::Compactions;
 use observe::{MemberNames, MemberObserver, RaftStatus};
 
-/// The setting that decides its guarantees.
+/// The setting that decides etcd's guarantees.
 const NO_FSYNC: &str = "unsafe-no-fsync";
 
-/// Its store file.
+/// etcd's store file.
 pub(crate) static FILE: LazyLock<&StoreFile> =
     LazyLock::new(|| StoreFile::built_in("etcd", include_str!("store.yaml")));
 
@@ -76,13 +76,13 @@ impl Inspector for Members {
                 Err(error) if security.uses_tls() => Err(format!(
                     "cannot be used with the certificates of `tls` in the file given with --on: {error}"
                 )),
-                // The run will show what is wrong with it.
+                // The run will show what is wrong with the member.
                 Err(_) => Ok(None),
             }
         })
     }
 
-    /// A member only tells its command line.
+    /// A member reports only its command line.
     fn settings_in_force<'a>(&self, address: &'a str, security: &'a Security) -> Answer<'a, Settings> {
         #[derive(Deserialize)]
         struct Started {

@@ -16,10 +16,10 @@ use crate::store::http::Http;
 use crate::store::{Answer, Introduction, Observer, SAMPLE_TIMEOUT};
 use crate::wire::{self, Connection, Method};
 
-/// A member is asked for a hash only once in so many times as long as one takes. A hash reads all data and holds up writes meanwhile, which
-/// matters in a cluster that others use.
+/// The interval between two hashes of a member, as a multiple of the time that a hash takes. A hash reads all data and holds up writes
+/// meanwhile, which matters in a cluster that others use.
 const TIMES_PER_HASH: u32 = 10;
-/// Longer rests end at the same moments for all members.
+/// Longer pauses between hashes are aligned, so that they end at the same moments for all members.
 const SHORT_REST_MAX: Duration = Duration::from_millis(150);
 
 /// The name of each member by its etcd id, as reported by the members.
@@ -32,11 +32,11 @@ pub(super) struct MemberObserver {
     pub(super) names: MemberNames,
     pub(super) http: Option<Http>,
     pub(super) grpc: Connection,
-    /// Those of all members.
+    /// The compact revisions, shared by the observers of all members.
     pub(super) compactions: Compactions,
     /// The last revision that was hashed, and its hash.
     pub(super) last_hash: Option<(u64, String)>,
-    /// The same for all members.
+    /// The instant to which pauses between hashes are aligned; the same for all members.
     pub(super) start: Instant,
     /// The member is not asked for a hash before this.
     pub(super) next_hash: Instant,
@@ -56,7 +56,7 @@ impl Observer for MemberObserver {
             let began = Instant::now();
             // Revision 0 stands for the latest one, which differs between the members.
             (index > 0 && began >= self.next_hash).then_some(())?;
-            // Even if nobody waits for the answer any more.
+            // Set before the call, so that the pause also applies if this future is dropped.
             self.next_hash = end_of_rest(self.start, began, SAMPLE_TIMEOUT);
             let request = HashKvRequest {
                 revision: index.cast_signed(),
@@ -74,13 +74,13 @@ impl Observer for MemberObserver {
 }
 
 /// When a member may be asked for the next hash, if the last one `began` then and `took` so long. States are only compared if all members
-/// hash the same revision. While others write, they would hardly ever do so if each rested for a time of its own.
+/// hash the same revision. While others write, they would hardly ever do so if their pauses were not aligned.
 fn end_of_rest(start: Instant, began: Instant, took: Duration) -> Instant {
     let needed = took * TIMES_PER_HASH;
     if needed <= SHORT_REST_MAX {
         return began + needed;
     }
-    // Halves of each other, so that the longest period of all members ends with one of each.
+    // Periods differ by powers of two, so that the end of the longest one coincides with the end of a period of every member.
     let mut period = SAMPLE_TIMEOUT * TIMES_PER_HASH;
     while period / 2 >= needed {
         period /= 2;
@@ -141,7 +141,7 @@ pub(super) struct RaftStatus {
     lead: String,
     #[serde(rename = "raftState")]
     state: String,
-    /// By id, how far each member is. Only the leader knows.
+    /// The replication progress of each member, by ID. Only the leader reports it.
     #[serde(default)]
     progress: BTreeMap<String, IgnoredAny>,
 }
@@ -154,7 +154,7 @@ impl RaftStatus {
             .ok_or_else(|| "it does not report its Raft state".to_owned())
     }
 
-    /// Ids are unique, other than names.
+    /// Identifies members by their IDs, which are unique, unlike their names.
     pub(super) fn introduction(self) -> Introduction {
         Introduction {
             name: self.id,
@@ -190,7 +190,7 @@ mod tests {
         let leader = introduction(r#"{"8e9e":{"match":7},"91bc":{"match":6}}"#);
         assert_eq!(leader.name, "8e9e");
         assert_eq!(leader.members, ["8e9e", "91bc"]);
-        // As followers say.
+        // Followers report no progress.
         assert!(introduction("{}").members.is_empty());
     }
 

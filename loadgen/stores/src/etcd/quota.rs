@@ -20,12 +20,12 @@ const ANSWER_TIMEOUT: Duration = Duration::from_secs(2);
 /// Only etcd 3.6 and later have the quota in their status, but all have it in their metrics.
 const QUOTA_METRIC: &str = "etcd_server_quota_backend_bytes ";
 
-/// Asks one member.
+/// Reads the quota usage of one member.
 pub(super) struct MemberGauge {
     address: String,
     security: Security,
     grpc: Connection,
-    /// Its quota, once it was asked for that.
+    /// The member's quota, once it has been read.
     quota: Option<Option<u64>>,
 }
 
@@ -68,7 +68,7 @@ impl QuotaGauge for MemberGauge {
     }
 }
 
-/// The quota in the metrics of a member. A negative one is none.
+/// The quota in the metrics of a member. A negative value means no quota.
 fn quota(metrics: &str) -> Option<u64> {
     let value = metrics.lines().find_map(|line| line.strip_prefix(QUOTA_METRIC))?;
     let bytes: f64 = value.trim().parse().ok()?;

@@ -65,7 +65,7 @@ impl Target for Lines {
     }
 }
 
-/// One connection. If responses had no numbers, it would keep those of the requests in a queue, as in `redis/resp.rs`.
+/// One connection. If responses had no numbers, it would keep the numbers of the requests in a queue, as in `redis/client/resp.rs`.
 #[derive(Debug)]
 struct LineCodec;
 

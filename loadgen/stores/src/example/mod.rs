@@ -27,7 +27,7 @@ pub const INFO: StoreInfo = StoreInfo {
 #[derive(Debug)]
 struct Lines {
     installed: Installed,
-    /// From `with` in the scenario, and from `--node-arg`.
+    /// The arguments from `with` in the scenario, and from `--node-arg`.
     arguments: Vec<String>,
 }
 
@@ -85,7 +85,7 @@ impl Ping for Connection {
     }
 }
 
-/// Samples the node at this address, with a new connection each time. `nats.rs` keeps one open, and has several nodes.
+/// Samples the node at this address, with a new connection each time. `nats/observe.rs` keeps one open, and has several nodes.
 struct NodeObserver(String);
 
 impl Observer for NodeObserver {

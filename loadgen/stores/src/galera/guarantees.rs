@@ -10,7 +10,7 @@ use crate::store::{Allows, Crashed, Ending, Guarantees, Manual, Settings, Setup}
 const REFERENCE: &str = "https://mariadb.com/docs/galera-cluster/reference";
 const LIMITATIONS: &str =
     "https://mariadb.com/docs/galera-cluster/reference/mariadb-galera-cluster-known-limitations";
-/// The part of `wsrep_sync_wait` that concerns reads.
+/// The bit of `wsrep_sync_wait` that concerns reads.
 const READS_WAIT: u8 = 1;
 
 /// `guarantees_of: galera`.
@@ -36,7 +36,7 @@ fn of(setup: &Setup<'_>) -> Guarantees {
         );
         guarantees.strongest_read = Some(&[(SYNC_WAIT, "1")]);
     }
-    // `innodb_snapshot_isolation` prevents most of them, but MariaDB does not promise that it prevents all.
+    // `innodb_snapshot_isolation` prevents most lost updates, but MariaDB does not promise that it prevents all.
     if has(settings, CAS, "transaction") {
         let text = "transactions that read and then write may lose updates: the first one to commit does not always win";
         guarantees.allow(Allows::LostUpdates, text, LIMITATIONS);
@@ -50,7 +50,7 @@ fn of(setup: &Setup<'_>) -> Guarantees {
     let allows = Allows::LossInCrash {
         after,
         of: Crashed::All,
-        // The thread for it may be late.
+        // The thread that syncs may be late.
         age: Some(interval.unwrap_or(Duration::from_secs(1)) + Duration::from_secs(2)),
     };
     guarantees.allow(

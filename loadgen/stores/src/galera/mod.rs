@@ -34,7 +34,7 @@ const FLUSH_INTERVAL: &str = "innodb_flush_log_at_timeout";
 /// The setting with which a transaction fails if a row has changed since it was read.
 const SNAPSHOT_ISOLATION: &str = "innodb_snapshot_isolation";
 
-/// Its store file.
+/// Galera's store file.
 pub(crate) static FILE: LazyLock<&StoreFile> =
     LazyLock::new(|| StoreFile::built_in("galera", include_str!("store.yaml")));
 

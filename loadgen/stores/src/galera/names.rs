@@ -5,7 +5,7 @@ use crate::store::{Settings, settings};
 /// Options of Galera itself, which follow those that the store file chooses.
 const PROVIDER_OPTIONS: &str = "wsrep_provider_options";
 
-/// MariaDB takes hyphens for underscores, and `loose` only says that it need not know the setting.
+/// The canonical name of a setting. MariaDB takes hyphens for underscores, and `loose` only says that it need not know the setting.
 pub(super) fn usual(name: &str) -> String {
     let name = name.to_lowercase().replace('-', "_");
     name.strip_prefix("loose_").unwrap_or(&name).to_owned()

@@ -19,7 +19,7 @@ const DIGEST: &str = "SELECT hex(bit_xor(crc32(concat(hex(k), ' ', hex(v))))) FR
 impl Observer for NodeObserver {
     fn sample(&mut self) -> Answer<'_, NodeSample> {
         Box::pin(async {
-            // Kept only after a complete answer: a late one must not count for the next question.
+            // The connection is kept only after a complete response: a late one must not be taken for the response to the next query.
             let mut connection = match self.connection.take() {
                 Some(connection) => connection,
                 None => Connection::log_in(&self.address, self.credential.as_deref())
@@ -53,11 +53,11 @@ const STATUS: &str = "SELECT group_concat(variable_value ORDER BY variable_name 
 /// What a node says about itself.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Status {
-    /// The number of nodes that it is connected with, including itself.
+    /// The number of nodes in the node's component, including itself.
     pub(super) nodes: usize,
-    /// Its last write.
+    /// The sequence number of the node's last committed write.
     position: u64,
-    /// Whether it belongs to a majority and serves.
+    /// Whether the node belongs to a majority and serves.
     pub(super) is_ready: bool,
 }
 

@@ -34,7 +34,7 @@ use status::{Status, page_address};
 const SYNC_INTERVAL: &str = "sync_interval";
 const ALWAYS: &str = "always";
 
-/// Its store file.
+/// The store file of NATS.
 pub(crate) static FILE: LazyLock<&StoreFile> =
     LazyLock::new(|| StoreFile::built_in("nats", include_str!("store.yaml")));
 
@@ -65,7 +65,7 @@ impl Inspector for Servers {
         Box::pin(status::is_settled(cluster.plan, limit))
     }
 
-    /// Servers before version 2.10 neither have nor tell the setting.
+    /// Servers before version 2.10 neither have nor report `sync_interval`.
     fn settings_in_force<'a>(&self, address: &'a str, _: &'a Security) -> Answer<'a, Settings> {
         Box::pin(async move {
             let config = Status::ask(&mut Http::open(&page_address(address)).await.ok()?)

@@ -9,13 +9,13 @@ use crate::store::{Answer, Observer};
 
 /// Samples the bucket on one server.
 pub(super) struct ServerObserver {
-    /// What it calls itself, once it has been asked.
+    /// The server's own name, once it has been asked for it.
     pub(super) name: String,
-    /// The address of its monitoring page.
+    /// The address of the server's monitoring page.
     pub(super) page: String,
     pub(super) http: Option<Http>,
     pub(super) term: ObservedTerm,
-    /// Whether it has ever named other replicas of the bucket.
+    /// Whether the server has ever named other replicas of the bucket.
     pub(super) has_peers: bool,
 }
 

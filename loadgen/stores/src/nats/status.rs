@@ -15,7 +15,7 @@ const BUCKET_STREAM: &str = "KV_whitewater";
 /// The needed part of the page.
 #[derive(Debug, Deserialize)]
 pub(super) struct Status {
-    /// The servers as a whole; absent for a single one.
+    /// The meta group of all servers; absent for a single server.
     meta_cluster: Option<Group>,
     #[serde(default)]
     account_details: Vec<Account>,
@@ -37,7 +37,7 @@ struct Account {
     stream_detail: Vec<Stream>,
 }
 
-/// A stream. An external cluster has others besides that of the bucket.
+/// A stream. An external cluster has other streams besides the bucket's.
 #[derive(Debug, Deserialize)]
 pub(super) struct Stream {
     name: String,
@@ -45,10 +45,10 @@ pub(super) struct Stream {
     pub(super) state: StreamState,
 }
 
-/// Servers with a leader.
+/// A Raft group.
 #[derive(Debug, Deserialize)]
 pub(super) struct Group {
-    /// Empty during an election.
+    /// The leader's name; empty during an election.
     #[serde(default)]
     pub(super) leader: String,
     /// The other servers.
@@ -81,7 +81,7 @@ impl Status {
     }
 }
 
-/// What a server calls itself.
+/// The server's own name.
 pub(super) async fn server_name(http: &mut Http) -> Result<String, String> {
     #[derive(Deserialize)]
     struct Server {
@@ -91,12 +91,12 @@ pub(super) async fn server_name(http: &mut Http) -> Result<String, String> {
     Ok(server.server_name)
 }
 
-/// The address of the page: the same port as for clients, on another address of this machine. So it needs no port of its own.
+/// The address of the monitoring page: the same port as for clients, on another address of this machine. So it needs no port of its own.
 pub(super) fn page_address(client_address: &str) -> String {
     client_address.replace("127.0.0.1", "127.0.0.2")
 }
 
-/// Whether all servers name the same leader of the cluster, and the same one of the bucket.
+/// Whether all servers name the same leader of the cluster, and the same leader of the bucket.
 pub(super) async fn is_settled(plan: &Plan, limit: Duration) -> Option<()> {
     let (mut of_cluster, mut of_bucket) = (BTreeSet::new(), BTreeSet::new());
     for node_spec in &plan.seats {

@@ -24,7 +24,7 @@ use observe::PatroniObserver;
 /// The name of the port of Patroni's REST interface.
 const PATRONI: &str = "patroni";
 
-/// Its store file.
+/// PostgreSQL's store file.
 pub(crate) static FILE: LazyLock<&StoreFile> =
     LazyLock::new(|| StoreFile::built_in("postgres", include_str!("store.yaml")));
 

@@ -36,7 +36,7 @@ pub(super) async fn is_settled(cluster: Formation<'_>, limit: Duration) -> Optio
 
 /// Samples role, timeline and position of one server.
 pub(super) struct PatroniObserver {
-    /// That of Patroni.
+    /// The address of Patroni's REST interface.
     pub(super) address: String,
 }
 
@@ -57,16 +57,16 @@ struct Status {
     role: String,
     timeline: Option<u64>,
     xlog: Position,
-    /// The connections of standbys, also of those that copy the data first.
+    /// The connections of standbys, including those that are taking a base backup.
     replication: Vec<Follower>,
 }
 
 #[derive(Debug, Default, Deserialize)]
 #[serde(default)]
 struct Position {
-    /// Of a leader.
+    /// The WAL position of a leader.
     location: Option<u64>,
-    /// Of a standby that has replayed something.
+    /// The WAL position of a standby that has replayed something.
     replayed_location: Option<u64>,
 }
 

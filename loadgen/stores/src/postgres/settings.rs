@@ -1,4 +1,4 @@
-//! Settings that Patroni would drop without a word, or with which no write can succeed.
+//! Settings that Patroni would silently ignore, or with which no write can succeed.
 
 use crate::store::Settings;
 use crate::store::settings::switch_of;

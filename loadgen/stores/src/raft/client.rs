@@ -356,7 +356,7 @@ mod tests {
         let unlabelled = Ambiguous(OutcomeKind::Unlabelled);
         type Row<'a> = (u32, &'a [(&'static str, &'a str)], Disposition);
         let table: &[Row<'_>] = &[
-            // The store says that it was not executed.
+            // The store says that the operation was not executed.
             (FAILED_PRECONDITION, &[not, hint], Redirect),
             (FAILED_PRECONDITION, &[not], Elsewhere),
             (FAILED_PRECONDITION, &[not, (metadata::LEADER_ID, "")], Elsewhere),

@@ -22,7 +22,7 @@ impl Target for LeaseReads {
         }
     }
 
-    /// The field occurs twice then, and the last one counts.
+    /// The consistency field then occurs twice, and the last one counts.
     fn encode_serializable(&self, call: &Call, body: &mut Vec<u8>) {
         Raft.encode_serializable(call, body);
     }

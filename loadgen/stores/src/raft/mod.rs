@@ -46,7 +46,7 @@ pub const INFO: StoreInfo = StoreInfo {
     })
 };
 
-/// Whether the store is only correct with these settings as long as the clocks of its nodes are.
+/// Whether, with these settings, the store's correctness depends on the clocks of its nodes.
 pub fn relies_on_clocks(settings: &crate::store::Settings) -> bool {
     settings
         .get("lease-reads")

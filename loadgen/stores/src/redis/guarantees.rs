@@ -119,7 +119,7 @@ fn skips_last_snapshot(settings: &Settings) -> bool {
 
 /// How old a write can be that is in no snapshot, by the rules of `save` for which one change is enough.
 fn snapshot_age(settings: &Settings) -> Option<Duration> {
-    /// To write the snapshot.
+    /// The time to write the snapshot.
     const SAVING: Duration = Duration::from_secs(2);
     let numbers = unquoted(settings.get("save")?)
         .split_whitespace()

@@ -23,11 +23,11 @@ use client::connection::Connection;
 pub(crate) use guarantees::{MANUAL, VALKEY_MANUAL};
 use observe::ServerObserver;
 
-/// Its store file.
+/// The store file of Redis.
 pub(crate) static FILE: LazyLock<&StoreFile> =
     LazyLock::new(|| StoreFile::built_in("redis", include_str!("store.yaml")));
 
-/// That of Valkey, which only differs in its names.
+/// The store file of Valkey, which differs from Redis's only in names.
 pub(crate) static VALKEY_FILE: LazyLock<&StoreFile> = LazyLock::new(|| {
     let text = FILE.text.replace("redis-server", "valkey-server");
     let text = text.replace("redis-cli", "valkey-cli");
@@ -57,7 +57,7 @@ pub(crate) const DIALECT: Dialect = Dialect {
     ],
 };
 
-/// Those of `valkey-cli -u`.
+/// The URLs of `valkey-cli -u`.
 pub(crate) const VALKEY_DIALECT: Dialect = Dialect {
     tls_schemes: &["valkeys"],
     ..DIALECT

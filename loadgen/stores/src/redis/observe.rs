@@ -20,7 +20,7 @@ pub(super) struct ServerObserver {
 impl Observer for ServerObserver {
     fn sample(&mut self) -> Answer<'_, NodeSample> {
         Box::pin(async {
-            // Kept only after a complete answer: a late one must not count for the next question.
+            // The connection is kept only after a complete response: a late one must not be taken for the response to the next command.
             let mut connection = match self.connection.take() {
                 Some(connection) => connection,
                 None => Connection::log_in(&self.address, self.credential.as_deref())
@@ -29,7 +29,7 @@ impl Observer for ServerObserver {
             };
             let info = connection.ask(&["INFO", "replication"], text).await.ok()??;
             let mut sample = self.interpret(&info);
-            // Reads all data, so only once it does not change any more.
+            // The digest reads all data, so it is only requested once the offset has stopped changing.
             if self.last_offset.replace(sample.applied) == Some(sample.applied) {
                 sample.digest = digest(&mut connection).await;
             }

@@ -12,7 +12,7 @@ use crate::store::Formation;
 
 /// The name under which the Sentinels know the cluster.
 const CLUSTER: &str = "whitewater";
-/// The name of their port in a store file that starts them.
+/// The name of the Sentinels' port in a store file that starts them.
 pub(super) const PORT: &str = "sentinel";
 
 /// Whether there is one primary, all other servers follow it, and all Sentinels know all of this.

@@ -57,7 +57,7 @@ pub enum Capability {
 }
 
 impl Capability {
-    /// The feature that it is a part of, if a store has to declare it.
+    /// The feature that this capability is a part of, if a store has to declare it.
     pub fn feature(self) -> Option<Feature> {
         Some(match self {
             Capability::Watches => Feature::Watches,

@@ -1,4 +1,4 @@
-//! Direct connections to nodes, for probes and observers. Unlike those of the load, they never connect again by themselves.
+//! Direct connections to nodes, for probes and observers. Unlike the load's connections, they never reconnect by themselves.
 
 use std::fmt::Display;
 use std::io;
@@ -108,7 +108,7 @@ impl Transport {
     }
 }
 
-/// A server for one connection that sends each second text after it has received the first one. Returns its address.
+/// A server for one connection that, for each pair of `script`, awaits the first text and then sends the second. Returns its address.
 #[cfg(test)]
 #[allow(clippy::unwrap_used)]
 pub(crate) async fn scripted_server(script: &'static [(&'static str, &'static str)]) -> String {

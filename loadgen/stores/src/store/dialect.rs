@@ -13,21 +13,21 @@ pub(crate) const SSL_KEY: &str = "sslkey";
 /// What is particular to the URLs of one store.
 #[derive(Debug)]
 pub(crate) struct Dialect {
-    /// Its schemes besides its name.
+    /// The store's schemes besides its name.
     pub(crate) schemes: &'static [&'static str],
-    /// Those that mean TLS.
+    /// The schemes that mean TLS.
     pub(crate) tls_schemes: &'static [&'static str],
     pub(crate) default_port: Option<u16>,
-    /// The setting of its client that a path after the nodes stands for.
+    /// The client setting that a path after the nodes stands for.
     pub(crate) path: Option<&'static str>,
     pub(crate) login: Login,
-    /// The environment variable in which its tools expect the password.
+    /// The environment variable in which the store's tools expect the password.
     pub(crate) password_variable: Option<&'static str>,
-    /// The one with which they demand TLS.
+    /// The environment variable with which the store's tools demand TLS.
     pub(crate) tls_variable: Option<&'static str>,
-    /// Whether the rules of libpq for the authorities of the system apply.
+    /// Whether the rules of libpq for the system's CAs apply.
     pub(crate) is_libpq: bool,
-    /// Besides [`COMMON`], and the settings of its client.
+    /// The store's URL parameters besides [`COMMON`], and the settings of its client.
     pub(crate) parameters: &'static [Parameter],
 }
 
@@ -36,7 +36,7 @@ pub(crate) struct Dialect {
 pub(crate) enum Login {
     /// `user:password`, `:password` or `user`.
     UserFirst,
-    /// `user:password` or `user`: a password is nothing without a user.
+    /// `user:password` or `user`: a password requires a user.
     UserAlways,
     /// `user:password`, or a password or token alone.
     SecretFirst,
@@ -44,43 +44,43 @@ pub(crate) enum Login {
     Token,
 }
 
-/// Its spellings in lower case, without `-` and `_`, and what it means.
+/// A URL parameter: its spellings in lower case, without `-` and `_`, and what it means.
 pub(crate) type Parameter = (&'static [&'static str], Rule);
 
 /// What a parameter means.
 #[derive(Debug, Clone, Copy)]
 pub(crate) enum Rule {
-    /// It is another name for this setting.
+    /// The parameter is another name for this setting.
     Is(&'static str),
-    /// It has a say in the [`SSL_MODE`].
+    /// The parameter affects the [`SSL_MODE`].
     Tls(TlsRule),
     /// These values describe what the client does anyway. Any other is refused with the advice.
     Only(&'static [&'static str], &'static str),
-    /// It changes neither what is measured nor who can read it. A warning says why it has no effect.
+    /// The parameter changes neither what is measured nor who can read the traffic. A warning says why it has no effect.
     NoEffect(&'static str),
 }
 
 /// What a parameter says about TLS.
 #[derive(Debug, Clone, Copy)]
 pub(crate) enum TlsRule {
-    /// It names a mode.
+    /// The parameter names a mode.
     Mode,
-    /// It turns TLS on or off, or names a mode.
+    /// The parameter turns TLS on or off, or names a mode.
     Switch,
-    /// If true, it turns TLS on. Otherwise TLS is optional.
+    /// If true, the parameter turns TLS on. Otherwise TLS is optional.
     Required,
-    /// It turns TLS on, and says in the words of Python whether the certificate is verified.
+    /// The parameter turns TLS on, and says with Python's values whether the certificate is verified.
     Certificate,
-    /// Whether the certificate is verified. It implies TLS.
+    /// Whether the certificate is verified. The parameter implies TLS.
     Verify,
-    /// The opposite. If false, it does not imply TLS.
+    /// Whether verification is skipped. If false, the parameter does not imply TLS.
     SkipVerify,
     /// Whether the name of the host is verified.
     VerifyName,
 }
 
 impl Dialect {
-    /// That of a store without tools of its own.
+    /// The dialect of a store without tools of its own.
     pub(crate) const PLAIN: Dialect = Dialect {
         schemes: &[],
         tls_schemes: &[],
@@ -105,7 +105,7 @@ pub(crate) fn spelling(name: &str) -> String {
     name.to_ascii_lowercase().replace(['-', '_'], "")
 }
 
-/// Those of all stores, in the spellings of their drivers.
+/// The URL parameters of all stores, in the spellings of their drivers.
 const COMMON: &[Parameter] = &[
     (&["user", "username"], Rule::Is(USER)),
     (

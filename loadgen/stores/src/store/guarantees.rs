@@ -27,13 +27,13 @@ pub struct Guarantees {
     pub guarantee: Statement,
     /// The exceptions.
     pub allowances: Vec<Allowance>,
-    /// Where it says that a client of one node never reads an older value than before, although reads may be stale.
+    /// Where the manual says that a client of one node never reads an older value than before, although reads may be stale.
     pub monotonic_reads: Option<Statement>,
     /// Settings of a client whose reads are linearizable, although those of the load may be stale.
     pub strongest_read: Option<&'static [(&'static str, &'static str)]>,
     /// The number of nodes that hold the data, if not all do.
     pub replicas: Option<usize>,
-    /// Whether all this also holds if the files of a node are damaged, or replaced by an earlier copy.
+    /// Whether these guarantees also hold if the files of a node are damaged, or replaced by an earlier copy.
     pub survives_damage: bool,
 }
 
@@ -64,13 +64,13 @@ pub enum Allows {
     StaleReadsInFailover,
     /// A compare-and-swap may overwrite a concurrent write. If reads may be stale, so may the value that it compares.
     LostUpdates,
-    /// Every node takes writes by itself. At any time, one of them may be lost, and the nodes may never agree.
+    /// Every node takes writes by itself. At any time, a write may be lost, and the nodes may never agree.
     Divergence,
     /// [`Allows::LossInFailover`] in a store that does not tell who leads: any fault that takes a node away may have caused a promotion.
     LossInOutage,
     /// A promotion may lose what was acknowledged since the new leader may have begun to lag.
     LossInFailover,
-    /// The end of nodes may lose what was acknowledged within `age` before it, or at any time before it without one.
+    /// The end of nodes may lose what was acknowledged within `age` before it, or at any time before it if there is no `age`.
     LossInCrash {
         /// How the nodes have to end.
         after: Ending,
@@ -84,13 +84,13 @@ pub enum Allows {
 /// The nodes that have to lose a write for the cluster to lose it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Crashed {
-    /// Any one.
+    /// Any one node.
     Any,
-    /// One that leads afterwards.
+    /// A node that leads afterwards.
     Leader,
     /// A majority. Nodes that other faults have kept from getting the write count too.
     Majority,
-    /// All, counted in the same way.
+    /// All nodes, counted as for `Majority`.
     All,
 }
 
@@ -122,7 +122,7 @@ impl Ending {
     }
 }
 
-/// A leader that is restored from a backup.
+/// The allowance for a leader that is restored from a backup.
 pub(crate) const fn restored_leader(source: &'static str) -> Allowance {
     Allowance {
         allows: Allows::LossInCrash {
@@ -150,7 +150,7 @@ impl Guarantees {
         }
     }
 
-    /// Those of every store with the protocol of this suite.
+    /// The guarantees of every store with the protocol of this suite.
     pub fn linearizable() -> Guarantees {
         Guarantees::new(
             "operations are linearizable, and no acknowledged write is lost",
@@ -164,7 +164,7 @@ impl Guarantees {
         self.allowances.push(Allowance { allows, manual });
     }
 
-    /// Whether it has this allowance.
+    /// Whether the guarantees include this allowance.
     pub fn allows(&self, allows: Allows) -> bool {
         self.allowances.iter().any(|allowance| allowance.allows == allows)
     }
@@ -174,7 +174,7 @@ impl Guarantees {
         self.is_weak() || self.needs_causes(cuts_power)
     }
 
-    /// Whether a leader may have another history than the one before or beside it, so that their indexes cannot be compared.
+    /// Whether a leader may have a history that diverges from an earlier or concurrent leader's, so that their indexes cannot be compared.
     pub fn may_fork(&self) -> bool {
         let forks = |allows: Allows| allows.is_loss() || allows == Allows::StaleReadsInFailover;
         self.allowances.iter().any(|allowance| forks(allowance.allows))
@@ -197,7 +197,7 @@ impl Guarantees {
 }
 
 impl Allows {
-    /// For a quorum store that acknowledges writes before it syncs them.
+    /// The allowance for a quorum store that acknowledges writes before it syncs them.
     pub(crate) const UNSYNCED: Allows = Allows::LossInCrash {
         after: Ending::PowerLoss,
         of: Crashed::Majority,

@@ -30,7 +30,7 @@ impl Http {
         Http::secured(address, &Security::default()).await
     }
 
-    /// The same, with TLS if that is part of `security`.
+    /// Connects, with TLS if that is part of `security`.
     pub(crate) async fn secured(address: &str, security: &Security) -> Result<Http, String> {
         let tls = security.for_http1(address).map_err(failed)?;
         let stream = connect(address).await?;

@@ -14,10 +14,10 @@ use crate::target::{NodeSpec, Plan};
 /// What `observer` selects: all that is asked of nodes besides operations. The methods are described at
 /// [`StoreKind`](super::StoreKind).
 pub(crate) trait Inspector: fmt::Debug + Sync {
-    /// Adds what follows from it to the description of a store.
+    /// Adds what follows from this inspector to the description of a store.
     fn describe(&self, _: &mut StoreInfo) {}
 
-    /// The name of the port of its observers, which the file has to declare; `None` for the first one.
+    /// The name of the port that observers use, which the file has to declare; `None` for the first one.
     fn observed_port(&self) -> Option<&'static str> {
         None
     }
@@ -76,7 +76,7 @@ pub(crate) struct Manual {
 }
 
 impl Manual {
-    /// For a store that takes any settings in any case of letters.
+    /// The manual of a store that takes any settings, with case-insensitive names.
     pub(crate) const fn new(
         guarantees: fn(&Setup<'_>) -> Guarantees,
         durability: fn(&Settings) -> &'static str,

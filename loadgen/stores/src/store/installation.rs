@@ -21,7 +21,7 @@ pub struct Installation {
     pub main_port: usize,
     /// Whether a member consists of all processes at its ports, and their descendants.
     pub has_several_processes: bool,
-    /// Whether its last port is that of a status page, which its observer expects at [`Installation::STATUS_PAGE_HOST`].
+    /// Whether a member's last port serves a status page, which its observer expects at [`Installation::STATUS_PAGE_HOST`].
     pub has_status_page: bool,
     /// Whether each member that has joined names its leader.
     pub names_leader: bool,
@@ -29,7 +29,7 @@ pub struct Installation {
     pub survives_handshakes: bool,
     /// Whether a member listens only once a majority runs, so that a majority cannot be started one after the other.
     pub needs_majority_to_start: bool,
-    /// Whether a member that demands a login refuses probes, which have none.
+    /// Whether a member that demands a login refuses probes, which do not log in.
     pub probes_need_login: bool,
     /// For how long members may still name a leader that they have lost with their connections. NATS 2.9 damages a bucket that is created
     /// meanwhile.
@@ -38,7 +38,7 @@ pub struct Installation {
 
 /// What is known of the stores with one observer.
 struct Known {
-    /// By their names in a store file. The first may have any name.
+    /// The default ports, by their names in a store file. The first may have any name.
     ports: &'static [(&'static str, u16)],
     /// Settings that decide the guarantees, and that no member reports.
     declared_settings: &'static [&'static str],
@@ -164,7 +164,7 @@ impl StoreInfo {
         }
     }
 
-    /// The names of the ports of such a member.
+    /// The names of the ports of a member of an external cluster.
     pub fn external_ports(&self) -> Vec<&'static str> {
         let mut names = match self.file {
             Some(file) => file.port_list().iter().map(|port| port.name).collect(),
@@ -174,7 +174,7 @@ impl StoreInfo {
         names
     }
 
-    /// Their usual numbers. Empty unless all are known.
+    /// The default numbers of a member's ports. Empty unless all are known.
     pub fn usual_ports(&self) -> Vec<u16> {
         let usual = known(self).ports;
         let names = self.external_ports().into_iter().enumerate();

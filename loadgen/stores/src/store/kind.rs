@@ -23,7 +23,7 @@ pub struct StoreInfo {
     pub(crate) configure: Configure,
     /// What the store guarantees.
     pub(crate) guarantees: fn(&StoreInfo, &Setup<'_>) -> Guarantees,
-    /// The file that describes it, if there is one.
+    /// The file that describes the store, if there is one.
     pub file: Option<&'static StoreFile>,
     /// The spelling that `guarantees` knows, if a setting has several names.
     pub usual_name: fn(&str) -> String,
@@ -31,9 +31,9 @@ pub struct StoreInfo {
     pub size_error: fn(&Settings, u32) -> Option<String>,
     /// Why a setting with this name and value may not do what the user expects, although the store takes it.
     pub setting_warning: fn(&str, &str) -> Option<String>,
-    /// The program of its nodes, and what contains it; `None` if this program acts as a node.
+    /// The program of the store's nodes, and the package that contains it; `None` if this program acts as a node.
     pub program: Option<(&'static str, Package)>,
-    /// What it offers, beyond what all stores do and what follows from the other fields.
+    /// What the store offers, beyond what all stores do and what follows from the other fields.
     pub capabilities: &'static [Capability],
     /// The ports to which other nodes connect through proxies: the last ones of a node, each with a suffix for the names of its links.
     pub peer_ports: &'static [&'static str],
@@ -44,11 +44,11 @@ pub struct StoreInfo {
     pub advertises: bool,
     /// Why all nodes have to run on this machine, if they have to: completes "`galera` is not possible here: …".
     pub needs_this_machine: Option<&'static str>,
-    /// Whether its external clusters can be tested if their clients need TLS.
+    /// Whether external clusters of the store can be tested if their clients need TLS.
     pub takes_tls: bool,
-    /// Whether its nodes have a [`StoreKind::quota_gauge`].
+    /// Whether the store's nodes have a [`StoreKind::quota_gauge`].
     pub has_quota: bool,
-    /// Whether one of its nodes leads the others.
+    /// Whether one of the store's nodes leads the others.
     pub has_leader: bool,
 }
 
@@ -66,7 +66,7 @@ impl StoreInfo {
         (self.guarantees)(self, setup)
     }
 
-    /// What most stores have in common. They are held to linearizability.
+    /// A description with the defaults that fit most stores. By default, a store is held to linearizability.
     pub(crate) const fn new(name: &'static str, configure: Configure) -> StoreInfo {
         StoreInfo {
             name,
@@ -127,14 +127,14 @@ pub trait StoreKind: fmt::Debug + Send + Sync {
         launch(&*self.target()).files(plan, node)
     }
 
-    /// Responds with something once all nodes agree on who leads, and follow. Before that, a fault shows nothing about the store, and
-    /// a read may go to a node that is about to give up its data. Only needed if nodes respond before. `limit` is the time for each
-    /// response of a node. By default, what the load generator waits for.
+    /// Returns `Some` once all nodes agree on who leads, and follow. Before that, a fault shows nothing about the store, and a read may go
+    /// to a node that is about to give up its data. Only needed if nodes respond before. `limit` is the time for each response of a node.
+    /// By default, what the load generator waits for.
     fn is_settled<'a>(&'a self, plan: &'a Plan, limit: Duration) -> Answer<'a, ()> {
         Box::pin(async move { launch(&*self.target()).is_settled(plan, limit).await })
     }
 
-    /// The settings that decide the guarantees, as far as the node with this address for clients tells them.
+    /// The settings that decide the guarantees, as far as the node with this address for clients reports them.
     fn settings_in_force<'a>(&'a self, _address: &'a str, _: &'a Security) -> Answer<'a, Settings> {
         Box::pin(std::future::ready(None))
     }
@@ -166,7 +166,7 @@ pub trait StoreKind: fmt::Debug + Send + Sync {
         false
     }
 
-    /// The exit code after SIGTERM that is as good as 0; `None` if any is.
+    /// The exit code after SIGTERM that is as good as 0; `None` if every code is accepted.
     fn stop_code(&self) -> Option<i32> {
         Some(0)
     }
@@ -176,8 +176,8 @@ pub trait StoreKind: fmt::Debug + Send + Sync {
         false
     }
 
-    /// Asks a node of an external cluster, before anything happens to it. `None` if it says nothing about its cluster.
-    /// An error says why it cannot be tested.
+    /// Asks a node of an external cluster for its name and the members, before anything happens to it. `None` if it says nothing about its
+    /// cluster. An error says why it cannot be tested.
     fn introduction<'a>(&'a self, _address: &'a str, _: &'a Security) -> Attempt<'a, Option<Introduction>> {
         Box::pin(std::future::ready(Ok(None)))
     }
@@ -190,7 +190,7 @@ pub trait StoreKind: fmt::Debug + Send + Sync {
     /// An observer for each of `nodes`, which are given by name and address; see [`StoreKind::observed_port`].
     fn observers(&self, nodes: &[(String, String)]) -> Vec<Box<dyn Observer>>;
 
-    /// The same for nodes that may accept only TLS, or are observed by the client of their cluster.
+    /// Like [`StoreKind::observers`], for nodes that may accept only TLS, or are observed by the client of their cluster.
     fn observers_with(
         &self,
         _cluster: (&Plan, &Arc<dyn Target>),
@@ -210,12 +210,12 @@ pub trait StoreKind: fmt::Debug + Send + Sync {
     }
 }
 
-/// What a node says about itself.
+/// A node's identity and its cluster's members, as the node reports them.
 #[derive(Debug)]
 pub struct Introduction {
-    /// Its name or id in its cluster.
+    /// The node's name or id in its cluster.
     pub name: String,
-    /// Those of all nodes in its cluster, itself included. Empty if it does not know them.
+    /// The names or IDs of all nodes in its cluster, itself included. Empty if it does not know them.
     pub members: Vec<String>,
     /// Whether nodes mention each other by these names to observers and clients.
     pub mentions_names: bool,
@@ -230,10 +230,10 @@ pub type Attempt<'a, T> = BoxFuture<'a, Result<T, String>>;
 /// Samples the state of one node, over a direct connection. If a request is cancelled, the next one must not return its response.
 pub trait Observer: Send {
     /// The current state of the node; the caller fills in name and time. Without `digest`, the check `converges` of a cluster is
-    /// inconclusive. If the store has none, any text will do that only differs if the data does, as in `nats.rs`.
+    /// inconclusive. If the store has none, any text will do that only differs if the data does, as in `nats/observe.rs`.
     fn sample(&mut self) -> Answer<'_, NodeSample>;
 
-    /// The digest of the data at `index`, if the node still has it. Most stores only have that of their newest data.
+    /// The digest of the data at `index`, if the node still has it. Most stores only have the digest of their newest data.
     fn digest_at(&mut self, _index: u64) -> Answer<'_, String> {
         Box::pin(std::future::ready(None))
     }

@@ -53,7 +53,7 @@ pub enum StoreError {
     /// A program is missing.
     #[error("there is no program `{name}`: {advice}")]
     NotInstalled {
-        /// Its name.
+        /// The program's name.
         name: String,
         /// How to install it.
         advice: String,

@@ -7,9 +7,9 @@ use std::fmt;
 pub enum Placeholder {
     /// The node's name.
     Id,
-    /// The port on which it must listen.
+    /// The port on which the node must listen.
     Port,
-    /// The path for its data.
+    /// The path for the node's data.
     Data,
     /// The other nodes, with addresses for this node only.
     Peers,

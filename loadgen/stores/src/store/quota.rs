@@ -4,19 +4,19 @@ use super::Attempt;
 
 /// Reads how much of its quota one node uses.
 pub trait QuotaGauge: Send {
-    /// An error is what the node has said, or why it has said nothing.
+    /// Reads the usage. An error is the node's own, or says why the node has not responded.
     fn read(&mut self) -> Attempt<'_, QuotaUsage>;
 }
 
 /// What a node reports about its quota.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct QuotaUsage {
-    /// The size of its database, in bytes.
+    /// The size of the node's database, in bytes.
     pub size: u64,
-    /// `None` if it has no quota, or does not report it.
+    /// The quota in bytes; `None` if the node has none, or does not report it.
     pub quota: Option<u64>,
     /// The alarms with which the cluster refuses writes, in its own words.
     pub alarms: Vec<String>,
-    /// How its owner makes room, and ends these alarms.
+    /// How an operator frees space, and disarms these alarms.
     pub remedy: String,
 }

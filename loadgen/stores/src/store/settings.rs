@@ -1,4 +1,4 @@
-//! The settings of a store as texts: as the user wrote them, and as a running node tells them.
+//! The settings of a store as texts: as the user wrote them, and as a running node reports them.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

@@ -3,14 +3,14 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-/// The term of one node. Each promotion that is observed on any node begins a new one, so that of two leaders the later one counts.
-/// The nodes of a cluster get clones of one new term.
+/// The term of one node. Each promotion that is observed on any node begins a new term, so that of two leaders the later one counts. The
+/// nodes of a cluster get clones of one new term.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct ObservedTerm {
     /// The number of promotions so far, on all nodes.
     promotions: Arc<AtomicU64>,
     leads: bool,
-    /// The last promotion when this node was promoted or began to follow.
+    /// The number of promotions when this node was promoted or began to follow.
     term: u64,
 }
 

@@ -1,4 +1,4 @@
-//! What a server with TLS shows to everybody, also to clients that have no certificate.
+//! Fetches the certificate of a TLS server, which needs no client certificate.
 
 use std::net::Ipv4Addr;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -17,12 +17,12 @@ use super::Attempt;
 use super::connect::{connect, failed};
 use super::probe::{Ping, Protocol, pingable};
 
-/// The certificate of a server, which proves nothing: nobody has checked who has signed it.
+/// The certificate of a server. It is not verified, so it proves nothing.
 #[derive(Debug, Clone)]
 pub struct ShownCertificate {
     address: String,
     certificate: CertificateDer<'static>,
-    /// Whether the server asks its clients for one, too.
+    /// Whether the server asks its clients for a certificate, too.
     pub is_mutual: bool,
 }
 
@@ -52,7 +52,7 @@ impl ShownCertificate {
             .with_client_cert_resolver(viewer.clone());
         let stream = connect(address).await?;
         let connector = TlsConnector::from(Arc::new(config));
-        // The viewer refuses every certificate.
+        // The recorder refuses every certificate.
         let refused = connector.connect(Ipv4Addr::LOCALHOST.into(), stream).await.err();
         match viewer.seen.get() {
             Some(certificate) => Ok(ShownCertificate::new(
@@ -64,7 +64,7 @@ impl ShownCertificate {
         }
     }
 
-    /// Whether it is made out to this name or address.
+    /// Whether the certificate is valid for this name or address.
     pub fn names(&self, name: &ServerName<'_>) -> bool {
         let parsed = ParsedCertificate::try_from(&self.certificate);
         parsed.is_ok_and(|certificate| verify_server_name(&certificate, name).is_ok())
@@ -88,7 +88,7 @@ impl ServerCertVerifier for Viewer {
         _: &[u8],
         _: UnixTime,
     ) -> Result<ServerCertVerified, Error> {
-        // Nobody else sets it.
+        // Only this handshake sets the cell.
         let _ = self.seen.set(certificate.clone().into_owned());
         Err(refusal())
     }
@@ -116,7 +116,7 @@ impl ServerCertVerifier for Viewer {
     }
 }
 
-/// A server asks for a certificate before its own one is checked.
+/// A server asks for a client certificate before its own certificate is verified.
 impl ResolvesClientCert for Viewer {
     fn resolve(&self, _: &[&[u8]], _: &[SignatureScheme]) -> Option<Arc<CertifiedKey>> {
         self.was_asked.store(true, Ordering::Relaxed);
@@ -133,7 +133,7 @@ fn refusal() -> Error {
 }
 
 impl Protocol {
-    /// TLS, whatever is inside. Each request is the beginning of another handshake.
+    /// Probes any TLS port, whatever protocol it carries. Each request is the beginning of another handshake.
     pub const TLS: Protocol = Protocol::Own(|address| pingable(ShownCertificate::of(address)));
 }
 

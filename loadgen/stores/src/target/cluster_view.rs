@@ -1,4 +1,4 @@
-//! What a client that is a program of its own has to know of its cluster, and what is told of it.
+//! What a client program has to know of its cluster, and the record of the program's failures.
 
 use std::path::PathBuf;
 use std::time::Instant;
@@ -16,8 +16,8 @@ pub struct ClusterView {
     pub folder: Option<PathBuf>,
     /// Starts programs that end with this process.
     pub installed: Installed,
-    /// A command that runs the rest of its arguments where the real addresses of the nodes lead through the proxies of the clients.
-    /// Empty if there is no such place: client programs then get the endpoints.
+    /// A command that runs the rest of its arguments in a network where the real addresses of the nodes lead through the proxies of the
+    /// clients. Empty if there is no such network: client programs then get the endpoints.
     pub prefix: Vec<String>,
 }
 
@@ -26,18 +26,18 @@ pub struct ClusterView {
 pub struct NodeView {
     /// `n1`, `n2` and so on.
     pub name: String,
-    /// The address (host:port) that the load uses: that of a proxy, if there is one.
+    /// The address (host:port) that the load uses: a proxy's address, if there is one.
     pub endpoint: String,
-    /// The real addresses of its ports, as far as they are known. The first is for clients.
+    /// The real addresses of the node's ports, as far as they are known. The first is for clients.
     pub addresses: Vec<String>,
 }
 
 /// A time in which a process of a client program did not work. It says nothing about the store.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ClientBreak {
-    /// When the oldest request that it left unanswered was sent, or else when it broke.
+    /// When the oldest request that the process left unanswered was sent, or else when it broke.
     pub from: Instant,
-    /// When its successor took requests, if it does.
+    /// When the restarted process began to take requests, if it has.
     pub until: Option<Instant>,
     /// A sentence that says what happened, with the last lines of the program.
     pub what: String,

@@ -12,12 +12,12 @@ use crate::wire::{
     Request, Security, Tokens,
 };
 
-/// Speaks the protocol of the target, gRPC or another one.
+/// A connection that speaks the protocol of the target, gRPC or another one.
 #[derive(Debug)]
 pub struct NodeConnection {
     target: Arc<dyn Target>,
     wire: Connection,
-    /// For the second part of the status: see [`crate::wire::Codec::more_status`].
+    /// The connection for the second part of the status: see [`crate::wire::Codec::more_status`].
     more_status: Option<Connection>,
     /// Takes the place of `wire`, which is then never opened.
     carrier: Option<Arc<dyn Carrier>>,
@@ -42,7 +42,7 @@ impl NodeConnection {
         let wire = if has_codec {
             let (target, renewal) = (Arc::clone(target), security.renewal.clone());
             let codec = NewCodec::new(move || {
-                // The file may have been rotated.
+                // The token file may have been rotated.
                 let token = renewal.as_ref().map(|renewal| renewal.token.current());
                 let renewed = token.map(|token| target.credential(token.expose()).1);
                 let codec = target.codec(renewed.as_deref().or(credential.as_deref()));

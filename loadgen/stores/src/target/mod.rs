@@ -39,7 +39,7 @@ pub use sharding::{Shard, ShardNode, Sharding, SlotRedirect};
 
 /// A kind of store and its protocol.
 pub trait Target: fmt::Debug + Send + Sync + 'static {
-    /// Scheme of its URLs, such as `raft`.
+    /// Scheme of the store's URLs, such as `raft`.
     fn scheme(&self) -> &'static str;
 
     /// The same store with these settings, by name, as in `redis://?wait=1`.
@@ -223,11 +223,11 @@ pub struct Reply<'a> {
 /// Status of a node, as reported by itself.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct NodeStatus {
-    /// Its identifier; empty if unknown.
+    /// The node's identifier; empty if unknown.
     pub node: String,
-    /// Identifier of the leader it follows; empty if there is none.
+    /// Identifier of the leader that the node follows; empty if there is none.
     pub leader: String,
-    /// Name and version of its software, such as `etcd 3.5.16`; empty if unknown.
+    /// Name and version of the node's software, such as `etcd 3.5.16`; empty if unknown.
     pub software: String,
 }
 

@@ -79,7 +79,7 @@ impl<'a> Value<'a> {
         }
     }
 
-    /// As text.
+    /// The value as text.
     pub(crate) fn text(self) -> Result<&'a str, Malformed> {
         std::str::from_utf8(self.bytes()).map_err(|_| Malformed("a text is not UTF-8".into()))
     }

@@ -27,7 +27,7 @@ pub trait Sharding {
 /// Consecutive slots, and the nodes that hold them.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Shard {
-    /// The first and the last one.
+    /// The first and the last slot.
     pub slots: RangeInclusive<usize>,
     /// The primary, and then its replicas.
     pub nodes: Vec<ShardNode>,
@@ -36,9 +36,9 @@ pub struct Shard {
 /// A node, as its cluster announces it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ShardNode {
-    /// The identifier in its own status.
+    /// The identifier in the node's own status.
     pub id: String,
-    /// As `host:port`.
+    /// The node's address, as `host:port`.
     pub address: String,
 }
 
@@ -49,6 +49,6 @@ pub struct SlotRedirect<'a> {
     pub slot: usize,
     /// The other node, as `host:port`.
     pub address: &'a str,
-    /// The slot is being migrated, so this holds for the one operation only.
+    /// The slot is being migrated, so the redirect holds for the one operation only.
     pub is_temporary: bool,
 }

@@ -1,4 +1,4 @@
-//! A way to a node that is not a socket of this process.
+//! A transport to a node that is not a socket of this process.
 
 use std::fmt;
 use std::sync::Arc;

@@ -125,8 +125,8 @@ pub trait Codec: fmt::Debug + Send {
         false
     }
 
-    /// The protocol of a second connection, for a node that answers questions about itself only there. The answer to
-    /// [`Request::Status`] follows the one of this connection, and is left out if the node does not give it.
+    /// The protocol of a second connection, for a node that answers questions about itself only there. The answer to [`Request::Status`] is
+    /// appended to this connection's answer, and is left out if the node does not give it.
     fn more_status(&self) -> Option<NewCodec> {
         None
     }
@@ -158,8 +158,8 @@ pub trait Codec: fmt::Debug + Send {
         None
     }
 
-    /// Whether the message that was just decoded was the last one on its socket. What the codec has appended for it, and all
-    /// further requests, are then sent on a new one. Only for a protocol without a greeting, and with one request at a time.
+    /// Whether the message that was just decoded was the last one on its socket. What the codec has appended for it, and all further
+    /// requests, are then sent on a new socket. Only for a protocol without a greeting, and with one request at a time.
     #[doc(hidden)]
     fn leaves_socket(&self) -> bool {
         false
@@ -175,7 +175,7 @@ pub trait Codec: fmt::Debug + Send {
     /// [`Codec::start_tls`] with a typed error. Connections call this one.
     ///
     /// # Errors
-    /// If the server does not agree. By default, those of `start_tls`, classified as in [`Codec::decode`].
+    /// If the server does not agree. By default, the errors of `start_tls`, classified as in [`Codec::decode`].
     fn negotiate_tls(
         &mut self,
         received: &[u8],
@@ -189,7 +189,7 @@ pub trait Codec: fmt::Debug + Send {
     /// as `self.decode(received, out).map_err(|error| error.to_string())`.
     ///
     /// # Errors
-    /// By default, those of `receive`: [`CodecError::Settings`] if the text names `--token-file` or an option that begins with
+    /// By default, the errors of `receive`: [`CodecError::Settings`] if the text names `--token-file` or an option that begins with
     /// `--tls-`, otherwise [`CodecError::Protocol`].
     fn decode(
         &mut self,

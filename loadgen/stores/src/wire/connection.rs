@@ -55,7 +55,7 @@ struct Link(Mutex<State>);
 
 struct State {
     machine: Machine<Reply>,
-    /// The task, unless it has yet to look at this state.
+    /// The waker of the link's task; `None` if the task is already due to run.
     task: Option<Waker>,
     /// No new calls will use this link.
     closing: bool,
@@ -68,7 +68,7 @@ struct State {
 pub enum Reply {
     /// Into a queue, with this token.
     Queue(u64, Arc<Completions>),
-    /// To the one who waits for it.
+    /// To the caller that waits for it.
     One(oneshot::Sender<Result<Answer, CallError>>),
 }
 
@@ -78,9 +78,9 @@ pub struct CallId {
     number: u64,
 }
 
-/// What has a call.
+/// The link or carrier that executes a call.
 enum Holder {
-    /// It has ended at once.
+    /// The call has ended at once.
     Nothing,
     Link(Arc<Link>),
     Carrier(Arc<dyn Carrier>),
@@ -111,7 +111,7 @@ impl Connection {
         Connection::open_later(address, options, security, None, None)
     }
 
-    /// Like [`Connection::secured`], with a token that is replaced when it ends.
+    /// Like [`Connection::secured`], with a token that is replaced when it expires.
     pub(crate) fn with_tokens(
         address: &str,
         options: Options,

@@ -45,7 +45,7 @@ pub(crate) use tokens::Tokens;
 pub struct Method(&'static str);
 
 impl Method {
-    /// Of a target that needs no RPC.
+    /// The method of a target that needs no RPC.
     pub const NONE: Method = Method("");
 
     /// A method with this path, such as `/raft.KeyValueService/Put`.
@@ -95,7 +95,7 @@ impl Answer {
 /// Why a call failed.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum CallError {
-    /// The server certainly did not act on it.
+    /// The server certainly did not act on the call.
     NotSent {
         /// The cause.
         reason: String,

@@ -41,9 +41,9 @@ pub(super) struct Pipeline<R> {
 #[derive(Debug)]
 struct Sent<R> {
     number: u64,
-    /// Offset of its first byte in the whole output.
+    /// Offset of the request's first byte in the whole output.
     from: u64,
-    /// `None` once it was cancelled: its result is ignored.
+    /// `None` once the request was cancelled: its result is ignored.
     reply: Option<R>,
 }
 
@@ -103,7 +103,7 @@ impl<R> Pipeline<R> {
         self.has_left_socket
     }
 
-    /// Whether requests wait for a new socket. If so, all further input and output is that of the new one.
+    /// Whether requests wait for a new socket. If so, all further input and output belongs to the new socket.
     pub(super) fn renew_socket(&mut self) -> bool {
         !self.closed && std::mem::take(&mut self.has_left_socket)
     }
@@ -267,7 +267,7 @@ impl<R> Pipeline<R> {
                 let number = self.add_sent(reply);
                 self.codec.request(number, &request, &mut self.out);
             } else {
-                // It was cancelled while it was waiting.
+                // The request was cancelled while it was waiting.
                 self.next += 1;
             }
         }

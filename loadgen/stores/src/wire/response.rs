@@ -11,9 +11,9 @@ const PREFIX_BYTES: usize = 5;
 /// A response that is being received.
 #[derive(Debug, Default)]
 pub(super) struct Reading {
-    /// Whether its headers have arrived, with HTTP status 200.
+    /// Whether the response's headers have arrived, with HTTP status 200.
     pub(super) started: bool,
-    /// Its message with the prefix.
+    /// The response's message with the prefix.
     pub(super) body: Vec<u8>,
 }
 

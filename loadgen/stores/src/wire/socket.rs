@@ -83,7 +83,7 @@ impl Socket {
                         let Some(length) = plain_text(received)? else {
                             continue;
                         };
-                        // The first byte of a record ends the plain text, so they all came with this read.
+                        // The first byte of a record ends the plain text, so all bytes of records came with this read.
                         let records = received.len() - length;
                         tls.records.copy_within(bytes - records..bytes, 0);
                         (bytes, early) = (records, None);

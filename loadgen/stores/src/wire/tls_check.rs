@@ -11,7 +11,7 @@ use tokio::time::timeout;
 const ALERT: u8 = 21;
 const HANDSHAKE: u8 = 22;
 
-/// Longest plain text before that answer.
+/// Longest plain text before the answer to a `ClientHello`.
 const GREETING_BYTES_MAX: u64 = 1 << 20;
 
 /// A `ClientHello` (RFC 8446, section 4.1.2) with zeros as random bytes. It offers common parameters, because some

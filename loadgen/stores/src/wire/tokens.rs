@@ -29,7 +29,7 @@ pub struct Login {
 
 /// Name and value of a metadata field.
 pub(super) type Field = (&'static str, Secret);
-/// Makes that of a token.
+/// Makes the metadata field for a token.
 pub(crate) type NewField = Box<dyn Fn(&str) -> (&'static str, String) + Send + Sync>;
 
 /// The tokens for one node.
@@ -86,7 +86,7 @@ impl Tokens {
 }
 
 impl Lease {
-    /// `None` for a cluster that needs no login.
+    /// The metadata field with the token; `None` for a cluster that needs no login.
     pub(super) fn field(&self) -> Option<Field> {
         let token = Some(self.token.expose()).filter(|token| !token.is_empty())?;
         let (name, value) = (self.tokens.field)(token);
@@ -114,7 +114,7 @@ impl Lease {
 }
 
 impl Login {
-    /// An empty token if the cluster needs none.
+    /// Logs in. Returns an empty token if the cluster needs none.
     async fn ask(&self, connection: &Connection, user: &str, password: &str) -> io::Result<Secret> {
         let encode = |body: &mut Vec<u8>| (self.encode)(user, password, body);
         let call = connection.call(self.method, Some(LOGIN_TIMEOUT), encode);

@@ -1,4 +1,5 @@
-//! Questions to a node of ZooKeeper outside of a session. Each has a connection of its own, which the node closes after its answer.
+//! Four-letter words: commands to a node of ZooKeeper outside of a session. Each has a connection of its own, which the node closes after
+//! its answer.
 
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
@@ -9,7 +10,7 @@ use crate::store::probe::Ping;
 /// The address of a node, for probes.
 pub(super) struct Address(pub(super) String);
 
-/// Sends a command of four letters. The answer may be empty. It has only whole lines: the node may have died within the last one.
+/// Sends a four-letter word. The answer may be empty. It has only whole lines: the node may have died within the last one.
 pub(super) async fn ask(address: &str, command: &str) -> Result<String, String> {
     let answer = exchange(address, command.as_bytes()).await?;
     let text = String::from_utf8_lossy(&answer);
@@ -46,7 +47,7 @@ fn resume_unknown_session(password_bytes: usize) -> Vec<u8> {
     message.extend(SESSION.to_be_bytes());
     message.extend((password_bytes as i32).to_be_bytes());
     message.resize(message.len() + password_bytes, 0);
-    // The client also wants to write.
+    // The session is not read-only.
     message.push(0);
     [&(message.len() as i32).to_be_bytes()[..], &message].concat()
 }

@@ -20,7 +20,7 @@ pub(crate) const MANUAL: Manual = Manual {
     ..Manual::new(of, durability)
 };
 
-/// Its manual advises clients to `sync` before a read that must not be old, and says that only a write before it is enough.
+/// ZooKeeper's manual advises clients to `sync` before a read that must not be old, and says that only a write before it is enough.
 fn of(setup: &Setup<'_>) -> Guarantees {
     let holds = if skips_syncs(setup.settings) {
         "writes are linearizable, and a read after a write sees all earlier ones"
@@ -56,7 +56,7 @@ fn of(setup: &Setup<'_>) -> Guarantees {
     guarantees
 }
 
-/// It compares with this word, so that `false` and `No` leave syncing on.
+/// ZooKeeper compares `forceSync` with the word `no`, so that `false` and `No` leave syncing on.
 fn skips_syncs(settings: &Settings) -> bool {
     settings.get("forceSync").is_some_and(|given| given == "no")
 }

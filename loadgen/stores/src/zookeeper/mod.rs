@@ -27,7 +27,7 @@ use crate::store::{Answer, Formation, Inspector, Observer, Protocol, observe_eac
 pub(crate) use guarantees::MANUAL;
 use observe::{NodeObserver, Status, agree};
 
-/// Its store file.
+/// ZooKeeper's store file.
 pub(crate) static FILE: LazyLock<&StoreFile> =
     LazyLock::new(|| StoreFile::built_in("zookeeper", include_str!("store.yaml")));
 

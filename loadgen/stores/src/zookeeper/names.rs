@@ -1,12 +1,12 @@
-//! The names of ZooKeeper's settings. It takes any name and ignores those that it does not know, so typing errors are caught here.
+//! The names of ZooKeeper's settings. ZooKeeper takes any name and ignores those that it does not know, so typing errors are caught here.
 
 use crate::store::Settings;
 use crate::store::settings::yaml_switch;
 
-/// Switches that only know the words `yes` and `no`, each with the one that changes the default.
+/// Switches that only know the words `yes` and `no`, each with the word that changes the default.
 const YES_OR_NO: [(&str, &str); 3] = [("forceSync", "no"), ("leaderServes", "no"), ("skipACL", "yes")];
 
-/// The setting of our client, and those of version 3.8 that concern a cluster without TLS and logins.
+/// The setting of our client, and the settings of version 3.8 that concern a cluster without TLS and logins.
 const KNOWN: &str = "sync forceSync leaderServes skipACL tickTime initLimit syncLimit connectToLearnerMasterLimit dataLogDir \
     globalOutstandingLimit preAllocSize snapCount commitLogCount snapSizeLimitInKb txnLogSizeLimitInKb snapshotSizeFactor maxCnxns \
     maxClientCnxns minSessionTimeout maxSessionTimeout fsync.warningthresholdms maxResponseCacheSize maxGetChildrenResponseCacheSize \
@@ -34,7 +34,7 @@ fn is_known(name: &str) -> bool {
 /// A setting as the server or the client needs it.
 ///
 /// # Errors
-/// If its name is a known one with a typing error.
+/// If the name is a known one with a typing error.
 pub(super) fn checked(name: &str, value: &str) -> Result<(String, String), String> {
     let plain = |name: &str| name.to_lowercase().replace(['-', '_'], "");
     let is_near = |known: &&str| strsim::osa_distance(&plain(known), &plain(name)) <= 1;

@@ -8,7 +8,7 @@ use crate::store::{Answer, Observer};
 /// Samples the role, the last change and the digest of one node.
 pub(super) struct NodeObserver {
     pub(super) address: String,
-    /// Its last change in the first sample since it did not serve, or served in another epoch.
+    /// The node's zxid in the first sample after it began to serve, or after its epoch changed.
     pub(super) serving_since: Option<u64>,
 }
 
@@ -28,9 +28,9 @@ impl Observer for NodeObserver {
 /// What a node says about itself.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Status {
-    /// Whether it is the leader, or the only node.
+    /// Whether the node is the leader, or the only node.
     leads: bool,
-    /// Its last change.
+    /// The zxid of the node's last change.
     zxid: u64,
 }
 
@@ -45,7 +45,7 @@ impl Status {
     }
 
     /// `digests` is the answer to `hash`: the latest digests, each after the zxid of its change. The newest one before the last change
-    /// covers everything up to there, and is the same on all nodes with the same last change. That of the last change itself may
+    /// covers everything up to there, and is the same on all nodes with the same last change. The digest of the last change itself may
     /// still be missing.
     ///
     /// Digests up to `serving_since` do not count. The node may have computed them while it replayed changes onto a fuzzy snapshot, which

@@ -28,9 +28,9 @@ pub struct Judged {
 /// A definite answer.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Answered {
-    /// To an operation on a key, `ready` or `setup`.
+    /// The answer to an operation on a key, `ready` or `setup`.
     Executed(Executed),
-    /// To `status`.
+    /// The answer to `status`.
     Report(NodeReport),
 }
 
@@ -76,9 +76,9 @@ pub(super) struct Conversation {
     purpose: Purpose,
     exchange: &'static Exchange,
     kept: BTreeMap<&'static str, String>,
-    /// Whether a body that may be truncated has had a say in the answer.
+    /// Whether the answer depends on a body that may be truncated.
     pub(super) may_be_truncated: bool,
-    /// A status from such a body. It counts when the node responds once more, and so has not died while sending it.
+    /// A status from a body that may be truncated. It counts when the node responds once more, and so has not died while sending it.
     unconfirmed: Option<Judged>,
 }
 
@@ -148,7 +148,7 @@ impl Conversation {
                 Err(Claim::Unknown(&cited()).error(&words))
             }
         };
-        // A role alone accuses nobody.
+        // A role alone cannot cause a violation.
         let is_evidence = rule.term.is_some() || rule.index.is_some() || rule.digest.is_some();
         let judged = Judged {
             rule: rule.location(),
@@ -184,7 +184,7 @@ impl Conversation {
             let leads_nowhere = *rule.is == Meaning::Next && self.exchange.next.is_none();
             self.purpose.admits(*rule.is) && !leads_nowhere && rules::has_status(rule, response)
         });
-        // A server that dies between its headers and its body leaves exactly this behind. So it only counts if a rule asks for it.
+        // A server that dies between its headers and its body produces an empty body. So an empty body only counts if a rule asks for it.
         let may_lack_body = response.may_be_truncated && response.body.is_empty();
         let mut depends_on_body = false;
         for rule in candidates {

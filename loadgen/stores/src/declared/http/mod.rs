@@ -51,7 +51,7 @@ pub fn client(file: &'static StoreFile, settings: &Settings) -> Arc<dyn Target> 
 #[derive(Debug)]
 struct Client(Arc<Shared>);
 
-/// What all connections of a client know.
+/// The state that all connections of a client share.
 #[derive(Debug)]
 struct Shared {
     http: &'static Http,

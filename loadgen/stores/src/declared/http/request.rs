@@ -10,7 +10,7 @@ use storefile::template::{Piece, pieces};
 /// Gives the value of a placeholder, by its name without encodings.
 pub type Values<'a> = &'a (dyn Fn(&str) -> Option<String> + Sync);
 
-/// Where a template stands.
+/// The part of a request or rule in which a template is used.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Place {
     /// Any text may stand here, or the whole template is encoded afterwards.
@@ -98,7 +98,7 @@ pub(super) fn write(
     Ok(headers.iter().any(closes))
 }
 
-/// The body, and its type if that is known.
+/// The body, and its content type if that is known.
 fn body(exchange: &Exchange, values: Values<'_>) -> Result<(String, Option<&'static str>), String> {
     if let Some(json) = &exchange.json {
         return Ok((fill_json(json, values)?.to_string(), Some("application/json")));

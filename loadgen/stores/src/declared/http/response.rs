@@ -59,11 +59,11 @@ impl Response {
     }
 }
 
-/// What comes next.
+/// The part of the response that the reader expects next.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Stage {
     Head,
-    /// So many bytes of a body with a length.
+    /// A body with a Content-Length, of which this many bytes remain.
     Body(usize),
     BodyUntilClosed,
     ChunkSize,
@@ -83,7 +83,7 @@ pub(super) struct Reader {
 }
 
 impl Reader {
-    /// For the response to a request with this method, which may have asked the server to close the socket.
+    /// A reader for the response to a request with this method, which may have asked the server to close the socket.
     pub(super) fn new(method: &str, closes: bool) -> Reader {
         Reader {
             stage: Stage::Head,

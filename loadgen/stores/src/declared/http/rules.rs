@@ -1,4 +1,4 @@
-//! Whether a rule matches a response, and the parts that it takes from it.
+//! Whether a rule matches a response, and the parts that the rule extracts from the response.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -11,7 +11,7 @@ use super::response::Response;
 /// Why a part of a response cannot be taken.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub(super) enum PartError {
-    /// The response does not have it.
+    /// The response does not have the part.
     #[error("{0}")]
     Missing(String),
     /// The rule cannot be applied to any response.
@@ -31,7 +31,8 @@ pub(super) fn tests_body(rule: &Rule) -> bool {
     rule.body.is_some() || (rule.equals.is_some() && has_value_in_body(rule))
 }
 
-/// Whether the response looks like an error in a part that the rule has not looked at. Taking it for a success would accuse the store.
+/// Whether the response looks like an error in a part that the rule has not looked at. Taking it for a success would blame the store
+/// wrongly.
 pub(super) fn overlooks_error(rule: &Rule, response: &Response) -> bool {
     if response.status >= 500 && rule.status.is_none() {
         return true;
@@ -52,7 +53,7 @@ pub(super) fn overlooks_error(rule: &Rule, response: &Response) -> bool {
     response.status / 100 == 2 && has_error
 }
 
-/// Whether its `value` comes from the body.
+/// Whether the rule's `value` comes from the body.
 pub(super) fn has_value_in_body(rule: &Rule) -> bool {
     rule.value.as_ref().is_none_or(|value| value.header.is_none())
 }
@@ -108,7 +109,7 @@ pub(super) fn part(
     }
 }
 
-/// A string without its quotes, and anything else as JSON.
+/// The value at a JSON pointer: a string without its quotes, and anything else as JSON.
 fn at_pointer(text: &str, pointer: &str) -> Result<String, String> {
     let mut json: Value = serde_json::from_str(text).map_err(|_| "the text is not JSON")?;
     match json.pointer_mut(pointer).map(Value::take) {

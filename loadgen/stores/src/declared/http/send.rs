@@ -23,7 +23,7 @@ const SHOWN_BYTES_MAX: usize = 16 << 10;
 /// What was sent and received.
 #[derive(Debug)]
 pub struct Sent {
-    /// One for each request, in their order.
+    /// One step for each request, in their order.
     pub steps: Vec<Step>,
     /// What the last response means.
     pub result: Result<Judged, SendError>,

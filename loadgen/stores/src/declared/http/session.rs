@@ -48,7 +48,7 @@ pub(super) struct Session {
     unwritable: Option<String>,
 }
 
-/// An operation, and the request of it that waits for a response.
+/// An operation, and its request that waits for a response.
 #[derive(Debug)]
 struct InFlight {
     number: u64,

@@ -9,17 +9,18 @@ use tokio::task::JoinSet;
 use crate::declared::Launcher;
 use crate::target::Plan;
 
-/// A command that takes longer names nobody.
+/// A command that takes longer counts as naming no leader.
 const TIMEOUT: Duration = Duration::from_secs(5);
 /// The shortest time between two runs for a node.
 const PAUSE_MIN: Duration = Duration::from_millis(300);
-/// After a run that has ended by itself, the pause is so many times as long, up to [`PAUSE_MAX`]: some commands start a virtual machine.
+/// After a run that has ended by itself, the pause is this many times as long as the run, up to [`PAUSE_MAX`]: some commands start a
+/// virtual machine.
 const PAUSE_FACTOR: u32 = 3;
 const PAUSE_MAX: Duration = Duration::from_secs(2);
-/// If the node has not responded for so long, what was said of it no longer counts.
+/// If the node has not responded for so long, the command's last result no longer counts.
 const SILENCE_MAX: Duration = Duration::from_millis(700);
 
-/// Runs the command for one node, beside the samples. Dropping it ends the command.
+/// Runs the command for one node, concurrently with the samples. Dropping this ends the command.
 pub(super) struct LeaderCommand {
     command: &'static Command,
     cluster: Arc<(Launcher, Plan)>,

@@ -1,4 +1,4 @@
-//! Observers for a store that has none in Rust: from `status`, from the command `leader`, or from the mere sign that a node responds.
+//! Observers for a store that has none in Rust: from `status`, from the command `leader`, or from the mere fact that a node responds.
 //!
 //! Little is concluded from what such a node reports. Its role selects targets, its index is shown, and its digest is compared after the
 //! load. The only invariant is `one_leader_per_term`, and only if every leader has named its term.
@@ -21,11 +21,11 @@ use crate::store::{Answer, Observer};
 use crate::target::{NodeConnection, Plan, Target};
 use crate::wire::{Options, Security};
 
-/// The monitor gives up earlier.
+/// The time limit for a node's response. The monitor gives up earlier.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(5);
 const NO_LOG: &str = "a store file shows no log";
 const LOOSE_INDEX: &str = "the index of a store file need not be that of Raft";
-/// The first one is possible with terms.
+/// The checks that these observers cannot support. The first is supported if leaders report their terms.
 const UNSUPPORTED: &[(&str, &str)] = &[
     (
         CheckName::OneLeaderPerTerm.as_str(),
@@ -42,7 +42,7 @@ const UNSUPPORTED: &[(&str, &str)] = &[
 #[derive(Debug, Clone, Default)]
 pub(super) struct Observation {
     terms: Arc<Terms>,
-    /// Takes the place of the terms that leaders do not name.
+    /// Synthetic terms, for leaders that report none.
     promotions: ObservedTerm,
 }
 
@@ -90,7 +90,8 @@ impl Observation {
         &UNSUPPORTED[usize::from(has_terms)..]
     }
 
-    /// Without terms, the later of two leaders has the higher one: the other may be deposed without knowing it.
+    /// Converts a report to a sample. Without reported terms, the later of two leaders gets the higher term: the other may be deposed
+    /// without knowing it.
     fn sample(&mut self, report: NodeReport) -> NodeSample {
         let leads = report.role == Some(Role::Leader);
         let terms = &self.terms;
@@ -140,7 +141,8 @@ impl Observer for NodeObserver {
             let mut report = self.report().await?;
             if let Some(command) = &mut self.command {
                 report.role = command.names_node().then_some(Role::Leader);
-                // That role may be seconds old. With the term of this moment, a deposed leader would lead in that of its successor.
+                // The command's result may be seconds old. Combined with the current term, a deposed leader would seem to lead in its
+                // successor's term.
                 report.term = None;
             }
             Some(self.observation.sample(report))

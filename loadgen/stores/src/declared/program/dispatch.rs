@@ -1,7 +1,7 @@
 //! Which process gets which request, and what its lines mean for the callers. No I/O, and no clock.
 //!
-//! Each node has its own queue, and its own processes or its own share of the only one. So requests that wait for a node that is cut off
-//! hold up no others. A request that leaves its queue in any other way than to a process is *not sent*.
+//! Each node has its own queue, and its own processes or its own share of the only process. So requests that wait for a node that is cut
+//! off hold up no others. A request that leaves its queue in any other way than to a process is *not sent*.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Arc, OnceLock};
@@ -16,29 +16,30 @@ use crate::wire::{Answer, CallError, Cancelled, Reply};
 
 /// The most open requests for one node in a concurrent process. Further ones wait in the queue.
 const CONCURRENT_PER_NODE_MAX: usize = 64;
-/// A process hangs if a request is open for so many timeouts and [`HANG_GRACE`]: a driver may need one each to connect, to log in and to ask.
+/// A process hangs if a request is open for so many timeouts and [`HANG_GRACE`]: a driver may need one timeout each to connect, to log in
+/// and to ask.
 const HANG_TIMEOUTS: u32 = 3;
 const HANG_GRACE: Duration = Duration::from_secs(4);
 /// A request that is open for so much longer than its timeout is reported as a break, although its process is still waited for.
 const OVERDUE_GRACE: Duration = Duration::from_secs(2);
 /// How long the answer to a probe that was given up serves as the answer to the next one.
 const LATE_PROBE_VALIDITY: Duration = Duration::from_secs(1);
-/// The most breaks that are kept apart. Further ones prolong the last.
+/// The most breaks that are recorded separately. Further breaks extend the last one.
 const BREAKS_MAX: usize = 1000;
 
-/// What is the same for all processes of a pool.
+/// The configuration that all processes of a pool share.
 #[derive(Debug)]
 pub(super) struct Rules {
     pub(super) nodes: usize,
-    /// If a process takes only one request at a time.
+    /// The number of processes for each node, if a process takes only one request at a time.
     pub(super) processes_per_node: usize,
-    /// That of operations.
+    /// The timeout of operations.
     pub(super) timeout: Duration,
     /// The place of the command in the store file.
     pub(super) cite: String,
 }
 
-/// The lines of one request.
+/// The request line of one request, and its response line.
 #[derive(Debug)]
 pub(super) struct Exchange {
     pub(super) request: String,
@@ -61,7 +62,7 @@ pub(super) struct Job {
     pub(super) exchange: Arc<Exchange>,
     /// `None` once the caller has given up. The process is busy all the same.
     pub(super) reply: Option<Reply>,
-    /// It is not sent after this.
+    /// The deadline after which the request is not sent.
     pub(super) expires: Instant,
 }
 
@@ -73,30 +74,30 @@ impl Job {
     }
 }
 
-/// The place of a process, which its successors take too.
+/// A slot for one process of the pool. A restarted process takes the same slot.
 #[derive(Debug, Default)]
 struct Seat {
-    /// It has answered `open`, and has not broken since.
+    /// The process has answered `open`, and has not broken since.
     is_open: bool,
-    /// By id, with the time at which each was sent.
+    /// The open requests by id, with the time at which each was sent.
     sent: BTreeMap<u64, (Job, Instant)>,
     /// What has to be written to the process.
     outgoing: Vec<u8>,
     wake: Arc<Notify>,
-    /// Its place in `breaks`, until a successor is open.
+    /// The index of the slot's current break in `breaks`, until a new process has answered `open`.
     broken: Option<usize>,
 }
 
 #[derive(Debug)]
 pub(super) struct Dispatch {
     rules: Rules,
-    /// One until it is known that the program is not concurrent. Then seat `i` serves node `i % nodes`.
+    /// There is one slot until it is known that the program is not concurrent. Then seat `i` serves node `i % nodes`.
     seats: Vec<Seat>,
-    /// What the first answer to `open` said.
+    /// Whether the program takes several requests at a time, according to the first answer to `open`.
     is_concurrent: Option<bool>,
-    /// By node.
+    /// The queued requests of each node.
     queues: Vec<VecDeque<Job>>,
-    /// By node: when it has answered a probe that was given up. Otherwise a node whose reads are slow would never count as alive.
+    /// For each node, when it answered a probe that was given up. Otherwise a node whose reads are slow would never count as alive.
     late_probes: Vec<Option<Instant>>,
     breaks: Vec<ClientBreak>,
 }
@@ -118,7 +119,7 @@ impl Dispatch {
         self.seats.len()
     }
 
-    /// Is notified when there is something to write to this process.
+    /// The signal that is notified when there is something to write to this process.
     pub(super) fn wake(&self, seat: usize) -> Arc<Notify> {
         Arc::clone(&self.seats[seat].wake)
     }
@@ -217,7 +218,7 @@ impl Dispatch {
         }
     }
 
-    /// Takes a line of an open process. An error says why it is no answer.
+    /// Handles a line from an open process. An error says why the line is not a valid answer.
     pub(super) fn received(&mut self, seat: usize, line: &str, now: Instant) -> Result<(), String> {
         let response = Response::parse(line)?;
         let sent = &mut self.seats[seat].sent;
@@ -273,7 +274,7 @@ impl Dispatch {
         })
     }
 
-    /// A process is gone. Nobody knows what became of its requests.
+    /// Records that a process is gone. The outcomes of its open requests are unknown.
     pub(super) fn broke(&mut self, seat: usize, what: String, now: Instant) {
         let seat = &mut self.seats[seat];
         seat.is_open = false;

@@ -1,7 +1,7 @@
 //! The client of a store file that is a program: it reads requests and writes answers, as JSON lines.
 //!
-//! A cluster has two pools of such processes. That of the load reaches the nodes through the proxies of the clients. That for `status`
-//! reaches them directly, so that no fault hides a node from its observer.
+//! A cluster has two pools of such processes. The pool of the load reaches the nodes through the proxies of the clients. The pool for
+//! `status` reaches them directly, so that no fault hides a node from its observer.
 //!
 //! The program is not trusted. If it ends, hangs or prints anything but a valid answer, its open requests are unknown, it is started
 //! again, and a [`ClientBreak`] names it.
@@ -29,7 +29,7 @@ use protocol::{OPEN_ID, Question};
 
 /// The timeout of operations until a load has named its own.
 const USUAL_TIMEOUT: Duration = Duration::from_secs(2);
-/// Processes of the load for each node, if one takes only one request at a time.
+/// Processes of the load for each node, if a process takes only one request at a time.
 const PROCESSES_PER_NODE: usize = 4;
 
 /// The client of a file with `client.command`, with all its settings. It reaches nodes once it has a cluster: see [`Target::for_cluster`].
@@ -142,9 +142,9 @@ struct Pools {
 #[derive(Debug)]
 struct Running {
     timeout: Duration,
-    /// By [`Side`].
+    /// The pools, indexed by [`Side`].
     pools: [Option<Arc<Pool>>; 2],
-    /// Those of the pools that were stopped.
+    /// The breaks of the pools that were stopped.
     earlier_breaks: Vec<ClientBreak>,
 }
 
@@ -160,7 +160,7 @@ impl Running {
 }
 
 impl Pools {
-    /// Waits until all processes have answered `open`. Those that were told another timeout are replaced.
+    /// Waits until all processes have answered `open`. Processes that were given another timeout are replaced.
     async fn start(&self, timeout: Duration) -> Result<(), String> {
         {
             let mut running = lock(&self.running);
@@ -168,7 +168,7 @@ impl Pools {
                 *running = Running::new(timeout);
             }
         }
-        // In turn, because the first start may compile the program.
+        // One pool after the other, because the first start may compile the program.
         for side in [Side::Load]
             .into_iter()
             .chain(self.has_status.then_some(Side::Status))
@@ -268,7 +268,7 @@ impl Pools {
 struct Route {
     pools: Arc<Pools>,
     node: usize,
-    /// Without proxies, an address is both.
+    /// Whether the load uses this address. Without proxies, it is also the real address.
     is_endpoint: bool,
     is_real: bool,
 }
@@ -286,7 +286,7 @@ impl Route {
     }
 }
 
-/// What a connection to one node is for a program.
+/// The equivalent of a connection to one node, for a client program.
 #[derive(Debug)]
 struct Line {
     route: Option<Route>,
@@ -318,7 +318,7 @@ impl Carrier for Line {
             question,
             exchange,
             reply: Some(reply),
-            // With less time left, it would probably end as unknown.
+            // With less time left, the request would probably end as unknown.
             expires: now + timeout / 2,
         };
         let pool = pools.pool(if is_direct { Side::Status } else { Side::Load });

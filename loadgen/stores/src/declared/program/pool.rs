@@ -1,6 +1,6 @@
 //! The processes of a client program, and the thread that starts them, writes to them and reads from them.
 //!
-//! Each runs below `node-group`, which kills it and its descendants when this process ends in any way.
+//! Each process runs below `node-group`, which kills it and its descendants when this process ends in any way.
 
 use std::fs::{self, File};
 use std::io;
@@ -31,7 +31,7 @@ const RESTART_PAUSE: Duration = Duration::from_millis(500);
 const EXIT_TIMEOUT: Duration = Duration::from_secs(1);
 /// How often queues and open requests are looked at.
 const TICK: Duration = Duration::from_millis(20);
-/// A longer line is no answer.
+/// The longest line that is accepted as an answer.
 const LINE_BYTES_MAX: u64 = 64 << 20;
 /// How much of the standard error of a broken process is searched for its last lines, and how many are quoted.
 const TAIL_BYTES: u64 = 4096;
@@ -43,17 +43,17 @@ pub(super) struct Spawn {
     pub(super) installed: Installed,
     /// The program and its arguments.
     pub(super) words: Vec<String>,
-    /// Its working directory.
+    /// The process's working directory.
     pub(super) directory: &'static Path,
     /// The first request.
     pub(super) open: String,
     /// The directory for standard error.
     pub(super) logs: Option<PathBuf>,
-    /// What the files there begin with.
+    /// The prefix of the log files' names.
     pub(super) name: &'static str,
 }
 
-/// Dropping it kills the processes, and waits until they are gone.
+/// The processes of a client program. Dropping the pool kills them, and waits until they are gone.
 #[derive(Debug)]
 pub(super) struct Pool {
     shared: Arc<Shared>,
@@ -104,7 +104,7 @@ impl Drop for Pool {
     fn drop(&mut self) {
         self.stop.send_replace(true);
         if let Some(thread) = self.thread.take() {
-            // A panic there has been printed.
+            // If the thread has panicked, the panic has been printed already.
             let _ = thread.join();
         }
         self.dispatch().close(Instant::now());
@@ -127,7 +127,7 @@ async fn run(shared: Arc<Shared>, stopped: watch::Receiver<bool>) {
     seats.join_all().await;
 }
 
-/// Runs one process after the other in a seat.
+/// Keeps a process running in a slot, and restarts it when it breaks.
 async fn keep_running(shared: Arc<Shared>, seat: usize, mut stopped: watch::Receiver<bool>) {
     loop {
         match shared.start(seat) {
@@ -139,7 +139,7 @@ async fn keep_running(shared: Arc<Shared>, seat: usize, mut stopped: watch::Rece
                 if let Some(what) = &what {
                     shared.broke(seat, &format!("{what}{}", log.last_lines()));
                 }
-                // It may have exited.
+                // The process may have exited.
                 let _ = child.kill().await;
                 if what.is_none() {
                     return;
@@ -153,7 +153,7 @@ async fn keep_running(shared: Arc<Shared>, seat: usize, mut stopped: watch::Rece
     }
 }
 
-/// Each text that these return or take completes "the client program …".
+/// Each text that these methods return or take completes "the client program …".
 impl Shared {
     fn broke(&self, seat: usize, what: &str) {
         lock(&self.dispatch).broke(seat, format!("the client program {what}"), Instant::now());
@@ -166,7 +166,7 @@ impl Shared {
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
             .stderr(log.file.try_clone()?);
-        // That of a recorded run may be gone, and the program need not depend on it.
+        // In a recorded run, the store file's directory may be gone, and the program need not depend on it.
         if self.spawn.directory.is_dir() {
             command.current_dir(self.spawn.directory);
         }
@@ -185,7 +185,7 @@ impl Shared {
             }
         };
         let read = tokio::select! {
-            // What has arrived counts, however late this thread has run.
+            // Output is read first, so that a delay of this thread does not look like a hang.
             biased;
             read = self.read(seat, BufReader::new(output)) => read,
             never = self.write(seat, input) => match never {},
@@ -204,7 +204,7 @@ impl Shared {
         let wake = lock(&self.dispatch).wake(seat);
         let mut outgoing = format!("{}\n", self.spawn.open).into_bytes();
         loop {
-            // After an error, the process has ended or will not answer, and that says more.
+            // A write error is ignored: the process has ended or will not answer, which gives a better message.
             let _ = input.write_all(&outgoing).await;
             wake.notified().await;
             outgoing = lock(&self.dispatch).take_outgoing(seat);
@@ -265,7 +265,7 @@ async fn next_line(output: &mut BufReader<ChildStdout>) -> Result<Option<String>
 /// The standard error of a process.
 struct Log {
     file: File,
-    /// The length of what its predecessors have written.
+    /// The offset at which this process's output begins, after that of earlier processes.
     start: u64,
 }
 
@@ -283,7 +283,7 @@ impl Log {
         Ok(Log { file, start })
     }
 
-    /// The end of a sentence with its last lines; empty if there are none.
+    /// The last lines of the log, as a clause to append to a message; empty if there are none.
     fn last_lines(&self) -> String {
         let end = self.file.metadata().map_or(0, |about| about.len());
         let from = end.saturating_sub(TAIL_BYTES).max(self.start);

@@ -12,12 +12,12 @@ use crate::target::NodeView;
 use crate::wire::Request;
 
 const VERSION: u32 = 1;
-/// The first request of each process. Other ids are greater.
+/// The ID of the first request of each process. Other IDs are greater.
 pub(super) const OPEN_ID: u64 = 1;
-/// What is read to find out whether a node responds, if the program has no `status`.
+/// The key that is read to find out whether a node responds, if the program has no `status`.
 const PROBE_KEY: &str = "whitewater-probe";
 
-/// What a request asks, as far as that decides which answers are valid.
+/// The kind of a request, which decides which answers are valid.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Question {
     Read,
@@ -30,7 +30,7 @@ pub(super) enum Question {
     Probe,
 }
 
-/// The request `open`. The first address of each node is that for clients; `timeout` is that of operations.
+/// The request `open`. The first address of each node is its client address; `timeout` is the timeout of operations.
 pub(super) fn open(nodes: &[NodeView], ports: &[&str], settings: &Settings, timeout: Duration) -> String {
     let by_node = |value: &dyn Fn(&NodeView) -> Value| -> Value {
         let nodes = nodes.iter();

@@ -154,8 +154,8 @@ impl Target for Etcd {
         Some(&LOGIN)
     }
 
-    /// etcd 3.4 tells its status to anybody. A JWT also ends with any change of users or roles, which is checked instead of applying a
-    /// write; 3.4 has its own words for that.
+    /// etcd 3.4 serves its status without authentication. A JWT also expires with any change of users or roles, which is checked instead of
+    /// applying a write; 3.4 has its own message for that.
     fn credential_errors(&self) -> &'static [&'static str] {
         &[
             "etcdserver: invalid auth token",
@@ -300,7 +300,7 @@ fn disposition(status: &RpcStatus) -> Disposition {
     match (status.code, own) {
         // Refused by an interceptor, before the operation is processed.
         (code::UNAVAILABLE, Some("no leader")) => Disposition::Elsewhere,
-        // The same; etcd 3.6 changed the code.
+        // Also refused by an interceptor; etcd 3.6 changed the code.
         (
             code::UNAVAILABLE | code::FAILED_PRECONDITION,
             Some("not capable" | "rpc not supported for learner"),

@@ -183,7 +183,7 @@ fn errors_are_classified() {
         (14, "etcdserver: no leader", Elsewhere),
         (14, "etcdserver: not capable", Elsewhere),
         (14, "etcdserver: rpc not supported for learner", Elsewhere),
-        // The same since 3.6.
+        // The same errors, with the code that they have since 3.6.
         (9, "etcdserver: not capable", Elsewhere),
         (9, "etcdserver: rpc not supported for learner", Elsewhere),
         (2, "raft proposal dropped", Elsewhere),

@@ -13,7 +13,7 @@ impl Connection {
         Connection::log_in(address, None).await
     }
 
-    /// The same with a password, or `user:password`.
+    /// Connects with a password, or `user:password`.
     pub(crate) async fn log_in(address: &str, credential: Option<&str>) -> Result<Connection, String> {
         let session = Session::for_queries(sql::Login::new(credential, &Settings::new(), default_login()));
         Ok(Connection(DirectConnection::open(address, session).await?))
@@ -29,7 +29,7 @@ impl Connection {
 impl Ping for Connection {
     fn ping(&mut self, bytes: usize) -> Attempt<'_, ()> {
         Box::pin(async move {
-            // Allowed even without a majority. The comment makes it long enough.
+            // This statement works even without a majority. The SQL comment pads it to the requested size.
             let statement = format!("SET @probe = 1 /* {} */", "x".repeat(bytes));
             self.ask(&statement).await.map(drop)
         })

@@ -1,8 +1,8 @@
 //! Whether a write that got error 1213 was rolled back.
 //!
-//! Usually another write came first. But `certify_commit` of wsrep-lib also returns it in place of 1180, if the node loses its group while
-//! the transaction is aborted, and then the other nodes may have the write. So the key is read, with a wait for all earlier writes: that
-//! succeeds only in a primary component.
+//! Usually another write came first. But `certify_commit` of wsrep-lib also returns 1213 in place of 1180, if the node loses its group
+//! while the transaction is aborted, and then the other nodes may have the write. So the key is read, with a wait for all earlier writes:
+//! that succeeds only in a primary component.
 
 use crate::call::Call;
 use crate::target::sql::{Exchange, Report, Returned, Step};

@@ -1,10 +1,10 @@
-//! The login after its first message, for a user who has another method than the one that the client has tried.
+//! Continues a login after its first message, for a user whose authentication plugin is not the one that the client tried.
 
 use super::packet::{self, CACHING_SHA2, NATIVE_PASSWORD, Packet};
 use crate::target::sql::{Login, Report, refusal};
 use crate::wire::CodecError;
 
-/// Methods in which the server gets the password itself: an older one of MySQL, and that for LDAP and PAM.
+/// Authentication plugins that get the password in clear text: an older one of MySQL, and the one for LDAP and PAM.
 const IN_CLEAR_TEXT: [&str; 2] = ["sha256_password", "mysql_clear_password"];
 
 /// The two answers to the hash of [`CACHING_SHA2`]: it matches the server's cache, or the password has to follow.

@@ -34,9 +34,9 @@ use session::{Session, SessionOptions};
 
 /// The setting for how long statements wait.
 pub(super) const SYNC_WAIT: &str = "wsrep_sync_wait";
-/// Reads wait.
+/// The value of `wsrep_sync_wait` with which reads wait.
 const SYNC_WAIT_DEFAULT: u8 = 1;
-/// Everything waits.
+/// The value of `wsrep_sync_wait` with which all statements wait.
 const SYNC_WAIT_MAX: u8 = 15;
 /// The setting for how a compare-and-swap is executed.
 pub(super) const CAS: &str = "cas";
@@ -61,7 +61,7 @@ impl Galera {
         servers: BTreeMap::new(),
     };
 
-    /// With these settings of clients, and those for the servers of a local cluster.
+    /// A target with these client settings, and these server settings for a local cluster.
     fn new(settings: BTreeMap<String, String>, servers: BTreeMap<String, String>) -> Result<Galera, String> {
         let sync_wait = match settings.get(SYNC_WAIT) {
             Some(given) => given.parse().ok().filter(|number| *number <= SYNC_WAIT_MAX),
@@ -86,7 +86,7 @@ impl Galera {
     }
 }
 
-/// That of a new server.
+/// The login of a new server.
 fn default_login() -> Login {
     Login {
         user: "root".to_owned(),
@@ -138,7 +138,7 @@ impl Target for Galera {
             _ if severity == deadlock::UNCONFIRMED => Disposition::Ambiguous(OutcomeKind::Unlabelled),
             // Deadlock, which also means that a write of another node came first, and a row that has changed since it was read.
             "1213" | "1020" => Disposition::Again,
-            // Outside its cluster, waited in vain for a lock or for earlier writes, or read-only.
+            // The node is outside its cluster, timed out waiting for a lock or for earlier writes, or is read-only.
             "1047" | "1205" | "1290" => Disposition::Elsewhere,
             code if sql::MISSING.contains(&code) => Disposition::Elsewhere,
             // Access denied to a database or a table, and a key or a message that is too long.

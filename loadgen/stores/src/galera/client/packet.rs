@@ -5,17 +5,18 @@ use ring::digest::{SHA1_FOR_LEGACY_USE_ONLY, SHA256, digest};
 use crate::target::Malformed;
 use crate::target::sql::{Login, Report};
 
-/// The methods of login that MariaDB and MySQL have by default. The client begins with the first, and a server may ask for another one.
+/// The authentication plugins that MariaDB and MySQL have by default. The client begins with the first, and a server may ask for another
+/// one.
 pub(super) const NATIVE_PASSWORD: &str = "mysql_native_password";
 pub(super) const CACHING_SHA2: &str = "caching_sha2_password";
 
 /// Longest packet. A longer message takes several.
 const BYTES_MAX: usize = 0xff_ffff;
 
-/// Abilities of the client: updated rows include those that hold the new value already; transactions; the protocol since
-/// version 4.1 with its form of passwords; and a choice between methods of login.
+/// The capability flags of the client: updated rows include those that hold the new value already; transactions; the protocol since version
+/// 4.1 with its form of passwords; and authentication plugins.
 const CAPABILITIES: u32 = 0x2 | 0x200 | 0x2000 | 0x8000 | 0x8_0000;
-/// The ability to use TLS.
+/// The capability flag for TLS.
 const TLS: u32 = 0x800;
 /// Number of the character set UTF-8 (`utf8mb4_general_ci`).
 const UTF8: u8 = 45;
@@ -81,7 +82,7 @@ impl<'a> Packet<'a> {
         let (_version, rest) = until_zero(self.body.strip_prefix(&[10])?)?;
         let (_thread, rest) = rest.split_first_chunk::<4>()?;
         let (first, rest) = rest.split_first_chunk::<8>()?;
-        // Abilities and the state of the server.
+        // Skips the capability flags and the status of the server.
         let (second, _) = rest.get(19..)?.split_first_chunk::<12>()?;
         Some([&first[..], second].concat())
     }
@@ -89,13 +90,13 @@ impl<'a> Packet<'a> {
     /// Whether the server offers TLS in its greeting.
     pub(super) fn offers_tls(&self) -> bool {
         let abilities = until_zero(self.body).and_then(|(_version, rest)| {
-            // The thread, the first salt and a zero.
+            // Skips the thread ID, the first part of the salt, and a zero.
             rest.get(4 + 8 + 1..)?.first_chunk::<2>()
         });
         abilities.is_some_and(|abilities| u32::from(u16::from_le_bytes(*abilities)) & TLS != 0)
     }
 
-    /// The method of login that the server wants instead, and the salt.
+    /// The authentication plugin that the server wants instead, and the salt.
     pub(super) fn other_login(&self) -> Option<(String, &'a [u8])> {
         let (method, salt) = until_zero(self.body.strip_prefix(&[0xfe])?)?;
         Some((
@@ -105,7 +106,7 @@ impl<'a> Packet<'a> {
     }
 }
 
-/// Reads a number of variable length.
+/// Reads a length-encoded integer.
 fn number(bytes: &[u8]) -> Option<(u64, &[u8])> {
     let (&first, rest) = bytes.split_first()?;
     let length = match first {
@@ -188,7 +189,7 @@ pub(super) fn hide(password: &str, salt: &[u8]) -> Vec<u8> {
     pairs.map(|(once, salted)| once ^ salted).collect()
 }
 
-/// The same in the form of [`CACHING_SHA2`], which a server can check if the user has logged in since it was started.
+/// The password in the form of [`CACHING_SHA2`], which a server can check if the user has logged in since it was started.
 pub(super) fn hide_with_sha2(password: &str, salt: &[u8]) -> Vec<u8> {
     if password.is_empty() {
         return Vec::new();

@@ -25,7 +25,7 @@ pub(super) struct Session {
     prepares: bool,
     /// Whether the server has the variables of Galera. MariaDB has them even if it is no node of a cluster.
     has_wsrep: bool,
-    /// Whether the next result is that of the statement before the one for [`Step::CreateTable`].
+    /// Whether the next result belongs to `CREATE DATABASE`, which precedes [`Step::CreateTable`].
     creates_database: bool,
     stage: Stage,
     running: Option<Exchange>,
@@ -81,7 +81,7 @@ impl Session {
         }
     }
 
-    /// Sends any statement. Its result is that of a request for the status: nothing follows it, not even if the table is missing.
+    /// Sends any statement. Its result is handled like a status request's: nothing follows it, not even if the table is missing.
     pub(super) fn query(&mut self, sql: &str, out: &mut Vec<u8>) {
         packet::query(sql, out);
         (self.running, self.transaction) = (Some(Exchange::new(0, Request::Status)), None);

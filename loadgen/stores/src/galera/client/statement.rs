@@ -6,15 +6,15 @@ use crate::call::Call;
 use crate::target::sql::Step;
 use crate::wire::Request;
 
-/// The node's address, version and name; no row before the node has joined its cluster. A server without Galera has none to join.
+/// The node's address, version and name; no row before the node has joined its cluster. A server without Galera has no cluster to join.
 const STATUS: &str = "/*M! SET STATEMENT wsrep_sync_wait = 0 FOR */ \
      SELECT concat_ws('\\n', concat(@@hostname, ':', @@port), version(), @@wsrep_node_name) \
      FROM /*M! information_schema.global_status */ /*!50700 performance_schema.global_status */ \
      WHERE variable_name = 'wsrep_ready' AND (variable_value = 'ON' OR @@wsrep_provider = 'none')";
 const STATUS_WITHOUT_WSREP: &str = "SELECT concat_ws('\\n', concat(@@hostname, ':', @@port), version())";
 
-/// Prepares a connection: each statement is a transaction, a value that does not fit is an error, and reads wait as long
-/// as `sync_wait` says. That is `None` for a server without the variables of Galera, such as MySQL.
+/// Prepares a connection: each statement is a transaction, a value that does not fit is an error, and reads wait as long as `sync_wait`
+/// says. `sync_wait` is `None` for a server without the variables of Galera, such as MySQL.
 pub(super) fn prepare(sync_wait: Option<u8>) -> String {
     let wait = sync_wait.map(|wait| format!(", wsrep_sync_wait = {wait}"));
     format!(
@@ -23,7 +23,8 @@ pub(super) fn prepare(sync_wait: Option<u8>) -> String {
     )
 }
 
-/// Precedes the creation of the table. Its error means nothing: the database may exist, and the user have no right to create one.
+/// The statement that precedes the creation of the table. Its error is ignored: the database may exist, and the user have no right to
+/// create one.
 pub(super) fn create_database(database: &str) -> String {
     format!("CREATE DATABASE IF NOT EXISTS {}", quoted(database))
 }
@@ -59,7 +60,7 @@ pub(super) fn sql(step: Step, request: &Request, database: &str, has_wsrep: bool
         ) => {
             let before = match (step, serializable) {
                 _ if !has_wsrep => "",
-                // It says why a write has changed nothing, so it waits for earlier ones, whatever other reads do.
+                // This read says why a write has changed nothing, so it waits for earlier ones, whatever other reads do.
                 (Step::Read, _) => "/*M! SET STATEMENT wsrep_sync_wait = 1 FOR */ ",
                 (_, true) => "/*M! SET STATEMENT wsrep_sync_wait = 0 FOR */ ",
                 (_, false) => "",

@@ -22,11 +22,11 @@ pub(super) struct Transaction {
 /// What follows the result of a statement.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Progress {
-    /// This statement.
+    /// Send this statement.
     Next(String),
-    /// Nothing. The result is that of a single `UPDATE` with a condition.
+    /// The transaction has ended, with the result that a single conditional `UPDATE` would have.
     Ended(Result<Returned, Report>),
-    /// The end of the connection. After this error the transaction may still be open, and later writes would not commit.
+    /// The connection must be closed. After this error the transaction may still be open, and later writes would not commit.
     Stuck(Report),
 }
 
@@ -36,7 +36,7 @@ enum Statement {
     Read,
     Write,
     Commit,
-    /// With the result of the transaction.
+    /// A rollback, with the result of the transaction.
     Rollback(Result<Returned, Report>),
 }
 

@@ -27,18 +27,18 @@ impl Ping for Connection {
     }
 }
 
-/// The server ignores what follows the word.
+/// Appends a `PING` with padding, which the server ignores.
 fn write_ping(padding: usize, out: &mut Vec<u8>) {
     out.extend_from_slice(format!("PING {}\r\n", "x".repeat(padding)).as_bytes());
 }
 
-/// What the protocols of both ports have in common. The codec of the load subscribes to its answers, which only clients may do.
+/// A codec for what the protocols of both ports have in common. The codec of the load subscribes to its answers, which only clients may do.
 #[derive(Debug, Default)]
 struct Pings {
     has_connected: bool,
 }
 
-/// The needed part of what a server says first.
+/// The needed part of a server's `INFO`.
 #[derive(Deserialize)]
 struct Info {
     /// Other servers must name the same cluster.
@@ -82,7 +82,7 @@ impl Codec for Pings {
                 Received::Nothing
             }
             Some(Message::Error(reason)) => return Err(format!("-ERR {reason}")),
-            // Such as the subscriptions that servers tell each other.
+            // Other messages, such as the subscriptions that servers tell each other.
             _ => Received::Nothing,
         };
         Ok(Some((end + 1, meaning)))

@@ -5,16 +5,16 @@ use crate::target::Malformed;
 /// The last message of a key: one that was found, or one that was written.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(super) struct Entry {
-    /// Whether the operation wrote it.
+    /// Whether the operation wrote the message.
     pub(super) written: bool,
-    /// Its sequence; 0 if there is none.
+    /// The message's sequence number; 0 if there is none.
     pub(super) sequence: u64,
     /// The value found, `None` if the key was absent. Empty after a write, which only tells whether there was one before.
     pub(super) value: Option<Vec<u8>>,
 }
 
 impl Entry {
-    /// Two flags, the sequence, and the value.
+    /// Encodes the entry as two flags, the sequence, and the value.
     pub(super) fn encode(&self) -> Vec<u8> {
         let mut body = vec![self.written.into(), self.value.is_some().into()];
         body.extend_from_slice(&self.sequence.to_le_bytes());

@@ -1,4 +1,4 @@
-//! What a server says first, and how the client introduces itself.
+//! The handshake: the server's `INFO`, and the client's `CONNECT`.
 
 use hosts::security::split_login;
 use serde::Deserialize;
@@ -7,21 +7,21 @@ use serde_json::json;
 use super::nkey::Nkey;
 use crate::wire::CodecError;
 
-/// What a server says about itself.
+/// A server's `INFO`.
 #[derive(Debug, Default, Deserialize)]
 pub(super) struct Server {
     pub(super) server_id: String,
     pub(super) server_name: String,
     pub(super) version: String,
     pub(super) client_id: u64,
-    /// Whether it has JetStream itself. Otherwise it may still pass requests on to a server that has.
+    /// Whether the server has JetStream itself. Otherwise it may still pass requests on to a server that has.
     #[serde(default)]
     pub(super) jetstream: bool,
     #[serde(default)]
     tls_required: bool,
     #[serde(default)]
     tls_available: bool,
-    /// What the owner of an NKey has to sign.
+    /// The nonce that the owner of an NKey has to sign.
     nonce: Option<String>,
 }
 
@@ -31,7 +31,7 @@ pub(super) enum Tls {
     Off,
     /// The handshake follows, as it does by default.
     Wanted,
-    /// The handshake came first: `handshake_first`, or a proxy that ends TLS.
+    /// The handshake came first: `handshake_first`, or a proxy that terminates TLS.
     Established,
 }
 
@@ -80,7 +80,7 @@ impl Server {
     }
 }
 
-/// The end of a connection after `-ERR`, such as `'Authorization Violation'`.
+/// The error that ends a connection after `-ERR`, such as `'Authorization Violation'`.
 pub(super) fn refusal(reason: &str) -> CodecError {
     let refused = format!("the server refuses the connection: {reason}");
     let is_about = |words: &str| reason.to_lowercase().contains(words);

@@ -7,9 +7,9 @@ use ring::signature::{Ed25519KeyPair, KeyPair as _};
 
 use crate::target::crc16::crc16;
 
-/// Of Base32 (RFC 4648), in which keys are written without padding.
+/// The alphabet of Base32 (RFC 4648), in which keys are written without padding.
 const ALPHABET: &[u8; 32] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZ234567";
-/// The length of a seed, and how that of a user begins.
+/// The length of a seed, and the prefix of a user's seed.
 const SEED_CHARS: usize = 58;
 const USER_SEED: &str = "SU";
 /// The first byte of a user's public key, which makes its first letter `U`.
@@ -72,7 +72,7 @@ fn decode(text: &str) -> Option<Vec<u8>> {
     Some(regroup(&digits, 5, 8))
 }
 
-/// The number of bytes is a multiple of five.
+/// Encodes in Base32. The number of bytes must be a multiple of five.
 fn encode(bytes: &[u8]) -> String {
     let digits = regroup(bytes, 8, 5).into_iter();
     digits

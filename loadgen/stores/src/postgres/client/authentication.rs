@@ -15,13 +15,13 @@ use crate::wire::CodecError;
 /// A login in progress.
 #[derive(Debug, Default)]
 pub(super) struct Authentication {
-    /// From the beginning of a SASL exchange until the server's proof.
+    /// The SCRAM state, from the beginning of a SASL exchange until the server's proof.
     scram: Option<Scram>,
     pub(super) with_tls: bool,
 }
 
 impl Authentication {
-    /// Answers a message of the server before its first `ReadyForQuery`, or that one. Ignores those that are not about the login.
+    /// Answers a message of the server up to and including its first `ReadyForQuery`. Ignores messages that are not about the login.
     pub(super) fn answer(
         &mut self,
         message: &Message,
@@ -89,7 +89,7 @@ impl Authentication {
                 self.scram = Some(scram);
             }
             (Message::AuthenticationCleartextPassword, None) if self.with_tls => {
-                // A text ends with a zero.
+                // Strings are NUL-terminated.
                 let password = password.split('\0').next().unwrap_or_default();
                 append(buffer, out, |buffer| {
                     frontend::password_message(password.as_bytes(), buffer)
@@ -143,7 +143,7 @@ mod tests {
             Client(Authentication::default(), login)
         }
 
-        /// The body of its answer to the authentication request with this number.
+        /// The body of the client's answer to the authentication request with this number.
         fn answer(&mut self, number: u8, data: &str) -> Result<String, CodecError> {
             let bytes = [
                 &[b'R', 0, 0, 0, data.len() as u8 + 8, 0, 0, 0, number],

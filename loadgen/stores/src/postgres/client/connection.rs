@@ -6,10 +6,10 @@ use crate::store::Settings;
 use crate::store::connect::DirectConnection;
 use crate::target::sql;
 
-/// Begins the names of the server's own settings in a scenario.
+/// The prefix of the server's own settings in a scenario.
 const SERVER_PREFIX: &str = "postgresql.";
 
-/// `names` are those of a scenario.
+/// The server's values of the settings `names`, which are spelled as in a scenario.
 pub(crate) async fn settings(
     address: &str,
     credential: Option<&str>,

@@ -62,7 +62,7 @@ pub(super) fn report(mut fields: ErrorFields<'_>) -> Report {
     while let Ok(Some(field)) = fields.next() {
         let text = String::from_utf8_lossy(field.value_bytes());
         match field.type_() {
-            // The first may be translated, and the second replaces it.
+            // The field `S` may be localised, and `V` replaces it.
             b'S' | b'V' => report.severity = text.into(),
             b'C' => report.code = text.into(),
             b'M' => report.text = text.into(),
@@ -92,7 +92,7 @@ pub(super) fn ssl_request(buffer: &mut BytesMut, out: &mut Vec<u8>) {
     });
 }
 
-/// Appends a `StartupMessage`. A text ends with a zero, so a value ends early if it contains one.
+/// Appends a `StartupMessage`. Strings are NUL-terminated, so a value ends early if it contains a NUL.
 pub(super) fn startup(parameters: &[(&str, &str)], buffer: &mut BytesMut, out: &mut Vec<u8>) {
     let parameters = parameters
         .iter()

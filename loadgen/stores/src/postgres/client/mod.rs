@@ -31,7 +31,7 @@ use crate::target::{Launch, Malformed, NodeStatus, Reply, Target};
 use crate::wire::{Codec, RpcStatus};
 use session::Session;
 
-/// Settings of clients that the server gets in the first message.
+/// Settings of clients that the server gets in the startup message.
 pub(super) const APPLICATION_NAME: &str = "application_name";
 const OPTIONS: &str = "options";
 
@@ -51,7 +51,7 @@ impl Postgres {
     };
 }
 
-/// That which the packages of PostgreSQL create.
+/// The login that the packages of PostgreSQL create.
 fn default_login() -> Login {
     Login {
         user: "postgres".to_owned(),
@@ -97,8 +97,8 @@ impl Target for Postgres {
         sql::answer(call, body)
     }
 
-    /// An error rolls the transaction back. But only those are certain that PostgreSQL itself reports before it commits:
-    /// other stores that speak its protocol have further ones.
+    /// An error rolls the transaction back. But that is certain only for the errors that PostgreSQL itself reports before it commits: other
+    /// stores that speak its protocol have further ones.
     fn disposition(&self, status: &RpcStatus) -> Disposition {
         match Report::severity_and_code(status) {
             ("WARNING", _) => Disposition::Ambiguous(OutcomeKind::Unsure),

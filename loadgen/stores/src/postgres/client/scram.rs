@@ -13,7 +13,7 @@ use ring::{digest, hmac, pbkdf2};
 
 use crate::wire::CodecError;
 
-/// The name of the method.
+/// The name of the SASL mechanism.
 pub(super) const MECHANISM: &str = "SCRAM-SHA-256";
 
 pub(super) const UNPROVEN: &str = "the server does not prove that it knows the password";
@@ -26,11 +26,11 @@ pub(super) struct Scram {
     password: String,
     /// The first message, without its header.
     first: String,
-    /// What the server must answer in the end.
+    /// The signature that the server's final message must have.
     expected: Option<String>,
 }
 
-/// Without the password.
+/// Leaves out the password.
 impl std::fmt::Debug for Scram {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.write_str(MECHANISM)
@@ -38,7 +38,7 @@ impl std::fmt::Debug for Scram {
 }
 
 impl Scram {
-    /// Begins a login. PostgreSQL takes the user's name from elsewhere.
+    /// Begins a login. PostgreSQL takes the user's name from the startup message.
     pub(super) fn new(password: &str) -> Result<Scram, CodecError> {
         let mut nonce = [0; 18];
         let filled = SystemRandom::new().fill(&mut nonce);

@@ -3,8 +3,8 @@
 //! A transaction is committed only after its statement is complete, so a result counts once the server is ready for the
 //! next one.
 //!
-//! A pooler such as PgBouncer may give each transaction to another process of the server. It tells the client the number of none of
-//! them at the login, and so gives itself away. Nothing is then left in a session: no named statement, and no setting.
+//! A pooler such as PgBouncer may give each transaction to another backend. The client detects a pooler by the false backend PID that it
+//! reports at login, and then keeps no session state: no named statement, and no setting.
 
 use bytes::BytesMut;
 use postgres_protocol::message::backend::Message;
@@ -21,7 +21,7 @@ use crate::wire::{Codec, CodecError, Received, Request};
 const LOGIN_REFUSED: [&str; 2] = ["28000", "28P01"];
 /// The code for a database that does not exist.
 const NO_DATABASE: &str = "3D000";
-/// The code for a server, database or role that has all the connections that it may have.
+/// The code for a server, database or role that has reached its connection limit.
 const TOO_MANY_CONNECTIONS: &str = "53300";
 /// The code for a violation of the protocol, and for every error of PgBouncer itself. The connection ends after it.
 const OF_POOLER: &str = "08P01";
@@ -35,27 +35,27 @@ pub(super) struct Session {
     options: Option<String>,
     with_tls: bool,
     stage: Stage,
-    /// The server's process, as the login has named it.
+    /// The backend PID that was reported at login.
     process: Option<i32>,
-    /// Whether that process has proven to serve this connection itself.
+    /// Whether that PID equals `pg_backend_pid()`, so that no pooler is in between.
     is_direct: bool,
-    /// Whether the server keeps its warnings to itself. A write with a warning may be lost.
+    /// Whether `client_min_messages` suppresses warnings. A write with a warning may be lost.
     hides_warnings: bool,
-    /// Whether the answer to [`SHOW_WARNINGS`] comes before that to the current statement.
+    /// Whether the answer to [`SHOW_WARNINGS`] comes before the answer to the current statement.
     skips_result: bool,
-    /// The statements that the server knows.
+    /// The statements that the server has prepared.
     prepared: Vec<Statement>,
-    /// The one that it is about to know.
+    /// The statement whose `Parse` is in flight.
     preparing: Option<Statement>,
     running: Option<Exchange>,
-    /// For the message that is being read or written; empty in between.
+    /// The buffer for the message that is being read or written; empty in between.
     buffer: BytesMut,
 }
 
 #[derive(Debug)]
 enum Stage {
     LoggingIn(Authentication),
-    /// The answer to [`ABOUT_SESSION`] is missing. If that is an error, the session counts as pooled, which is never wrong.
+    /// The answer to [`ABOUT_SESSION`] is pending. If that is an error, the session counts as pooled, which is never wrong.
     Asking,
     Open,
 }
@@ -138,7 +138,7 @@ impl Session {
         self.hides_warnings = level == "error";
     }
 
-    /// The error if the server refuses the connection. PgBouncer has one code for everything, so its words decide.
+    /// The error if the server refuses the connection. PgBouncer has one code for everything, so the message text decides.
     fn refused(&self, report: &Report) -> CodecError {
         let says =
             |words: &[&str]| report.code == OF_POOLER && words.iter().any(|word| report.text.contains(word));
@@ -215,7 +215,7 @@ impl Codec for Session {
             b"N" => Err(CodecError::Settings(
                 "the server does not offer TLS; set `ssl = on` there, or leave out --tls-ca".to_owned(),
             )),
-            // Such as a server that cannot start another process.
+            // An error, such as from a server that cannot start another process.
             [b'E', ..] => Err(CodecError::Closed(REFUSED_BEFORE_TLS.to_owned())),
             _ => Err(CodecError::protocol(
                 "the server does not answer the request for TLS as PostgreSQL does",
@@ -308,7 +308,7 @@ impl Codec for Session {
     }
 }
 
-/// The error for a linearizable read of a node that takes no writes. The server has the same one for writes.
+/// The error for a linearizable read of a node that takes no writes. The server has the same code for writes.
 fn standby() -> Report {
     Report::error(
         "25006",
@@ -388,7 +388,7 @@ mod tests {
         }
     }
 
-    /// A connection to process 7, whose session has said this about itself.
+    /// A connection to backend 7, which has given this answer to `ABOUT_SESSION`.
     fn open(about: &str) -> Session {
         let (mut session, ready) = (session(), message(b'Z', "I"));
         let row = message(b'D', &format!("\0\x01\0\0\0{}{about}", about.len() as u8 as char));

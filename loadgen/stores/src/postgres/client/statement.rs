@@ -14,14 +14,14 @@ const STATUS: &str = "SELECT concat_ws(E'\\n', \
      THEN (SELECT upper(to_hex(received_tli)) FROM pg_stat_wal_receiver WHERE status = 'streaming') \
      ELSE ltrim(left(pg_walfile_name(pg_current_wal_lsn()), 8), '0') END)";
 
-/// The process that serves a session, and the least severe messages that it sends.
+/// Queries the backend PID of a session, and the lowest severity of the messages that it sends.
 pub(super) const ABOUT_SESSION: &str =
     "SELECT pg_backend_pid() || ' ' || current_setting('client_min_messages')";
 
-/// Lets warnings reach the client until the transaction has ended. A setting of the session would stay with the other clients of a pooler.
+/// Lets warnings reach the client until the transaction has ended. A setting of the session would leak to the other clients of a pooler.
 pub(super) const SHOW_WARNINGS: &str = "SELECT set_config('client_min_messages', 'warning', true)";
 
-/// A statement that is prepared once for each connection, unless that leads through a pooler.
+/// A statement that is prepared once for each connection, unless the connection leads through a pooler.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Statement {
     Put,
@@ -32,7 +32,7 @@ pub(super) enum Statement {
     Delete,
     /// Returns a row with the value or NULL, but no row from a node that takes no writes.
     Read,
-    /// The same after a deletion that found nothing, in a transaction that writes to the log.
+    /// Like `Read`, after a deletion that found nothing, in a transaction that writes to the log.
     Confirm,
     /// Reads from any node.
     ReadLocal,
@@ -104,7 +104,7 @@ impl Statement {
             }
             Statement::ReadLocal => "SELECT (SELECT v FROM whitewater WHERE k = $1)",
             Statement::Status => STATUS,
-            // Bytes, so that no encoding, collation or zero gets in their way.
+            // Keys and values are bytes, so that no encoding, collation or NUL gets in their way.
             Statement::CreateTable => {
                 "CREATE TABLE IF NOT EXISTS whitewater (k bytea PRIMARY KEY, v bytea NOT NULL)"
             }

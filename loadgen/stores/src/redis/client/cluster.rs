@@ -48,7 +48,7 @@ impl Sharding for Redis {
     }
 }
 
-/// The error for `MOVED 3999 10.0.0.1:6379` or `ASK …` from the node at `asked`. Errors are counted by their text, so it has no slot.
+/// The error for `MOVED 3999 10.0.0.1:6379` or `ASK …` from the node at `asked`. Errors are counted by their text, so the text has no slot.
 pub(super) fn redirect(message: &str, asked: &str) -> Option<RpcStatus> {
     let (code @ ("MOVED" | "ASK"), rest) = message.split_once(' ')? else {
         return None;
@@ -60,7 +60,7 @@ pub(super) fn redirect(message: &str, asked: &str) -> Option<RpcStatus> {
     Some(error.with_field(SLOT, slot).with_field(ADDRESS, &address))
 }
 
-/// `host:port` of a node that the one at `asked` has named. An empty host is its own, and `?` one that it does not know.
+/// `host:port` of a node that the node at `asked` has named. An empty host means the host of `asked`, and `?` an unknown host.
 pub(super) fn address(host: &str, port: u16, asked: &str) -> Option<String> {
     match host {
         "?" => None,

@@ -11,7 +11,7 @@ impl Connection {
         Connection::log_in(address, None).await
     }
 
-    /// The same with a password, or `user:password`.
+    /// Connects with a password, or `user:password`.
     pub(crate) async fn log_in(address: &str, credential: Option<&str>) -> Result<Connection, String> {
         Ok(Connection(
             DirectConnection::open(address, Resp::new(credential, None)).await?,

@@ -180,7 +180,7 @@ impl Redis {
         })
     }
 
-    /// Its store file.
+    /// The store file of Redis or Valkey.
     pub(crate) fn file(&self) -> &'static StoreFile {
         match self.kind {
             Kind::Redis => *super::FILE,

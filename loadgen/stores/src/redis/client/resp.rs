@@ -18,7 +18,7 @@ use crate::wire::{Codec, CodecError, Received, Request, RpcStatus};
 /// The metadata field of the error for a write that `WAIT` does not confirm. Redis itself has no error for this.
 pub(super) const NOT_REPLICATED: &str = "not-replicated";
 
-/// Begins the error for a command that the server is too old for, or that was renamed.
+/// The prefix of the error for a command that the server is too old for, or that was renamed.
 pub(super) const UNKNOWN_COMMAND: &str = "ERR unknown command";
 
 /// How long `WAIT` waits for replicas.
@@ -49,7 +49,7 @@ pub(super) struct Resp {
     authenticating: bool,
     /// The database, until the answer to SELECT has arrived. A connection begins in number 0.
     selecting: Option<u32>,
-    /// Of the node, as `host:port`.
+    /// The address of the node, as `host:port`.
     address: String,
     /// Whether each operation follows `ASKING`, for a slot that the node is importing.
     is_asking: bool,
@@ -63,18 +63,18 @@ pub(super) struct Resp {
 /// A command without an answer.
 #[derive(Debug)]
 struct Pending {
-    /// That of its request.
+    /// The number of the request that the command belongs to.
     number: u64,
     purpose: Purpose,
 }
 
 #[derive(Debug)]
 enum Purpose {
-    /// Its answer is the result.
+    /// The command's answer is the result.
     Result,
-    /// It prepares the next command, whose answer tells whether it has worked.
+    /// The command prepares the next one, whose answer tells whether it has worked.
     Preparation,
-    /// A read of this key that a replica may serve, which in a cluster has to be told so.
+    /// A read of this key that a replica may serve. In a cluster, the replica needs `READONLY` first.
     LocalRead(Arc<str>),
     /// A write that `WAIT` follows.
     Write,
@@ -157,7 +157,7 @@ impl Resp {
         }
     }
 
-    /// Judges the answer to WAIT. The write was executed, whatever is wrong with that.
+    /// Judges the answer to WAIT. The write was executed, whatever is wrong with this answer.
     fn confirmed(&self, answer: &Value<'_>) -> Result<(), RpcStatus> {
         let wanted = i64::from(self.wait.unwrap_or_default());
         match answer {
@@ -239,7 +239,7 @@ impl Codec for Resp {
         self.expect(number, purpose);
     }
 
-    /// A proxy may pass that error on for one command, and have others executed.
+    /// Only the first pending command counts as refused: a proxy may pass the refusal on for one command, and have others executed.
     fn has_only_read(&self, number: u64) -> bool {
         let is_refused = |first: &Pending| {
             first.number == number && !matches!(first.purpose, Purpose::Wait(_) | Purpose::Preparation)
@@ -303,7 +303,7 @@ impl Codec for Resp {
     }
 }
 
-/// The text of an error. That for an unknown command repeats its arguments, which are left out: they may be a password.
+/// The text of an error. The error for an unknown command repeats its arguments, which are left out: they may be a password.
 fn words_of(error: &[u8]) -> String {
     let text = String::from_utf8_lossy(error);
     let words = text.split(", with args beginning with").next();
@@ -338,7 +338,7 @@ fn write_call(call: &Call, serializable: bool, out: &mut Vec<u8>) {
             parts.extend(expected.as_deref());
             command(&parts, out);
         }
-        // Refused before the run; an unknown command is an error without an effect.
+        // Scans are refused before the run; an unknown command is an error without an effect.
         Call::Scan { .. } => command(&["SCAN"], out),
     }
 }

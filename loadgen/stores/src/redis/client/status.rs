@@ -79,7 +79,7 @@ impl Survey {
             (Question::Id, id) => {
                 let id = short(&text(id));
                 let name = if id.is_empty() { address } else { &id };
-                // The first line of a name counts.
+                // If a field occurs twice, the first line counts.
                 self.text = format!("{NAME}:{name}\n{}", self.text);
                 return Some(Ok(self.body()));
             }
@@ -94,8 +94,7 @@ impl Survey {
     }
 }
 
-/// A primary and its replicas share an identifier of their common history, which stands for the leader. A cluster with several shards
-/// has none.
+/// A primary and its replicas share a replication ID, which stands for the leader. A cluster with several shards has no leader.
 pub(super) fn node_status(body: &[u8]) -> Result<NodeStatus, Malformed> {
     let Value::Bulk(Some(info)) = Value::parse(body)? else {
         return Err(Malformed("INFO returned no text".into()));
@@ -125,7 +124,7 @@ pub(super) fn node_status(body: &[u8]) -> Result<NodeStatus, Malformed> {
     })
 }
 
-/// Each has at least one node.
+/// The shards in a node's status. Each has at least one node.
 pub(super) fn shards(body: &[u8]) -> Vec<Shard> {
     let shard = |line: &str| {
         let (slots, nodes) = line.strip_prefix(SHARD)?.strip_prefix(':')?.split_once(' ')?;
@@ -165,7 +164,7 @@ fn shard_line(range: &Value<'_>, asked: &str) -> Option<String> {
     Some(format!("\n{SHARD}:{first}-{last}{}{replicas}", node(primary)?))
 }
 
-/// The answer to `HELLO`, in the words of `INFO`.
+/// The answer to `HELLO`, in the format of `INFO`.
 fn from_hello(fields: &[Value<'_>], address: &str) -> String {
     let of = |name: &str| {
         let pair = fields.chunks_exact(2).find(|pair| text(&pair[0]) == name);
@@ -177,7 +176,7 @@ fn from_hello(fields: &[Value<'_>], address: &str) -> String {
 
 fn mode(info: &str) -> &str {
     match field(info, "redis_mode") {
-        // As Valkey calls it.
+        // Valkey's name for the field.
         "" => field(info, "server_mode"),
         mode => mode,
     }
@@ -205,7 +204,7 @@ fn short(id: &str) -> String {
     id.chars().take(NODE_CHARS).collect()
 }
 
-/// Empty for anything but a text.
+/// The text of a bulk string; empty for any other value.
 fn text(value: &Value<'_>) -> String {
     match value {
         Value::Bulk(Some(text)) => String::from_utf8_lossy(text).into_owned(),
@@ -213,7 +212,7 @@ fn text(value: &Value<'_>) -> String {
     }
 }
 
-/// Empty for anything but a list.
+/// The elements of an array; empty for any other value.
 fn list<'a, 'b>(value: &'a Value<'b>) -> &'a [Value<'b>] {
     match value {
         Value::Array(values) => values,
@@ -233,7 +232,7 @@ mod tests {
         Value::Bulk(Some(text.as_bytes()))
     }
 
-    /// The result after these answers, of which the last one must end the survey.
+    /// The result after these answers, of which the last one must end the status query.
     fn after(answers: &[Value<'_>]) -> Result<Vec<u8>, String> {
         let mut survey = Survey::begin(&mut Vec::new());
         let (last, earlier) = answers.split_last().unwrap();

@@ -33,7 +33,7 @@ pub enum LocalError {
     NotInstalled {
         /// Name of the program.
         name: &'static str,
-        /// What contains it, and what it needs.
+        /// The package that contains the program, and the packages that it needs.
         package: Package,
     },
     /// The path of this executable is unknown.
@@ -45,7 +45,7 @@ pub enum LocalError {
     /// A directory or file cannot be created.
     #[error("cannot prepare {}: {source}", path.display())]
     Folder {
-        /// Its path.
+        /// The path of the directory or file.
         path: PathBuf,
         /// The system's error.
         source: io::Error,
@@ -53,7 +53,7 @@ pub enum LocalError {
     /// The data directory is not empty.
     #[error("{} is not empty; name a new or empty directory", path.display())]
     NotEmpty {
-        /// Its path.
+        /// The directory's path.
         path: PathBuf,
     },
     /// Not enough ports in the range can be taken.
@@ -77,7 +77,7 @@ pub enum LocalError {
         node: String,
         /// Exit code or signal.
         how: String,
-        /// The errors in its log, and its last lines.
+        /// The errors in the node's log, and its last lines.
         tail: String,
     },
     /// The cluster was not ready in time.
@@ -126,7 +126,7 @@ impl StartFailure {
     }
 }
 
-/// What helps if all ports are in use. Nothing that listens there is to blame for other errors.
+/// Advice if all ports are in use. Other errors get none, because no listener causes them.
 fn advice_on_port(error: &io::Error) -> &'static str {
     match error.kind() {
         io::ErrorKind::AddrInUse => "; stop something that listens there",

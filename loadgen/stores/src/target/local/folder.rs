@@ -25,18 +25,18 @@ pub struct TemporaryFolder {
 }
 
 impl TemporaryFolder {
-    /// Creates one among the temporary files of the system.
+    /// Creates a directory among the temporary files of the system.
     ///
     /// # Errors
-    /// If it cannot be created.
+    /// If the directory cannot be created.
     pub fn new() -> Result<TemporaryFolder, LocalError> {
         TemporaryFolder::within(&std::env::temp_dir())
     }
 
-    /// Creates one in this directory.
+    /// Creates a temporary directory in `parent`.
     ///
     /// # Errors
-    /// If it cannot be created.
+    /// If the directory cannot be created.
     pub fn within(parent: &Path) -> Result<TemporaryFolder, LocalError> {
         TemporaryFolder::create(parent).map_err(|source| LocalError::Folder {
             path: parent.to_owned(),
@@ -44,12 +44,12 @@ impl TemporaryFolder {
         })
     }
 
-    /// Its path.
+    /// The directory's path.
     pub fn path(&self) -> &Path {
         self.dir.path()
     }
 
-    /// Whether this is the path of one, of any process.
+    /// Whether this is such a temporary directory, of any process.
     pub(super) fn is_at(path: &Path) -> bool {
         let name = path.file_name().unwrap_or_default();
         name.to_string_lossy().starts_with(PREFIX) && path.join(LOCK_FILE).exists()

@@ -20,8 +20,8 @@ pub struct Installed {
 }
 
 impl Installed {
-    /// `executable` is this project's binary, which acts as a node and as the launcher of other programs (`node-exec`).
-    /// Those are looked up in `search_path`, in the format of `PATH`, which is the default.
+    /// `executable` is this project's binary, which acts as a node and as the launcher of other programs (`node-exec`). These programs are
+    /// looked up in `search_path`, in the format of `PATH`, which is the default.
     pub fn new(executable: PathBuf, search_path: Option<OsString>) -> Installed {
         Installed {
             executable,
@@ -32,7 +32,7 @@ impl Installed {
     /// The command that starts a node, with its arguments.
     ///
     /// # Errors
-    /// If its program is not installed.
+    /// If the node's program is not installed.
     pub fn command(&self, node: &NodeCommand) -> Result<Command, LocalError> {
         let mut command = match node.program {
             Program::Own => self.run(&self.executable),
@@ -72,13 +72,13 @@ impl Installed {
     /// Finds a program that belongs to this package.
     ///
     /// # Errors
-    /// If it is not installed.
+    /// If the program is not installed.
     pub fn program(&self, name: &'static str, package: Package) -> Result<PathBuf, LocalError> {
         self.find(OsStr::new(name))
             .ok_or(LocalError::NotInstalled { name, package })
     }
 
-    /// Where it looks for programs, in the format of `PATH`.
+    /// The search path for programs, in the format of `PATH`.
     pub(crate) fn search_path(&self) -> Option<&OsStr> {
         self.search_path.as_deref()
     }

@@ -43,15 +43,15 @@ pub trait Launch: fmt::Debug + Send + Sync {
         Vec::new()
     }
 
-    /// The command of node number `node` of `plan`, counted from zero. If a node consists of several programs, that of the main one.
+    /// The command of node number `node` of `plan`, counted from zero. If a node consists of several programs, the command of the main one.
     fn command(&self, plan: &Plan, node: usize) -> NodeCommand;
 
-    /// How many arguments of that command must stay the last ones, such as a data directory.
+    /// How many arguments of [`Launch::command`] must stay the last ones, such as a data directory.
     fn last_arguments(&self) -> usize {
         0
     }
 
-    /// The same command with additional arguments, such as those of `--node-arg`.
+    /// [`Launch::command`] with additional arguments, such as those of `--node-arg`.
     fn command_with(&self, plan: &Plan, node: usize, additional: &[String]) -> NodeCommand {
         let mut command = self.command(plan, node);
         let place = command.arguments.len() - self.last_arguments();
@@ -109,7 +109,7 @@ pub trait Launch: fmt::Debug + Send + Sync {
 pub struct NodeCommand {
     /// The program.
     pub program: Program,
-    /// Its arguments.
+    /// The program's arguments.
     pub arguments: Vec<String>,
 }
 
@@ -120,21 +120,21 @@ pub enum Program {
     Own,
     /// An installed program, found in the search path.
     Installed {
-        /// Its name.
+        /// The program's name.
         name: &'static str,
-        /// What contains it.
+        /// The package that contains the program.
         package: Package,
         /// Selects environment variables to remove, because they would change the program's behaviour.
         withheld: fn(&str) -> bool,
     },
 }
 
-/// What contains a program. The text says how to install it.
+/// The package that contains a program. The text says how to install it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Package {
     /// One or more packages of Debian, separated by spaces.
     Debian(&'static str),
-    /// Nothing in Debian: what to do instead, such as "download it from https://…".
+    /// There is no Debian package: what to do instead, such as "download it from https://…".
     Other(&'static str),
 }
 

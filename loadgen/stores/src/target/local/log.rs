@@ -1,31 +1,31 @@
 //! Finds the cause of a failure in what a node or a command has printed.
 //!
-//! It may be anywhere: etcd prints it before its usage text, Java between stack traces, and MariaDB before the lines of its shutdown.
-//! No verdict depends on the choice of lines.
+//! The cause may be anywhere: etcd prints it before its usage text, Java between stack traces, and MariaDB before the lines of its
+//! shutdown. No verdict depends on the choice of lines.
 
 use std::collections::BTreeSet;
 use std::fs::File;
 use std::io::{self, Read, Seek, SeekFrom};
 use std::path::Path;
 
-/// Of a longer log, so much of its beginning and of its end is read.
+/// How many bytes are read from each end of a long log.
 const PART_BYTES: u64 = 256 << 10;
 /// A log of at most so many lines is shown whole.
 const WHOLE_LINES_MAX: usize = 6;
-/// Of a longer line, the middle is left out.
+/// The longest line that is shown whole. A longer one loses its middle.
 const LINE_CHARS_MAX: usize = 300;
 /// Stands for what is left out.
 const GAP: &str = "…";
 
-/// The levels of log lines, as they are spelled.
+/// The log levels below a warning. They are matched case-sensitively.
 const QUIET: [&str; 10] = [
     "INFO", "INF", "info", "DEBUG", "DBG", "debug", "TRACE", "LOG", "NOTICE", "Note",
 ];
-/// These and the following ones count in any case of letters.
+/// The log levels of warnings. These and the higher levels are matched case-insensitively.
 const WARNINGS: [&str; 3] = ["warn", "warning", "wrn"];
 const ERRORS: [&str; 4] = ["error", "err", "severe", "exception"];
 const FATAL: [&str; 6] = ["fatal", "ftl", "panic", "panicked", "critical", "emerg"];
-/// What a line without a level may say.
+/// Phrases that indicate a failure in a line without a level.
 const COMPLAINTS: [&str; 18] = [
     "cannot",
     "can't",
@@ -65,7 +65,7 @@ struct Line {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Severity {
     Quiet,
-    /// It has no level, so it may continue the line before.
+    /// The line has no level, so it may continue the line before.
     Plain,
     Warning,
     Complaint,
@@ -74,7 +74,7 @@ enum Severity {
 }
 
 impl Log {
-    /// The file at `path`, from this byte on. One that cannot be read is empty.
+    /// The file at `path`, from this byte on. A file that cannot be read is empty.
     pub fn read(path: &Path, from: u64) -> Log {
         let bytes = both_ends(path, from).unwrap_or_default();
         Log::new(&String::from_utf8_lossy(&bytes))
@@ -103,12 +103,12 @@ impl Log {
         Log { lines }
     }
 
-    /// All its lines.
+    /// All lines of the log.
     pub fn lines(&self) -> impl Iterator<Item = &str> {
         self.lines.iter().map(|line| line.text.as_str())
     }
 
-    /// The few lines that say why it has failed: its errors, or else its first line, and its last ones.
+    /// The few lines that say why the process has failed: the errors, or else the first line, and the last ones.
     pub fn excerpt(&self) -> Vec<String> {
         let (mut chosen, count) = (self.errors(), self.lines.len());
         let last = if chosen.is_empty() || count <= WHOLE_LINES_MAX {
@@ -130,7 +130,8 @@ impl Log {
         }
     }
 
-    /// For nodes that run but do not serve, each given with its name: a sentence with the errors of the first one that has the worst.
+    /// For nodes that run but do not serve, each given with its name: a sentence with the errors of the first log with the highest
+    /// severity.
     pub fn worst<'a>(logs: impl IntoIterator<Item = (&'a str, Log)>) -> Option<String> {
         let (name, log) = logs
             .into_iter()
@@ -235,7 +236,7 @@ fn readable(line: &str) -> String {
     parts.join(": ")
 }
 
-/// The first word that is a level decides.
+/// The severity of a line. The first word that is a log level decides.
 fn severity(line: &str) -> Severity {
     let level = |word: &str| {
         let is_in = |words: &[&str]| words.iter().any(|one| one.eq_ignore_ascii_case(word));

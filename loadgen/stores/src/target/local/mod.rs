@@ -83,7 +83,7 @@ pub struct LocalNode {
     pub name: String,
     /// Client address as host:port.
     pub address: String,
-    /// Process id of the store itself, not of a wrapper. For a node of several programs, that of their parent.
+    /// Process id of the store itself, not of a wrapper. For a node of several programs, the ID of their parent.
     pub pid: u32,
 }
 
@@ -135,7 +135,7 @@ pub struct LocalCluster {
     description: Description,
     folder: PathBuf,
     supervisor: Supervisor,
-    /// Declared last, so that they are released when nothing listens there any more.
+    /// Declared last, so that the ports are released when nothing listens there any more.
     _ports: Ports,
 }
 

@@ -1,7 +1,7 @@
-//! The paths that nodes are told.
+//! The paths that are passed to nodes.
 //!
 //! Stores paste paths into configuration files, scripts, URLs and patterns, each with a quoting of its own, or none. So they get only plain
-//! paths: short, and of characters that mean nothing anywhere. Any other directory gets an alias, a symbolic link in a temporary directory.
+//! paths: short, and of characters that never need quoting. Any other directory gets an alias, a symbolic link in a temporary directory.
 //! The data stays where it is, on the disk that the user has chosen.
 
 use std::fs::{self, Permissions};
@@ -70,7 +70,7 @@ impl PlainFolder {
         &self.real
     }
 
-    /// A plan for this directory, with the paths that its nodes are told. Logs keep theirs, because messages name them.
+    /// A plan for this directory, with the paths that are passed to its nodes. Logs keep their real paths, because messages name them.
     pub fn apply(&self, mut plan: Plan) -> Plan {
         if let Some(aliases) = &self.aliases {
             plan.folder = aliases.path().join(NODES);

@@ -69,11 +69,11 @@ pub struct NodeSpec {
     /// As many ports as [`Launch::ports`](super::Launch::ports) demands, on 127.0.0.1. The last one is for peers, and may
     /// be the only one.
     pub ports: Vec<u16>,
-    /// Addresses (host:port) of the proxies in front of its ports for peers, if there are any, by port.
+    /// Addresses (host:port) of the proxies in front of the node's ports for peers, if there are any, by port.
     pub proxies: BTreeMap<u16, String>,
     /// Data directory, which may not exist before the first start: see [`Plan::prepare`].
     pub data: PathBuf,
-    /// File for its standard error.
+    /// File for the node's standard error.
     pub log: PathBuf,
 }
 
@@ -95,23 +95,23 @@ impl NodeSpec {
         format!("127.0.0.1:{}", self.ports[0])
     }
 
-    /// Port on which it listens for peers.
+    /// Port on which the node listens for peers.
     pub fn peer_port(&self) -> u16 {
         self.ports[self.ports.len() - 1]
     }
 
-    /// Address at which peers reach it.
+    /// Address at which peers reach the node.
     pub fn peer_address(&self) -> String {
         self.address_for_peers(self.peer_port())
     }
 
-    /// Address at which peers reach one of its ports.
+    /// Address at which peers reach one of the node's ports.
     pub fn address_for_peers(&self, port: u16) -> String {
         let direct = || format!("127.0.0.1:{port}");
         self.proxies.get(&port).cloned().unwrap_or_else(direct)
     }
 
-    /// The lines of its log that say why it has failed, joined into one: its errors, and its last lines.
+    /// The lines of the node's log that say why it has failed, joined into one: its errors, and its last lines.
     pub fn log_tail(&self) -> String {
         Log::read(&self.log, 0).cause()
     }

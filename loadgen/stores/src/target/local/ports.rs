@@ -12,7 +12,7 @@ use super::LocalError;
 /// listens on them.
 #[derive(Debug, Default)]
 pub struct Ports {
-    /// A Unix socket for each port, with a name that exists only once. The system closes them with the process.
+    /// An abstract Unix socket for each port, whose unique name acts as a lock. The system closes them with the process.
     claims: Vec<UnixListener>,
 }
 
@@ -24,7 +24,7 @@ impl Ports {
     /// Takes `count` ports on which nothing listens, starting at a random place in the range.
     ///
     /// # Errors
-    /// If there are not enough of them.
+    /// If there are not enough free ports.
     pub fn take(&mut self, count: usize) -> Result<Vec<u16>, LocalError> {
         let start = (hosts::random() % Self::RANGE.len() as u128) as u16;
         let candidates =

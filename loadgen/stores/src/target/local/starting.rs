@@ -23,7 +23,7 @@ pub(super) struct Starting<'a> {
     pub(super) additional: &'a [String],
     pub(super) plan: &'a Plan,
     pub(super) supervisor: &'a Supervisor,
-    /// Those of the nodes that have been started.
+    /// The process IDs of the nodes that have been started.
     pub(super) pids: Vec<u32>,
 }
 
@@ -105,7 +105,7 @@ impl StartingNodes for Starting<'_> {
         })
     }
 
-    /// Other nodes than those of a store file are only probed together, by their client.
+    /// Waits only for a node of a store file. Other nodes are probed together, by their client.
     fn ready(&mut self, node: usize) -> BoxFuture<'_, Result<(), StartFailure>> {
         Box::pin(async move {
             let Some(startup) = &self.startup else {

@@ -14,7 +14,7 @@ const PAUSE_DIVISOR: u32 = 10;
 const PAUSE_MIN: Duration = Duration::from_millis(5);
 const PAUSE_MAX: Duration = Duration::from_millis(250);
 
-/// How the nodes of a store file start. Its texts say what has failed and where the file asks for it, with the command and its output.
+/// How the nodes of a store file start. The errors say what has failed and where the file asks for it, with the command and its output.
 pub trait Startup: fmt::Debug + Send + Sync {
     /// The file.
     fn file(&self) -> &'static StoreFile;
@@ -34,7 +34,7 @@ pub trait Startup: fmt::Debug + Send + Sync {
     /// The process of a node. `is_first` holds until the node has been ready once.
     fn process(&self, plan: &Plan, node: usize, is_first: bool) -> Result<Command, LocalError>;
 
-    /// Looks once whether a node is ready, and says what is missing.
+    /// Checks once whether a node is ready, and says what is missing.
     fn check_ready<'a>(
         &'a self,
         plan: &'a Plan,
@@ -49,11 +49,11 @@ pub trait Startup: fmt::Debug + Send + Sync {
 /// A node that has been started.
 #[derive(Debug)]
 pub struct Started {
-    /// Its processes.
+    /// The node's processes.
     pub pids: Vec<i32>,
-    /// The length of its log before this start.
+    /// The length of the node's log before this start.
     pub log_from: u64,
-    /// Whether it has never been ready.
+    /// Whether the node has never been ready.
     pub is_first: bool,
 }
 
@@ -62,9 +62,9 @@ pub struct Started {
 pub struct StartOrder {
     /// The number of nodes.
     pub nodes: usize,
-    /// Whether they have to be prepared.
+    /// Whether the nodes have to be prepared.
     pub prepares: bool,
-    /// Whether each starts only when the one before is ready.
+    /// Whether each node starts only when the one before is ready.
     pub in_turn: bool,
     /// The parts of the set-up, each as its node and its number.
     pub setup: Vec<(usize, usize)>,
@@ -74,7 +74,7 @@ pub struct StartOrder {
 
 /// The nodes to which a [`StartOrder`] is applied.
 pub trait StartingNodes: Send {
-    /// Why they do not start.
+    /// Why the nodes do not start.
     type Error;
 
     /// See [`Startup::prepare`].
@@ -94,7 +94,7 @@ pub trait StartingNodes: Send {
 }
 
 impl StartOrder {
-    /// For nodes that only have to be started.
+    /// The order for nodes that only have to be started.
     pub fn at_once(nodes: usize) -> StartOrder {
         StartOrder {
             nodes,
@@ -140,7 +140,7 @@ impl StartOrder {
     }
 }
 
-/// The pauses between attempts at something that takes an unknown time.
+/// The back-off between attempts at something that takes an unknown time, with a time limit.
 #[derive(Debug)]
 pub struct Attempts {
     since: Instant,

@@ -4,7 +4,7 @@
 //! `loadgen node-exec`). So their parent must live exactly as long as the cluster, whichever thread the caller is on.
 //! It also allows dropping a cluster without a runtime.
 //!
-//! After it was stopped or dropped, all its processes are gone and reaped, and a temporary directory is removed. It never
+//! After the supervisor was stopped or dropped, all its processes are gone and reaped, and a temporary directory is removed. It never
 //! restarts a process.
 
 use std::fmt;
@@ -170,7 +170,7 @@ fn supervise(temporary: Option<TemporaryFolder>, plain: PlainFolder, requests: &
 #[derive(Default)]
 struct Children {
     nodes: Vec<(NodeSpec, Child)>,
-    /// Only this thread uses it, to wait for them. It comes with the first.
+    /// The runtime on which this thread waits for the children. It is created with the first child.
     runtime: Option<Runtime>,
 }
 
@@ -189,7 +189,7 @@ impl Children {
         Ok(pid)
     }
 
-    /// Fails if one of them has exited.
+    /// Fails if a child has exited.
     fn check(&mut self) -> Result<(), StartFailure> {
         for (node_spec, child) in &mut self.nodes {
             if let Some(exit) = child.try_wait() {
@@ -213,7 +213,7 @@ impl Children {
         runtime.block_on(async {
             for (_, mut child) in self.nodes.drain(..) {
                 if child.kill().await.is_err() {
-                    // It was reaped before, or takes longer than usual to exit.
+                    // The child was reaped before, or takes longer than usual to exit.
                     let _ = child.wait(Duration::MAX).await;
                 }
             }

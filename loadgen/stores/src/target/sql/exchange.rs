@@ -6,8 +6,8 @@ use std::fmt;
 use super::Returned;
 use crate::wire::{Received, Request, RpcStatus};
 
-/// The codes for a missing table, of PostgreSQL and of MariaDB, and that of MySQL if its database is missing too. For a database
-/// without codes, report the first one.
+/// The codes for a missing table, of PostgreSQL and of MariaDB, and MySQL's code if its database is missing too. For a database without
+/// codes, report the first one.
 pub(crate) const MISSING: [&str; 3] = ["42P01", "1146", "1049"];
 
 /// The metadata fields of an error.
@@ -28,7 +28,7 @@ pub(crate) enum Step {
 /// An error or a warning of the server.
 #[derive(Debug, Default, Clone, PartialEq, Eq)]
 pub(crate) struct Report {
-    /// Such as `ERROR` or `WARNING`.
+    /// The severity, such as `ERROR` or `WARNING`.
     pub(crate) severity: String,
     pub(crate) code: String,
     pub(crate) text: String,
@@ -57,7 +57,7 @@ impl Report {
             .with_field(CODE, &self.code)
     }
 
-    /// Severity and code of such an error; empty for any other.
+    /// Severity and code of an error from [`Report::to_status`]; empty for any other.
     pub(crate) fn severity_and_code(status: &RpcStatus) -> (&str, &str) {
         let field = |name| status.field(name).unwrap_or_default();
         (field(SEVERITY), field(CODE))
@@ -75,7 +75,7 @@ pub(crate) struct Exchange {
     trouble: Option<Report>,
     /// Whether the table had to be created.
     created: bool,
-    /// The error of the attempt. If several connections try at once, some fail although the table exists afterwards.
+    /// The error of `CREATE TABLE`. If several connections try at once, some fail although the table exists afterwards.
     not_created: Option<Report>,
 }
 

@@ -47,14 +47,14 @@ pub(crate) fn refusal(report: &Report, login_codes: &[&str], with_tls: bool) -> 
 #[derive(Clone, PartialEq, Eq)]
 pub(crate) struct Login {
     pub(crate) user: String,
-    /// Empty for none.
+    /// Empty if there is no password.
     pub(crate) password: String,
     pub(crate) database: String,
 }
 
 impl Login {
-    /// The credential is a password or `user:password`. If a setting names the user, it is the whole password, unless it begins with that
-    /// very name. What neither says is as in `default`.
+    /// The credential is a password or `user:password`. If a setting names the user, the whole credential is the password, unless it begins
+    /// with that very name. Missing parts come from `default`.
     pub(crate) fn new(
         credential: Option<&str>,
         settings: &BTreeMap<String, String>,
@@ -77,7 +77,7 @@ impl Login {
     }
 }
 
-/// Without the password.
+/// Leaves out the password.
 impl std::fmt::Debug for Login {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         write!(f, "{} at {}", self.user, self.database)

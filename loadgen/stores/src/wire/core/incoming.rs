@@ -175,7 +175,7 @@ impl<R> Core<R> {
         Ok(())
     }
 
-    /// Changes the window of new streams, and that of open ones by the difference (RFC 9113, section 6.9.2).
+    /// Changes the window of new streams, and the windows of open streams by the difference (RFC 9113, section 6.9.2).
     fn initial_window(&mut self, value: u32) -> Result<(), String> {
         if value > 0x7fff_ffff {
             return Err("the server's initial window is too large".into());

@@ -53,11 +53,11 @@ impl<R, F: FnMut(R, Result<Answer, CallError>)> Sink<R> for F {
 /// Result of cancelling a call.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Cancelled {
-    /// None of it was sent, and none will be.
+    /// None of the call was sent, and none will be.
     NotSent,
-    /// The server may have received it.
+    /// The server may have received the call.
     MaybeSent,
-    /// It has ended already; its completion has been or will be delivered.
+    /// The call has ended already; its completion has been or will be delivered.
     AlreadyDone,
 }
 
@@ -77,9 +77,9 @@ enum Stream<R> {
 #[derive(Debug)]
 struct Open<R> {
     reply: R,
-    /// Offset of its first byte in the whole output.
+    /// Offset of the request's first byte in the whole output.
     from: u64,
-    /// Its headers changed the compression table, so later header blocks depend on them.
+    /// The request's headers changed the compression table, so later header blocks depend on them.
     changes_table: bool,
     /// Flow-control window for sending.
     window: i64,
@@ -124,7 +124,7 @@ pub struct Core<R> {
     goaway_error: Option<String>,
 }
 
-/// Without its buffers, which hold the token.
+/// Leaves out the buffers, which hold the token.
 impl<R: std::fmt::Debug> std::fmt::Debug for Core<R> {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.debug_struct("Core")
@@ -355,7 +355,7 @@ impl<R> Core<R> {
         distance.is_multiple_of(2).then_some(distance as usize / 2)
     }
 
-    /// Whether none of its bytes were written.
+    /// Whether none of the request's bytes were written.
     fn is_unseen(&self, open: &Open<R>) -> bool {
         self.written_before + self.written as u64 <= open.from
     }

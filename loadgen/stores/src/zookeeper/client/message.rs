@@ -7,9 +7,9 @@ use crate::target::Malformed;
 pub(super) const PARENT: &str = "/whitewater";
 /// The version that stands for any.
 pub(super) const ANY_VERSION: i32 = -1;
-/// The number of the message with the password, which the answer repeats.
+/// The xid of the message with the password, which the answer repeats.
 const AUTHENTICATION: i32 = -4;
-/// Size of a node's metadata, at the end of an answer.
+/// Size of a znode's metadata, at the end of an answer.
 const STAT_BYTES: usize = 68;
 /// Longest message. A longer one is another protocol.
 const MESSAGE_BYTES_MAX: usize = 128 << 20;
@@ -19,20 +19,20 @@ const MESSAGE_BYTES_MAX: usize = 128 << 20;
 pub(super) enum Message<'a> {
     /// Lets the node catch up with its leader.
     Sync,
-    /// Reads a node.
+    /// Reads a znode.
     Get { path: &'a str },
-    /// Replaces the data of a node with this version.
+    /// Replaces the data of a znode with this version.
     Set {
         path: &'a str,
         value: Option<&'a str>,
         version: i32,
     },
-    /// Creates a node.
+    /// Creates a znode.
     Create { path: &'a str, value: Option<&'a str> },
 }
 
 impl Message<'_> {
-    /// Appends the request with its number.
+    /// Appends the request with its xid.
     pub(super) fn write(&self, xid: i32, out: &mut Vec<u8>) {
         let operation: i32 = match self {
             Message::Sync => 9,
@@ -64,7 +64,7 @@ impl Message<'_> {
                     put_int(31, out);
                     put_text(Some("world"), out);
                     put_text(Some("anyone"), out);
-                    // A persistent node.
+                    // A persistent znode.
                     put_int(0, out);
                 }
             }
@@ -84,7 +84,7 @@ pub(super) fn write_connect(out: &mut Vec<u8>) {
         out.extend_from_slice(&[0; 8]);
         put_int(16, out);
         out.extend_from_slice(&[0; 16]);
-        // Not one that can only read.
+        // The session is not read-only.
         out.push(0);
     });
 }
@@ -100,7 +100,7 @@ pub(super) fn write_credential(credential: &str, out: &mut Vec<u8>) {
     });
 }
 
-/// The path of a key. A percent sign and two digits stand for every byte that may be invalid in the name of a node.
+/// The path of a key. A percent sign and two digits stand for every byte that may be invalid in the name of a znode.
 pub(super) fn path(parent: &str, key: &str) -> String {
     let mut path = format!("{parent}/");
     if key.is_empty() {
@@ -108,7 +108,7 @@ pub(super) fn path(parent: &str, key: &str) -> String {
     }
     for (at, byte) in key.bytes().enumerate() {
         match byte {
-            // `.` and `..` are invalid, and `/` begins another node.
+            // `.` and `..` are invalid, and `/` begins another znode.
             b'.' if at == 0 => path.push_str("%2E"),
             b'%' | b'/' => path.push_str(&format!("%{byte:02X}")),
             b'!'..=b'~' => path.push(char::from(byte)),
@@ -118,7 +118,7 @@ pub(super) fn path(parent: &str, key: &str) -> String {
     path
 }
 
-/// The message at the beginning, without its length, and its length with that; `None` if it is incomplete.
+/// The message at the beginning, without its length prefix, and its length including the prefix; `None` if it is incomplete.
 pub(super) fn frame(received: &[u8]) -> Result<Option<(&[u8], usize)>, Malformed> {
     let Some((length, rest)) = received.split_first_chunk() else {
         return Ok(None);
@@ -130,7 +130,7 @@ pub(super) fn frame(received: &[u8]) -> Result<Option<(&[u8], usize)>, Malformed
     Ok(rest.get(..length).map(|message| (message, length + 4)))
 }
 
-/// The number of the server that answers the request for a session: it is the first byte of the session's number.
+/// The ID of the server that answers the request for a session: it is the first byte of the session ID.
 pub(super) fn read_connected(message: &[u8]) -> Result<u8, Malformed> {
     let mut fields = Fields(message);
     let (_version, timeout) = (fields.int()?, fields.int()?);
@@ -146,17 +146,17 @@ pub(super) fn read_connected(message: &[u8]) -> Result<u8, Malformed> {
 pub(super) struct Answer<'a> {
     /// The number of the request.
     pub(super) xid: i32,
-    /// The last change that the node has processed.
+    /// The zxid of the last change that the node has processed.
     pub(super) zxid: u64,
-    /// See `errors.rs`.
+    /// The error code: see `errors.rs`.
     pub(super) error: i32,
     body: &'a [u8],
 }
 
-/// Metadata of a node.
+/// Metadata of a znode.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Stat {
-    /// The zxid of its last change.
+    /// The zxid of the znode's last change.
     pub(super) changed: u64,
     pub(super) version: i32,
 }
@@ -172,7 +172,7 @@ impl<'a> Answer<'a> {
         })
     }
 
-    /// The data of the node that was read.
+    /// The data of the znode that was read.
     pub(super) fn value(&self) -> Result<Option<&'a [u8]>, Malformed> {
         let mut fields = Fields(self.body);
         match usize::try_from(fields.int()?) {
@@ -181,7 +181,7 @@ impl<'a> Answer<'a> {
         }
     }
 
-    /// The metadata of the node that was read or written.
+    /// The metadata of the znode that was read or written.
     pub(super) fn stat(&self) -> Result<Stat, Malformed> {
         let at = self.body.len().checked_sub(STAT_BYTES).ok_or_else(too_short)?;
         let mut fields = Fields(&self.body[at..]);

@@ -7,8 +7,8 @@
 //! * With `?sync=quorum`, it is preceded by a write that is always refused. The refusal is committed like any write, so the
 //!   read after it is linearizable.
 //! * **Writes** are linearizable, and so is the answer of a compare-and-swap or deletion that changes nothing.
-//! * A deleted key remains as a node without data. ZooKeeper counts the versions of a new node from 0 again, so a
-//!   compare-and-swap could otherwise replace the value of a node that was deleted and created in the meantime.
+//! * A deleted key remains as a znode without data. ZooKeeper counts the versions of a new znode from 0 again, so a
+//!   compare-and-swap could otherwise replace the value of a znode that was deleted and created in the meantime.
 //! * The index of an answer is a zxid: that of the key's last change if a value was found, otherwise the last one that the
 //!   node has processed. The term is the epoch of the leader.
 //! * All nodes accept all operations. A value may have almost 1 MiB (`jute.maxbuffer`); a node closes the connection on

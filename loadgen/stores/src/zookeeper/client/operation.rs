@@ -1,9 +1,9 @@
 //! The messages that one operation takes.
 //!
-//! * A put changes the node, or creates it if there is none, and its ancestors as well if necessary.
-//! * A compare-and-swap or deletion reads the node and then changes the version that it has read. If another client was
+//! * A put changes the znode, or creates it if there is none, and its ancestors as well if necessary.
+//! * A compare-and-swap or deletion reads the znode and then changes the version that it has read. If another client was
 //!   faster, it begins again.
-//! * One that would change nothing must not rely on a read, which may be old. It first attempts a write that is always
+//! * If it would change nothing, it must not rely on a read, which may be old. It first attempts a write that is always
 //!   refused. The refusal has its place among the writes of all clients, so a read after it is not too old.
 
 use super::errors::{BAD_VERSION, NO_NODE, NODE_EXISTS, OK};
@@ -11,7 +11,7 @@ use super::message::{ANY_VERSION, Answer, Message, path};
 use crate::call::Call;
 use crate::target::Malformed;
 
-/// A version that no node has: a write that expects it is refused.
+/// A version that no znode has: a write that expects it is refused.
 pub(super) const NO_VERSION: i32 = -2;
 
 /// An operation in progress.
@@ -24,11 +24,11 @@ pub(super) struct Operation {
     is_current: bool,
 }
 
-/// The message without an answer.
+/// The message that awaits its answer.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Step {
     Read,
-    /// Change the node with this version.
+    /// Change the znode with this version.
     Change(i32),
     Create,
     /// Create the ancestor whose path has this length.
@@ -40,11 +40,11 @@ enum Step {
 pub(super) enum Next {
     /// Another message.
     Send,
-    /// Nothing: it was the answer to a write that was executed.
+    /// The operation has ended: a write was executed.
     Written,
-    /// Nothing: it was the answer to a read, and nothing was written.
+    /// The operation has ended with a read, and nothing was written.
     Found,
-    /// Nothing: the operation failed with this error.
+    /// The operation failed with this error.
     Failed(i32),
 }
 

@@ -1,4 +1,4 @@
-//! `srvr`, a command of four letters: the version of a node, and whether it leads.
+//! `srvr`, a four-letter word: the version of a node, and whether it leads.
 //!
 //! A node answers such a command only as the first bytes of a connection, and then closes it. `srvr` needs no permission:
 //! ZooKeeper 3.8 answers it even if `4lw.commands.whitelist` names only others.
@@ -47,9 +47,9 @@ fn is_complete(received: &[u8]) -> bool {
 /// What a node says about itself.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(super) struct About {
-    /// Such as `3.8.0`.
+    /// The version, such as `3.8.0`.
     pub(super) version: Option<String>,
-    /// Whether it is the leader, or the only node.
+    /// Whether the node is the leader, or the only node.
     pub(super) leads: bool,
 }
 

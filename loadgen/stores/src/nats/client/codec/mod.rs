@@ -1,7 +1,8 @@
 //! A connection to NATS, and the messages that make up each operation.
 //!
-//! Every message carries a subject for its answer, which ends with the number of its request and with its own. So answers may arrive in
-//! any order, never, or twice: a server that loses its leader forgets what it was asked, and two leaders may both answer. The first counts.
+//! Every message carries a reply subject, which ends with the number of its request and with its own serial number. So answers may arrive
+//! in any order, never, or twice: a server that loses its leader forgets what it was asked, and two leaders may both answer. The first
+//! counts.
 
 use std::collections::HashMap;
 
@@ -22,16 +23,16 @@ use crate::wire::{Codec, CodecError, Received, Request, RpcStatus};
 
 /// The metadata field of an error after which a write was certainly not executed. Its value says why.
 pub(super) const NOT_EXECUTED: &str = "not-executed";
-/// A conditional write came too early.
+/// A conditional write arrived while another write to the key was in progress.
 pub(super) const BUSY: &str = "busy";
 /// Nobody received the write, or it was not sent.
 pub(super) const UNDELIVERED: &str = "undelivered";
-/// The user may not send it.
+/// The user may not publish the message.
 pub(super) const FORBIDDEN: &str = "forbidden";
 
 /// Replicas of a bucket, unless the settings say otherwise. Only a single server has fewer.
 const REPLICAS: u8 = 3;
-/// The number of a request that nobody made.
+/// The request number for the codec's own requests, whose results no caller waits for.
 const NOBODY: u64 = u64::MAX;
 
 /// One connection.
@@ -42,7 +43,7 @@ pub(super) struct Nats {
     tls: Tls,
     replicas: Option<u8>,
     server: Server,
-    /// The beginning of the subjects for answers; empty until the server has introduced itself.
+    /// The prefix of the reply subjects; empty until the server has sent `INFO`.
     inbox: String,
     /// The last message of each request.
     awaited: HashMap<u64, Awaited>,
@@ -55,7 +56,7 @@ pub(super) struct Nats {
 /// A message that waits for its answer.
 #[derive(Debug)]
 struct Awaited {
-    /// Its number on this connection.
+    /// The message's number on this connection.
     serial: u64,
     step: Step,
     subject: String,
@@ -72,7 +73,7 @@ enum Step {
     Compare(Call),
     /// Writes a key.
     Write,
-    /// Writes a key unless it has changed since it was read. Then it held a value, or not.
+    /// Writes a key unless it has changed since it was read. The flag says whether the key held a value then.
     Replace(Call, bool),
 }
 
@@ -182,7 +183,7 @@ impl Codec for Nats {
         matches!(self.step(number), Some(Step::Compare(_) | Step::Read))
     }
 
-    /// Only a conditional write. A read that nobody waits for any more was sent, and has no answer.
+    /// Only a conditional write can be abandoned. A read that nobody waits for any more was sent, and has no answer.
     fn abandon(&mut self, number: u64) -> bool {
         let is_unwritten = matches!(self.step(number), Some(Step::Compare(_)));
         if is_unwritten {
@@ -208,7 +209,7 @@ fn subject(key: &str) -> String {
 }
 
 impl Nats {
-    /// Introduces the client, and subscribes to its answers.
+    /// Sends `CONNECT`, and subscribes to the reply subjects.
     fn greet(&mut self, about: &str, out: &mut Vec<u8>) -> Result<(), CodecError> {
         self.server = Server::read(about, self.tls)?;
         self.inbox = format!("_INBOX.{}.{}", self.server.server_id, self.server.client_id);
@@ -220,7 +221,7 @@ impl Nats {
     }
 
     /// The result of the request whose message the user may not publish. The error names only the subject, so `None` unless just one
-    /// request has that.
+    /// request has that subject.
     fn forbidden(&mut self, reason: &str) -> Option<Received> {
         let (words, rest) = reason.trim_matches('\'').split_once(" for Publish to \"")?;
         let (denied, _) = rest.split_once('"')?;
@@ -229,7 +230,7 @@ impl Nats {
             return None;
         };
         self.awaited.remove(&number);
-        // Errors are counted by their text, so it has no key.
+        // Errors are counted by their text, so the key is left out.
         let keys = subject("");
         let denied = denied
             .split_once(&keys)
@@ -362,7 +363,7 @@ impl Nats {
             {
                 (value.clone(), "")
             }
-            // Even if the key is absent: only a write proves that the leader still is one.
+            // A deletion writes even if the key is absent: only a write proves that the leader has not been deposed.
             Call::Delete { .. } => (String::new(), "KV-Operation: DEL\r\n"),
             _ => return Some(Ok(found.encode())),
         };

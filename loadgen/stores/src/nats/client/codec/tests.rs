@@ -306,7 +306,7 @@ fn the_status_creates_a_missing_bucket() {
     let refused = peer.answer(0, starting).unwrap().unwrap_err().message;
     assert!(refused.contains("no suitable peers"), "{refused}");
 
-    // A number that was asked for is not changed in silence.
+    // An explicit number of replicas is not silently changed.
     let mut peer = Peer::new(Some(2));
     assert!(ask(&mut peer).contains("\"num_replicas\":2"));
     let refused = peer.answer(0, ALONE).unwrap().unwrap_err().message;

@@ -1,6 +1,6 @@
 //! One connection, which is one session.
 //!
-//! A node answers the messages of a session in order. An operation may take several, so a later one can end first.
+//! A node answers the messages of a session in order. An operation may take several messages, so a later operation can end first.
 
 use std::collections::VecDeque;
 
@@ -19,13 +19,13 @@ use crate::wire::{Codec, CodecError, NewCodec, Received, Request, RpcStatus};
 pub(super) struct Session {
     /// `user:password`.
     credential: Option<Secret>,
-    /// Of all keys.
+    /// The parent znode of all keys.
     parent: String,
     before_read: BeforeRead,
     phase: Phase,
-    /// The number of the server.
+    /// The ID of the server.
     server: u8,
-    /// The number of the last message.
+    /// The xid of the last message.
     last: i32,
     pending: VecDeque<Pending>,
     /// Why the node has not caught up before the next answer.
@@ -38,7 +38,7 @@ pub(super) enum BeforeRead {
     #[default]
     Nothing,
     Sync,
-    /// A write that expects a version which no node has.
+    /// A write that expects a version which no znode has.
     RefusedWrite,
 }
 
@@ -52,7 +52,7 @@ enum Phase {
 /// A message without an answer.
 #[derive(Debug)]
 struct Pending {
-    /// Its number.
+    /// The message's number.
     xid: i32,
     purpose: Purpose,
 }
@@ -63,7 +63,7 @@ enum Purpose {
     Status(u64),
     /// To let the node catch up before the read that follows.
     Sync,
-    /// The same with a majority.
+    /// To let the node catch up through a refused write, which needs a majority.
     RefusedWrite,
     /// A step of this request.
     Operation(u64, Operation),
@@ -83,7 +83,7 @@ impl Session {
         }
     }
 
-    /// Keeps all nodes below this path.
+    /// Keeps all znodes below this path.
     pub(super) fn below(self, chroot: &str) -> Session {
         let parent = format!("{chroot}{PARENT}");
         Session { parent, ..self }
@@ -226,7 +226,7 @@ impl Codec for Session {
 /// belongs to a write.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct Response<'a> {
-    /// Whether the operation has changed the node.
+    /// Whether the operation has changed the znode.
     pub(super) is_write: bool,
     /// The value that was read.
     pub(super) value: Option<&'a [u8]>,
