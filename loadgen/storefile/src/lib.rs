@@ -14,6 +14,6 @@ pub mod template;
 
 pub use facts::Port;
 pub use file::{FileError, StoreFile};
-pub use options::{Passed, Settings, yaml_switch};
+pub use options::{PassedSetting, Settings, yaml_switch};
 pub use placeholders::{ARGUMENTS, NodeValues, Placeholders};
 pub use schema::schema;

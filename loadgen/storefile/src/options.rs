@@ -88,7 +88,7 @@ impl Definition {
         &'a self,
         options: &'a Options,
         settings: &'a Settings,
-    ) -> impl Iterator<Item = Passed<'a>> {
+    ) -> impl Iterator<Item = PassedSetting<'a>> {
         let undeclared = settings
             .iter()
             .filter(|(name, _)| !self.settings.contains_key(*name));
@@ -98,7 +98,7 @@ impl Definition {
                 .as_ref()
                 .filter(|_| !options.texts.contains(name));
             let switch = words.zip(yaml_switch(value));
-            Some(Passed {
+            Some(PassedSetting {
                 name: options.name_of(name)?,
                 value: switch.map_or(value, |([on, off], is_on)| if is_on { on } else { off }),
                 is_switch: switch.is_some(),
@@ -121,7 +121,7 @@ impl Options {
 
 /// A setting that is passed through to the store, in the store's own spelling.
 #[derive(Debug, Clone, Copy, Default)]
-pub struct Passed<'a> {
+pub struct PassedSetting<'a> {
     /// `{name}`.
     pub name: &'a str,
     /// `{value}`.
@@ -129,7 +129,7 @@ pub struct Passed<'a> {
     is_switch: bool,
 }
 
-impl Passed<'_> {
+impl PassedSetting<'_> {
     /// The value of `{name}`, `{value}` or `{value.typed}` for this setting.
     pub(crate) fn placeholder(self, placeholder: &str) -> Option<String> {
         // A store may read `0600` as octal.

@@ -5,7 +5,7 @@ use hosts::yaml::{Location, Problem, nearest};
 use super::Check;
 use crate::model::Text;
 use crate::options::VALUE_WORDS;
-use crate::{ARGUMENTS, Passed, encoding, template};
+use crate::{ARGUMENTS, PassedSetting, encoding, template};
 
 /// What is known where a text is used. Each scope has the placeholders of the scopes before it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -91,7 +91,8 @@ impl<'a> Check<'a> {
                 .iter()
                 .filter(|text| template::whole(text) != Some(VALUE_WORDS));
             for text in options.each.iter().chain(arguments) {
-                for name in template::names(text).filter(|name| Passed::default().placeholder(name).is_none())
+                for name in
+                    template::names(text).filter(|name| PassedSetting::default().placeholder(name).is_none())
                 {
                     let place = self.source.find(text.location(), &format!("{{{name}}}"));
                     self.one_of(
@@ -146,7 +147,7 @@ impl<'a> Check<'a> {
     fn words(&mut self, words: &[Text], scope: Scope) {
         for word in words {
             let is_whole = template::whole(word).is_some();
-            self.check_placeholders(word, word.location(), (scope, &[]), is_whole);
+            self.check_placeholders(word, word.location(), scope, &[], is_whole);
         }
     }
 
@@ -156,14 +157,15 @@ impl<'a> Check<'a> {
 
     /// Checks a text that begins at `place`, and may have the placeholders of `scope` and the `further` ones.
     pub(super) fn template(&mut self, text: &str, place: Option<Location>, scope: Scope, further: &[String]) {
-        self.check_placeholders(text, place, (scope, further), false);
+        self.check_placeholders(text, place, scope, further, false);
     }
 
     fn check_placeholders(
         &mut self,
         text: &str,
         start: Option<Location>,
-        (scope, further): (Scope, &[String]),
+        scope: Scope,
+        further: &[String],
         is_whole: bool,
     ) {
         let further = &[further, &self.of_target].concat();

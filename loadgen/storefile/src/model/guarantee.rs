@@ -19,7 +19,7 @@ pub struct Guarantee {
     pub after: Option<Spanned<Cause>>,
     /// The nodes that a `kill`, `power-loss` or `restart` has to hit; by default, any one.
     #[serde(default)]
-    pub of: Hit,
+    pub of: AffectedNodes,
     /// What the manual says, in one sentence, for reports.
     pub says: Option<String>,
     /// The address of the page that says it.
@@ -67,7 +67,8 @@ pub enum Cause {
 /// The nodes that have to lose a write for the cluster to lose it.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
-pub enum Hit {
+#[serde(rename = "Hit")]
+pub enum AffectedNodes {
     /// Any one node.
     #[default]
     Any,

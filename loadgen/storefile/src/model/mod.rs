@@ -19,7 +19,7 @@ use serde::Deserialize;
 
 pub use client::{BUILTIN_CLIENTS, Client, Operation};
 pub use episodes::Episodes;
-pub use guarantee::{Anomaly, Cause, Guarantee, Hit, Holds};
+pub use guarantee::{AffectedNodes, Anomaly, Cause, Guarantee, Holds};
 pub use http::{Decoding, Exchange, Extraction, Http, Meaning, Purpose, Rule, Statuses};
 pub use load::Load;
 pub use node::{List, Members, Network, Node, Ready};

@@ -77,7 +77,7 @@ pub struct Ready {
 
 impl Ready {
     /// Whether any readiness check is given.
-    pub fn has_sign(&self) -> bool {
+    pub fn has_check(&self) -> bool {
         self.port.is_some() || self.http.is_some() || self.log.is_some() || self.command.is_some()
     }
 }

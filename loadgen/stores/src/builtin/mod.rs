@@ -32,7 +32,7 @@ pub(crate) static ALL: &[Builtin] = &[
         file: &etcd::FILE,
         client: || Arc::new(etcd::client::Etcd),
         dialect: &etcd::DIALECT,
-        inspector: &etcd::Members,
+        inspector: &etcd::EtcdInspector,
         manual: None,
     },
     Builtin {
@@ -40,7 +40,7 @@ pub(crate) static ALL: &[Builtin] = &[
         file: &redis::FILE,
         client: || Arc::new(redis::client::Redis::REDIS),
         dialect: &redis::DIALECT,
-        inspector: &redis::Servers,
+        inspector: &redis::RedisInspector,
         manual: Some(&redis::MANUAL),
     },
     Builtin {
@@ -48,7 +48,7 @@ pub(crate) static ALL: &[Builtin] = &[
         file: &redis::VALKEY_FILE,
         client: || Arc::new(redis::client::Redis::VALKEY),
         dialect: &redis::VALKEY_DIALECT,
-        inspector: &redis::Servers,
+        inspector: &redis::RedisInspector,
         manual: Some(&redis::VALKEY_MANUAL),
     },
     Builtin {
@@ -56,7 +56,7 @@ pub(crate) static ALL: &[Builtin] = &[
         file: &postgres::FILE,
         client: || Arc::new(postgres::client::Postgres::DEFAULT),
         dialect: &postgres::DIALECT,
-        inspector: &postgres::Patronis,
+        inspector: &postgres::PatroniInspector,
         manual: Some(&postgres::MANUAL),
     },
     Builtin {
@@ -64,7 +64,7 @@ pub(crate) static ALL: &[Builtin] = &[
         file: &galera::FILE,
         client: || Arc::new(galera::client::Galera::DEFAULT),
         dialect: &galera::DIALECT,
-        inspector: &galera::Nodes,
+        inspector: &galera::GaleraInspector,
         manual: Some(&galera::MANUAL),
     },
     Builtin {
@@ -72,7 +72,7 @@ pub(crate) static ALL: &[Builtin] = &[
         file: &nats::FILE,
         client: || Arc::new(nats::client::Nats::default()),
         dialect: &nats::DIALECT,
-        inspector: &nats::Servers,
+        inspector: &nats::NatsInspector,
         manual: Some(&nats::MANUAL),
     },
     Builtin {
@@ -80,7 +80,7 @@ pub(crate) static ALL: &[Builtin] = &[
         file: &zookeeper::FILE,
         client: || Arc::new(zookeeper::client::Zookeeper::default()),
         dialect: &zookeeper::DIALECT,
-        inspector: &zookeeper::Ensemble,
+        inspector: &zookeeper::ZookeeperInspector,
         manual: Some(&zookeeper::MANUAL),
     },
 ];

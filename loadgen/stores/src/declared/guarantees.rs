@@ -1,7 +1,7 @@
 //! The `guarantees` of a store file.
 
 use storefile::StoreFile;
-use storefile::model::{Anomaly, Cause, Guarantee, Hit};
+use storefile::model::{AffectedNodes, Anomaly, Cause, Guarantee};
 
 use super::parts;
 use crate::builtin;
@@ -54,10 +54,10 @@ fn add_allowances(file: &'static StoreFile, setup: &Setup<'_>, guarantees: &mut 
 /// The allowances for an anomaly of an entry, and the default text for an entry without `says`.
 fn meaning(anomaly: Anomaly, entry: &Guarantee, shows_leader: bool) -> (Vec<Allows>, &'static str) {
     let of = match entry.of {
-        Hit::Leader if shows_leader => Crashed::Leader,
-        Hit::Any | Hit::Leader => Crashed::Any,
-        Hit::Majority => Crashed::Majority,
-        Hit::All => Crashed::All,
+        AffectedNodes::Leader if shows_leader => Crashed::Leader,
+        AffectedNodes::Any | AffectedNodes::Leader => Crashed::Any,
+        AffectedNodes::Majority => Crashed::Majority,
+        AffectedNodes::All => Crashed::All,
     };
     let crash = |after| vec![Allows::LossInCrash { after, of, age: None }];
     match (anomaly, entry.after.as_deref().unwrap_or(&Cause::Failover)) {

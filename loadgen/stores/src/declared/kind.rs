@@ -206,7 +206,7 @@ impl StoreKind for DeclaredStore {
     ) -> Vec<Box<dyn Observer>> {
         match self.inspector {
             Some(inspector) => inspector.observers(nodes, security),
-            None => self.observation.observers((&self.launcher, plan), client, nodes),
+            None => self.observation.observers(&self.launcher, plan, client, nodes),
         }
     }
 

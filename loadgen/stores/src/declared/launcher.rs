@@ -118,13 +118,14 @@ impl Launcher {
 
     /// A command that runs to its end, with the placeholders, the environment and the directory of a node.
     pub fn step(&self, plan: &Plan, node: usize, command: &[Text]) -> Step {
-        self.step_with(None, (plan, &self.values(plan)), node, command)
+        self.step_with(None, plan, &self.values(plan), node, command)
     }
 
     pub(super) fn step_with(
         &self,
         user: Option<&str>,
-        (plan, values): (&Plan, &Placeholders),
+        plan: &Plan,
+        values: &Placeholders,
         node: usize,
         command: &[Text],
     ) -> Step {
@@ -132,8 +133,8 @@ impl Launcher {
         let located = self.located(values, node, words.clone());
         let mut process = self
             .installed
-            .run_task(&as_user(user, (plan, values), node, located));
-        self.surround(&mut process, plan, values, node);
+            .run_task(&as_user(user, plan, values, node, located));
+        self.set_environment(&mut process, plan, values, node);
         Step {
             words,
             place: self.file.cite(command.first().and_then(Text::location)),
@@ -144,14 +145,15 @@ impl Launcher {
     /// The process of a node that runs these commands.
     pub(super) fn process_of(
         &self,
-        (plan, values): (&Plan, &Placeholders),
+        plan: &Plan,
+        values: &Placeholders,
         node: usize,
         texts: &[&model::Command],
     ) -> Command {
         let commands = self.filled(values, node, texts).into_iter();
         let mut commands: Vec<Vec<String>> =
             commands.map(|words| self.located(values, node, words)).collect();
-        commands[0] = as_user(other_user(self.file), (plan, values), node, commands[0].clone());
+        commands[0] = as_user(other_user(self.file), plan, values, node, commands[0].clone());
         let mut process = match commands[0].split_first() {
             Some((program, arguments)) if self.file.node.single_process => {
                 let mut process = self.installed.run(Path::new(program));
@@ -160,7 +162,7 @@ impl Launcher {
             }
             _ => self.installed.run_group(&commands),
         };
-        self.surround(&mut process, plan, values, node);
+        self.set_environment(&mut process, plan, values, node);
         process
     }
 
@@ -176,7 +178,7 @@ impl Launcher {
     }
 
     /// Gives a process the environment and the working directory of a node.
-    fn surround(&self, process: &mut Command, plan: &Plan, values: &Placeholders, node: usize) {
+    fn set_environment(&self, process: &mut Command, plan: &Plan, values: &Placeholders, node: usize) {
         let inherited = std::env::vars_os().map(|(name, _)| name);
         for name in inherited.filter(|name| self.file.withholds(&name.to_string_lossy())) {
             process.env_remove(name);
@@ -270,7 +272,7 @@ impl Startup for Launcher {
                 return Ok(());
             };
             let ran = self
-                .step_with(other_user(self.file), (plan, &self.values(plan)), node, command)
+                .step_with(other_user(self.file), plan, &self.values(plan), node, command)
                 .succeed(self.file.starts_within())
                 .await;
             ran.map(drop)
@@ -280,7 +282,7 @@ impl Startup for Launcher {
 
     fn process(&self, plan: &Plan, node: usize, is_first: bool) -> Result<Command, LocalError> {
         let texts = start_commands(self.file, node, is_first);
-        Ok(self.process_of((plan, &self.values(plan)), node, &texts))
+        Ok(self.process_of(plan, &self.values(plan), node, &texts))
     }
 
     fn check_ready<'a>(
@@ -289,7 +291,7 @@ impl Startup for Launcher {
         node: usize,
         started: &'a Started,
     ) -> BoxFuture<'a, Result<(), String>> {
-        Box::pin(self.check_signs(plan, node, started))
+        Box::pin(self.check_readiness(plan, node, started))
     }
 
     fn set_up<'a>(&'a self, plan: &'a Plan, node: usize, part: usize) -> BoxFuture<'a, Result<(), String>> {
@@ -326,7 +328,8 @@ fn directory(values: &Placeholders, node: usize) -> String {
 /// The command that runs these words as `user`.
 fn as_user(
     user: Option<&str>,
-    (plan, values): (&Plan, &Placeholders),
+    plan: &Plan,
+    values: &Placeholders,
     node: usize,
     words: Vec<String>,
 ) -> Vec<String> {

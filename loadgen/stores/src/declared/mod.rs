@@ -24,5 +24,5 @@ pub use kind::info;
 pub(crate) use kind::store_kind;
 pub use launcher::{Launcher, placeholders, start_commands};
 pub use programs::{version, version_number};
-pub use step::{Ran, Step};
+pub use step::{Step, StepOutput};
 pub use target::target;

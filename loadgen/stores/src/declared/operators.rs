@@ -31,13 +31,14 @@ impl Launcher {
     /// Sends a request to a node. Returns its output, or the body of the response.
     async fn operate(
         &self,
-        (plan, values): (&Plan, &Placeholders),
+        plan: &Plan,
+        values: &Placeholders,
         node: usize,
         request: Option<&'static Spanned<Request>>,
     ) -> Result<String, String> {
         match request.map(|request| (&request.value.command, &request.value.http)) {
             Some((Some(command), _)) => {
-                let step = self.step_with(None, (plan, values), node, command);
+                let step = self.step_with(None, plan, values, node, command);
                 Ok(step.succeed(REQUEST_TIMEOUT).await?.output)
             }
             Some((_, Some(exchange))) => self.request_with(values, node, exchange, REQUEST_TIMEOUT).await,
@@ -49,7 +50,7 @@ impl Launcher {
     async fn members(&self, plan: &Plan, via: usize) -> Result<Vec<Option<String>>, String> {
         let (file, mut values) = (self.file, self.values(plan));
         let output = self
-            .operate((plan, &values), via, file.operators.members.as_ref())
+            .operate(plan, &values, via, file.operators.members.as_ref())
             .await?;
         let member = |node| {
             values.target = Some((node, String::new()));
@@ -89,9 +90,7 @@ impl Operators for Launcher {
                 target: Some((target, member)),
                 ..self.values(plan)
             };
-            self.operate((plan, &values), via, request.as_ref())
-                .await
-                .map(drop)
+            self.operate(plan, &values, via, request.as_ref()).await.map(drop)
         })
     }
 
@@ -113,7 +112,7 @@ impl Operators for Launcher {
             Some(command) => vec![command],
             None => start_commands(self.file, node, false),
         };
-        self.process_of((plan, &values), node, &texts)
+        self.process_of(plan, &values, node, &texts)
     }
 
     fn is_snapshot(&self, path: &Path) -> bool {

@@ -6,7 +6,7 @@ use storefile::StoreFile;
 
 use crate::builtin;
 use crate::raft::status::StatusInspector;
-use crate::store::{Formation, Inspector, Manual, Protocol, Settings};
+use crate::store::{Inspector, Manual, Protocol, Settings, StartedCluster};
 use crate::target::Plan;
 
 /// The inspector that the file's `observer` selects.
@@ -43,7 +43,7 @@ pub(super) async fn is_settled(
     match inspector(file) {
         Some(inspector) => {
             inspector
-                .is_settled(Formation { file, plan, settings }, limit)
+                .is_settled(StartedCluster { file, plan, settings }, limit)
                 .await
         }
         None => Some(()),

@@ -24,7 +24,7 @@ impl Launcher {
     ///
     /// After a restart, any of its ports will do unless the file says otherwise. Many stores serve only with a quorum, which another fault
     /// may prevent, and such a node has not failed to start.
-    pub(super) async fn check_signs(
+    pub(super) async fn check_readiness(
         &self,
         plan: &Plan,
         node: usize,
@@ -41,7 +41,7 @@ impl Launcher {
             found.iter().any(fits)
         };
         let probed = self.probed_ports(plan.seats.len());
-        if !probed.is_empty() && ready.is_none_or(|ready| !ready.has_sign()) {
+        if !probed.is_empty() && ready.is_none_or(|ready| !ready.has_check()) {
             for (number, protocol) in probed {
                 let (name, port) = (ports[number].name, node_spec.ports[number]);
                 let address = format!("127.0.0.1:{port}");
@@ -51,7 +51,7 @@ impl Launcher {
                 if !listens(number) || !responds.await.is_ok_and(|opened| opened.is_ok()) {
                     return Err(format!(
                         "it does not respond at port {port}, which is `{{{name}.port}}`; {}",
-                        instead(&found)
+                        describe_listeners(&found)
                     ));
                 }
             }
@@ -64,14 +64,14 @@ impl Launcher {
         let check_port = |number: usize, location| {
             listens(number).then_some(()).ok_or_else(|| {
                 let (name, port) = (ports[number].name, node_spec.ports[number]);
-                let others = instead(&found);
+                let others = describe_listeners(&found);
                 format!(
                     "none of its processes listens on port {port}, which is `{{{name}.port}}` ({}); {others}",
                     file.cite(location)
                 )
             })
         };
-        let Some(ready) = ready.filter(|ready| ready.has_sign()) else {
+        let Some(ready) = ready.filter(|ready| ready.has_check()) else {
             return check_port(0, file.ports.location());
         };
         if let Some(name) = &ready.port {
@@ -149,7 +149,7 @@ impl Launcher {
 }
 
 /// Describes the ports on which a node does listen, for an error.
-fn instead(found: &[Listener]) -> String {
+fn describe_listeners(found: &[Listener]) -> String {
     let shown = |one: &Listener| format!("{}{}", one.address, if one.is_udp { " (UDP)" } else { "" });
     if found.is_empty() {
         "they listen on no port".to_owned()

@@ -25,7 +25,7 @@ pub struct Step {
 
 /// The exit status and the output of a [`Step`].
 #[derive(Debug)]
-pub struct Ran {
+pub struct StepOutput {
     /// How the command has ended; `None` if it was killed at its time limit.
     pub exit: Option<Exit>,
     /// The command's standard output.
@@ -36,7 +36,7 @@ pub struct Ran {
 
 impl Step {
     /// Runs the command. Nothing that it has started is left afterwards, even if this future is dropped.
-    pub async fn run(self, limit: Duration) -> io::Result<Ran> {
+    pub async fn run(self, limit: Duration) -> io::Result<StepOutput> {
         let (mut output, mut errors) = (tempfile::tempfile()?, tempfile::tempfile()?);
         let mut command = tokio::process::Command::from(self.command);
         command
@@ -49,7 +49,7 @@ impl Step {
             Err(ChildError::StillRunning(_)) => child.kill().await.map(|_| None).map_err(io::Error::other)?,
             Err(error) => return Err(io::Error::other(error)),
         };
-        Ok(Ran {
+        Ok(StepOutput {
             exit,
             output: end_of(&mut output)?,
             errors: end_of(&mut errors)?,
@@ -57,7 +57,7 @@ impl Step {
     }
 
     /// Runs the command, and demands the exit code 0. An error has the command, and the cause in its output.
-    pub async fn succeed(self, limit: Duration) -> Result<Ran, String> {
+    pub async fn succeed(self, limit: Duration) -> Result<StepOutput, String> {
         let shown = self.to_string();
         let ran = self
             .run(limit)

@@ -48,9 +48,9 @@ pub(crate) const DIALECT: Dialect = Dialect {
 
 /// `observer: etcd`.
 #[derive(Debug)]
-pub(crate) struct Members;
+pub(crate) struct EtcdInspector;
 
-impl Inspector for Members {
+impl Inspector for EtcdInspector {
     fn describe(&self, info: &mut StoreInfo) {
         info.takes_tls = true;
         info.has_quota = true;

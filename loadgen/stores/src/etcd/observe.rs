@@ -18,9 +18,9 @@ use crate::wire::{self, Connection, Method};
 
 /// The interval between two hashes of a member, as a multiple of the time that a hash takes. A hash reads all data and holds up writes
 /// meanwhile, which matters in a cluster that others use.
-const TIMES_PER_HASH: u32 = 10;
+const HASH_INTERVAL_FACTOR: u32 = 10;
 /// Longer pauses between hashes are aligned, so that they end at the same moments for all members.
-const SHORT_REST_MAX: Duration = Duration::from_millis(150);
+const UNALIGNED_PAUSE_MAX: Duration = Duration::from_millis(150);
 
 /// The name of each member by its etcd id, as reported by the members.
 pub(super) type MemberNames = Arc<Mutex<HashMap<String, String>>>;
@@ -57,12 +57,12 @@ impl Observer for MemberObserver {
             // Revision 0 stands for the latest one, which differs between the members.
             (index > 0 && began >= self.next_hash).then_some(())?;
             // Set before the call, so that the pause also applies if this future is dropped.
-            self.next_hash = end_of_rest(self.start, began, SAMPLE_TIMEOUT);
+            self.next_hash = next_hash_at(self.start, began, SAMPLE_TIMEOUT);
             let request = HashKvRequest {
                 revision: index.cast_signed(),
             };
             let answer: Option<HashKvResponse> = self.call(HASH_KV, &request).await;
-            self.next_hash = end_of_rest(self.start, began, began.elapsed());
+            self.next_hash = next_hash_at(self.start, began, began.elapsed());
             let answer = answer?;
             let is_comparable = self.compactions.are_equal(index, answer.compact_revision);
             is_comparable.then_some(())?;
@@ -75,13 +75,13 @@ impl Observer for MemberObserver {
 
 /// When a member may be asked for the next hash, if the last one `began` then and `took` so long. States are only compared if all members
 /// hash the same revision. While others write, they would hardly ever do so if their pauses were not aligned.
-fn end_of_rest(start: Instant, began: Instant, took: Duration) -> Instant {
-    let needed = took * TIMES_PER_HASH;
-    if needed <= SHORT_REST_MAX {
+fn next_hash_at(start: Instant, began: Instant, took: Duration) -> Instant {
+    let needed = took * HASH_INTERVAL_FACTOR;
+    if needed <= UNALIGNED_PAUSE_MAX {
         return began + needed;
     }
     // Periods differ by powers of two, so that the end of the longest one coincides with the end of a period of every member.
-    let mut period = SAMPLE_TIMEOUT * TIMES_PER_HASH;
+    let mut period = SAMPLE_TIMEOUT * HASH_INTERVAL_FACTOR;
     while period / 2 >= needed {
         period /= 2;
     }
@@ -198,7 +198,7 @@ mod tests {
     fn members_that_need_long_rests_are_hashed_together_again() {
         let start = Instant::now();
         let ms = Duration::from_millis;
-        let next = |began, took| end_of_rest(start, start + ms(began), ms(took)) - start;
+        let next = |began, took| next_hash_at(start, start + ms(began), ms(took)) - start;
         assert_eq!(next(1000, 2), ms(1020), "too short to matter");
         assert_eq!([next(0, 70), next(30, 110)], [ms(1250); 2]);
         assert_eq!([next(1260, 110), next(1290, 130)], [ms(2500); 2]);

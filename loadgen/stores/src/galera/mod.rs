@@ -20,7 +20,7 @@ use storefile::StoreFile;
 use crate::store::dialect::{Dialect, HOST, Login, PORT, Rule};
 use crate::store::probe::pingable;
 use crate::store::{
-    Answer, Formation, Inspector, Observer, Protocol, Settings, StoreInfo, credential, observe_each,
+    Answer, Inspector, Observer, Protocol, Settings, StartedCluster, StoreInfo, credential, observe_each,
 };
 use crate::target::sql::DATABASE;
 use client::connection::Connection;
@@ -89,9 +89,9 @@ pub(crate) const DIALECT: Dialect = Dialect {
 
 /// `observer: galera`.
 #[derive(Debug)]
-pub(crate) struct Nodes;
+pub(crate) struct GaleraInspector;
 
-impl Inspector for Nodes {
+impl Inspector for GaleraInspector {
     fn describe(&self, info: &mut StoreInfo) {
         info.has_leader = false;
     }
@@ -101,7 +101,7 @@ impl Inspector for Nodes {
             .then_some(Protocol::Own(|address| pingable(Connection::open(address))))
     }
 
-    fn is_settled<'a>(&self, cluster: Formation<'a>, _limit: Duration) -> Answer<'a, ()> {
+    fn is_settled<'a>(&self, cluster: StartedCluster<'a>, _limit: Duration) -> Answer<'a, ()> {
         Box::pin(async move {
             let (nodes, mut first) = (&cluster.plan.seats, None);
             for node_spec in nodes {

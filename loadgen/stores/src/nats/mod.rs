@@ -23,7 +23,7 @@ use crate::store::http::Http;
 use crate::store::probe::pingable;
 use crate::store::terms::ObservedTerm;
 use crate::store::{
-    Answer, Attempt, Formation, Inspector, Introduction, Observer, Protocol, Settings, StoreInfo,
+    Answer, Attempt, Inspector, Introduction, Observer, Protocol, Settings, StartedCluster, StoreInfo,
     observe_each,
 };
 use client::connection::Connection;
@@ -49,9 +49,9 @@ pub(crate) const DIALECT: Dialect = Dialect {
 
 /// `observer: nats`.
 #[derive(Debug)]
-pub(crate) struct Servers;
+pub(crate) struct NatsInspector;
 
-impl Inspector for Servers {
+impl Inspector for NatsInspector {
     fn describe(&self, info: &mut StoreInfo) {
         info.needs_this_machine = Some("its status page has a port of its own, which is not forwarded");
     }
@@ -61,7 +61,7 @@ impl Inspector for Servers {
         matches!(port, None | Some("route")).then_some(protocol)
     }
 
-    fn is_settled<'a>(&self, cluster: Formation<'a>, limit: Duration) -> Answer<'a, ()> {
+    fn is_settled<'a>(&self, cluster: StartedCluster<'a>, limit: Duration) -> Answer<'a, ()> {
         Box::pin(status::is_settled(cluster.plan, limit))
     }
 

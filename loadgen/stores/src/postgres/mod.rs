@@ -16,7 +16,9 @@ use record::CheckName;
 use storefile::StoreFile;
 
 use crate::store::dialect::{Dialect, HOST, Login, PORT, Rule};
-use crate::store::{Answer, Formation, Inspector, Observer, Protocol, Settings, credential, observe_each};
+use crate::store::{
+    Answer, Inspector, Observer, Protocol, Settings, StartedCluster, credential, observe_each,
+};
 use crate::target::sql::DATABASE;
 pub(crate) use guarantees::MANUAL;
 use observe::PatroniObserver;
@@ -108,9 +110,9 @@ pub(crate) const DIALECT: Dialect = Dialect {
 
 /// `observer: postgres`.
 #[derive(Debug)]
-pub(crate) struct Patronis;
+pub(crate) struct PatroniInspector;
 
-impl Inspector for Patronis {
+impl Inspector for PatroniInspector {
     fn observed_port(&self) -> Option<&'static str> {
         Some(PATRONI)
     }
@@ -120,7 +122,7 @@ impl Inspector for Patronis {
         (port == Some("etcd-peer")).then_some(Protocol::Http("/version"))
     }
 
-    fn is_settled<'a>(&self, cluster: Formation<'a>, limit: Duration) -> Answer<'a, ()> {
+    fn is_settled<'a>(&self, cluster: StartedCluster<'a>, limit: Duration) -> Answer<'a, ()> {
         Box::pin(observe::is_settled(cluster, limit))
     }
 

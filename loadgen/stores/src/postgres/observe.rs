@@ -8,10 +8,10 @@ use tokio::time::timeout;
 
 use super::{PATRONI, guarantees};
 use crate::store::http::Http;
-use crate::store::{Answer, Formation, Observer};
+use crate::store::{Answer, Observer, StartedCluster};
 
 /// Whether one server leads, and all others follow it; in synchronous mode, a commit must wait for one of them.
-pub(super) async fn is_settled(cluster: Formation<'_>, limit: Duration) -> Option<()> {
+pub(super) async fn is_settled(cluster: StartedCluster<'_>, limit: Duration) -> Option<()> {
     let (plan, is_synchronous) = (cluster.plan, guarantees::is_synchronous(cluster.settings));
     let mut leader = None;
     for node_spec in &plan.seats {

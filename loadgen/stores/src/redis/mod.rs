@@ -18,7 +18,9 @@ use storefile::StoreFile;
 use crate::store::dialect::{Dialect, Login, Rule};
 use crate::store::probe::pingable;
 use crate::store::terms::ObservedTerm;
-use crate::store::{Answer, Formation, Inspector, Observer, Protocol, Settings, credential, observe_each};
+use crate::store::{
+    Answer, Inspector, Observer, Protocol, Settings, StartedCluster, credential, observe_each,
+};
 use client::connection::Connection;
 pub(crate) use guarantees::{MANUAL, VALKEY_MANUAL};
 use observe::ServerObserver;
@@ -65,15 +67,15 @@ pub(crate) const VALKEY_DIALECT: Dialect = Dialect {
 
 /// `observer: redis`.
 #[derive(Debug)]
-pub(crate) struct Servers;
+pub(crate) struct RedisInspector;
 
-impl Inspector for Servers {
+impl Inspector for RedisInspector {
     fn protocol(&self, port: Option<&str>) -> Option<Protocol> {
         let protocol = Protocol::Own(|address| pingable(Connection::open(address)));
         matches!(port, None | Some(sentinel::PORT)).then_some(protocol)
     }
 
-    fn is_settled<'a>(&self, cluster: Formation<'a>, limit: Duration) -> Answer<'a, ()> {
+    fn is_settled<'a>(&self, cluster: StartedCluster<'a>, limit: Duration) -> Answer<'a, ()> {
         Box::pin(sentinel::is_settled(cluster, limit))
     }
 

@@ -8,7 +8,7 @@ use tokio::time::timeout;
 use super::client::connection::Connection;
 use super::observe::text;
 use crate::redis::client::resp::Value;
-use crate::store::Formation;
+use crate::store::StartedCluster;
 
 /// The name under which the Sentinels know the cluster.
 const CLUSTER: &str = "whitewater";
@@ -16,7 +16,7 @@ const CLUSTER: &str = "whitewater";
 pub(super) const PORT: &str = "sentinel";
 
 /// Whether there is one primary, all other servers follow it, and all Sentinels know all of this.
-pub(super) async fn is_settled(cluster: Formation<'_>, limit: Duration) -> Option<()> {
+pub(super) async fn is_settled(cluster: StartedCluster<'_>, limit: Duration) -> Option<()> {
     let plan = cluster.plan;
     let others = (plan.seats.len() - 1).to_string();
     let mut primary = None;

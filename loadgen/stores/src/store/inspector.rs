@@ -25,7 +25,7 @@ pub(crate) trait Inspector: fmt::Debug + Sync {
     /// How to probe the port with this name; `None` for the name means the first one.
     fn protocol(&self, port: Option<&str>) -> Option<Protocol>;
 
-    fn is_settled<'a>(&self, _: Formation<'a>, _limit: Duration) -> Answer<'a, ()> {
+    fn is_settled<'a>(&self, _: StartedCluster<'a>, _limit: Duration) -> Answer<'a, ()> {
         Box::pin(std::future::ready(Some(())))
     }
 
@@ -48,13 +48,13 @@ pub(crate) trait Inspector: fmt::Debug + Sync {
 
 /// A cluster that has been started.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Formation<'a> {
+pub(crate) struct StartedCluster<'a> {
     pub(crate) file: &'a StoreFile,
     pub(crate) plan: &'a Plan,
     pub(crate) settings: &'a Settings,
 }
 
-impl Formation<'_> {
+impl StartedCluster<'_> {
     /// The port of a node that has this name in the file.
     pub(crate) fn port(&self, node_spec: &NodeSpec, name: &str) -> Option<u16> {
         node_spec.ports.get(self.file.port_number(name)?).copied()

@@ -25,7 +25,7 @@ use crate::target::Package;
 pub use capability::Capability;
 pub use feature::Feature;
 pub use guarantees::{Allowance, Allows, Crashed, Ending, Guarantees, Setup, Statement};
-pub(crate) use inspector::{Formation, Inspector, Manual};
+pub(crate) use inspector::{Inspector, Manual, StartedCluster};
 pub use installation::Installation;
 pub(crate) use installation::credential;
 pub(crate) use kind::observe_each;

@@ -39,7 +39,7 @@ impl ShownCertificate {
     /// Begins a handshake, and breaks it off as soon as the certificate is there. An error if the server does not speak TLS.
     pub async fn of(address: &str) -> Result<ShownCertificate, String> {
         let provider = ring::default_provider();
-        let viewer = Arc::new(Viewer {
+        let recorder = Arc::new(CertificateRecorder {
             seen: OnceLock::new(),
             was_asked: AtomicBool::new(false),
             schemes: provider.signature_verification_algorithms.supported_schemes(),
@@ -48,17 +48,17 @@ impl ShownCertificate {
             .with_safe_default_protocol_versions()
             .map_err(failed)?
             .dangerous()
-            .with_custom_certificate_verifier(viewer.clone())
-            .with_client_cert_resolver(viewer.clone());
+            .with_custom_certificate_verifier(recorder.clone())
+            .with_client_cert_resolver(recorder.clone());
         let stream = connect(address).await?;
         let connector = TlsConnector::from(Arc::new(config));
         // The recorder refuses every certificate.
         let refused = connector.connect(Ipv4Addr::LOCALHOST.into(), stream).await.err();
-        match viewer.seen.get() {
+        match recorder.seen.get() {
             Some(certificate) => Ok(ShownCertificate::new(
                 address,
                 certificate.clone(),
-                viewer.was_asked.load(Ordering::Relaxed),
+                recorder.was_asked.load(Ordering::Relaxed),
             )),
             None => Err(refused.map_or_else(String::new, failed)),
         }
@@ -73,13 +73,13 @@ impl ShownCertificate {
 
 /// Keeps the certificate of a server, and refuses it. So nothing is ever sent to a server that nobody has checked.
 #[derive(Debug)]
-struct Viewer {
+struct CertificateRecorder {
     seen: OnceLock<CertificateDer<'static>>,
     was_asked: AtomicBool,
     schemes: Vec<SignatureScheme>,
 }
 
-impl ServerCertVerifier for Viewer {
+impl ServerCertVerifier for CertificateRecorder {
     fn verify_server_cert(
         &self,
         certificate: &CertificateDer<'_>,
@@ -117,7 +117,7 @@ impl ServerCertVerifier for Viewer {
 }
 
 /// A server asks for a client certificate before its own certificate is verified.
-impl ResolvesClientCert for Viewer {
+impl ResolvesClientCert for CertificateRecorder {
     fn resolve(&self, _: &[&[u8]], _: &[SignatureScheme]) -> Option<Arc<CertifiedKey>> {
         self.was_asked.store(true, Ordering::Relaxed);
         None

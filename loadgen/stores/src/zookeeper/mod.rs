@@ -23,7 +23,7 @@ use tokio::time::timeout;
 
 use crate::store::dialect::{Dialect, Login};
 use crate::store::probe::pingable;
-use crate::store::{Answer, Formation, Inspector, Observer, Protocol, observe_each};
+use crate::store::{Answer, Inspector, Observer, Protocol, StartedCluster, observe_each};
 pub(crate) use guarantees::MANUAL;
 use observe::{NodeObserver, Status, agree};
 
@@ -42,16 +42,16 @@ pub(crate) const DIALECT: Dialect = Dialect {
 
 /// `observer: zookeeper`.
 #[derive(Debug)]
-pub(crate) struct Ensemble;
+pub(crate) struct ZookeeperInspector;
 
-impl Inspector for Ensemble {
+impl Inspector for ZookeeperInspector {
     fn protocol(&self, port: Option<&str>) -> Option<Protocol> {
         port.is_none().then_some(Protocol::Own(|address| {
             pingable(ready(Ok(four_letter_words::Address(address.to_owned()))))
         }))
     }
 
-    fn is_settled<'a>(&self, cluster: Formation<'a>, limit: Duration) -> Answer<'a, ()> {
+    fn is_settled<'a>(&self, cluster: StartedCluster<'a>, limit: Duration) -> Answer<'a, ()> {
         Box::pin(async move {
             let mut nodes = Vec::new();
             for node_spec in &cluster.plan.seats {

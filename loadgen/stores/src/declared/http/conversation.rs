@@ -18,7 +18,7 @@ use crate::wire::RpcStatus;
 
 /// What the last response of an exchange means.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Judged {
+pub struct Interpretation {
     /// The rule that matched, if one did.
     pub rule: Option<Location>,
     /// The answer, or an error from [`Claim::error`].
@@ -79,7 +79,7 @@ pub(super) struct Conversation {
     /// Whether the answer depends on a body that may be truncated.
     pub(super) may_be_truncated: bool,
     /// A status from a body that may be truncated. It counts when the node responds once more, and so has not died while sending it.
-    unconfirmed: Option<Judged>,
+    unconfirmed: Option<Interpretation>,
 }
 
 impl Conversation {
@@ -119,7 +119,7 @@ impl Conversation {
     }
 
     /// Applies the rules to the response. `None` means that another request follows.
-    pub(super) fn judge(&mut self, response: &Response, values: Values<'_>) -> Option<Judged> {
+    pub(super) fn interpret(&mut self, response: &Response, values: Values<'_>) -> Option<Interpretation> {
         if let Some(confirmed) = self.unconfirmed.take() {
             return Some(confirmed);
         }
@@ -150,15 +150,15 @@ impl Conversation {
         };
         // A role alone cannot cause a violation.
         let is_evidence = rule.term.is_some() || rule.index.is_some() || rule.digest.is_some();
-        let judged = Judged {
+        let interpretation = Interpretation {
             rule: rule.location(),
             result,
         };
-        if is_evidence && response.may_be_truncated && judged.result.is_ok() {
-            self.unconfirmed = Some(judged);
+        if is_evidence && response.may_be_truncated && interpretation.result.is_ok() {
+            self.unconfirmed = Some(interpretation);
             return None;
         }
-        Some(judged)
+        Some(interpretation)
     }
 
     fn value(&self, name: &str, values: Values<'_>) -> Option<String> {
@@ -253,7 +253,7 @@ impl Conversation {
         next.inspect(|next| self.exchange = &next.value).is_some()
     }
 
-    fn without_rule(&mut self, response: &Response) -> Option<Judged> {
+    fn without_rule(&mut self, response: &Response) -> Option<Interpretation> {
         let needs_no_rule = self.purpose == Purpose::Start && self.exchange.answers.is_empty();
         let result = if !needs_no_rule || response.status / 100 != 2 {
             Err(Claim::NoRule.error(&response.words()))
@@ -262,7 +262,7 @@ impl Conversation {
         } else {
             Ok(Answered::Executed(Executed::Done))
         };
-        Some(Judged { rule: None, result })
+        Some(Interpretation { rule: None, result })
     }
 }
 

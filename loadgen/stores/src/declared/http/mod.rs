@@ -26,7 +26,7 @@ use crate::target::{ClusterView, Malformed, NodeStatus, NodeView, Reply, Target}
 use crate::wire::{Codec, RpcStatus};
 use session::{Reuse, Session};
 
-pub use conversation::{Answered, Judged};
+pub use conversation::{Answered, Interpretation};
 pub use request::Values;
 pub use send::{SendError, Sent, Step, send, send_call};
 pub use storefile::model::Purpose;

@@ -10,7 +10,9 @@ use tokio::net::TcpStream;
 use tokio::time::timeout;
 
 use super::Purpose;
-use super::conversation::{Answered, Conversation, Judged, exchange_of, value_in_call, value_of_setting};
+use super::conversation::{
+    Answered, Conversation, Interpretation, exchange_of, value_in_call, value_of_setting,
+};
 use super::request::Values;
 use super::response::{Reader, Response};
 use crate::call::Call;
@@ -26,7 +28,7 @@ pub struct Sent {
     /// One step for each request, in their order.
     pub steps: Vec<Step>,
     /// What the last response means.
-    pub result: Result<Judged, SendError>,
+    pub result: Result<Interpretation, SendError>,
 }
 
 /// A request and its response, as they were on the wire.
@@ -69,7 +71,7 @@ impl Sent {
             .and_then(|step| step.request.split_once(" HTTP/1.1"));
         let line = line.map(|(line, _)| format!("{line}: ")).unwrap_or_default();
         match self.result {
-            Ok(judged) => judged
+            Ok(interpretation) => interpretation
                 .result
                 .map_err(|status| format!("{line}{}", status.message)),
             Err(error) => Err(format!("{line}{error}")),
@@ -109,8 +111,8 @@ pub async fn send(
             stream.write_all(&request).await.map_err(SendError::Lost)?;
             let response = receive(stream, reader, &mut steps[last].response).await?;
             steps[last].body = String::from_utf8_lossy(&response.body).into_owned();
-            if let Some(judged) = conversation.judge(&response, values) {
-                return Ok(judged);
+            if let Some(interpretation) = conversation.interpret(&response, values) {
+                return Ok(interpretation);
             }
         }
     };

@@ -154,8 +154,8 @@ impl Session {
             ..
         } = in_flight;
         let is_call = matches!(subject, Subject::Call(_));
-        let judged = conversation.judge(response, &|name| self.value(&subject, name));
-        let result = match judged.map(|judged| judged.result) {
+        let interpretation = conversation.interpret(response, &|name| self.value(&subject, name));
+        let result = match interpretation.map(|interpretation| interpretation.result) {
             None => match self.write(number, subject, conversation, out) {
                 Ok(()) => return Received::Nothing,
                 Err(error) => Err(Claim::NoRule.error(&error)),

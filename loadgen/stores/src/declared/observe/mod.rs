@@ -41,13 +41,13 @@ const UNSUPPORTED: &[(&str, &str)] = &[
 /// What the observers of a cluster have learnt of its terms. Clones share it.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Observation {
-    terms: Arc<Terms>,
+    terms: Arc<ReportedTerms>,
     /// Synthetic terms, for leaders that report none.
     promotions: ObservedTerm,
 }
 
 #[derive(Debug, Default)]
-struct Terms {
+struct ReportedTerms {
     highest: AtomicU64,
     was_named: AtomicBool,
     was_missing: AtomicBool,
@@ -64,7 +64,8 @@ impl Observation {
     /// An observer for each node of the plan; `nodes` has their names and the addresses of their [`observed_port`].
     pub(super) fn observers(
         &self,
-        (launcher, plan): (&Launcher, &Plan),
+        launcher: &Launcher,
+        plan: &Plan,
         client: &Arc<dyn Target>,
         nodes: &[(String, String)],
     ) -> Vec<Box<dyn Observer>> {

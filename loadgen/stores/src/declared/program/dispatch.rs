@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 
 use tokio::sync::Notify;
 
-use super::protocol::{Question, Response, Said, time_to_answer};
+use super::protocol::{ProgramAnswer, RequestKind, Response, time_to_answer};
 use crate::declared::answer::{Claim, NodeReport};
 use crate::target::ClientBreak;
 use crate::wire::{Answer, CallError, Cancelled, Reply};
@@ -29,7 +29,7 @@ const BREAKS_MAX: usize = 1000;
 
 /// The configuration that all processes of a pool share.
 #[derive(Debug)]
-pub(super) struct Rules {
+pub(super) struct PoolConfig {
     pub(super) nodes: usize,
     /// The number of processes for each node, if a process takes only one request at a time.
     pub(super) processes_per_node: usize,
@@ -58,7 +58,7 @@ impl Exchange {
 pub(super) struct Job {
     pub(super) id: u64,
     pub(super) node: usize,
-    pub(super) question: Question,
+    pub(super) request_kind: RequestKind,
     pub(super) exchange: Arc<Exchange>,
     /// `None` once the caller has given up. The process is busy all the same.
     pub(super) reply: Option<Reply>,
@@ -76,7 +76,7 @@ impl Job {
 
 /// A slot for one process of the pool. A restarted process takes the same slot.
 #[derive(Debug, Default)]
-struct Seat {
+struct Slot {
     /// The process has answered `open`, and has not broken since.
     is_open: bool,
     /// The open requests by id, with the time at which each was sent.
@@ -90,9 +90,9 @@ struct Seat {
 
 #[derive(Debug)]
 pub(super) struct Dispatch {
-    rules: Rules,
-    /// There is one slot until it is known that the program is not concurrent. Then seat `i` serves node `i % nodes`.
-    seats: Vec<Seat>,
+    config: PoolConfig,
+    /// There is one slot until it is known that the program is not concurrent. Then slot `i` serves node `i % nodes`.
+    slots: Vec<Slot>,
     /// Whether the program takes several requests at a time, according to the first answer to `open`.
     is_concurrent: Option<bool>,
     /// The queued requests of each node.
@@ -103,49 +103,49 @@ pub(super) struct Dispatch {
 }
 
 impl Dispatch {
-    pub(super) fn new(rules: Rules) -> Dispatch {
+    pub(super) fn new(config: PoolConfig) -> Dispatch {
         Dispatch {
-            seats: vec![Seat::default()],
+            slots: vec![Slot::default()],
             is_concurrent: None,
-            queues: (0..rules.nodes).map(|_| VecDeque::new()).collect(),
-            late_probes: vec![None; rules.nodes],
+            queues: (0..config.nodes).map(|_| VecDeque::new()).collect(),
+            late_probes: vec![None; config.nodes],
             breaks: Vec::new(),
-            rules,
+            config,
         }
     }
 
     /// The number of processes that should run.
-    pub(super) fn seats(&self) -> usize {
-        self.seats.len()
+    pub(super) fn slots(&self) -> usize {
+        self.slots.len()
     }
 
     /// The signal that is notified when there is something to write to this process.
-    pub(super) fn wake(&self, seat: usize) -> Arc<Notify> {
-        Arc::clone(&self.seats[seat].wake)
+    pub(super) fn wake(&self, slot: usize) -> Arc<Notify> {
+        Arc::clone(&self.slots[slot].wake)
     }
 
-    pub(super) fn take_outgoing(&mut self, seat: usize) -> Vec<u8> {
-        std::mem::take(&mut self.seats[seat].outgoing)
+    pub(super) fn take_outgoing(&mut self, slot: usize) -> Vec<u8> {
+        std::mem::take(&mut self.slots[slot].outgoing)
     }
 
     /// Whether all processes are open, or what has happened to one that is not.
     pub(super) fn are_all_open(&self) -> Result<bool, String> {
-        match self.seats.iter().find_map(|seat| seat.broken) {
+        match self.slots.iter().find_map(|slot| slot.broken) {
             Some(broken) => Err(self.breaks[broken].what.clone()),
-            None => Ok(self.seats.iter().all(|seat| seat.is_open)),
+            None => Ok(self.slots.iter().all(|slot| slot.is_open)),
         }
     }
 
-    pub(super) fn opened(&mut self, seat: usize, is_concurrent: bool, now: Instant) {
+    pub(super) fn opened(&mut self, slot: usize, is_concurrent: bool, now: Instant) {
         if !*self.is_concurrent.get_or_insert(is_concurrent) {
-            let count = self.rules.nodes * self.rules.processes_per_node;
-            self.seats.resize_with(count.max(1), Seat::default);
+            let count = self.config.nodes * self.config.processes_per_node;
+            self.slots.resize_with(count.max(1), Slot::default);
         }
-        self.seats[seat].is_open = true;
-        if let Some(broken) = self.seats[seat].broken.take() {
+        self.slots[slot].is_open = true;
+        if let Some(broken) = self.slots[slot].broken.take() {
             self.breaks[broken].until = Some(now);
         }
-        for node in 0..self.rules.nodes {
+        for node in 0..self.config.nodes {
             self.send_queued(node, now);
         }
     }
@@ -153,7 +153,7 @@ impl Dispatch {
     pub(super) fn submit(&mut self, job: Job, now: Instant) {
         let node = job.node;
         let is_recent = |at: Instant| now < at + LATE_PROBE_VALIDITY;
-        if job.question == Question::Probe && self.late_probes[node].take().is_some_and(is_recent) {
+        if job.request_kind == RequestKind::Probe && self.late_probes[node].take().is_some_and(is_recent) {
             return job.end(Ok(NodeReport::default().encode()), now);
         }
         self.queues[node].push_back(job);
@@ -161,37 +161,37 @@ impl Dispatch {
     }
 
     fn send_queued(&mut self, node: usize, now: Instant) {
-        while let Some(seat) = self.free_seat(node)
+        while let Some(slot) = self.free_slot(node)
             && let Some(job) = self.queues[node].pop_front()
         {
-            let seat = &mut self.seats[seat];
-            seat.outgoing.extend_from_slice(job.exchange.request.as_bytes());
-            seat.outgoing.push(b'\n');
-            seat.sent.insert(job.id, (job, now));
-            seat.wake.notify_one();
+            let slot = &mut self.slots[slot];
+            slot.outgoing.extend_from_slice(job.exchange.request.as_bytes());
+            slot.outgoing.push(b'\n');
+            slot.sent.insert(job.id, (job, now));
+            slot.wake.notify_one();
         }
     }
 
-    /// The numbers of the seats that serve a node.
-    fn seats_of(&self, node: usize) -> impl Iterator<Item = usize> + use<> {
-        (node % self.seats.len()..self.seats.len()).step_by(self.rules.nodes)
+    /// The numbers of the slots that serve a node.
+    fn slots_of(&self, node: usize) -> impl Iterator<Item = usize> + use<> {
+        (node % self.slots.len()..self.slots.len()).step_by(self.config.nodes)
     }
 
-    fn free_seat(&self, node: usize) -> Option<usize> {
+    fn free_slot(&self, node: usize) -> Option<usize> {
         let most = if self.is_concurrent? {
             CONCURRENT_PER_NODE_MAX
         } else {
             1
         };
-        self.seats_of(node).find(|seat| {
-            let Seat { is_open, sent, .. } = &self.seats[*seat];
+        self.slots_of(node).find(|slot| {
+            let Slot { is_open, sent, .. } = &self.slots[*slot];
             *is_open
                 && (sent.len() < most || sent.values().filter(|(job, _)| job.node == node).count() < most)
         })
     }
 
     pub(super) fn cancel(&mut self, id: u64) -> Cancelled {
-        if let Some((job, _)) = self.seats.iter_mut().find_map(|seat| seat.sent.get_mut(&id)) {
+        if let Some((job, _)) = self.slots.iter_mut().find_map(|slot| slot.sent.get_mut(&id)) {
             return job
                 .reply
                 .take()
@@ -204,12 +204,12 @@ impl Dispatch {
 
     /// Ends the requests that have waited too long for a process.
     pub(super) fn expire(&mut self, now: Instant) {
-        for node in 0..self.rules.nodes {
+        for node in 0..self.config.nodes {
             let queue = std::mem::take(&mut self.queues[node]).into_iter();
             let (expired, waiting): (VecDeque<Job>, _) = queue.partition(|job| job.expires <= now);
             self.queues[node] = waiting;
             for job in expired {
-                let reason = match self.seats_of(node).find_map(|seat| self.seats[seat].broken) {
+                let reason = match self.slots_of(node).find_map(|slot| self.slots[slot].broken) {
                     Some(broken) => Claim::BrokenClient.error(&self.breaks[broken].what).message,
                     None => "no process of the client program was free for this node".to_owned(),
                 };
@@ -219,31 +219,31 @@ impl Dispatch {
     }
 
     /// Handles a line from an open process. An error says why the line is not a valid answer.
-    pub(super) fn received(&mut self, seat: usize, line: &str, now: Instant) -> Result<(), String> {
+    pub(super) fn received(&mut self, slot: usize, line: &str, now: Instant) -> Result<(), String> {
         let response = Response::parse(line)?;
-        let sent = &mut self.seats[seat].sent;
+        let sent = &mut self.slots[slot].sent;
         let Some((job, since)) = sent.remove(&response.id) else {
             return Err("no request with this id is open; answer each exactly once".to_owned());
         };
         job.exchange.response.get_or_init(|| line.to_owned());
-        let said = match response.to(job.question) {
-            Ok(said) => said,
+        let answer = match response.to(job.request_kind) {
+            Ok(answer) => answer,
             Err(mistake) => {
                 sent.insert(job.id, (job, since));
                 return Err(mistake);
             }
         };
-        let (node, cite) = (job.node, self.rules.cite.as_str());
-        let result = match said {
+        let (node, cite) = (job.node, self.config.cite.as_str());
+        let result = match answer {
             // A refusal shows that the node does not hold up its clients.
-            Said::Executed(_) | Said::Fail(_) if job.question == Question::Probe => {
+            ProgramAnswer::Executed(_) | ProgramAnswer::Fail(_) if job.request_kind == RequestKind::Probe => {
                 self.late_probes[node] = job.reply.is_none().then_some(now);
                 Ok(NodeReport::default().encode())
             }
-            Said::Executed(executed) => Ok(executed.encode()),
-            Said::Report(report) => Ok(report.encode()),
-            Said::Fail(error) => Err(Claim::Fail(cite).error(&error)),
-            Said::Unknown(error) => Err(Claim::Unknown(cite).error(&error)),
+            ProgramAnswer::Executed(executed) => Ok(executed.encode()),
+            ProgramAnswer::Report(report) => Ok(report.encode()),
+            ProgramAnswer::Fail(error) => Err(Claim::Fail(cite).error(&error)),
+            ProgramAnswer::Unknown(error) => Err(Claim::Unknown(cite).error(&error)),
         };
         job.end(result.map_err(|status| CallError::Status(Box::new(status))), now);
         self.send_queued(node, now);
@@ -251,21 +251,22 @@ impl Dispatch {
     }
 
     /// What this process has left unanswered, if it hangs. Completes "the client program …".
-    pub(super) fn hang(&self, seat: usize, now: Instant) -> Option<String> {
+    pub(super) fn hang(&self, slot: usize, now: Instant) -> Option<String> {
         let limit = self
-            .rules
+            .config
             .timeout
             .saturating_mul(HANG_TIMEOUTS)
             .saturating_add(HANG_GRACE);
-        self.silence(&self.seats[seat], limit, now).map(|(_, what)| what)
+        self.overdue_request(&self.slots[slot], limit, now)
+            .map(|(_, what)| what)
     }
 
     /// The oldest request of a process, if it has been open for `limit`: when it was sent, and a description.
-    fn silence(&self, seat: &Seat, limit: Duration, now: Instant) -> Option<(Instant, String)> {
-        let (job, since) = seat.sent.values().min_by_key(|(_, since)| *since)?;
+    fn overdue_request(&self, slot: &Slot, limit: Duration, now: Instant) -> Option<(Instant, String)> {
+        let (job, since) = slot.sent.values().min_by_key(|(_, since)| *since)?;
         let open_for = now.saturating_duration_since(*since);
         (open_for >= limit).then(|| {
-            let (request, given) = (quoted(&job.exchange.request), time_to_answer(self.rules.timeout));
+            let (request, given) = (quoted(&job.exchange.request), time_to_answer(self.config.timeout));
             let what = format!(
                 "did not answer {request} within {open_for:.1?}; if it waits for a node, it has to give up after the {given:?} of \
                  `timeout_ms`, and answer `unknown`"
@@ -275,35 +276,35 @@ impl Dispatch {
     }
 
     /// Records that a process is gone. The outcomes of its open requests are unknown.
-    pub(super) fn broke(&mut self, seat: usize, what: String, now: Instant) {
-        let seat = &mut self.seats[seat];
-        seat.is_open = false;
-        seat.outgoing.clear();
+    pub(super) fn broke(&mut self, slot: usize, what: String, now: Instant) {
+        let slot = &mut self.slots[slot];
+        slot.is_open = false;
+        slot.outgoing.clear();
         let mut from = now;
-        for (job, since) in std::mem::take(&mut seat.sent).into_values() {
+        for (job, since) in std::mem::take(&mut slot.sent).into_values() {
             from = from.min(since);
             job.end(
                 Err(CallError::Status(Box::new(Claim::BrokenClient.error(&what)))),
                 now,
             );
         }
-        if seat.broken.is_none() {
+        if slot.broken.is_none() {
             let until = None;
             if self.breaks.len() < BREAKS_MAX {
                 self.breaks.push(ClientBreak { from, until, what });
             }
             let last = self.breaks.len() - 1;
-            (seat.broken, self.breaks[last].until) = (Some(last), until);
+            (slot.broken, self.breaks[last].until) = (Some(last), until);
         }
     }
 
     /// All breaks so far, and the requests that are overdue.
     pub(super) fn breaks(&self, now: Instant) -> Vec<ClientBreak> {
-        let limit = self.rules.timeout.saturating_add(OVERDUE_GRACE);
+        let limit = self.config.timeout.saturating_add(OVERDUE_GRACE);
         let overdue = self
-            .seats
+            .slots
             .iter()
-            .filter_map(|seat| self.silence(seat, limit, now));
+            .filter_map(|slot| self.overdue_request(slot, limit, now));
         let overdue = overdue.map(|(from, what)| ClientBreak {
             from,
             until: None,
@@ -318,8 +319,8 @@ impl Dispatch {
         for job in self.queues.iter_mut().flat_map(std::mem::take) {
             job.end(Err(CallError::not_sent(REASON)), now);
         }
-        for seat in &mut self.seats {
-            for (job, _) in std::mem::take(&mut seat.sent).into_values() {
+        for slot in &mut self.slots {
+            for (job, _) in std::mem::take(&mut slot.sent).into_values() {
                 job.end(Err(CallError::lost(REASON)), now);
             }
         }
@@ -360,14 +361,14 @@ mod tests {
     impl Bench {
         fn new(is_concurrent: bool) -> Bench {
             let (cite, start) = ("a.yaml:3".to_owned(), Instant::now());
-            let mut dispatch = Dispatch::new(Rules {
+            let mut dispatch = Dispatch::new(PoolConfig {
                 nodes: 2,
                 processes_per_node: 1,
                 timeout: 2 * SECOND,
                 cite,
             });
             dispatch.opened(0, is_concurrent, start);
-            dispatch.opened(dispatch.seats() - 1, is_concurrent, start);
+            dispatch.opened(dispatch.slots() - 1, is_concurrent, start);
             assert_eq!(dispatch.are_all_open(), Ok(true));
             let completions = Completions::new();
             Bench {
@@ -377,11 +378,11 @@ mod tests {
             }
         }
 
-        fn submit(&mut self, id: u64, node: usize, question: Question) {
+        fn submit(&mut self, id: u64, node: usize, request_kind: RequestKind) {
             let job = Job {
                 id,
                 node,
-                question,
+                request_kind,
                 exchange: Arc::new(Exchange::new(id.to_string())),
                 reply: Some(Reply::Queue(id, Arc::clone(&self.completions))),
                 expires: self.start + SECOND,
@@ -389,13 +390,13 @@ mod tests {
             self.dispatch.submit(job, self.start);
         }
 
-        fn written(&mut self, seat: usize) -> String {
-            String::from_utf8(self.dispatch.take_outgoing(seat)).unwrap()
+        fn written(&mut self, slot: usize) -> String {
+            String::from_utf8(self.dispatch.take_outgoing(slot)).unwrap()
         }
 
-        fn answer(&mut self, seat: usize, id: u64, kind: &str) -> Result<(), String> {
+        fn answer(&mut self, slot: usize, id: u64, kind: &str) -> Result<(), String> {
             let line = format!(r#"{{"id":{id},"type":"{kind}","error":"no"}}"#);
-            self.dispatch.received(seat, &line, self.start)
+            self.dispatch.received(slot, &line, self.start)
         }
 
         fn ended(&self) -> Vec<String> {
@@ -414,7 +415,7 @@ mod tests {
     fn a_node_that_does_not_answer_holds_up_only_its_own_requests() {
         let mut bench = Bench::new(false);
         for (id, node) in [(2, 0), (3, 0), (4, 0), (5, 1), (6, 1)] {
-            bench.submit(id, node, Question::Change);
+            bench.submit(id, node, RequestKind::Change);
         }
         assert_eq!([bench.written(0), bench.written(1)], ["2\n", "5\n"]);
         bench.answer(1, 5, "fail").unwrap();
@@ -425,7 +426,7 @@ mod tests {
         bench.dispatch.expire(bench.start + SECOND);
         // The answer that nobody waits for frees the process.
         bench.answer(0, 2, "ok").unwrap();
-        bench.submit(7, 0, Question::Change);
+        bench.submit(7, 0, RequestKind::Change);
         assert_eq!(bench.written(0), "7\n");
         let not_sent = "4 not sent: no process of the client program was free for this node";
         assert_eq!(bench.ended(), ["5 no [fail by a.yaml:3]", not_sent]);
@@ -434,9 +435,9 @@ mod tests {
     #[test]
     fn a_concurrent_process_keeps_room_for_each_node_and_answers_in_any_order() {
         let mut bench = Bench::new(true);
-        (100..200).for_each(|id| bench.submit(id, 0, Question::Change));
+        (100..200).for_each(|id| bench.submit(id, 0, RequestKind::Change));
         assert_eq!(bench.written(0).lines().count(), CONCURRENT_PER_NODE_MAX);
-        bench.submit(200, 1, Question::Change);
+        bench.submit(200, 1, RequestKind::Change);
         assert_eq!(bench.written(0), "200\n");
         bench.answer(0, 200, "ok").unwrap();
         bench.answer(0, 101, "unknown").unwrap();
@@ -449,7 +450,7 @@ mod tests {
     fn a_break_makes_open_requests_unknown_and_lasts_until_the_next_open() {
         let mut bench = Bench::new(false);
         let start = bench.start;
-        (2..4).for_each(|id| bench.submit(id, 0, Question::Change));
+        (2..4).for_each(|id| bench.submit(id, 0, RequestKind::Change));
         bench.answer(0, 2, "mismatch").unwrap_err();
         bench.dispatch.broke(0, "nonsense".to_owned(), start + SECOND);
         bench.dispatch.expire(start + SECOND);
@@ -475,14 +476,14 @@ mod tests {
     fn a_late_answer_is_no_hang() {
         let mut bench = Bench::new(true);
         let start = bench.start;
-        bench.submit(2, 0, Question::Probe);
+        bench.submit(2, 0, RequestKind::Probe);
         bench.dispatch.cancel(2);
         assert_eq!(bench.dispatch.hang(0, start + 9 * SECOND), None);
         assert!(bench.dispatch.hang(0, start + 10 * SECOND).is_some());
         assert_eq!(bench.dispatch.breaks(start + 5 * SECOND).len(), 1);
         bench.answer(0, 2, "fail").unwrap();
         assert!(bench.dispatch.breaks(start + 10 * SECOND).is_empty());
-        bench.submit(3, 0, Question::Probe);
+        bench.submit(3, 0, RequestKind::Probe);
         assert_eq!(bench.ended(), ["3 ok"]);
     }
 }

@@ -23,9 +23,9 @@ use crate::outcome::Disposition;
 use crate::store::Settings;
 use crate::target::{BoxFuture, ClientBreak, ClusterView, Malformed, NodeStatus, Reply, Target, plain_here};
 use crate::wire::{self, CallError, Cancelled, Carrier, Request, RpcStatus};
-use dispatch::{Dispatch, Exchange, Job, Rules};
+use dispatch::{Dispatch, Exchange, Job, PoolConfig};
 use pool::{Pool, Spawn};
-use protocol::{OPEN_ID, Question};
+use protocol::{OPEN_ID, RequestKind};
 
 /// The timeout of operations until a load has named its own.
 const USUAL_TIMEOUT: Duration = Duration::from_secs(2);
@@ -102,7 +102,7 @@ impl Target for Program {
     }
 
     fn carrier(&self, address: &str) -> Option<Arc<dyn Carrier>> {
-        Some(Arc::new(Line {
+        Some(Arc::new(ProgramCarrier {
             route: self.pools.as_ref().and_then(|pools| Route::to(pools, address)),
             last: Mutex::default(),
         }))
@@ -123,7 +123,7 @@ impl Target for Program {
 
 /// One of the two pools.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Side {
+enum PoolKind {
     Load,
     Status,
 }
@@ -142,7 +142,7 @@ struct Pools {
 #[derive(Debug)]
 struct Running {
     timeout: Duration,
-    /// The pools, indexed by [`Side`].
+    /// The pools, indexed by [`PoolKind`].
     pools: [Option<Arc<Pool>>; 2],
     /// The breaks of the pools that were stopped.
     earlier_breaks: Vec<ClientBreak>,
@@ -169,11 +169,11 @@ impl Pools {
             }
         }
         // One pool after the other, because the first start may compile the program.
-        for side in [Side::Load]
+        for kind in [PoolKind::Load]
             .into_iter()
-            .chain(self.has_status.then_some(Side::Status))
+            .chain(self.has_status.then_some(PoolKind::Status))
         {
-            let opened = self.pool(side).opened().await;
+            let opened = self.pool(kind).opened().await;
             opened.map_err(|what| self.not_started(&what))?;
         }
         Ok(())
@@ -225,21 +225,21 @@ impl Pools {
         lock(&self.running).pools.iter().flatten().cloned().collect()
     }
 
-    fn pool(&self, side: Side) -> Arc<Pool> {
+    fn pool(&self, kind: PoolKind) -> Arc<Pool> {
         let mut running = lock(&self.running);
         let timeout = running.timeout;
-        let pool = running.pools[side as usize].get_or_insert_with(|| Arc::new(self.new_pool(side, timeout)));
+        let pool = running.pools[kind as usize].get_or_insert_with(|| Arc::new(self.new_pool(kind, timeout)));
         Arc::clone(pool)
     }
 
-    fn new_pool(&self, side: Side, timeout: Duration) -> Pool {
+    fn new_pool(&self, kind: PoolKind, timeout: Duration) -> Pool {
         let cluster = &self.cluster;
-        let (name, processes_per_node, prefix) = match side {
-            Side::Load => ("load", PROCESSES_PER_NODE, cluster.prefix.as_slice()),
-            Side::Status => ("status", 1, [].as_slice()),
+        let (name, processes_per_node, prefix) = match kind {
+            PoolKind::Load => ("load", PROCESSES_PER_NODE, cluster.prefix.as_slice()),
+            PoolKind::Status => ("status", 1, [].as_slice()),
         };
         let mut nodes = cluster.nodes.clone();
-        if side == Side::Load && prefix.is_empty() {
+        if kind == PoolKind::Load && prefix.is_empty() {
             for node in &mut nodes {
                 node.addresses[0].clone_from(&node.endpoint);
             }
@@ -253,13 +253,13 @@ impl Pools {
             name,
             directory: self.file.here(),
         };
-        let rules = Rules {
+        let config = PoolConfig {
             nodes: nodes.len(),
             processes_per_node,
             timeout,
             cite: self.cite(),
         };
-        Pool::start(spawn, Dispatch::new(rules))
+        Pool::start(spawn, Dispatch::new(config))
     }
 }
 
@@ -288,12 +288,12 @@ impl Route {
 
 /// The equivalent of a connection to one node, for a client program.
 #[derive(Debug)]
-struct Line {
+struct ProgramCarrier {
     route: Option<Route>,
     last: Mutex<Option<Arc<Exchange>>>,
 }
 
-impl Carrier for Line {
+impl Carrier for ProgramCarrier {
     fn start(&self, request: Request, timeout: Duration, reply: wire::Reply) -> u64 {
         let now = Instant::now();
         let refuse = |reply: wire::Reply, reason: &str| {
@@ -306,22 +306,26 @@ impl Carrier for Line {
         let (pools, node) = (&route.pools, route.node);
         let id = pools.next_id.fetch_add(1, Ordering::Relaxed);
         let name = &pools.cluster.nodes[node].name;
-        let Some((question, line)) = protocol::request(id, name, &request, pools.has_status) else {
+        let Some((request_kind, line)) = protocol::request(id, name, &request, pools.has_status) else {
             return refuse(reply, "a client program has no such operation");
         };
-        let is_direct = !route.is_endpoint || (route.is_real && question == Question::Status);
+        let is_direct = !route.is_endpoint || (route.is_real && request_kind == RequestKind::Status);
         let exchange = Arc::new(Exchange::new(line));
         *lock(&self.last) = Some(Arc::clone(&exchange));
         let job = Job {
             id,
             node,
-            question,
+            request_kind,
             exchange,
             reply: Some(reply),
             // With less time left, the request would probably end as unknown.
             expires: now + timeout / 2,
         };
-        let pool = pools.pool(if is_direct { Side::Status } else { Side::Load });
+        let pool = pools.pool(if is_direct {
+            PoolKind::Status
+        } else {
+            PoolKind::Load
+        });
         pool.dispatch().submit(job, now);
         id
     }

@@ -116,28 +116,28 @@ fn not_started(error: &io::Error) -> String {
 }
 
 async fn run(shared: Arc<Shared>, stopped: watch::Receiver<bool>) {
-    let mut seats = JoinSet::new();
+    let mut slots = JoinSet::new();
     while !*stopped.borrow() {
-        for seat in seats.len()..lock(&shared.dispatch).seats() {
-            seats.spawn(keep_running(Arc::clone(&shared), seat, stopped.clone()));
+        for slot in slots.len()..lock(&shared.dispatch).slots() {
+            slots.spawn(keep_running(Arc::clone(&shared), slot, stopped.clone()));
         }
         sleep(TICK).await;
         lock(&shared.dispatch).expire(Instant::now());
     }
-    seats.join_all().await;
+    slots.join_all().await;
 }
 
 /// Keeps a process running in a slot, and restarts it when it breaks.
-async fn keep_running(shared: Arc<Shared>, seat: usize, mut stopped: watch::Receiver<bool>) {
+async fn keep_running(shared: Arc<Shared>, slot: usize, mut stopped: watch::Receiver<bool>) {
     loop {
-        match shared.start(seat) {
+        match shared.start(slot) {
             Ok((mut child, log)) => {
                 let what = tokio::select! {
-                    what = shared.serve(seat, &mut child) => Some(what),
+                    what = shared.serve(slot, &mut child) => Some(what),
                     _ = stopped.changed() => None,
                 };
                 if let Some(what) = &what {
-                    shared.broke(seat, &format!("{what}{}", log.last_lines()));
+                    shared.broke(slot, &format!("{what}{}", log.last_lines()));
                 }
                 // The process may have exited.
                 let _ = child.kill().await;
@@ -145,7 +145,7 @@ async fn keep_running(shared: Arc<Shared>, seat: usize, mut stopped: watch::Rece
                     return;
                 }
             }
-            Err(error) => shared.broke(seat, &not_started(&error)),
+            Err(error) => shared.broke(slot, &not_started(&error)),
         }
         if timeout(RESTART_PAUSE, stopped.changed()).await.is_ok() {
             return;
@@ -155,12 +155,12 @@ async fn keep_running(shared: Arc<Shared>, seat: usize, mut stopped: watch::Rece
 
 /// Each text that these methods return or take completes "the client program …".
 impl Shared {
-    fn broke(&self, seat: usize, what: &str) {
-        lock(&self.dispatch).broke(seat, format!("the client program {what}"), Instant::now());
+    fn broke(&self, slot: usize, what: &str) {
+        lock(&self.dispatch).broke(slot, format!("the client program {what}"), Instant::now());
     }
 
-    fn start(&self, seat: usize) -> io::Result<(Child, Log)> {
-        let log = Log::open(&self.spawn, seat)?;
+    fn start(&self, slot: usize) -> io::Result<(Child, Log)> {
+        let log = Log::open(&self.spawn, slot)?;
         let mut command = self.spawn.installed.run_task(&self.spawn.words);
         command
             .stdin(Stdio::piped())
@@ -174,12 +174,12 @@ impl Shared {
     }
 
     /// Serves a process until it breaks.
-    async fn serve(&self, seat: usize, child: &mut Child) -> String {
+    async fn serve(&self, slot: usize, child: &mut Child) -> String {
         let (input, output) = child.take_pipes().expect("both are pipes");
         let hang = async {
             loop {
                 sleep(TICK * 10).await;
-                if let Some(what) = lock(&self.dispatch).hang(seat, Instant::now()) {
+                if let Some(what) = lock(&self.dispatch).hang(slot, Instant::now()) {
                     return what;
                 }
             }
@@ -187,8 +187,8 @@ impl Shared {
         let read = tokio::select! {
             // Output is read first, so that a delay of this thread does not look like a hang.
             biased;
-            read = self.read(seat, BufReader::new(output)) => read,
-            never = self.write(seat, input) => match never {},
+            read = self.read(slot, BufReader::new(output)) => read,
+            never = self.write(slot, input) => match never {},
             what = hang => Err(what),
         };
         match read {
@@ -200,19 +200,19 @@ impl Shared {
         }
     }
 
-    async fn write(&self, seat: usize, mut input: ChildStdin) -> std::convert::Infallible {
-        let wake = lock(&self.dispatch).wake(seat);
+    async fn write(&self, slot: usize, mut input: ChildStdin) -> std::convert::Infallible {
+        let wake = lock(&self.dispatch).wake(slot);
         let mut outgoing = format!("{}\n", self.spawn.open).into_bytes();
         loop {
             // A write error is ignored: the process has ended or will not answer, which gives a better message.
             let _ = input.write_all(&outgoing).await;
             wake.notified().await;
-            outgoing = lock(&self.dispatch).take_outgoing(seat);
+            outgoing = lock(&self.dispatch).take_outgoing(slot);
         }
     }
 
     /// Reads answers until the end of the output.
-    async fn read(&self, seat: usize, mut output: BufReader<ChildStdout>) -> Result<(), String> {
+    async fn read(&self, slot: usize, mut output: BufReader<ChildStdout>) -> Result<(), String> {
         let invalid = |line: &str, mistake: String| format!("printed {}: {mistake}", quoted(line));
         let first = timeout(OPEN_TIMEOUT, next_line(&mut output)).await.map_err(|_| {
             format!("did not answer `open` within {OPEN_TIMEOUT:?}; end each answer with a newline, and flush standard output")
@@ -223,9 +223,9 @@ impl Shared {
         let opened = Response::parse(&line).and_then(|response| response.to_open());
         let opened = opened.map_err(|mistake| invalid(&line, mistake))?;
         let is_concurrent = opened.map_err(|error| format!("has refused `open`: {}", quoted(&error)))?;
-        lock(&self.dispatch).opened(seat, is_concurrent, Instant::now());
+        lock(&self.dispatch).opened(slot, is_concurrent, Instant::now());
         while let Some(line) = next_line(&mut output).await? {
-            let received = lock(&self.dispatch).received(seat, &line, Instant::now());
+            let received = lock(&self.dispatch).received(slot, &line, Instant::now());
             received.map_err(|mistake| invalid(&line, mistake))?;
         }
         Ok(())
@@ -270,11 +270,11 @@ struct Log {
 }
 
 impl Log {
-    fn open(spawn: &Spawn, seat: usize) -> io::Result<Log> {
+    fn open(spawn: &Spawn, slot: usize) -> io::Result<Log> {
         let file = match &spawn.logs {
             Some(directory) => {
                 fs::create_dir_all(directory)?;
-                let path = directory.join(format!("{}-{}.log", spawn.name, seat + 1));
+                let path = directory.join(format!("{}-{}.log", spawn.name, slot + 1));
                 File::options().create(true).read(true).append(true).open(path)?
             }
             None => tempfile::tempfile()?,

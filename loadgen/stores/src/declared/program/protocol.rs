@@ -19,7 +19,7 @@ const PROBE_KEY: &str = "whitewater-probe";
 
 /// The kind of a request, which decides which answers are valid.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Question {
+pub(super) enum RequestKind {
     Read,
     /// A write or a deletion.
     Change,
@@ -55,21 +55,21 @@ pub(super) fn request(
     node: &str,
     request: &Request,
     has_status: bool,
-) -> Option<(Question, String)> {
-    let (question, name, fields): (_, _, Vec<(&str, &str)>) = match request {
-        Request::Status if has_status => (Question::Status, "status", Vec::new()),
-        Request::Status => (Question::Probe, "read", vec![("key", PROBE_KEY)]),
+) -> Option<(RequestKind, String)> {
+    let (request_kind, name, fields): (_, _, Vec<(&str, &str)>) = match request {
+        Request::Status if has_status => (RequestKind::Status, "status", Vec::new()),
+        Request::Status => (RequestKind::Probe, "read", vec![("key", PROBE_KEY)]),
         Request::Call { call, .. } => match call {
-            Call::Get { key } => (Question::Read, "read", vec![("key", key)]),
-            Call::Put { key, value } => (Question::Change, "write", vec![("key", key), ("value", value)]),
-            Call::Delete { key } => (Question::Change, "delete", vec![("key", key)]),
+            Call::Get { key } => (RequestKind::Read, "read", vec![("key", key)]),
+            Call::Put { key, value } => (RequestKind::Change, "write", vec![("key", key), ("value", value)]),
+            Call::Delete { key } => (RequestKind::Change, "delete", vec![("key", key)]),
             Call::Cas { key, expected, value } => match expected {
                 Some(expected) => (
-                    Question::Swap,
+                    RequestKind::Swap,
                     "cas",
                     vec![("key", key), ("expected", expected), ("value", value)],
                 ),
-                None => (Question::Swap, "create", vec![("key", key), ("value", value)]),
+                None => (RequestKind::Swap, "create", vec![("key", key), ("value", value)]),
             },
             Call::Scan { .. } => return None,
         },
@@ -78,7 +78,7 @@ pub(super) fn request(
     let fields: Vec<String> = fields
         .map(|(name, text)| format!(r#""{name}":{}"#, json!(text)))
         .collect();
-    Some((question, format!(r#"{{"id":{id},{}}}"#, fields.join(","))))
+    Some((request_kind, format!(r#"{{"id":{id},{}}}"#, fields.join(","))))
 }
 
 /// A line of a program with an id. Each error of this type says what is wrong with the line.
@@ -90,7 +90,7 @@ pub(super) struct Response {
 
 /// A valid answer.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) enum Said {
+pub(super) enum ProgramAnswer {
     Executed(Executed),
     Report(NodeReport),
     Fail(String),
@@ -112,27 +112,27 @@ impl Response {
         if self.id != OPEN_ID {
             return Err(format!("the answer to `open` has the id {OPEN_ID}"));
         }
-        Ok(match self.to(Question::Change)? {
-            Said::Fail(error) | Said::Unknown(error) => Err(error),
+        Ok(match self.to(RequestKind::Change)? {
+            ProgramAnswer::Fail(error) | ProgramAnswer::Unknown(error) => Err(error),
             _ => Ok(self.field("concurrent", "true or false", Value::as_bool)? == Some(true)),
         })
     }
 
-    pub(super) fn to(&self, question: Question) -> Result<Said, String> {
+    pub(super) fn to(&self, request_kind: RequestKind) -> Result<ProgramAnswer, String> {
         let error = || match self.fields.get("error") {
             None | Some(Value::Null) => "the client program gave no `error`".to_owned(),
             Some(Value::String(text)) => text.clone(),
             Some(other) => other.to_string(),
         };
         let kind = self.fields.get("type").and_then(Value::as_str);
-        Ok(match (kind.unwrap_or_default(), question) {
-            ("fail", _) => Said::Fail(error()),
-            ("unknown", _) => Said::Unknown(error()),
-            ("ok", Question::Read | Question::Probe) => Said::Executed(self.value()?),
-            ("ok", Question::Change | Question::Swap) => Said::Executed(Executed::Done),
-            ("ok", Question::Status) => Said::Report(self.report()?),
-            ("mismatch", Question::Swap) => Said::Executed(Executed::Mismatch),
-            (_, Question::Swap) => return Err("`type` must be ok, mismatch, fail or unknown".to_owned()),
+        Ok(match (kind.unwrap_or_default(), request_kind) {
+            ("fail", _) => ProgramAnswer::Fail(error()),
+            ("unknown", _) => ProgramAnswer::Unknown(error()),
+            ("ok", RequestKind::Read | RequestKind::Probe) => ProgramAnswer::Executed(self.value()?),
+            ("ok", RequestKind::Change | RequestKind::Swap) => ProgramAnswer::Executed(Executed::Done),
+            ("ok", RequestKind::Status) => ProgramAnswer::Report(self.report()?),
+            ("mismatch", RequestKind::Swap) => ProgramAnswer::Executed(Executed::Mismatch),
+            (_, RequestKind::Swap) => return Err("`type` must be ok, mismatch, fail or unknown".to_owned()),
             _ => return Err("`type` must be ok, fail or unknown".to_owned()),
         })
     }
@@ -184,32 +184,33 @@ mod tests {
             value: "\\".to_owned(),
         };
         let serializable = false;
-        let (question, line) = request(7, "n1", &Request::Call { call, serializable }, true).unwrap();
+        let (request_kind, line) = request(7, "n1", &Request::Call { call, serializable }, true).unwrap();
         let expected = r#"{"id":7,"f":"cas","node":"n1","key":"a\"b","expected":"1\n2","value":"\\"}"#;
-        assert_eq!((question, line.as_str()), (Question::Swap, expected));
+        assert_eq!((request_kind, line.as_str()), (RequestKind::Swap, expected));
     }
 
     #[test]
     fn only_an_answer_that_fits_its_question_is_valid() {
-        let said = |question, rest: &str| Response::parse(&format!(r#"{{"id":2,{rest}}}"#))?.to(question);
-        let absent = said(Question::Read, r#""type":"ok","value":null,"more":1"#);
-        assert_eq!(absent, Ok(Said::Executed(Executed::Absent)));
-        for (question, rest, complaint) in [
-            (Question::Read, r#""type":"ok""#, "needs a `value`"),
-            (Question::Read, r#""type":"ok","value":5"#, "needs a `value`"),
-            (Question::Read, r#""type":"mismatch""#, "`type` must be"),
-            (Question::Change, r#""type":"mismatch""#, "`type` must be"),
-            (Question::Swap, r#""type":"info""#, "`type` must be"),
-            (Question::Swap, r#""ok":true"#, "`type` must be"),
+        let answer =
+            |request_kind, rest: &str| Response::parse(&format!(r#"{{"id":2,{rest}}}"#))?.to(request_kind);
+        let absent = answer(RequestKind::Read, r#""type":"ok","value":null,"more":1"#);
+        assert_eq!(absent, Ok(ProgramAnswer::Executed(Executed::Absent)));
+        for (request_kind, rest, complaint) in [
+            (RequestKind::Read, r#""type":"ok""#, "needs a `value`"),
+            (RequestKind::Read, r#""type":"ok","value":5"#, "needs a `value`"),
+            (RequestKind::Read, r#""type":"mismatch""#, "`type` must be"),
+            (RequestKind::Change, r#""type":"mismatch""#, "`type` must be"),
+            (RequestKind::Swap, r#""type":"info""#, "`type` must be"),
+            (RequestKind::Swap, r#""ok":true"#, "`type` must be"),
             (
-                Question::Status,
+                RequestKind::Status,
                 r#""type":"ok","role":"primary""#,
                 "`role` must be",
             ),
-            (Question::Status, r#""type":"ok","term":-1"#, "`term` must be"),
-            (Question::Change, r#""type":"ok"} {"#, "not a JSON object"),
+            (RequestKind::Status, r#""type":"ok","term":-1"#, "`term` must be"),
+            (RequestKind::Change, r#""type":"ok"} {"#, "not a JSON object"),
         ] {
-            let error = said(question, rest).unwrap_err();
+            let error = answer(request_kind, rest).unwrap_err();
             assert!(error.contains(complaint), "{rest}: {error}");
         }
         assert!(Response::parse(r#"{"id":"2","type":"ok"}"#).is_err());

@@ -40,9 +40,9 @@ pub(super) fn answer(
             )))
         }
     };
-    let answer = match packet.other_login() {
-        Some((method, salt)) if method == NATIVE_PASSWORD => packet::hide(password, salt),
-        Some((method, salt)) if method == CACHING_SHA2 => packet::hide_with_sha2(password, salt),
+    let answer = match packet.auth_switch() {
+        Some((method, salt)) if method == NATIVE_PASSWORD => packet::scramble(password, salt),
+        Some((method, salt)) if method == CACHING_SHA2 => packet::scramble_sha2(password, salt),
         Some((method, _)) if IN_CLEAR_TEXT.contains(&&*method) => in_clear_text(&method)?,
         Some((method, _)) => {
             return Err(CodecError::Settings(format!(

@@ -89,15 +89,15 @@ impl<'a> Packet<'a> {
 
     /// Whether the server offers TLS in its greeting.
     pub(super) fn offers_tls(&self) -> bool {
-        let abilities = until_zero(self.body).and_then(|(_version, rest)| {
+        let capabilities = until_zero(self.body).and_then(|(_version, rest)| {
             // Skips the thread ID, the first part of the salt, and a zero.
             rest.get(4 + 8 + 1..)?.first_chunk::<2>()
         });
-        abilities.is_some_and(|abilities| u32::from(u16::from_le_bytes(*abilities)) & TLS != 0)
+        capabilities.is_some_and(|capabilities| u32::from(u16::from_le_bytes(*capabilities)) & TLS != 0)
     }
 
     /// The authentication plugin that the server wants instead, and the salt.
-    pub(super) fn other_login(&self) -> Option<(String, &'a [u8])> {
+    pub(super) fn auth_switch(&self) -> Option<(String, &'a [u8])> {
         let (method, salt) = until_zero(self.body.strip_prefix(&[0xfe])?)?;
         Some((
             String::from_utf8_lossy(method).into_owned(),
@@ -151,7 +151,7 @@ pub(super) fn query(sql: &str, out: &mut Vec<u8>) {
 }
 
 /// The beginning of a login, which is also the request for TLS.
-pub(super) fn introduce(with_tls: bool) -> Vec<u8> {
+pub(super) fn handshake_header(with_tls: bool) -> Vec<u8> {
     let capabilities = if with_tls {
         CAPABILITIES | TLS
     } else {
@@ -166,8 +166,8 @@ pub(super) fn introduce(with_tls: bool) -> Vec<u8> {
 
 /// The answer to the greeting.
 pub(super) fn log_in(login: &Login, salt: &[u8], with_tls: bool) -> Vec<u8> {
-    let password = hide(&login.password, salt);
-    let mut body = introduce(with_tls);
+    let password = scramble(&login.password, salt);
+    let mut body = handshake_header(with_tls);
     body.extend(login.user.bytes().take_while(|byte| *byte != 0));
     body.extend_from_slice(&[0, password.len() as u8]);
     body.extend_from_slice(&password);
@@ -177,7 +177,7 @@ pub(super) fn log_in(login: &Login, salt: &[u8], with_tls: bool) -> Vec<u8> {
 }
 
 /// The password in the form of [`NATIVE_PASSWORD`]: hashed with the salt.
-pub(super) fn hide(password: &str, salt: &[u8]) -> Vec<u8> {
+pub(super) fn scramble(password: &str, salt: &[u8]) -> Vec<u8> {
     if password.is_empty() {
         return Vec::new();
     }
@@ -190,7 +190,7 @@ pub(super) fn hide(password: &str, salt: &[u8]) -> Vec<u8> {
 }
 
 /// The password in the form of [`CACHING_SHA2`], which a server can check if the user has logged in since it was started.
-pub(super) fn hide_with_sha2(password: &str, salt: &[u8]) -> Vec<u8> {
+pub(super) fn scramble_sha2(password: &str, salt: &[u8]) -> Vec<u8> {
     if password.is_empty() {
         return Vec::new();
     }
@@ -219,19 +219,19 @@ mod tests {
             \0\0\0\0\0\0\x1d\0\0\0;D$'5tk<'O7f\0mysql_native_password\0";
         assert_eq!(packet(greeting).greeting().unwrap(), b"IVU+r\"NA;D$'5tk<'O7f");
         assert_eq!(packet(b"\x0a5.5").greeting(), None);
-        let other = packet(b"\xfeed25519\0salt\0").other_login().unwrap();
+        let other = packet(b"\xfeed25519\0salt\0").auth_switch().unwrap();
         assert_eq!(other, ("ed25519".to_owned(), &b"salt"[..]));
     }
 
     #[test]
     fn a_login_hides_the_password() {
         assert_eq!(
-            hide("secret", b"IVU+r\"NA;D$'5tk<'O7f"),
+            scramble("secret", b"IVU+r\"NA;D$'5tk<'O7f"),
             [
                 189, 19, 103, 175, 38, 183, 49, 119, 65, 91, 106, 45, 160, 216, 251, 111, 246, 196, 1, 201
             ]
         );
-        assert!(hide("", b"salt").is_empty());
+        assert!(scramble("", b"salt").is_empty());
     }
 
     #[test]
@@ -268,7 +268,7 @@ mod tests {
             prop_assert_eq!((packet.body, packet.sequence, length), (&body[..], 9, out.len()));
             prop_assert_eq!(Packet::read(&out[..length - 1]), Ok(None));
             let _ = (packet.error(), packet.changed_rows(), packet.is_end(), packet.first_column());
-            let _ = (packet.greeting(), packet.other_login());
+            let _ = (packet.greeting(), packet.auth_switch());
         }
     }
 }

@@ -270,7 +270,7 @@ impl Codec for Session {
         }
         self.with_tls = true;
         greeting.sequence = greeting.sequence.wrapping_add(1);
-        packet::write(greeting.sequence, &packet::introduce(true), plain);
+        packet::write(greeting.sequence, &packet::handshake_header(true), plain);
         self.connect(&greeting, out)?;
         Ok(true)
     }

@@ -131,7 +131,7 @@ impl Session {
     }
 
     /// Takes the answer to [`ABOUT_SESSION`].
-    fn learn(&mut self, about: &[u8]) {
+    fn read_session_info(&mut self, about: &[u8]) {
         let about = String::from_utf8_lossy(about);
         let (process, level) = about.split_once(' ').unwrap_or_default();
         self.is_direct = process.parse().ok() == self.process;
@@ -294,7 +294,7 @@ impl Codec for Session {
             }
             Stage::Asking => {
                 if let Message::DataRow(row) = &message {
-                    self.learn(&message::first_column(row)?.unwrap_or_default());
+                    self.read_session_info(&message::first_column(row)?.unwrap_or_default());
                 }
                 Received::Nothing
             }

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use hosts::security::{Secret, split_login};
 
 use super::cluster;
-use super::status::Survey;
+use super::status::StatusQuery;
 use crate::call::Call;
 use crate::compat::with_text_error;
 use crate::target::Malformed;
@@ -56,7 +56,7 @@ pub(super) struct Resp {
     /// Whether `READONLY` was sent, after which a replica in a cluster serves reads.
     reads_at_replica: bool,
     /// Whether the server has answered the first pending command by refusing the connection.
-    is_turned_away: bool,
+    is_connection_refused: bool,
     pending: VecDeque<Pending>,
 }
 
@@ -80,7 +80,7 @@ enum Purpose {
     Write,
     /// `WAIT`, after a write with this result.
     Wait(Result<Vec<u8>, RpcStatus>),
-    Status(Survey),
+    Status(StatusQuery),
 }
 
 impl Resp {
@@ -93,7 +93,7 @@ impl Resp {
             address: String::new(),
             is_asking: false,
             reads_at_replica: false,
-            is_turned_away: false,
+            is_connection_refused: false,
             pending: VecDeque::new(),
         }
     }
@@ -121,7 +121,8 @@ impl Resp {
     fn answered(
         &mut self,
         Pending { number, purpose }: Pending,
-        (value, bytes): (&Value<'_>, &[u8]),
+        value: &Value<'_>,
+        bytes: &[u8],
         out: &mut Vec<u8>,
     ) -> Option<Result<Vec<u8>, RpcStatus>> {
         let result = |address: &str| match value {
@@ -147,10 +148,10 @@ impl Resp {
             (Purpose::Wait(written), _) => {
                 Some(written.and_then(|written| self.confirmed(value).map(|()| written)))
             }
-            (Purpose::Status(mut survey), _) => {
-                let status = survey.take(value, &self.address, out);
+            (Purpose::Status(mut query), _) => {
+                let status = query.take(value, &self.address, out);
                 if status.is_none() {
-                    self.expect(number, Purpose::Status(survey));
+                    self.expect(number, Purpose::Status(query));
                 }
                 status
             }
@@ -166,13 +167,13 @@ impl Resp {
                 "only {replicas} of {} confirmed the write",
                 record::format::count(wanted, "replica")
             ))),
-            Value::Error(message) => Err(not_replicated(&words_of(message))),
+            Value::Error(message) => Err(not_replicated(&error_text(message))),
             _ => Err(not_replicated("WAIT returned no number")),
         }
     }
 
     /// The error if this is what a server says to a connection that it does not accept.
-    fn turned_away(&mut self, error: &[u8]) -> Option<CodecError> {
+    fn connection_refusal(&mut self, error: &[u8]) -> Option<CodecError> {
         let advice = if error.starts_with(b"ERR max number of clients") {
             "; pass fewer --connections"
         } else if error.starts_with(b"DENIED ") {
@@ -180,8 +181,8 @@ impl Resp {
         } else {
             return None;
         };
-        self.is_turned_away = true;
-        let words = words_of(error);
+        self.is_connection_refused = true;
+        let words = error_text(error);
         Some(CodecError::Settings(format!(
             "the server refuses the connection: {words}{advice}"
         )))
@@ -209,7 +210,7 @@ impl Codec for Resp {
 
     fn request(&mut self, number: u64, request: &Request, out: &mut Vec<u8>) {
         match request {
-            Request::Status => self.expect(number, Purpose::Status(Survey::begin(out))),
+            Request::Status => self.expect(number, Purpose::Status(StatusQuery::begin(out))),
             Request::Call { call, serializable } => self.call(number, call, *serializable, out),
         }
     }
@@ -244,7 +245,7 @@ impl Codec for Resp {
         let is_refused = |first: &Pending| {
             first.number == number && !matches!(first.purpose, Purpose::Wait(_) | Purpose::Preparation)
         };
-        self.is_turned_away && self.pending.front().is_some_and(is_refused)
+        self.is_connection_refused && self.pending.front().is_some_and(is_refused)
     }
 
     with_text_error!(receive);
@@ -258,7 +259,7 @@ impl Codec for Resp {
             return Ok(None);
         };
         if let Value::Error(error) = value
-            && let Some(refused) = self.turned_away(error)
+            && let Some(refused) = self.connection_refusal(error)
         {
             return Err(refused);
         }
@@ -266,7 +267,7 @@ impl Codec for Resp {
             return match value {
                 Value::Error(reason) => Err(CodecError::Settings(format!(
                     "the server refuses the password: {}; check --token-file or the URL",
-                    words_of(reason)
+                    error_text(reason)
                 ))),
                 _ if self.selecting.is_some() => Ok(Some((length, Received::Nothing))),
                 _ => Ok(Some((length, Received::Ready))),
@@ -276,7 +277,7 @@ impl Codec for Resp {
             return match value {
                 Value::Error(reason) => Err(CodecError::Settings(format!(
                     "the server refuses database {db}: {}; {}",
-                    words_of(reason),
+                    error_text(reason),
                     if reason.starts_with(b"NOAUTH") {
                         "pass the password with --token-file"
                     } else {
@@ -289,13 +290,13 @@ impl Codec for Resp {
         let Some(pending) = self.pending.pop_front() else {
             return Err(match value {
                 Value::Error(error) => {
-                    CodecError::Closed(format!("the server ended the connection: {}", words_of(error)))
+                    CodecError::Closed(format!("the server ended the connection: {}", error_text(error)))
                 }
                 _ => CodecError::protocol("the server sent an answer without a request"),
             });
         };
         let number = pending.number;
-        let meaning = match self.answered(pending, (&value, &received[..length]), out) {
+        let meaning = match self.answered(pending, &value, &received[..length], out) {
             Some(result) => Received::Result { number, result },
             None => Received::Nothing,
         };
@@ -304,7 +305,7 @@ impl Codec for Resp {
 }
 
 /// The text of an error. The error for an unknown command repeats its arguments, which are left out: they may be a password.
-fn words_of(error: &[u8]) -> String {
+fn error_text(error: &[u8]) -> String {
     let text = String::from_utf8_lossy(error);
     let words = text.split(", with args beginning with").next();
     words.unwrap_or_default().to_owned()
@@ -312,7 +313,7 @@ fn words_of(error: &[u8]) -> String {
 
 /// An error of the node at `address`.
 fn refusal(error: &[u8], address: &str) -> RpcStatus {
-    let words = words_of(error);
+    let words = error_text(error);
     let advice = if words.to_lowercase().contains("getex") {
         "; linearizable reads are sent as GETEX (Redis 6.2), and those of --reads serializable as GET"
     } else {

@@ -19,13 +19,13 @@ const NOT_SERVING: [&str; 4] = ["NOAUTH", "BUSY", "LOADING", "MASTERDOWN"];
 
 /// A request for the status, whose last command has no answer yet.
 #[derive(Debug)]
-pub(super) struct Survey {
-    asked: Question,
+pub(super) struct StatusQuery {
+    asked: StatusCommand,
     text: String,
 }
 
 #[derive(Debug, Clone, Copy)]
-enum Question {
+enum StatusCommand {
     Info,
     Hello,
     Ping,
@@ -33,11 +33,11 @@ enum Question {
     Id,
 }
 
-impl Survey {
-    pub(super) fn begin(out: &mut Vec<u8>) -> Survey {
+impl StatusQuery {
+    pub(super) fn begin(out: &mut Vec<u8>) -> StatusQuery {
         command(&["INFO"], out);
-        Survey {
-            asked: Question::Info,
+        StatusQuery {
+            asked: StatusCommand::Info,
             text: String::new(),
         }
     }
@@ -51,32 +51,33 @@ impl Survey {
     ) -> Option<Result<Vec<u8>, RpcStatus>> {
         if let Value::Error(error) = answer {
             let error = String::from_utf8_lossy(error);
-            if matches!(self.asked, Question::Ping) || NOT_SERVING.iter().any(|code| error.starts_with(code))
+            if matches!(self.asked, StatusCommand::Ping)
+                || NOT_SERVING.iter().any(|code| error.starts_with(code))
             {
                 return Some(Err(RpcStatus::of_store(error)));
             }
         }
         let (next, words): (_, &[&str]) = match (self.asked, answer) {
-            (Question::Info, Value::Error(_)) => (Question::Hello, &["HELLO", "2"]),
-            (Question::Hello, Value::Error(_)) => (Question::Ping, &["PING"]),
-            (Question::Info | Question::Hello | Question::Ping, about) => {
+            (StatusCommand::Info, Value::Error(_)) => (StatusCommand::Hello, &["HELLO", "2"]),
+            (StatusCommand::Hello, Value::Error(_)) => (StatusCommand::Ping, &["PING"]),
+            (StatusCommand::Info | StatusCommand::Hello | StatusCommand::Ping, about) => {
                 self.text = match about {
                     Value::Array(fields) => from_hello(fields, address),
                     _ => text(about),
                 };
                 match mode(&self.text) {
-                    "cluster" => (Question::Slots, &["CLUSTER", "SLOTS"]),
+                    "cluster" => (StatusCommand::Slots, &["CLUSTER", "SLOTS"]),
                     "sentinel" => return Some(Err(sentinel(&self.text))),
                     _ => return Some(Ok(self.body())),
                 }
             }
-            (Question::Slots, slots) => {
+            (StatusCommand::Slots, slots) => {
                 for shard in list(slots).iter().filter_map(|range| shard_line(range, address)) {
                     self.text += &shard;
                 }
-                (Question::Id, &["CLUSTER", "MYID"])
+                (StatusCommand::Id, &["CLUSTER", "MYID"])
             }
-            (Question::Id, id) => {
+            (StatusCommand::Id, id) => {
                 let id = short(&text(id));
                 let name = if id.is_empty() { address } else { &id };
                 // If a field occurs twice, the first line counts.
@@ -234,12 +235,12 @@ mod tests {
 
     /// The result after these answers, of which the last one must end the status query.
     fn after(answers: &[Value<'_>]) -> Result<Vec<u8>, String> {
-        let mut survey = Survey::begin(&mut Vec::new());
+        let mut query = StatusQuery::begin(&mut Vec::new());
         let (last, earlier) = answers.split_last().unwrap();
         for answer in earlier {
-            assert_eq!(survey.take(answer, "seed:1", &mut Vec::new()), None);
+            assert_eq!(query.take(answer, "seed:1", &mut Vec::new()), None);
         }
-        let result = survey.take(last, "seed:1", &mut Vec::new()).unwrap();
+        let result = query.take(last, "seed:1", &mut Vec::new()).unwrap();
         result.map_err(|error| error.message)
     }
 

@@ -48,7 +48,7 @@ const COMPLAINTS: [&str; 18] = [
 ];
 /// The fields of a JSON line that come first, and those that explain nothing.
 const LEADING_FIELDS: [&str; 5] = ["level", "msg", "message", "error", "err"];
-const DULL_FIELDS: [&str; 6] = ["ts", "t", "time", "timestamp", "caller", "stacktrace"];
+const IGNORED_FIELDS: [&str; 6] = ["ts", "t", "time", "timestamp", "caller", "stacktrace"];
 
 /// What a node or a command has printed, without stack frames and usage texts.
 #[derive(Debug, Default)]
@@ -94,9 +94,9 @@ impl Log {
                 && ["at ", "File \"", "... ", "^"]
                     .iter()
                     .any(|start| text.starts_with(start));
-            let is_dull = text.is_empty() || is_frame || (is_usage && severity < Severity::Complaint);
+            let is_noise = text.is_empty() || is_frame || (is_usage && severity < Severity::Complaint);
             is_usage |= text.to_lowercase().starts_with("usage:") || text.starts_with("Usage of ");
-            if !is_dull {
+            if !is_noise {
                 lines.push(Line { text, severity });
             }
         }
@@ -222,7 +222,7 @@ fn readable(line: &str) -> String {
             .as_str()
             .map_or_else(|| value.to_string(), |text| text.replace('\n', " "))
     };
-    fields.retain(|name, _| !DULL_FIELDS.contains(&name.as_str()));
+    fields.retain(|name, _| !IGNORED_FIELDS.contains(&name.as_str()));
     let mut parts: Vec<String> = LEADING_FIELDS
         .iter()
         .filter_map(|name| fields.remove(*name))

@@ -275,7 +275,7 @@ impl<R> Core<R> {
             }
             Stream::Open(open) => {
                 self.active -= 1;
-                if self.is_unseen(&open) && !open.changes_table {
+                if self.is_unwritten(&open) && !open.changes_table {
                     self.unsend(id, open.from);
                     Cancelled::NotSent
                 } else {
@@ -335,7 +335,7 @@ impl<R> Core<R> {
             match stream {
                 Stream::Ended => {}
                 Stream::Waiting { reply, .. } => sink.done(reply, Err(CallError::not_sent(reason))),
-                Stream::Open(open) if self.is_unseen(&open) => {
+                Stream::Open(open) if self.is_unwritten(&open) => {
                     sink.done(open.reply, Err(CallError::not_sent(reason)));
                 }
                 Stream::Open(open) => sink.done(open.reply, Err(CallError::lost(reason))),
@@ -356,7 +356,7 @@ impl<R> Core<R> {
     }
 
     /// Whether none of the request's bytes were written.
-    fn is_unseen(&self, open: &Open<R>) -> bool {
+    fn is_unwritten(&self, open: &Open<R>) -> bool {
         self.written_before + self.written as u64 <= open.from
     }
 

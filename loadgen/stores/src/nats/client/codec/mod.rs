@@ -33,7 +33,7 @@ pub(super) const FORBIDDEN: &str = "forbidden";
 /// Replicas of a bucket, unless the settings say otherwise. Only a single server has fewer.
 const REPLICAS: u8 = 3;
 /// The request number for the codec's own requests, whose results no caller waits for.
-const NOBODY: u64 = u64::MAX;
+const INTERNAL_REQUEST: u64 = u64::MAX;
 
 /// One connection.
 #[derive(Debug)]
@@ -312,7 +312,7 @@ impl Nats {
             Err(unknown) => Some(Err(RpcStatus::of_store(unknown))),
         };
         match result {
-            Some(result) if number != NOBODY => Received::Result { number, result },
+            Some(result) if number != INTERNAL_REQUEST => Received::Result { number, result },
             _ => Received::Nothing,
         }
     }
@@ -424,7 +424,7 @@ impl Nats {
         if matches!(code, NO_RESPONDERS | STREAM_NOT_FOUND) {
             self.refused += 1;
             if self.refused.is_power_of_two() {
-                self.find_bucket(NOBODY, out);
+                self.find_bucket(INTERNAL_REQUEST, out);
             }
         }
         let is_written = matches!(step, Step::Write | Step::Replace(..));

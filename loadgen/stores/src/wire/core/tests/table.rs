@@ -85,7 +85,8 @@ impl Table {
     }
 }
 
-fn size_of((name, value): &(String, String)) -> usize {
+fn size_of(field: &(String, String)) -> usize {
+    let (name, value) = field;
     name.len() + value.len() + 32
 }
 
