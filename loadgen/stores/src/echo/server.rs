@@ -4,7 +4,6 @@
 use std::convert::Infallible;
 use std::future::{Future, ready};
 use std::net::Ipv4Addr;
-use std::pin::Pin;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::task::{Context, Poll};
 
@@ -49,26 +48,24 @@ pub enum EchoServerError {
 }
 
 /// Serves on `port` of 127.0.0.1 (0: any free port) until `stop`. Calls `listening` with the actual port once it listens.
-pub fn serve_echo(
+pub async fn serve_echo(
     port: u16,
-    listening: fn(u16),
-    stop: Pin<Box<dyn Future<Output = ()>>>,
-) -> Pin<Box<dyn Future<Output = Result<(), EchoServerError>>>> {
-    Box::pin(async move {
-        let failed = |source| EchoServerError::Listen { port, source };
-        let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, port))
-            .await
-            .map_err(failed)?;
-        listening(listener.local_addr().map_err(failed)?.port());
-        // With Nagle's algorithm, the end of an answer would wait until its beginning is acknowledged, and so for the next
-        // request.
-        let incoming = TcpIncoming::from(listener).with_nodelay(Some(true));
-        tonic::transport::Server::builder()
-            .add_service(EchoService::default())
-            .serve_with_incoming_shutdown(incoming, stop)
-            .await?;
-        Ok(())
-    })
+    listening: impl FnOnce(u16),
+    stop: impl Future<Output = ()>,
+) -> Result<(), EchoServerError> {
+    let failed = |source| EchoServerError::Listen { port, source };
+    let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, port))
+        .await
+        .map_err(failed)?;
+    listening(listener.local_addr().map_err(failed)?.port());
+    // With Nagle's algorithm, the end of an answer would wait until its beginning is acknowledged, and so for the next
+    // request.
+    let incoming = TcpIncoming::from(listener).with_nodelay(Some(true));
+    tonic::transport::Server::builder()
+        .add_service(EchoService::default())
+        .serve_with_incoming_shutdown(incoming, stop)
+        .await?;
+    Ok(())
 }
 
 #[derive(Debug, Clone, Default)]
