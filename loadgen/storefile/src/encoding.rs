@@ -2,6 +2,14 @@
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
+
+/// All but the unreserved characters of RFC 3986.
+const ESCAPED_IN_URL: &AsciiSet = &NON_ALPHANUMERIC
+    .remove(b'-')
+    .remove(b'.')
+    .remove(b'_')
+    .remove(b'~');
 
 /// How the value of a placeholder is written.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -57,13 +65,8 @@ impl Encoding {
     pub fn apply(self, text: &str) -> String {
         match self {
             Encoding::Base64 => STANDARD.encode(text),
-            Encoding::Hex => text
-                .bytes()
-                .flat_map(|byte| digits(byte, b"0123456789abcdef"))
-                .collect(),
-            Encoding::Url => percent_encoded(text, |byte| {
-                byte.is_ascii_alphanumeric() || b"-._~".contains(&byte)
-            }),
+            Encoding::Hex => text.bytes().flat_map(hex_digits).collect(),
+            Encoding::Url => utf8_percent_encode(text, ESCAPED_IN_URL).collect(),
             Encoding::Json => {
                 let quoted = serde_json::Value::from(text).to_string();
                 quoted[1..quoted.len() - 1].to_owned()
@@ -74,22 +77,8 @@ impl Encoding {
     }
 }
 
-/// Percent-encodes all bytes but those that stay, which must be ASCII.
-pub fn percent_encoded(text: &str, stays: fn(u8) -> bool) -> String {
-    let mut encoded = String::with_capacity(text.len());
-    for byte in text.bytes() {
-        if stays(byte) {
-            encoded.push(char::from(byte));
-        } else {
-            encoded.push('%');
-            encoded.extend(digits(byte, b"0123456789ABCDEF"));
-        }
-    }
-    encoded
-}
-
-fn digits(byte: u8, alphabet: &[u8; 16]) -> [char; 2] {
-    [byte >> 4, byte & 15].map(|half| char::from(alphabet[usize::from(half)]))
+fn hex_digits(byte: u8) -> [char; 2] {
+    [byte >> 4, byte & 15].map(|half| char::from(b"0123456789abcdef"[usize::from(half)]))
 }
 
 #[cfg(test)]

@@ -2,10 +2,25 @@
 
 use std::collections::BTreeMap;
 
+use percent_encoding::{AsciiSet, CONTROLS, utf8_percent_encode};
 use serde_json::Value;
-use storefile::encoding::{self, Encoding, percent_encoded};
+use storefile::encoding::{self, Encoding};
 use storefile::model::{Exchange, Text};
 use storefile::template::{Piece, pieces};
+
+/// The ASCII characters that are not allowed in a path or a query.
+const ESCAPED_IN_PATH: &AsciiSet = &CONTROLS
+    .add(b' ')
+    .add(b'"')
+    .add(b'#')
+    .add(b'<')
+    .add(b'>')
+    .add(b'\\')
+    .add(b'^')
+    .add(b'`')
+    .add(b'{')
+    .add(b'|')
+    .add(b'}');
 
 /// Gives the value of a placeholder, by its name without encodings.
 pub type Values<'a> = &'a (dyn Fn(&str) -> Option<String> + Sync);
@@ -66,8 +81,8 @@ pub(super) fn write(
     out: &mut Vec<u8>,
 ) -> Result<bool, String> {
     let (method, path) = method_and_path(exchange);
-    let is_in_url = |byte: u8| byte.is_ascii_graphic() && !b"\"#<>\\^`{|}".contains(&byte);
-    let path = percent_encoded(&fill(path, Place::Url, values)?, is_in_url);
+    let path = fill(path, Place::Url, values)?;
+    let path = utf8_percent_encode(&path, ESCAPED_IN_PATH);
     let (body, content_type) = body(exchange, values)?;
 
     let mut headers = vec![("Host", common.host.to_owned())];
@@ -87,7 +102,7 @@ pub(super) fn write(
 
     out.extend_from_slice(format!("{method} {path} HTTP/1.1\r\n").as_bytes());
     for (name, value) in &headers {
-        let value = percent_encoded(value, |byte| byte == b' ' || byte.is_ascii_graphic());
+        let value = utf8_percent_encode(value, CONTROLS);
         out.extend_from_slice(format!("{name}: {value}\r\n").as_bytes());
     }
     out.extend_from_slice(b"\r\n");
