@@ -9,7 +9,7 @@
 //! | `store.yaml` | its ports, settings, files and commands | |
 //! | `client` | its protocol: a [`Target`], with a [`wire::Codec`] unless it speaks gRPC | `client: { builtin: NAME }` |
 //! | `mod` | the `Dialect` of its URLs, for [`endpoints`] | |
-//! | `mod`, `observe` | what else is asked of its nodes: probes, samples, whether the cluster has settled, the settings in force | `observer: NAME` |
+//! | `mod`, `observe` | probes and samples of nodes, whether the cluster has settled, the settings in force | `observer: NAME` |
 //! | `guarantees` | what its manual guarantees, where that has to be computed from settings | `guarantees_of: NAME` |
 //!
 //! | | how a node is observed |

@@ -25,8 +25,8 @@ pub struct Episodes {
     /// `false` if the store has timeouts that are much shorter than its failover time `T`. No slow links or disks are then drawn as a
     /// background, and only delays of up to 50 ms have to be harmless, instead of `T`/4.
     pub survives_delays: bool,
-    /// For a store that cannot serve with just any majority, such as one that promotes only its synchronous standby: how long all nodes have
-    /// to be available before it can lose one again. Episodes and the measurement of `T` wait that long, and after a shorter time, no
+    /// For a store that cannot serve with just any majority, such as one that promotes only its synchronous standby: how long all nodes
+    /// have to be available before it can lose one again. Episodes and the measurement of `T` wait that long, and after a shorter time, no
     /// failover is due.
     pub settle_time: Option<Text>,
 }

@@ -68,7 +68,8 @@ pub struct Definition {
     pub lists: BTreeMap<String, Spanned<List>>,
     /// How a node starts.
     pub node: Spanned<Node>,
-    /// What forms the cluster or creates a table, once all nodes are ready: a command, or the fields below. It is repeated until it succeeds.
+    /// What forms the cluster or creates a table, once all nodes are ready: a command, or the fields below. It is repeated until it
+    /// succeeds.
     pub setup: Option<Spanned<Setup>>,
     /// What differs when `loadgen` starts the nodes.
     pub loadgen: Option<Load>,
@@ -92,8 +93,8 @@ pub struct Definition {
     pub recovers_within: Option<Spanned<String>>,
     /// `false` if the store does not go on by itself while a node is away. Writes then have to succeed only while no node is away.
     pub failover: Option<bool>,
-    /// The most nodes that vote, if further ones only stand by. `chaos` refuses a larger cluster, since its checks count every node towards a
-    /// majority.
+    /// The most nodes that vote, if further ones only stand by. `chaos` refuses a larger cluster, since its checks count every node towards
+    /// a majority.
     pub max_voters: Option<std::num::NonZeroU32>,
     /// The sizes and settings that `faults: { episodes: 1 }` and `chaos hunt` draw from.
     #[serde(default)]

@@ -1,7 +1,7 @@
 //! MariaDB Galera Cluster.
 //!
-//! Every node takes writes, so there is no leader, and there are no terms. An index is a position in the order of all writes. A node that waits
-//! for a majority counts as a candidate.
+//! Every node takes writes, so there is no leader, and there are no terms. An index is a position in the order of all writes. A node that
+//! waits for a majority counts as a candidate.
 //!
 //! Faults between nodes need network namespaces: nodes tell each other the addresses on which they listen.
 

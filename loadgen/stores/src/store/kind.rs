@@ -121,8 +121,8 @@ pub trait StoreKind: fmt::Debug + Send + Sync {
         None
     }
 
-    /// Files to write before a node is started for the first time. If there are any, its data directory is created as well. By default, they
-    /// are those that the load generator writes.
+    /// Files to write before a node is started for the first time. If there are any, its data directory is created as well. By default,
+    /// they are those that the load generator writes.
     fn files(&self, plan: &Plan, node: usize) -> Vec<(PathBuf, String)> {
         launch(&*self.target()).files(plan, node)
     }

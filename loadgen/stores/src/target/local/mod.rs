@@ -145,7 +145,8 @@ impl LocalCluster {
     ///
     /// # Errors
     /// Fails if the target does not support local clusters, a program is missing, a directory cannot be created or is not
-    /// empty, a node exits, or the cluster is not ready within half a minute (two minutes for PostgreSQL and Galera). Nothing is left running then.
+    /// empty, a node exits, or the cluster is not ready within half a minute (two minutes for PostgreSQL and Galera). Nothing is left
+    /// running then.
     pub async fn start(target: Arc<dyn Target>, options: &LocalOptions) -> Result<LocalCluster, LocalError> {
         let mut starts = 1;
         loop {

@@ -1,8 +1,8 @@
 //! The process supervisor of a cluster: a thread that starts the nodes, monitors them and cleans up after them.
 //!
-//! It is a thread because Linux kills child processes when the *thread* that started them ends (`PR_SET_PDEATHSIG`, see
+//! The supervisor is a thread because Linux kills child processes when the *thread* that started them ends (`PR_SET_PDEATHSIG`, see
 //! `loadgen node-exec`). So their parent must live exactly as long as the cluster, whichever thread the caller is on.
-//! It also allows dropping a cluster without a runtime.
+//! A thread also allows dropping a cluster without a runtime.
 //!
 //! After the supervisor was stopped or dropped, all its processes are gone and reaped, and a temporary directory is removed. It never
 //! restarts a process.
@@ -207,7 +207,8 @@ impl Children {
         Ok(())
     }
 
-    /// Kills all children with their descendants, and reaps them. A graceful stop is slow: etcd waits seconds for its clients to disconnect.
+    /// Kills all children with their descendants, and reaps them. A graceful stop is slow: etcd waits seconds for its clients to
+    /// disconnect.
     fn end(&mut self) {
         let Some(runtime) = &self.runtime else { return };
         runtime.block_on(async {

@@ -14,7 +14,8 @@
 //! * All nodes accept all operations. A value may have almost 1 MiB (`jute.maxbuffer`); a node closes the connection on
 //!   which it receives a longer one.
 //!
-//! `?chroot=a/b` keeps the keys below `/a/b`, which is created if it is missing. Any other setting is one of the server's configuration file, for a local cluster: `?forceSync=no`.
+//! `?chroot=a/b` keeps the keys below `/a/b`, which is created if it is missing. Any other setting is one of the server's configuration
+//! file, for a local cluster: `?forceSync=no`.
 
 mod errors;
 mod message;
