@@ -5,9 +5,9 @@ use hosts::yaml::{Location, Problem, nearest};
 use super::Check;
 use crate::model::Text;
 use crate::options::VALUE_WORDS;
-use crate::{ARGUMENTS, Passed, encoding, template};
+use crate::{ARGUMENTS, PassedSetting, encoding, template};
 
-/// What is known where a text is used. Each scope has the placeholders of those before it.
+/// What is known where a text is used. Each scope has the placeholders of the scopes before it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Scope {
     /// The settings: for operations on keys, which go to any node.
@@ -91,7 +91,8 @@ impl<'a> Check<'a> {
                 .iter()
                 .filter(|text| template::whole(text) != Some(VALUE_WORDS));
             for text in options.each.iter().chain(arguments) {
-                for name in template::names(text).filter(|name| Passed::default().placeholder(name).is_none())
+                for name in
+                    template::names(text).filter(|name| PassedSetting::default().placeholder(name).is_none())
                 {
                     let place = self.source.find(text.location(), &format!("{{{name}}}"));
                     self.one_of(
@@ -146,7 +147,7 @@ impl<'a> Check<'a> {
     fn words(&mut self, words: &[Text], scope: Scope) {
         for word in words {
             let is_whole = template::whole(word).is_some();
-            self.check_placeholders(word, word.location(), (scope, &[]), is_whole);
+            self.check_placeholders(word, word.location(), scope, &[], is_whole);
         }
     }
 
@@ -156,14 +157,15 @@ impl<'a> Check<'a> {
 
     /// Checks a text that begins at `place`, and may have the placeholders of `scope` and the `further` ones.
     pub(super) fn template(&mut self, text: &str, place: Option<Location>, scope: Scope, further: &[String]) {
-        self.check_placeholders(text, place, (scope, further), false);
+        self.check_placeholders(text, place, scope, further, false);
     }
 
     fn check_placeholders(
         &mut self,
         text: &str,
         start: Option<Location>,
-        (scope, further): (Scope, &[String]),
+        scope: Scope,
+        further: &[String],
         is_whole: bool,
     ) {
         let further = &[further, &self.of_target].concat();
@@ -221,7 +223,7 @@ impl<'a> Check<'a> {
         })
     }
 
-    /// The name of a setting may end like an encoding.
+    /// The name of a placeholder without its encodings. The full name is tried first, because a setting's name may end like an encoding.
     fn without_encodings<'n>(&self, written: &'n str) -> &'n str {
         match self.scope_of(written) {
             Some(_) => written,
@@ -239,7 +241,7 @@ impl<'a> Check<'a> {
         inner.chain([self.own_scope(name)?]).max()
     }
 
-    /// The same, without regard to the placeholders within a list or a choice.
+    /// Like `scope_of`, but without regard to the placeholders within a list or a choice.
     fn own_scope(&self, name: &str) -> Option<Scope> {
         let file = self.file;
         let (head, rest) = name.split_once('.').unwrap_or((name, ""));
@@ -274,7 +276,7 @@ impl<'a> Check<'a> {
         }
     }
 
-    /// Whether it may stand for several arguments, or for none.
+    /// Whether a placeholder may stand for several arguments, or for none.
     fn is_arguments(&self, name: &str) -> bool {
         self.is_only_arguments(name)
             || self
@@ -284,7 +286,7 @@ impl<'a> Check<'a> {
                 .is_some_and(|options| !options.arguments.is_empty())
     }
 
-    /// Whether it has no value as a text.
+    /// Whether a placeholder stands only for arguments, and cannot be used inside a text.
     fn is_only_arguments(&self, name: &str) -> bool {
         name == ARGUMENTS
             || self.file.lists.get(name).is_some_and(|list| list.each.is_none())

@@ -19,7 +19,7 @@ pub struct Guarantee {
     pub after: Option<Spanned<Cause>>,
     /// The nodes that a `kill`, `power-loss` or `restart` has to hit; by default, any one.
     #[serde(default)]
-    pub of: Hit,
+    pub of: AffectedNodes,
     /// What the manual says, in one sentence, for reports.
     pub says: Option<String>,
     /// The address of the page that says it.
@@ -30,7 +30,7 @@ pub struct Guarantee {
 #[derive(Debug, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Holds {
-    /// In one sentence.
+    /// The guarantee, in one sentence.
     pub says: String,
     /// The address of the page that says it.
     pub source: String,
@@ -67,14 +67,15 @@ pub enum Cause {
 /// The nodes that have to lose a write for the cluster to lose it.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
-pub enum Hit {
-    /// Any one.
+#[serde(rename = "Hit")]
+pub enum AffectedNodes {
+    /// Any one node.
     #[default]
     Any,
-    /// One that leads afterwards.
+    /// A node that leads afterwards.
     Leader,
-    /// A majority.
+    /// A majority of the nodes.
     Majority,
-    /// All.
+    /// All nodes.
     All,
 }

@@ -19,7 +19,7 @@ use serde::Deserialize;
 
 pub use client::{BUILTIN_CLIENTS, Client, Operation};
 pub use episodes::Episodes;
-pub use guarantee::{Anomaly, Cause, Guarantee, Hit, Holds};
+pub use guarantee::{AffectedNodes, Anomaly, Cause, Guarantee, Holds};
 pub use http::{Decoding, Exchange, Extraction, Http, Meaning, Purpose, Rule, Statuses};
 pub use load::Load;
 pub use node::{List, Members, Network, Node, Ready};
@@ -57,7 +57,7 @@ pub struct Definition {
     /// Placeholders that pass further settings on to the store, by the names in its own manual.
     #[serde(default)]
     pub options: BTreeMap<String, Spanned<Options>>,
-    /// The names that `options` do not take, because the file sets them, in any case of letters.
+    /// The names that `options` do not take, because the file sets them. Case is ignored.
     #[serde(default)]
     pub reserved: Vec<String>,
     /// Placeholders that depend on a condition, such as a line for all nodes but the first.
@@ -68,7 +68,8 @@ pub struct Definition {
     pub lists: BTreeMap<String, Spanned<List>>,
     /// How a node starts.
     pub node: Spanned<Node>,
-    /// What forms the cluster or creates a table, once all nodes are ready: a command, or the fields below. It is repeated until it succeeds.
+    /// What forms the cluster or creates a table, once all nodes are ready: a command, or the fields below. It is repeated until it
+    /// succeeds.
     pub setup: Option<Spanned<Setup>>,
     /// What differs when `loadgen` starts the nodes.
     pub loadgen: Option<Load>,
@@ -90,10 +91,10 @@ pub struct Definition {
     pub guarantees: Vec<Spanned<Guarantee>>,
     /// The usual time from the loss of the leader to the next acknowledged write, at most. By default, a run measures it.
     pub recovers_within: Option<Spanned<String>>,
-    /// `false` if the store does not go on by itself while a node is away. Writes then have to succeed only while no node is.
+    /// `false` if the store does not go on by itself while a node is away. Writes then have to succeed only while no node is away.
     pub failover: Option<bool>,
-    /// The most nodes that vote, if further ones only stand by. `chaos` refuses a larger cluster, since its checks count every node towards a
-    /// majority.
+    /// The most nodes that vote, if further ones only stand by. `chaos` refuses a larger cluster, since its checks count every node towards
+    /// a majority.
     pub max_voters: Option<std::num::NonZeroU32>,
     /// The sizes and settings that `faults: { episodes: 1 }` and `chaos hunt` draw from.
     #[serde(default)]

@@ -18,11 +18,11 @@ pub(crate) struct Builtin {
     pub(crate) file: &'static LazyLock<&'static StoreFile>,
     /// `client: { builtin: NAME }`, and the target `NAME://`.
     pub(crate) client: fn() -> Arc<dyn Target>,
-    /// The URLs of its own tools.
+    /// The URL syntax of the store's own tools.
     pub(crate) dialect: &'static Dialect,
     /// `observer: NAME`.
     pub(crate) inspector: &'static dyn Inspector,
-    /// `guarantees_of: NAME`, unless its file says all.
+    /// `guarantees_of: NAME`, unless the store file states all guarantees.
     pub(crate) manual: Option<&'static Manual>,
 }
 
@@ -32,7 +32,7 @@ pub(crate) static ALL: &[Builtin] = &[
         file: &etcd::FILE,
         client: || Arc::new(etcd::client::Etcd),
         dialect: &etcd::DIALECT,
-        inspector: &etcd::Members,
+        inspector: &etcd::EtcdInspector,
         manual: None,
     },
     Builtin {
@@ -40,7 +40,7 @@ pub(crate) static ALL: &[Builtin] = &[
         file: &redis::FILE,
         client: || Arc::new(redis::client::Redis::REDIS),
         dialect: &redis::DIALECT,
-        inspector: &redis::Servers,
+        inspector: &redis::RedisInspector,
         manual: Some(&redis::MANUAL),
     },
     Builtin {
@@ -48,7 +48,7 @@ pub(crate) static ALL: &[Builtin] = &[
         file: &redis::VALKEY_FILE,
         client: || Arc::new(redis::client::Redis::VALKEY),
         dialect: &redis::VALKEY_DIALECT,
-        inspector: &redis::Servers,
+        inspector: &redis::RedisInspector,
         manual: Some(&redis::VALKEY_MANUAL),
     },
     Builtin {
@@ -56,7 +56,7 @@ pub(crate) static ALL: &[Builtin] = &[
         file: &postgres::FILE,
         client: || Arc::new(postgres::client::Postgres::DEFAULT),
         dialect: &postgres::DIALECT,
-        inspector: &postgres::Patronis,
+        inspector: &postgres::PatroniInspector,
         manual: Some(&postgres::MANUAL),
     },
     Builtin {
@@ -64,7 +64,7 @@ pub(crate) static ALL: &[Builtin] = &[
         file: &galera::FILE,
         client: || Arc::new(galera::client::Galera::DEFAULT),
         dialect: &galera::DIALECT,
-        inspector: &galera::Nodes,
+        inspector: &galera::GaleraInspector,
         manual: Some(&galera::MANUAL),
     },
     Builtin {
@@ -72,7 +72,7 @@ pub(crate) static ALL: &[Builtin] = &[
         file: &nats::FILE,
         client: || Arc::new(nats::client::Nats::default()),
         dialect: &nats::DIALECT,
-        inspector: &nats::Servers,
+        inspector: &nats::NatsInspector,
         manual: Some(&nats::MANUAL),
     },
     Builtin {
@@ -80,7 +80,7 @@ pub(crate) static ALL: &[Builtin] = &[
         file: &zookeeper::FILE,
         client: || Arc::new(zookeeper::client::Zookeeper::default()),
         dialect: &zookeeper::DIALECT,
-        inspector: &zookeeper::Ensemble,
+        inspector: &zookeeper::ZookeeperInspector,
         manual: Some(&zookeeper::MANUAL),
     },
 ];
@@ -89,7 +89,7 @@ pub(crate) fn named(name: &str) -> Option<&'static Builtin> {
     ALL.iter().find(|store| store.name == name)
 }
 
-/// Their names.
+/// The names of the built-in stores.
 pub fn names() -> Vec<&'static str> {
     ALL.iter().map(|store| store.name).collect()
 }
@@ -99,12 +99,12 @@ pub fn file(name: &str) -> Option<&'static StoreFile> {
     named(name).map(|store| **store.file)
 }
 
-/// The text of that file. It needs no other file, so a copy works anywhere.
+/// The text of a built-in store's file. It needs no other file, so a copy works anywhere.
 pub fn text(name: &str) -> Option<&'static str> {
     file(name).map(|file| file.text.as_str())
 }
 
-/// Whether a file is one of theirs, which the user has not written and cannot open.
+/// Whether a file belongs to a built-in store, so that the user has not written it and cannot open it.
 pub(crate) fn has(other: &StoreFile) -> bool {
     file(&other.name).is_some_and(|file| file.path == other.path && file.text == other.text)
 }

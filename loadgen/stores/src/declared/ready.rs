@@ -1,4 +1,4 @@
-//! The signs that a node of a store file has started.
+//! The readiness checks for a node of a store file.
 
 use std::fs::File;
 use std::io::{BufRead, BufReader, Seek, SeekFrom};
@@ -16,15 +16,15 @@ use super::{Launcher, parts};
 use crate::store::{ProbeConnection, Protocol, SAMPLE_TIMEOUT};
 use crate::target::{Plan, Started};
 
-/// The time for one request or command of `ready`. One that hangs is tried again.
+/// The time for one request or command of `ready`. An attempt that hangs is tried again.
 const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(10);
 
 impl Launcher {
-    /// Looks once whether a node is ready, and says what is missing.
+    /// Checks once whether a node is ready, and says what is missing.
     ///
     /// After a restart, any of its ports will do unless the file says otherwise. Many stores serve only with a quorum, which another fault
-    /// may withhold, and such a node has not failed to start.
-    pub(super) async fn check_signs(
+    /// may prevent, and such a node has not failed to start.
+    pub(super) async fn check_readiness(
         &self,
         plan: &Plan,
         node: usize,
@@ -41,7 +41,7 @@ impl Launcher {
             found.iter().any(fits)
         };
         let probed = self.probed_ports(plan.seats.len());
-        if !probed.is_empty() && ready.is_none_or(|ready| !ready.has_sign()) {
+        if !probed.is_empty() && ready.is_none_or(|ready| !ready.has_check()) {
             for (number, protocol) in probed {
                 let (name, port) = (ports[number].name, node_spec.ports[number]);
                 let address = format!("127.0.0.1:{port}");
@@ -51,7 +51,7 @@ impl Launcher {
                 if !listens(number) || !responds.await.is_ok_and(|opened| opened.is_ok()) {
                     return Err(format!(
                         "it does not respond at port {port}, which is `{{{name}.port}}`; {}",
-                        instead(&found)
+                        describe_listeners(&found)
                     ));
                 }
             }
@@ -64,14 +64,14 @@ impl Launcher {
         let check_port = |number: usize, location| {
             listens(number).then_some(()).ok_or_else(|| {
                 let (name, port) = (ports[number].name, node_spec.ports[number]);
-                let others = instead(&found);
+                let others = describe_listeners(&found);
                 format!(
                     "none of its processes listens on port {port}, which is `{{{name}.port}}` ({}); {others}",
                     file.cite(location)
                 )
             })
         };
-        let Some(ready) = ready.filter(|ready| ready.has_sign()) else {
+        let Some(ready) = ready.filter(|ready| ready.has_check()) else {
             return check_port(0, file.ports.location());
         };
         if let Some(name) = &ready.port {
@@ -98,8 +98,8 @@ impl Launcher {
         Ok(())
     }
 
-    /// The ports at which its `observer` can tell that a node has started: those for other nodes, which respond without a quorum.
-    /// A single node may not open those, so its port for clients is probed instead.
+    /// The ports at which the file's `observer` can tell that a node has started: the peer ports, which respond without a quorum. A single
+    /// node may not open those, so its port for clients is probed instead.
     fn probed_ports(&self, nodes: usize) -> Vec<(usize, Protocol)> {
         let all = self.file.ports.len();
         let probed = |number| Some((number, parts::protocol(self.file, number)?));
@@ -122,7 +122,7 @@ impl Launcher {
         self.request_with(&values, node, exchange, limit).await.map(drop)
     }
 
-    /// The same with these placeholders. Returns the body of the last response.
+    /// Like [`Launcher::request`], with these placeholders. Returns the body of the last response.
     pub(super) async fn request_with(
         &self,
         values: &Placeholders,
@@ -148,8 +148,8 @@ impl Launcher {
     }
 }
 
-/// Where a node listens instead.
-fn instead(found: &[Listener]) -> String {
+/// Describes the ports on which a node does listen, for an error.
+fn describe_listeners(found: &[Listener]) -> String {
     let shown = |one: &Listener| format!("{}{}", one.address, if one.is_udp { " (UDP)" } else { "" });
     if found.is_empty() {
         "they listen on no port".to_owned()

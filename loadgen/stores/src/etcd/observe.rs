@@ -16,11 +16,11 @@ use crate::store::http::Http;
 use crate::store::{Answer, Introduction, Observer, SAMPLE_TIMEOUT};
 use crate::wire::{self, Connection, Method};
 
-/// A member is asked for a hash only once in so many times as long as one takes. A hash reads all data and holds up writes meanwhile, which
-/// matters in a cluster that others use.
-const TIMES_PER_HASH: u32 = 10;
-/// Longer rests end at the same moments for all members.
-const SHORT_REST_MAX: Duration = Duration::from_millis(150);
+/// The interval between two hashes of a member, as a multiple of the time that a hash takes. A hash reads all data and holds up writes
+/// meanwhile, which matters in a cluster that others use.
+const HASH_INTERVAL_FACTOR: u32 = 10;
+/// Longer pauses between hashes are aligned, so that they end at the same moments for all members.
+const UNALIGNED_PAUSE_MAX: Duration = Duration::from_millis(150);
 
 /// The name of each member by its etcd id, as reported by the members.
 pub(super) type MemberNames = Arc<Mutex<HashMap<String, String>>>;
@@ -32,11 +32,11 @@ pub(super) struct MemberObserver {
     pub(super) names: MemberNames,
     pub(super) http: Option<Http>,
     pub(super) grpc: Connection,
-    /// Those of all members.
+    /// The compact revisions, shared by the observers of all members.
     pub(super) compactions: Compactions,
     /// The last revision that was hashed, and its hash.
     pub(super) last_hash: Option<(u64, String)>,
-    /// The same for all members.
+    /// The instant to which pauses between hashes are aligned; the same for all members.
     pub(super) start: Instant,
     /// The member is not asked for a hash before this.
     pub(super) next_hash: Instant,
@@ -56,13 +56,13 @@ impl Observer for MemberObserver {
             let began = Instant::now();
             // Revision 0 stands for the latest one, which differs between the members.
             (index > 0 && began >= self.next_hash).then_some(())?;
-            // Even if nobody waits for the answer any more.
-            self.next_hash = end_of_rest(self.start, began, SAMPLE_TIMEOUT);
+            // Set before the call, so that the pause also applies if this future is dropped.
+            self.next_hash = next_hash_at(self.start, began, SAMPLE_TIMEOUT);
             let request = HashKvRequest {
                 revision: index.cast_signed(),
             };
             let answer: Option<HashKvResponse> = self.call(HASH_KV, &request).await;
-            self.next_hash = end_of_rest(self.start, began, began.elapsed());
+            self.next_hash = next_hash_at(self.start, began, began.elapsed());
             let answer = answer?;
             let is_comparable = self.compactions.are_equal(index, answer.compact_revision);
             is_comparable.then_some(())?;
@@ -74,14 +74,14 @@ impl Observer for MemberObserver {
 }
 
 /// When a member may be asked for the next hash, if the last one `began` then and `took` so long. States are only compared if all members
-/// hash the same revision. While others write, they would hardly ever do so if each rested for a time of its own.
-fn end_of_rest(start: Instant, began: Instant, took: Duration) -> Instant {
-    let needed = took * TIMES_PER_HASH;
-    if needed <= SHORT_REST_MAX {
+/// hash the same revision. While others write, they would hardly ever do so if their pauses were not aligned.
+fn next_hash_at(start: Instant, began: Instant, took: Duration) -> Instant {
+    let needed = took * HASH_INTERVAL_FACTOR;
+    if needed <= UNALIGNED_PAUSE_MAX {
         return began + needed;
     }
-    // Halves of each other, so that the longest period of all members ends with one of each.
-    let mut period = SAMPLE_TIMEOUT * TIMES_PER_HASH;
+    // Periods differ by powers of two, so that the end of the longest one coincides with the end of a period of every member.
+    let mut period = SAMPLE_TIMEOUT * HASH_INTERVAL_FACTOR;
     while period / 2 >= needed {
         period /= 2;
     }
@@ -141,7 +141,7 @@ pub(super) struct RaftStatus {
     lead: String,
     #[serde(rename = "raftState")]
     state: String,
-    /// By id, how far each member is. Only the leader knows.
+    /// The replication progress of each member, by ID. Only the leader reports it.
     #[serde(default)]
     progress: BTreeMap<String, IgnoredAny>,
 }
@@ -154,7 +154,7 @@ impl RaftStatus {
             .ok_or_else(|| "it does not report its Raft state".to_owned())
     }
 
-    /// Ids are unique, other than names.
+    /// Identifies members by their IDs, which are unique, unlike their names.
     pub(super) fn introduction(self) -> Introduction {
         Introduction {
             name: self.id,
@@ -190,7 +190,7 @@ mod tests {
         let leader = introduction(r#"{"8e9e":{"match":7},"91bc":{"match":6}}"#);
         assert_eq!(leader.name, "8e9e");
         assert_eq!(leader.members, ["8e9e", "91bc"]);
-        // As followers say.
+        // Followers report no progress.
         assert!(introduction("{}").members.is_empty());
     }
 
@@ -198,7 +198,7 @@ mod tests {
     fn members_that_need_long_rests_are_hashed_together_again() {
         let start = Instant::now();
         let ms = Duration::from_millis;
-        let next = |began, took| end_of_rest(start, start + ms(began), ms(took)) - start;
+        let next = |began, took| next_hash_at(start, start + ms(began), ms(took)) - start;
         assert_eq!(next(1000, 2), ms(1020), "too short to matter");
         assert_eq!([next(0, 70), next(30, 110)], [ms(1250); 2]);
         assert_eq!([next(1260, 110), next(1290, 130)], [ms(2500); 2]);

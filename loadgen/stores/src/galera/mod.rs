@@ -1,7 +1,7 @@
 //! MariaDB Galera Cluster.
 //!
-//! Every node takes writes, so there is no leader, and there are no terms. An index is a position in the order of all writes. A node that waits
-//! for a majority counts as a candidate.
+//! Every node takes writes, so there is no leader, and there are no terms. An index is a position in the order of all writes. A node that
+//! waits for a majority counts as a candidate.
 //!
 //! Faults between nodes need network namespaces: nodes tell each other the addresses on which they listen.
 
@@ -20,7 +20,7 @@ use storefile::StoreFile;
 use crate::store::dialect::{Dialect, HOST, Login, PORT, Rule};
 use crate::store::probe::pingable;
 use crate::store::{
-    Answer, Formation, Inspector, Observer, Protocol, Settings, StoreInfo, credential, observe_each,
+    Answer, Inspector, Observer, Protocol, Settings, StartedCluster, StoreInfo, credential, observe_each,
 };
 use crate::target::sql::DATABASE;
 use client::connection::Connection;
@@ -34,7 +34,7 @@ const FLUSH_INTERVAL: &str = "innodb_flush_log_at_timeout";
 /// The setting with which a transaction fails if a row has changed since it was read.
 const SNAPSHOT_ISOLATION: &str = "innodb_snapshot_isolation";
 
-/// Its store file.
+/// Galera's store file.
 pub(crate) static FILE: LazyLock<&StoreFile> =
     LazyLock::new(|| StoreFile::built_in("galera", include_str!("store.yaml")));
 
@@ -89,9 +89,9 @@ pub(crate) const DIALECT: Dialect = Dialect {
 
 /// `observer: galera`.
 #[derive(Debug)]
-pub(crate) struct Nodes;
+pub(crate) struct GaleraInspector;
 
-impl Inspector for Nodes {
+impl Inspector for GaleraInspector {
     fn describe(&self, info: &mut StoreInfo) {
         info.has_leader = false;
     }
@@ -101,7 +101,7 @@ impl Inspector for Nodes {
             .then_some(Protocol::Own(|address| pingable(Connection::open(address))))
     }
 
-    fn is_settled<'a>(&self, cluster: Formation<'a>, _limit: Duration) -> Answer<'a, ()> {
+    fn is_settled<'a>(&self, cluster: StartedCluster<'a>, _limit: Duration) -> Answer<'a, ()> {
         Box::pin(async move {
             let (nodes, mut first) = (&cluster.plan.seats, None);
             for node_spec in nodes {

@@ -23,7 +23,7 @@ use crate::store::http::Http;
 use crate::store::probe::pingable;
 use crate::store::terms::ObservedTerm;
 use crate::store::{
-    Answer, Attempt, Formation, Inspector, Introduction, Observer, Protocol, Settings, StoreInfo,
+    Answer, Attempt, Inspector, Introduction, Observer, Protocol, Settings, StartedCluster, StoreInfo,
     observe_each,
 };
 use client::connection::Connection;
@@ -34,7 +34,7 @@ use status::{Status, page_address};
 const SYNC_INTERVAL: &str = "sync_interval";
 const ALWAYS: &str = "always";
 
-/// Its store file.
+/// The store file of NATS.
 pub(crate) static FILE: LazyLock<&StoreFile> =
     LazyLock::new(|| StoreFile::built_in("nats", include_str!("store.yaml")));
 
@@ -49,9 +49,9 @@ pub(crate) const DIALECT: Dialect = Dialect {
 
 /// `observer: nats`.
 #[derive(Debug)]
-pub(crate) struct Servers;
+pub(crate) struct NatsInspector;
 
-impl Inspector for Servers {
+impl Inspector for NatsInspector {
     fn describe(&self, info: &mut StoreInfo) {
         info.needs_this_machine = Some("its status page has a port of its own, which is not forwarded");
     }
@@ -61,11 +61,11 @@ impl Inspector for Servers {
         matches!(port, None | Some("route")).then_some(protocol)
     }
 
-    fn is_settled<'a>(&self, cluster: Formation<'a>, limit: Duration) -> Answer<'a, ()> {
+    fn is_settled<'a>(&self, cluster: StartedCluster<'a>, limit: Duration) -> Answer<'a, ()> {
         Box::pin(status::is_settled(cluster.plan, limit))
     }
 
-    /// Servers before version 2.10 neither have nor tell the setting.
+    /// Servers before version 2.10 neither have nor report `sync_interval`.
     fn settings_in_force<'a>(&self, address: &'a str, _: &'a Security) -> Answer<'a, Settings> {
         Box::pin(async move {
             let config = Status::ask(&mut Http::open(&page_address(address)).await.ok()?)

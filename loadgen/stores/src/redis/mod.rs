@@ -18,16 +18,18 @@ use storefile::StoreFile;
 use crate::store::dialect::{Dialect, Login, Rule};
 use crate::store::probe::pingable;
 use crate::store::terms::ObservedTerm;
-use crate::store::{Answer, Formation, Inspector, Observer, Protocol, Settings, credential, observe_each};
+use crate::store::{
+    Answer, Inspector, Observer, Protocol, Settings, StartedCluster, credential, observe_each,
+};
 use client::connection::Connection;
 pub(crate) use guarantees::{MANUAL, VALKEY_MANUAL};
 use observe::ServerObserver;
 
-/// Its store file.
+/// The store file of Redis.
 pub(crate) static FILE: LazyLock<&StoreFile> =
     LazyLock::new(|| StoreFile::built_in("redis", include_str!("store.yaml")));
 
-/// That of Valkey, which only differs in its names.
+/// The store file of Valkey, which differs from Redis's only in names.
 pub(crate) static VALKEY_FILE: LazyLock<&StoreFile> = LazyLock::new(|| {
     let text = FILE.text.replace("redis-server", "valkey-server");
     let text = text.replace("redis-cli", "valkey-cli");
@@ -57,7 +59,7 @@ pub(crate) const DIALECT: Dialect = Dialect {
     ],
 };
 
-/// Those of `valkey-cli -u`.
+/// The URLs of `valkey-cli -u`.
 pub(crate) const VALKEY_DIALECT: Dialect = Dialect {
     tls_schemes: &["valkeys"],
     ..DIALECT
@@ -65,15 +67,15 @@ pub(crate) const VALKEY_DIALECT: Dialect = Dialect {
 
 /// `observer: redis`.
 #[derive(Debug)]
-pub(crate) struct Servers;
+pub(crate) struct RedisInspector;
 
-impl Inspector for Servers {
+impl Inspector for RedisInspector {
     fn protocol(&self, port: Option<&str>) -> Option<Protocol> {
         let protocol = Protocol::Own(|address| pingable(Connection::open(address)));
         matches!(port, None | Some(sentinel::PORT)).then_some(protocol)
     }
 
-    fn is_settled<'a>(&self, cluster: Formation<'a>, limit: Duration) -> Answer<'a, ()> {
+    fn is_settled<'a>(&self, cluster: StartedCluster<'a>, limit: Duration) -> Answer<'a, ()> {
         Box::pin(sentinel::is_settled(cluster, limit))
     }
 

@@ -18,7 +18,7 @@ use crate::wire::RpcStatus;
 
 /// What the last response of an exchange means.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Judged {
+pub struct Interpretation {
     /// The rule that matched, if one did.
     pub rule: Option<Location>,
     /// The answer, or an error from [`Claim::error`].
@@ -28,9 +28,9 @@ pub struct Judged {
 /// A definite answer.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Answered {
-    /// To an operation on a key, `ready` or `setup`.
+    /// The answer to an operation on a key, `ready` or `setup`.
     Executed(Executed),
-    /// To `status`.
+    /// The answer to `status`.
     Report(NodeReport),
 }
 
@@ -76,10 +76,10 @@ pub(super) struct Conversation {
     purpose: Purpose,
     exchange: &'static Exchange,
     kept: BTreeMap<&'static str, String>,
-    /// Whether a body that may be truncated has had a say in the answer.
+    /// Whether the answer depends on a body that may be truncated.
     pub(super) may_be_truncated: bool,
-    /// A status from such a body. It counts when the node responds once more, and so has not died while sending it.
-    unconfirmed: Option<Judged>,
+    /// A status from a body that may be truncated. It counts when the node responds once more, and so has not died while sending it.
+    unconfirmed: Option<Interpretation>,
 }
 
 impl Conversation {
@@ -119,7 +119,7 @@ impl Conversation {
     }
 
     /// Applies the rules to the response. `None` means that another request follows.
-    pub(super) fn judge(&mut self, response: &Response, values: Values<'_>) -> Option<Judged> {
+    pub(super) fn interpret(&mut self, response: &Response, values: Values<'_>) -> Option<Interpretation> {
         if let Some(confirmed) = self.unconfirmed.take() {
             return Some(confirmed);
         }
@@ -148,17 +148,17 @@ impl Conversation {
                 Err(Claim::Unknown(&cited()).error(&words))
             }
         };
-        // A role alone accuses nobody.
+        // A role alone cannot cause a violation.
         let is_evidence = rule.term.is_some() || rule.index.is_some() || rule.digest.is_some();
-        let judged = Judged {
+        let interpretation = Interpretation {
             rule: rule.location(),
             result,
         };
-        if is_evidence && response.may_be_truncated && judged.result.is_ok() {
-            self.unconfirmed = Some(judged);
+        if is_evidence && response.may_be_truncated && interpretation.result.is_ok() {
+            self.unconfirmed = Some(interpretation);
             return None;
         }
-        Some(judged)
+        Some(interpretation)
     }
 
     fn value(&self, name: &str, values: Values<'_>) -> Option<String> {
@@ -184,7 +184,7 @@ impl Conversation {
             let leads_nowhere = *rule.is == Meaning::Next && self.exchange.next.is_none();
             self.purpose.admits(*rule.is) && !leads_nowhere && rules::has_status(rule, response)
         });
-        // A server that dies between its headers and its body leaves exactly this behind. So it only counts if a rule asks for it.
+        // A server that dies between its headers and its body produces an empty body. So an empty body only counts if a rule asks for it.
         let may_lack_body = response.may_be_truncated && response.body.is_empty();
         let mut depends_on_body = false;
         for rule in candidates {
@@ -253,7 +253,7 @@ impl Conversation {
         next.inspect(|next| self.exchange = &next.value).is_some()
     }
 
-    fn without_rule(&mut self, response: &Response) -> Option<Judged> {
+    fn without_rule(&mut self, response: &Response) -> Option<Interpretation> {
         let needs_no_rule = self.purpose == Purpose::Start && self.exchange.answers.is_empty();
         let result = if !needs_no_rule || response.status / 100 != 2 {
             Err(Claim::NoRule.error(&response.words()))
@@ -262,7 +262,7 @@ impl Conversation {
         } else {
             Ok(Answered::Executed(Executed::Done))
         };
-        Some(Judged { rule: None, result })
+        Some(Interpretation { rule: None, result })
     }
 }
 

@@ -26,7 +26,7 @@ use crate::target::{ClusterView, Malformed, NodeStatus, NodeView, Reply, Target}
 use crate::wire::{Codec, RpcStatus};
 use session::{Reuse, Session};
 
-pub use conversation::{Answered, Judged};
+pub use conversation::{Answered, Interpretation};
 pub use request::Values;
 pub use send::{SendError, Sent, Step, send, send_call};
 pub use storefile::model::Purpose;
@@ -51,7 +51,7 @@ pub fn client(file: &'static StoreFile, settings: &Settings) -> Arc<dyn Target> 
 #[derive(Debug)]
 struct Client(Arc<Shared>);
 
-/// What all connections of a client know.
+/// The state that all connections of a client share.
 #[derive(Debug)]
 struct Shared {
     http: &'static Http,

@@ -1,7 +1,7 @@
 //! The client of a store file that is a program: it reads requests and writes answers, as JSON lines.
 //!
-//! A cluster has two pools of such processes. That of the load reaches the nodes through the proxies of the clients. That for `status`
-//! reaches them directly, so that no fault hides a node from its observer.
+//! A cluster has two pools of such processes. The pool of the load reaches the nodes through the proxies of the clients. The pool for
+//! `status` reaches them directly, so that no fault hides a node from its observer.
 //!
 //! The program is not trusted. If it ends, hangs or prints anything but a valid answer, its open requests are unknown, it is started
 //! again, and a [`ClientBreak`] names it.
@@ -23,13 +23,13 @@ use crate::outcome::Disposition;
 use crate::store::Settings;
 use crate::target::{BoxFuture, ClientBreak, ClusterView, Malformed, NodeStatus, Reply, Target, plain_here};
 use crate::wire::{self, CallError, Cancelled, Carrier, Request, RpcStatus};
-use dispatch::{Dispatch, Exchange, Job, Rules};
+use dispatch::{Dispatch, Exchange, Job, PoolConfig};
 use pool::{Pool, Spawn};
-use protocol::{OPEN_ID, Question};
+use protocol::{OPEN_ID, RequestKind};
 
 /// The timeout of operations until a load has named its own.
 const USUAL_TIMEOUT: Duration = Duration::from_secs(2);
-/// Processes of the load for each node, if one takes only one request at a time.
+/// Processes of the load for each node, if a process takes only one request at a time.
 const PROCESSES_PER_NODE: usize = 4;
 
 /// The client of a file with `client.command`, with all its settings. It reaches nodes once it has a cluster: see [`Target::for_cluster`].
@@ -102,7 +102,7 @@ impl Target for Program {
     }
 
     fn carrier(&self, address: &str) -> Option<Arc<dyn Carrier>> {
-        Some(Arc::new(Line {
+        Some(Arc::new(ProgramCarrier {
             route: self.pools.as_ref().and_then(|pools| Route::to(pools, address)),
             last: Mutex::default(),
         }))
@@ -123,7 +123,7 @@ impl Target for Program {
 
 /// One of the two pools.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Side {
+enum PoolKind {
     Load,
     Status,
 }
@@ -142,9 +142,9 @@ struct Pools {
 #[derive(Debug)]
 struct Running {
     timeout: Duration,
-    /// By [`Side`].
+    /// The pools, indexed by [`PoolKind`].
     pools: [Option<Arc<Pool>>; 2],
-    /// Those of the pools that were stopped.
+    /// The breaks of the pools that were stopped.
     earlier_breaks: Vec<ClientBreak>,
 }
 
@@ -160,7 +160,7 @@ impl Running {
 }
 
 impl Pools {
-    /// Waits until all processes have answered `open`. Those that were told another timeout are replaced.
+    /// Waits until all processes have answered `open`. Processes that were given another timeout are replaced.
     async fn start(&self, timeout: Duration) -> Result<(), String> {
         {
             let mut running = lock(&self.running);
@@ -168,12 +168,12 @@ impl Pools {
                 *running = Running::new(timeout);
             }
         }
-        // In turn, because the first start may compile the program.
-        for side in [Side::Load]
+        // One pool after the other, because the first start may compile the program.
+        for kind in [PoolKind::Load]
             .into_iter()
-            .chain(self.has_status.then_some(Side::Status))
+            .chain(self.has_status.then_some(PoolKind::Status))
         {
-            let opened = self.pool(side).opened().await;
+            let opened = self.pool(kind).opened().await;
             opened.map_err(|what| self.not_started(&what))?;
         }
         Ok(())
@@ -225,21 +225,21 @@ impl Pools {
         lock(&self.running).pools.iter().flatten().cloned().collect()
     }
 
-    fn pool(&self, side: Side) -> Arc<Pool> {
+    fn pool(&self, kind: PoolKind) -> Arc<Pool> {
         let mut running = lock(&self.running);
         let timeout = running.timeout;
-        let pool = running.pools[side as usize].get_or_insert_with(|| Arc::new(self.new_pool(side, timeout)));
+        let pool = running.pools[kind as usize].get_or_insert_with(|| Arc::new(self.new_pool(kind, timeout)));
         Arc::clone(pool)
     }
 
-    fn new_pool(&self, side: Side, timeout: Duration) -> Pool {
+    fn new_pool(&self, kind: PoolKind, timeout: Duration) -> Pool {
         let cluster = &self.cluster;
-        let (name, processes_per_node, prefix) = match side {
-            Side::Load => ("load", PROCESSES_PER_NODE, cluster.prefix.as_slice()),
-            Side::Status => ("status", 1, [].as_slice()),
+        let (name, processes_per_node, prefix) = match kind {
+            PoolKind::Load => ("load", PROCESSES_PER_NODE, cluster.prefix.as_slice()),
+            PoolKind::Status => ("status", 1, [].as_slice()),
         };
         let mut nodes = cluster.nodes.clone();
-        if side == Side::Load && prefix.is_empty() {
+        if kind == PoolKind::Load && prefix.is_empty() {
             for node in &mut nodes {
                 node.addresses[0].clone_from(&node.endpoint);
             }
@@ -253,13 +253,13 @@ impl Pools {
             name,
             directory: self.file.here(),
         };
-        let rules = Rules {
+        let config = PoolConfig {
             nodes: nodes.len(),
             processes_per_node,
             timeout,
             cite: self.cite(),
         };
-        Pool::start(spawn, Dispatch::new(rules))
+        Pool::start(spawn, Dispatch::new(config))
     }
 }
 
@@ -268,7 +268,7 @@ impl Pools {
 struct Route {
     pools: Arc<Pools>,
     node: usize,
-    /// Without proxies, an address is both.
+    /// Whether the load uses this address. Without proxies, it is also the real address.
     is_endpoint: bool,
     is_real: bool,
 }
@@ -286,14 +286,14 @@ impl Route {
     }
 }
 
-/// What a connection to one node is for a program.
+/// The equivalent of a connection to one node, for a client program.
 #[derive(Debug)]
-struct Line {
+struct ProgramCarrier {
     route: Option<Route>,
     last: Mutex<Option<Arc<Exchange>>>,
 }
 
-impl Carrier for Line {
+impl Carrier for ProgramCarrier {
     fn start(&self, request: Request, timeout: Duration, reply: wire::Reply) -> u64 {
         let now = Instant::now();
         let refuse = |reply: wire::Reply, reason: &str| {
@@ -306,22 +306,26 @@ impl Carrier for Line {
         let (pools, node) = (&route.pools, route.node);
         let id = pools.next_id.fetch_add(1, Ordering::Relaxed);
         let name = &pools.cluster.nodes[node].name;
-        let Some((question, line)) = protocol::request(id, name, &request, pools.has_status) else {
+        let Some((request_kind, line)) = protocol::request(id, name, &request, pools.has_status) else {
             return refuse(reply, "a client program has no such operation");
         };
-        let is_direct = !route.is_endpoint || (route.is_real && question == Question::Status);
+        let is_direct = !route.is_endpoint || (route.is_real && request_kind == RequestKind::Status);
         let exchange = Arc::new(Exchange::new(line));
         *lock(&self.last) = Some(Arc::clone(&exchange));
         let job = Job {
             id,
             node,
-            question,
+            request_kind,
             exchange,
             reply: Some(reply),
-            // With less time left, it would probably end as unknown.
+            // With less time left, the request would probably end as unknown.
             expires: now + timeout / 2,
         };
-        let pool = pools.pool(if is_direct { Side::Status } else { Side::Load });
+        let pool = pools.pool(if is_direct {
+            PoolKind::Status
+        } else {
+            PoolKind::Load
+        });
         pool.dispatch().submit(job, now);
         id
     }

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use hosts::security::{Secret, split_login};
 
 use super::cluster;
-use super::status::Survey;
+use super::status::StatusQuery;
 use crate::call::Call;
 use crate::compat::with_text_error;
 use crate::target::Malformed;
@@ -18,7 +18,7 @@ use crate::wire::{Codec, CodecError, Received, Request, RpcStatus};
 /// The metadata field of the error for a write that `WAIT` does not confirm. Redis itself has no error for this.
 pub(super) const NOT_REPLICATED: &str = "not-replicated";
 
-/// Begins the error for a command that the server is too old for, or that was renamed.
+/// The prefix of the error for a command that the server is too old for, or that was renamed.
 pub(super) const UNKNOWN_COMMAND: &str = "ERR unknown command";
 
 /// How long `WAIT` waits for replicas.
@@ -49,38 +49,38 @@ pub(super) struct Resp {
     authenticating: bool,
     /// The database, until the answer to SELECT has arrived. A connection begins in number 0.
     selecting: Option<u32>,
-    /// Of the node, as `host:port`.
+    /// The address of the node, as `host:port`.
     address: String,
     /// Whether each operation follows `ASKING`, for a slot that the node is importing.
     is_asking: bool,
     /// Whether `READONLY` was sent, after which a replica in a cluster serves reads.
     reads_at_replica: bool,
     /// Whether the server has answered the first pending command by refusing the connection.
-    is_turned_away: bool,
+    is_connection_refused: bool,
     pending: VecDeque<Pending>,
 }
 
 /// A command without an answer.
 #[derive(Debug)]
 struct Pending {
-    /// That of its request.
+    /// The number of the request that the command belongs to.
     number: u64,
     purpose: Purpose,
 }
 
 #[derive(Debug)]
 enum Purpose {
-    /// Its answer is the result.
+    /// The command's answer is the result.
     Result,
-    /// It prepares the next command, whose answer tells whether it has worked.
+    /// The command prepares the next one, whose answer tells whether it has worked.
     Preparation,
-    /// A read of this key that a replica may serve, which in a cluster has to be told so.
+    /// A read of this key that a replica may serve. In a cluster, the replica needs `READONLY` first.
     LocalRead(Arc<str>),
     /// A write that `WAIT` follows.
     Write,
     /// `WAIT`, after a write with this result.
     Wait(Result<Vec<u8>, RpcStatus>),
-    Status(Survey),
+    Status(StatusQuery),
 }
 
 impl Resp {
@@ -93,7 +93,7 @@ impl Resp {
             address: String::new(),
             is_asking: false,
             reads_at_replica: false,
-            is_turned_away: false,
+            is_connection_refused: false,
             pending: VecDeque::new(),
         }
     }
@@ -121,7 +121,8 @@ impl Resp {
     fn answered(
         &mut self,
         Pending { number, purpose }: Pending,
-        (value, bytes): (&Value<'_>, &[u8]),
+        value: &Value<'_>,
+        bytes: &[u8],
         out: &mut Vec<u8>,
     ) -> Option<Result<Vec<u8>, RpcStatus>> {
         let result = |address: &str| match value {
@@ -147,17 +148,17 @@ impl Resp {
             (Purpose::Wait(written), _) => {
                 Some(written.and_then(|written| self.confirmed(value).map(|()| written)))
             }
-            (Purpose::Status(mut survey), _) => {
-                let status = survey.take(value, &self.address, out);
+            (Purpose::Status(mut query), _) => {
+                let status = query.take(value, &self.address, out);
                 if status.is_none() {
-                    self.expect(number, Purpose::Status(survey));
+                    self.expect(number, Purpose::Status(query));
                 }
                 status
             }
         }
     }
 
-    /// Judges the answer to WAIT. The write was executed, whatever is wrong with that.
+    /// Judges the answer to WAIT. The write was executed, whatever is wrong with this answer.
     fn confirmed(&self, answer: &Value<'_>) -> Result<(), RpcStatus> {
         let wanted = i64::from(self.wait.unwrap_or_default());
         match answer {
@@ -166,13 +167,13 @@ impl Resp {
                 "only {replicas} of {} confirmed the write",
                 record::format::count(wanted, "replica")
             ))),
-            Value::Error(message) => Err(not_replicated(&words_of(message))),
+            Value::Error(message) => Err(not_replicated(&error_text(message))),
             _ => Err(not_replicated("WAIT returned no number")),
         }
     }
 
     /// The error if this is what a server says to a connection that it does not accept.
-    fn turned_away(&mut self, error: &[u8]) -> Option<CodecError> {
+    fn connection_refusal(&mut self, error: &[u8]) -> Option<CodecError> {
         let advice = if error.starts_with(b"ERR max number of clients") {
             "; pass fewer --connections"
         } else if error.starts_with(b"DENIED ") {
@@ -180,8 +181,8 @@ impl Resp {
         } else {
             return None;
         };
-        self.is_turned_away = true;
-        let words = words_of(error);
+        self.is_connection_refused = true;
+        let words = error_text(error);
         Some(CodecError::Settings(format!(
             "the server refuses the connection: {words}{advice}"
         )))
@@ -209,7 +210,7 @@ impl Codec for Resp {
 
     fn request(&mut self, number: u64, request: &Request, out: &mut Vec<u8>) {
         match request {
-            Request::Status => self.expect(number, Purpose::Status(Survey::begin(out))),
+            Request::Status => self.expect(number, Purpose::Status(StatusQuery::begin(out))),
             Request::Call { call, serializable } => self.call(number, call, *serializable, out),
         }
     }
@@ -239,12 +240,12 @@ impl Codec for Resp {
         self.expect(number, purpose);
     }
 
-    /// A proxy may pass that error on for one command, and have others executed.
+    /// Only the first pending command counts as refused: a proxy may pass the refusal on for one command, and have others executed.
     fn has_only_read(&self, number: u64) -> bool {
         let is_refused = |first: &Pending| {
             first.number == number && !matches!(first.purpose, Purpose::Wait(_) | Purpose::Preparation)
         };
-        self.is_turned_away && self.pending.front().is_some_and(is_refused)
+        self.is_connection_refused && self.pending.front().is_some_and(is_refused)
     }
 
     with_text_error!(receive);
@@ -258,7 +259,7 @@ impl Codec for Resp {
             return Ok(None);
         };
         if let Value::Error(error) = value
-            && let Some(refused) = self.turned_away(error)
+            && let Some(refused) = self.connection_refusal(error)
         {
             return Err(refused);
         }
@@ -266,7 +267,7 @@ impl Codec for Resp {
             return match value {
                 Value::Error(reason) => Err(CodecError::Settings(format!(
                     "the server refuses the password: {}; check --token-file or the URL",
-                    words_of(reason)
+                    error_text(reason)
                 ))),
                 _ if self.selecting.is_some() => Ok(Some((length, Received::Nothing))),
                 _ => Ok(Some((length, Received::Ready))),
@@ -276,7 +277,7 @@ impl Codec for Resp {
             return match value {
                 Value::Error(reason) => Err(CodecError::Settings(format!(
                     "the server refuses database {db}: {}; {}",
-                    words_of(reason),
+                    error_text(reason),
                     if reason.starts_with(b"NOAUTH") {
                         "pass the password with --token-file"
                     } else {
@@ -289,13 +290,13 @@ impl Codec for Resp {
         let Some(pending) = self.pending.pop_front() else {
             return Err(match value {
                 Value::Error(error) => {
-                    CodecError::Closed(format!("the server ended the connection: {}", words_of(error)))
+                    CodecError::Closed(format!("the server ended the connection: {}", error_text(error)))
                 }
                 _ => CodecError::protocol("the server sent an answer without a request"),
             });
         };
         let number = pending.number;
-        let meaning = match self.answered(pending, (&value, &received[..length]), out) {
+        let meaning = match self.answered(pending, &value, &received[..length], out) {
             Some(result) => Received::Result { number, result },
             None => Received::Nothing,
         };
@@ -303,8 +304,8 @@ impl Codec for Resp {
     }
 }
 
-/// The text of an error. That for an unknown command repeats its arguments, which are left out: they may be a password.
-fn words_of(error: &[u8]) -> String {
+/// The text of an error. The error for an unknown command repeats its arguments, which are left out: they may be a password.
+fn error_text(error: &[u8]) -> String {
     let text = String::from_utf8_lossy(error);
     let words = text.split(", with args beginning with").next();
     words.unwrap_or_default().to_owned()
@@ -312,7 +313,7 @@ fn words_of(error: &[u8]) -> String {
 
 /// An error of the node at `address`.
 fn refusal(error: &[u8], address: &str) -> RpcStatus {
-    let words = words_of(error);
+    let words = error_text(error);
     let advice = if words.to_lowercase().contains("getex") {
         "; linearizable reads are sent as GETEX (Redis 6.2), and those of --reads serializable as GET"
     } else {
@@ -338,7 +339,7 @@ fn write_call(call: &Call, serializable: bool, out: &mut Vec<u8>) {
             parts.extend(expected.as_deref());
             command(&parts, out);
         }
-        // Refused before the run; an unknown command is an error without an effect.
+        // Scans are refused before the run; an unknown command is an error without an effect.
         Call::Scan { .. } => command(&["SCAN"], out),
     }
 }

@@ -19,13 +19,13 @@ const NOT_SERVING: [&str; 4] = ["NOAUTH", "BUSY", "LOADING", "MASTERDOWN"];
 
 /// A request for the status, whose last command has no answer yet.
 #[derive(Debug)]
-pub(super) struct Survey {
-    asked: Question,
+pub(super) struct StatusQuery {
+    asked: StatusCommand,
     text: String,
 }
 
 #[derive(Debug, Clone, Copy)]
-enum Question {
+enum StatusCommand {
     Info,
     Hello,
     Ping,
@@ -33,11 +33,11 @@ enum Question {
     Id,
 }
 
-impl Survey {
-    pub(super) fn begin(out: &mut Vec<u8>) -> Survey {
+impl StatusQuery {
+    pub(super) fn begin(out: &mut Vec<u8>) -> StatusQuery {
         command(&["INFO"], out);
-        Survey {
-            asked: Question::Info,
+        StatusQuery {
+            asked: StatusCommand::Info,
             text: String::new(),
         }
     }
@@ -51,35 +51,36 @@ impl Survey {
     ) -> Option<Result<Vec<u8>, RpcStatus>> {
         if let Value::Error(error) = answer {
             let error = String::from_utf8_lossy(error);
-            if matches!(self.asked, Question::Ping) || NOT_SERVING.iter().any(|code| error.starts_with(code))
+            if matches!(self.asked, StatusCommand::Ping)
+                || NOT_SERVING.iter().any(|code| error.starts_with(code))
             {
                 return Some(Err(RpcStatus::of_store(error)));
             }
         }
         let (next, words): (_, &[&str]) = match (self.asked, answer) {
-            (Question::Info, Value::Error(_)) => (Question::Hello, &["HELLO", "2"]),
-            (Question::Hello, Value::Error(_)) => (Question::Ping, &["PING"]),
-            (Question::Info | Question::Hello | Question::Ping, about) => {
+            (StatusCommand::Info, Value::Error(_)) => (StatusCommand::Hello, &["HELLO", "2"]),
+            (StatusCommand::Hello, Value::Error(_)) => (StatusCommand::Ping, &["PING"]),
+            (StatusCommand::Info | StatusCommand::Hello | StatusCommand::Ping, about) => {
                 self.text = match about {
                     Value::Array(fields) => from_hello(fields, address),
                     _ => text(about),
                 };
                 match mode(&self.text) {
-                    "cluster" => (Question::Slots, &["CLUSTER", "SLOTS"]),
+                    "cluster" => (StatusCommand::Slots, &["CLUSTER", "SLOTS"]),
                     "sentinel" => return Some(Err(sentinel(&self.text))),
                     _ => return Some(Ok(self.body())),
                 }
             }
-            (Question::Slots, slots) => {
+            (StatusCommand::Slots, slots) => {
                 for shard in list(slots).iter().filter_map(|range| shard_line(range, address)) {
                     self.text += &shard;
                 }
-                (Question::Id, &["CLUSTER", "MYID"])
+                (StatusCommand::Id, &["CLUSTER", "MYID"])
             }
-            (Question::Id, id) => {
+            (StatusCommand::Id, id) => {
                 let id = short(&text(id));
                 let name = if id.is_empty() { address } else { &id };
-                // The first line of a name counts.
+                // If a field occurs twice, the first line counts.
                 self.text = format!("{NAME}:{name}\n{}", self.text);
                 return Some(Ok(self.body()));
             }
@@ -94,8 +95,7 @@ impl Survey {
     }
 }
 
-/// A primary and its replicas share an identifier of their common history, which stands for the leader. A cluster with several shards
-/// has none.
+/// A primary and its replicas share a replication ID, which stands for the leader. A cluster with several shards has no leader.
 pub(super) fn node_status(body: &[u8]) -> Result<NodeStatus, Malformed> {
     let Value::Bulk(Some(info)) = Value::parse(body)? else {
         return Err(Malformed("INFO returned no text".into()));
@@ -125,7 +125,7 @@ pub(super) fn node_status(body: &[u8]) -> Result<NodeStatus, Malformed> {
     })
 }
 
-/// Each has at least one node.
+/// The shards in a node's status. Each has at least one node.
 pub(super) fn shards(body: &[u8]) -> Vec<Shard> {
     let shard = |line: &str| {
         let (slots, nodes) = line.strip_prefix(SHARD)?.strip_prefix(':')?.split_once(' ')?;
@@ -165,7 +165,7 @@ fn shard_line(range: &Value<'_>, asked: &str) -> Option<String> {
     Some(format!("\n{SHARD}:{first}-{last}{}{replicas}", node(primary)?))
 }
 
-/// The answer to `HELLO`, in the words of `INFO`.
+/// The answer to `HELLO`, in the format of `INFO`.
 fn from_hello(fields: &[Value<'_>], address: &str) -> String {
     let of = |name: &str| {
         let pair = fields.chunks_exact(2).find(|pair| text(&pair[0]) == name);
@@ -177,7 +177,7 @@ fn from_hello(fields: &[Value<'_>], address: &str) -> String {
 
 fn mode(info: &str) -> &str {
     match field(info, "redis_mode") {
-        // As Valkey calls it.
+        // Valkey's name for the field.
         "" => field(info, "server_mode"),
         mode => mode,
     }
@@ -205,7 +205,7 @@ fn short(id: &str) -> String {
     id.chars().take(NODE_CHARS).collect()
 }
 
-/// Empty for anything but a text.
+/// The text of a bulk string; empty for any other value.
 fn text(value: &Value<'_>) -> String {
     match value {
         Value::Bulk(Some(text)) => String::from_utf8_lossy(text).into_owned(),
@@ -213,7 +213,7 @@ fn text(value: &Value<'_>) -> String {
     }
 }
 
-/// Empty for anything but a list.
+/// The elements of an array; empty for any other value.
 fn list<'a, 'b>(value: &'a Value<'b>) -> &'a [Value<'b>] {
     match value {
         Value::Array(values) => values,
@@ -233,14 +233,14 @@ mod tests {
         Value::Bulk(Some(text.as_bytes()))
     }
 
-    /// The result after these answers, of which the last one must end the survey.
+    /// The result after these answers, of which the last one must end the status query.
     fn after(answers: &[Value<'_>]) -> Result<Vec<u8>, String> {
-        let mut survey = Survey::begin(&mut Vec::new());
+        let mut query = StatusQuery::begin(&mut Vec::new());
         let (last, earlier) = answers.split_last().unwrap();
         for answer in earlier {
-            assert_eq!(survey.take(answer, "seed:1", &mut Vec::new()), None);
+            assert_eq!(query.take(answer, "seed:1", &mut Vec::new()), None);
         }
-        let result = survey.take(last, "seed:1", &mut Vec::new()).unwrap();
+        let result = query.take(last, "seed:1", &mut Vec::new()).unwrap();
         result.map_err(|error| error.message)
     }
 

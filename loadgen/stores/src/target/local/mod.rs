@@ -83,7 +83,7 @@ pub struct LocalNode {
     pub name: String,
     /// Client address as host:port.
     pub address: String,
-    /// Process id of the store itself, not of a wrapper. For a node of several programs, that of their parent.
+    /// Process id of the store itself, not of a wrapper. For a node of several programs, the ID of their parent.
     pub pid: u32,
 }
 
@@ -135,7 +135,7 @@ pub struct LocalCluster {
     description: Description,
     folder: PathBuf,
     supervisor: Supervisor,
-    /// Declared last, so that they are released when nothing listens there any more.
+    /// Declared last, so that the ports are released when nothing listens there any more.
     _ports: Ports,
 }
 
@@ -145,7 +145,8 @@ impl LocalCluster {
     ///
     /// # Errors
     /// Fails if the target does not support local clusters, a program is missing, a directory cannot be created or is not
-    /// empty, a node exits, or the cluster is not ready within half a minute (two minutes for PostgreSQL and Galera). Nothing is left running then.
+    /// empty, a node exits, or the cluster is not ready within half a minute (two minutes for PostgreSQL and Galera). Nothing is left
+    /// running then.
     pub async fn start(target: Arc<dyn Target>, options: &LocalOptions) -> Result<LocalCluster, LocalError> {
         let mut starts = 1;
         loop {

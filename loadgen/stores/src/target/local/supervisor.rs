@@ -1,10 +1,10 @@
 //! The process supervisor of a cluster: a thread that starts the nodes, monitors them and cleans up after them.
 //!
-//! It is a thread because Linux kills child processes when the *thread* that started them ends (`PR_SET_PDEATHSIG`, see
+//! The supervisor is a thread because Linux kills child processes when the *thread* that started them ends (`PR_SET_PDEATHSIG`, see
 //! `loadgen node-exec`). So their parent must live exactly as long as the cluster, whichever thread the caller is on.
-//! It also allows dropping a cluster without a runtime.
+//! A thread also allows dropping a cluster without a runtime.
 //!
-//! After it was stopped or dropped, all its processes are gone and reaped, and a temporary directory is removed. It never
+//! After the supervisor was stopped or dropped, all its processes are gone and reaped, and a temporary directory is removed. It never
 //! restarts a process.
 
 use std::fmt;
@@ -170,7 +170,7 @@ fn supervise(temporary: Option<TemporaryFolder>, plain: PlainFolder, requests: &
 #[derive(Default)]
 struct Children {
     nodes: Vec<(NodeSpec, Child)>,
-    /// Only this thread uses it, to wait for them. It comes with the first.
+    /// The runtime on which this thread waits for the children. It is created with the first child.
     runtime: Option<Runtime>,
 }
 
@@ -189,7 +189,7 @@ impl Children {
         Ok(pid)
     }
 
-    /// Fails if one of them has exited.
+    /// Fails if a child has exited.
     fn check(&mut self) -> Result<(), StartFailure> {
         for (node_spec, child) in &mut self.nodes {
             if let Some(exit) = child.try_wait() {
@@ -207,13 +207,14 @@ impl Children {
         Ok(())
     }
 
-    /// Kills all children with their descendants, and reaps them. A graceful stop is slow: etcd waits seconds for its clients to disconnect.
+    /// Kills all children with their descendants, and reaps them. A graceful stop is slow: etcd waits seconds for its clients to
+    /// disconnect.
     fn end(&mut self) {
         let Some(runtime) = &self.runtime else { return };
         runtime.block_on(async {
             for (_, mut child) in self.nodes.drain(..) {
                 if child.kill().await.is_err() {
-                    // It was reaped before, or takes longer than usual to exit.
+                    // The child was reaped before, or takes longer than usual to exit.
                     let _ = child.wait(Duration::MAX).await;
                 }
             }
