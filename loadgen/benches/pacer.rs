@@ -54,7 +54,7 @@ struct Row {
 }
 
 impl Row {
-    /// In microseconds.
+    /// A percentile of the delays, in microseconds.
     fn percentile(&self, percent: usize) -> f64 {
         let index = (self.late.len() * percent / 100).min(self.late.len().saturating_sub(1));
         self.late.get(index).map_or(f64::NAN, |late| *late as f64 / 1e3)

@@ -18,7 +18,7 @@ pub(crate) struct Work<'a> {
 }
 
 impl Work<'_> {
-    /// That of a run, with its preload.
+    /// The operations of a run, including its preload.
     pub(crate) fn of(config: &LoadConfig) -> Work<'_> {
         let mix = config.workload.mix.weights().keys().copied();
         Work {

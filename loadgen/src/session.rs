@@ -197,7 +197,7 @@ impl Session {
         }
     }
 
-    /// Asks every node for its status before the clock starts. Returns the number of those that do not answer.
+    /// Asks every node for its status before the clock starts. Returns the number of nodes that do not answer.
     async fn check_nodes(&self, allow_unreachable: bool) -> Result<usize, SessionError> {
         let client = &self.client;
         let answers = client.probe_all(STATUS_TIMEOUT).await;
@@ -294,7 +294,7 @@ impl Session {
         refusal: Option<ConnectRefusal>,
     ) -> Option<String> {
         if self.endpoints.target().asks_for_tls() {
-            // Such a store does not understand the question below.
+            // Such a store does not understand the TLS probe below.
             return (refusal == Some(ConnectRefusal::Tls)).then(|| tls_failed(endpoint, reason));
         }
         let speaks_tls = match speaks_tls(endpoint, STATUS_TIMEOUT).await {
@@ -313,7 +313,8 @@ impl Session {
         }
     }
 
-    /// Redis takes a handshake for the beginning of a command, and waits for the rest. This asks without the credential.
+    /// Whether the node answers a plaintext status request, sent without the credential. Redis takes a TLS handshake for the beginning of a
+    /// command, and waits for the rest.
     async fn answers_without_tls(&self, endpoint: &str) -> bool {
         let options = Options {
             connect_timeout: STATUS_TIMEOUT,
@@ -328,7 +329,7 @@ impl Session {
 
 /// The client for nodes that are running.
 fn for_endpoints(target: &Arc<dyn Target>, addresses: &[String]) -> Arc<dyn Target> {
-    // Only a client program needs it, and says so if it is missing.
+    // Only a client program needs the executable, and reports if it is missing.
     let executable = std::env::current_exe().unwrap_or_default();
     let cluster = ClusterView::of_endpoints(addresses, Installed::new(executable, None));
     target.for_cluster(&cluster).unwrap_or_else(|| Arc::clone(target))
@@ -455,7 +456,7 @@ mod tests {
             ("redis://a:1", primary, primary),
             ("valkey://a:1", primary, primary),
             ("postgres://a:1", primary, primary),
-            // Followers of these forward writes.
+            // Followers of these stores forward writes.
             ("etcd://a:1", None, None),
             ("zookeeper://a:1", None, None),
         ] {

@@ -10,14 +10,14 @@ use crate::common::*;
 const RUN: &str = "run -q --no-report --no-sampling --closed --clients 4";
 
 /// A store, and a directory for the runs on it.
-struct Desk {
+struct Fixture {
     stub: Stub,
     folder: TempDir,
 }
 
-impl Desk {
-    async fn new() -> Desk {
-        Desk {
+impl Fixture {
+    async fn new() -> Fixture {
+        Fixture {
             stub: Stub::start(3).await,
             folder: tempfile::tempdir().unwrap(),
         }
@@ -26,10 +26,10 @@ impl Desk {
     /// Runs `loadgen` on the store, and returns what it has printed.
     async fn loadgen(&self, arguments: &str, code: i32) -> String {
         // What has to succeed may be slow on a busy machine.
-        let patience = if code == 0 { " --timeout 1m" } else { "" };
+        let timeout_flag = if code == 0 { " --timeout 1m" } else { "" };
         self.elsewhere(
             &format!(
-                "{arguments}{patience} --endpoints {}",
+                "{arguments}{timeout_flag} --endpoints {}",
                 self.stub.endpoints().join(",")
             ),
             code,
@@ -60,7 +60,7 @@ impl Desk {
 
 #[tokio::test]
 async fn every_kind_of_run_is_cleaned_up_at_once_or_later() {
-    let desk = Desk::new().await;
+    let fixture = Fixture::new().await;
     for workload in [
         "--key-space 20",
         "--preset ycsb-c --key-space 300",
@@ -68,37 +68,37 @@ async fn every_kind_of_run_is_cleaned_up_at_once_or_later() {
         "--mix insert=1 --key-space 1 --key-size 30",
         "--mix put=1,cas=1,rmw=1,delete=1 --keys latest --key-space 500",
         "--key-space 400 --warmup 50ms --reads serializable --route endpoint=0 --retries 0",
-        // Only the keys of its operations can be tried in time.
+        // Only the keys that the run has used can be checked in time.
         "--key-space 1000m",
     ] {
-        let printed = desk
+        let printed = fixture
             .loadgen(&format!("{RUN} -n 150 {workload} --cleanup"), 0)
             .await;
         assert!(
             printed.contains("cleanup: deleted") && !printed.contains("deleted 0 "),
             "{printed}"
         );
-        assert_eq!(desk.stub.keys(), [""; 0], "{workload}");
+        assert_eq!(fixture.stub.keys(), [""; 0], "{workload}");
 
-        desk.loadgen(&format!("{RUN} -n 150 {workload}"), 0).await;
-        let written = desk.stub.keys().len();
-        let printed = desk.loadgen("cleanup latest --json", 0).await;
+        fixture.loadgen(&format!("{RUN} -n 150 {workload}"), 0).await;
+        let written = fixture.stub.keys().len();
+        let printed = fixture.loadgen("cleanup latest --json", 0).await;
         let result: serde_json::Value = serde_json::from_str(&printed).unwrap();
         assert!(
             written > 0 && result["loads"][0]["deleted"] == written,
             "{workload}: {printed}"
         );
-        assert_eq!(desk.stub.keys(), [""; 0], "{workload}");
+        assert_eq!(fixture.stub.keys(), [""; 0], "{workload}");
     }
 }
 
 #[tokio::test]
 async fn a_key_that_no_load_has_written_stays_whatever_its_name() {
-    let desk = Desk::new().await;
-    desk.loadgen("load --key-space 1200", 0).await;
+    let fixture = Fixture::new().await;
+    fixture.loadgen("load --key-space 1200", 0).await;
     let (copied, damaged) = (
-        desk.stub.value("k1").unwrap(),
-        desk.stub.value("k3").unwrap() + "x",
+        fixture.stub.value("k1").unwrap(),
+        fixture.stub.value("k3").unwrap() + "x",
     );
     let foreign = [
         ("k0", "mine"),
@@ -108,83 +108,85 @@ async fn a_key_that_no_load_has_written_stays_whatever_its_name() {
         ("keep", "mine"),
     ];
     for (key, value) in foreign {
-        desk.put(key, value).await;
+        fixture.put(key, value).await;
     }
-    // Neither has this run written the records.
-    let printed = desk
+    // This run has not written the records either.
+    let printed = fixture
         .loadgen(
             &format!("{RUN} -n 100 --mix get=1 --key-prefix k --key-space 1 --cleanup"),
             1,
         )
         .await;
     assert!(printed.contains("deleted 0 keys"), "{printed}");
-    desk.loadgen(
-        &format!("{RUN} -n 3 --mix put=1 --keys sequential --key-prefix k10 --key-space 3 --out three"),
-        0,
-    )
-    .await;
-    desk.loadgen("load --key-prefix k10 --key-space 2", 0).await;
-    let printed = desk.loadgen("cleanup three", 0).await;
+    fixture
+        .loadgen(
+            &format!("{RUN} -n 3 --mix put=1 --keys sequential --key-prefix k10 --key-space 3 --out three"),
+            0,
+        )
+        .await;
+    fixture.loadgen("load --key-prefix k10 --key-space 2", 0).await;
+    let printed = fixture.loadgen("cleanup three", 0).await;
     assert!(
         printed.contains("deleted 1 key with the prefix `k10`; kept 2"),
         "{printed}"
     );
 
-    let printed = desk.loadgen("cleanup", 0).await;
+    let printed = fixture.loadgen("cleanup", 0).await;
     assert!(
         printed.contains("deleted 1,195 keys with the prefix `k`; kept 4"),
         "{printed}"
     );
-    assert_eq!(desk.stub.keys(), foreign.map(|(key, _)| key));
+    assert_eq!(fixture.stub.keys(), foreign.map(|(key, _)| key));
     for (key, value) in foreign {
-        assert_eq!(desk.stub.value(key).unwrap(), value);
+        assert_eq!(fixture.stub.value(key).unwrap(), value);
     }
 }
 
 #[tokio::test]
 async fn a_killed_run_is_cleaned_up_in_spite_of_unknown_outcomes() {
-    let desk = Desk::new().await;
+    let fixture = Fixture::new().await;
     let arguments = format!(
         "{RUN} -d 1h --mix insert=1 --key-space 1 --out killed --endpoints {}",
-        desk.stub.endpoints()[0]
+        fixture.stub.endpoints()[0]
     );
     let mut run = loadgen(&words(&arguments))
-        .current_dir(desk.folder.path())
+        .current_dir(fixture.folder.path())
         .spawn()
         .unwrap();
-    until(|| desk.stub.executed() > 5_200).await;
+    until(|| fixture.stub.executed() > 5_200).await;
     run.kill().await.unwrap();
-    desk.stub.set(Fault::UnknownEvery(501));
-    desk.loadgen("cleanup killed", 0).await;
-    assert_eq!(desk.stub.keys(), [""; 0]);
+    fixture.stub.set(Fault::UnknownEvery(501));
+    fixture.loadgen("cleanup killed", 0).await;
+    assert_eq!(fixture.stub.keys(), [""; 0]);
 }
 
 #[tokio::test]
 async fn a_store_that_refuses_is_an_error_with_its_words() {
-    let desk = Desk::new().await;
+    let fixture = Fixture::new().await;
     // The put and the delete before the run, and the puts of the run.
-    desk.stub
+    fixture
+        .stub
         .set(Fault::RefusesAfter(2 + 5, tonic::Code::PermissionDenied));
-    let printed = desk
+    let printed = fixture
         .loadgen(&format!("{RUN} -n 5 --mix put=1 --cleanup --out left"), 5)
         .await;
     assert!(
         printed.contains("`loadgen cleanup left`") && printed.contains("is read-only"),
         "{printed}"
     );
-    let printed = desk.loadgen("cleanup --timeout 100ms", 5).await;
+    let printed = fixture.loadgen("cleanup --timeout 100ms", 5).await;
     assert!(printed.contains("could not be read or deleted"), "{printed}");
-    assert!(!desk.stub.keys().is_empty());
-    desk.stub.set(Fault::Fine);
-    desk.loadgen("cleanup left", 0).await;
-    assert_eq!(desk.stub.keys(), [""; 0]);
+    assert!(!fixture.stub.keys().is_empty());
+    fixture.stub.set(Fault::Fine);
+    fixture.loadgen("cleanup left", 0).await;
+    assert_eq!(fixture.stub.keys(), [""; 0]);
 }
 
 #[tokio::test]
 async fn what_cannot_work_is_refused() {
-    let desk = Desk::new().await;
+    let fixture = Fixture::new().await;
     let store = "name: a\nports: [api]\nnode: { command: [a, '{api}'] }\nclient: { command: [a] }\n";
-    std::fs::write(desk.folder.path().join("a.yaml"), store).unwrap();
+    std::fs::write(fixture.folder.path().join("a.yaml"), store).unwrap();
     let (_socket, address) = refusing_address();
     for (arguments, advice) in [
         ("cleanup --target raft://", "would start a new cluster"),
@@ -210,7 +212,7 @@ async fn what_cannot_work_is_refused() {
             "agents do not clean up",
         ),
     ] {
-        let printed = desk.elsewhere(arguments, 2).await;
+        let printed = fixture.elsewhere(arguments, 2).await;
         assert!(printed.contains(advice), "{printed}");
     }
 }

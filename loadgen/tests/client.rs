@@ -280,7 +280,7 @@ async fn leader_hints_are_dialled_only_if_allowed() {
     let reason = loop {
         match put_until_rejected(&strict).await.outcome {
             Outcome::Failed(failure) if failure.kind == OutcomeKind::NotLeader => break failure.detail,
-            // The follower was too busy to refuse it.
+            // The follower was too busy to refuse the operation.
             _ => assert!(Instant::now() < deadline),
         }
     };

@@ -70,7 +70,7 @@ async fn the_store_gets_so_many_and_the_load_lasts_until_they_are_over() {
     assert_eq!(load.unwrap().ok_in_time, Some(300));
     assert!(stub.executed() >= 300);
 
-    // The rate that was offered is that of the plan.
+    // The offered rate equals the planned rate.
     let (.., load) = run("--target null:// --rate 1k --arrival constant -n 200").await;
     let phase = &load.unwrap().phases[0];
     assert_eq!((phase.end - phase.start) / 1000, 200_000);

@@ -90,7 +90,7 @@ async fn no_command_exits_with_0_if_the_store_refuses_once_the_clock_runs() {
     let folder = TempDir::new().unwrap();
     for command in measuring_commands(&folder).await {
         let stub = Stub::start(1).await;
-        // The errors of a measurement are retried until the deadline. That of a record is too far away for a test.
+        // The errors of a measurement are retried until the deadline. The deadline of a preloaded record is too far away for a test.
         let (fault, expected) = match command.as_str() {
             "load" => (Fault::RefusesAfter(3, Code::InvalidArgument), 5),
             _ => (Fault::RefusesAfter(2, Code::Unavailable), 98),

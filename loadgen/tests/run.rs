@@ -68,7 +68,7 @@ async fn failures_of_every_kind_are_accounted_for() {
     let mut config = config(poisson(400), LOAD_MS_MAX);
     config.timeout = Duration::from_millis(300);
     let outcome = run_until(stub.client(), config, |progress| {
-        // The store serves in every other phase. Each lasts until that has shown, even if the machine stalls.
+        // The store serves in every other phase. Each phase lasts until its effect shows in the counts, even if the machine stalls.
         let counts = [
             progress.counts.ok,
             progress.counts.failed + progress.counts.unknown,
@@ -111,7 +111,7 @@ async fn failures_of_every_kind_are_accounted_for() {
     assert!(gap >= 300 * MS, "600 ms without a leader: {gap}");
 }
 
-/// Leadership moves to a node that is not among the endpoints. All operations that fail for it have one text.
+/// Leadership moves to a node that is not among the endpoints. All operations that fail because of that have the same error text.
 #[tokio::test]
 async fn the_record_names_a_leader_that_is_not_among_the_endpoints() {
     let stub = Stub::start(3).await;

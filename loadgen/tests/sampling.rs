@@ -15,7 +15,7 @@ fn samplers(pid: u32) -> usize {
     names.filter(|name| name.trim() == "proc-sampler").count()
 }
 
-/// Each one resolves the names of the servers, and searches the open files of all processes for them.
+/// Each sampler resolves the names of the servers, and searches the open files of all processes for them.
 #[tokio::test]
 async fn a_run_has_a_single_sampler() {
     for more in [&["--no-sampling"][..], &[]] {

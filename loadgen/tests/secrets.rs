@@ -105,7 +105,7 @@ async fn a_process_that_uses_a_password_does_not_show_it() {
             let shown = String::from_utf8_lossy(&shown);
             assert!(!shown.is_empty() && !shown.contains(PASSWORD), "{store}: {part}");
         }
-        // The one that sends its password first.
+        // Redis is the store whose client sends its password first.
         if store == "redis" {
             let mut received = Vec::new();
             while !String::from_utf8_lossy(&received).contains(PASSWORD) {

@@ -19,7 +19,7 @@ const KEYS: [&str; 3] = ["b", "c", "a"];
 
 #[derive(Default)]
 struct State {
-    /// Those that the nodes announce.
+    /// The ports that the nodes announce.
     ports: Vec<u16>,
     /// The node of each range.
     owners: [usize; 3],
@@ -233,7 +233,7 @@ async fn only_what_was_certainly_not_executed_is_retried() {
     }
     assert_eq!(cluster.executed(1, "c"), 2);
 
-    // The seed dies with a write in flight, and another node takes over.
+    // The seed node dies with a write in flight, and another node takes over.
     cluster.state().dead = Some(0);
     cluster.state().owners[0] = 2;
     let outcome = put(&patient, "b").await.outcome;
@@ -247,7 +247,7 @@ async fn a_load_balancer_is_not_taken_for_the_node_that_has_answered_first() {
     let mut cluster = Cluster::start().await;
     let balancer = cluster.listen(vec![0, 1, 2]).await;
     let client = client(&[balancer], options()).await;
-    // At the same time, so on two connections.
+    // The puts are concurrent, so they use two connections.
     tokio::join!(redirects(&client, "b"), redirects(&client, "b"));
     until(|| client.endpoints().len() == 4).await;
     assert_eq!(cluster.executed(0, "b"), 2);

@@ -1,4 +1,4 @@
-//! TLS with PostgreSQL, MariaDB and NATS, which begin in plain text: against servers that say what the real ones do.
+//! TLS with PostgreSQL, MariaDB and NATS, which begin in plain text: against mock servers that send the same messages as the real ones.
 
 use std::fs;
 use std::io::{Read, Write};
@@ -100,7 +100,7 @@ fn read_until(stream: &mut impl Read, end: &[u8]) {
 }
 
 fn greet(stream: &mut TcpStream) {
-    // The server has all abilities.
+    // The server announces all capability flags.
     send(stream, 0, &[&b"\x0a10.11\0"[..], &[0xff; 60]].concat());
     let (sequence, request) = receive(stream);
     assert_eq!((sequence, request.len(), request[1] & 8), (1, 32, 8));
@@ -151,7 +151,7 @@ fn send(stream: &mut impl Write, sequence: u8, body: &[u8]) {
     stream.write_all(&[&header[..], body].concat()).unwrap();
 }
 
-/// The number and the contents of the next packet.
+/// The sequence number and the contents of the next packet.
 fn receive(stream: &mut impl Read) -> (u8, Vec<u8>) {
     let mut header = [0; 4];
     stream.read_exact(&mut header).unwrap();
@@ -162,7 +162,7 @@ fn receive(stream: &mut impl Read) -> (u8, Vec<u8>) {
 }
 
 /// What `loadgen run` says if it cannot use a server that does this.
-async fn complaint(
+async fn error_message(
     scheme: &str,
     security: &[&str],
     serve: impl FnOnce(&mut TcpStream) + Send + 'static,
@@ -192,7 +192,7 @@ async fn a_certificate_of_another_authority_is_no_missing_node() {
     ] {
         let ((config, _), (_, other)) = (certified(), certified());
         let security = ["--tls-ca", other.path().to_str().unwrap()];
-        let said = complaint(scheme, &security, move |stream| {
+        let said = error_message(scheme, &security, move |stream| {
             before(stream);
             let mut session = ServerConnection::new(Arc::new(config)).unwrap();
             // The client refuses the certificate.
@@ -209,13 +209,13 @@ async fn a_certificate_of_another_authority_is_no_missing_node() {
 
 #[tokio::test]
 async fn a_server_that_demands_tls_is_no_missing_node() {
-    let postgres = complaint("postgres", &[], |stream| {
+    let postgres = error_message("postgres", &[], |stream| {
         read_until(stream, b"UTF8\0\0");
         let report = b"SFATAL\0C28000\0Mno encryption\0\0";
         let header = [b'E', 0, 0, 0, report.len() as u8 + 4];
         stream.write_all(&[&header[..], report].concat()).unwrap();
     });
-    let galera = complaint("galera", &[], |stream| {
+    let galera = error_message("galera", &[], |stream| {
         send(stream, 0, &[&b"\x0a10.11\0"[..], &[0xff; 60]].concat());
         receive(stream);
         send(stream, 2, b"\xff\x57\x0c#08004insecure transport");

@@ -1,8 +1,8 @@
 //! Deletes what a load has written, and nothing else.
 //!
 //! Most stores cannot list their keys, and a name alone proves nothing: `k7` may be somebody's data. So each key that the load may have
-//! written is read, and deleted only if its value is one of a load: it names this very key, and has the right checksum. The clients have no
-//! conditional delete, so a write of somebody else between that read and the delete would be lost.
+//! written is read, and deleted only if a load wrote its value: the value names this very key, and has the right checksum. The clients have
+//! no conditional delete, so a write of somebody else between that read and the delete would be lost.
 
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -18,38 +18,38 @@ use crate::workload::Workload;
 
 /// Keys that are read or deleted concurrently.
 const CONCURRENCY: usize = 64;
-/// Of each key, while the outcome is unknown.
+/// Most attempts for each key, while the outcome is unknown.
 const ATTEMPTS: usize = 3;
-/// After so many keys that have failed, the store is taken to be down.
+/// After this many failed keys, the store is assumed to be down.
 const FAILURES_MAX: u64 = 64;
-/// Where the last key is not known, the search ends after so many absent ones. It is more than the usual limit of operations in flight.
+/// If the last key is unknown, the search ends after this many absent keys: more than the usual limit of operations in flight.
 const GAP_MAX: u64 = 5_000;
 
 /// Which keys a load may have written.
 #[derive(Debug)]
 pub struct Written {
-    /// Gives the keys their names.
+    /// The workload, which names the keys.
     pub workload: Arc<Workload>,
-    /// Whether only values with its tag are deleted, or those of any load.
+    /// Whether to delete only values with the workload's tag, instead of the values of any load.
     pub is_own_only: bool,
-    /// Where to look.
+    /// The key numbers to search.
     pub extent: Extent,
 }
 
-/// The numbers of keys.
+/// A set of key numbers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Extent {
-    /// Those of the first so many operations of the workload, which has no inserts.
+    /// The keys of the first `n` operations of a workload without inserts.
     Operations(u64),
     /// The whole key space.
     KeySpace,
-    /// The key space, at least so many inserted keys, and further ones as long as there are any.
+    /// The key space, at least this many inserted keys, and further ones as long as there are any.
     Beyond(u64),
 }
 
 impl Extent {
-    /// That of a run. `operations` is their number with the warm-up, if they were the first ones of the workload, and nothing was preloaded.
-    /// `inserts` is a lower limit.
+    /// The extent of a run. `operations` is the number of operations including the warm-up, if they were the first ones of the workload and
+    /// nothing was preloaded. `inserts` is a lower bound.
     pub fn of_run(workload: &Workload, operations: Option<u64>, inserts: u64) -> Extent {
         match operations {
             _ if workload.config().mix.has(Operation::Insert) => Extent::Beyond(inserts),
@@ -68,7 +68,7 @@ pub struct Cleaned {
     pub kept: u64,
     /// Keys that could not be read or deleted. If there are many, the remaining ones were not tried.
     pub failed: u64,
-    /// The first of them, and why.
+    /// The first key that failed, and why.
     pub first_failure: Option<(String, Failure)>,
 }
 
@@ -86,8 +86,8 @@ pub fn clean_up(client: &Client, written: Written, timeout: Duration) -> BoxFutu
                         return;
                     };
                     let key = written.workload.key(number);
-                    let fate = remove(&client, &written, &key, timeout).await;
-                    lock(&search).ended(number, &key, fate);
+                    let key_outcome = remove(&client, &written, &key, timeout).await;
+                    lock(&search).ended(number, &key, key_outcome);
                     // A target in this process never waits.
                     tokio::task::coop::consume_budget().await;
                 }
@@ -102,7 +102,7 @@ fn lock(search: &Mutex<Search>) -> MutexGuard<'_, Search> {
     search.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-enum Fate {
+enum KeyOutcome {
     Absent,
     Deleted,
     Kept,
@@ -110,20 +110,20 @@ enum Fate {
 }
 
 /// A delete of unknown outcome is repeated only after another read.
-async fn remove(client: &Client, written: &Written, key: &str, timeout: Duration) -> Fate {
+async fn remove(client: &Client, written: &Written, key: &str, timeout: Duration) -> KeyOutcome {
     let tag = if written.is_own_only {
         written.workload.config().tag.as_str()
     } else {
         ""
     };
-    let (mut fate, mut was_there) = (Fate::Absent, false);
+    let (mut key_outcome, mut was_there) = (KeyOutcome::Absent, false);
     for _ in 0..ATTEMPTS {
         let outcome = match client.get(key, Instant::now() + timeout).await.outcome {
             Outcome::Ok(Answer::Read {
                 value: Some(value), ..
             }) => {
                 if !Workload::name_of(key, &value).is_some_and(|name| name.starts_with(tag)) {
-                    return Fate::Kept;
+                    return KeyOutcome::Kept;
                 }
                 was_there = true;
                 client.delete(key, Instant::now() + timeout).await.outcome
@@ -131,17 +131,17 @@ async fn remove(client: &Client, written: &Written, key: &str, timeout: Duration
             other => other,
         };
         match outcome {
-            Outcome::Ok(_) if was_there => return Fate::Deleted,
-            Outcome::Ok(_) => return Fate::Absent,
-            Outcome::Failed(failure) | Outcome::Unknown(failure) => fate = Fate::Failed(failure),
+            Outcome::Ok(_) if was_there => return KeyOutcome::Deleted,
+            Outcome::Ok(_) => return KeyOutcome::Absent,
+            Outcome::Failed(failure) | Outcome::Unknown(failure) => key_outcome = KeyOutcome::Failed(failure),
         }
     }
-    fate
+    key_outcome
 }
 
-/// Hands out the numbers of keys, and counts what became of them.
+/// Hands out key numbers, and counts the outcomes.
 struct Search {
-    /// If there are any, they replace the range.
+    /// Explicit key numbers. If there are any, they replace `range`.
     listed: BTreeSet<u64>,
     range: std::ops::Range<u64>,
     /// Whether each key that is found extends the range.
@@ -176,13 +176,13 @@ impl Search {
         self.listed.pop_first().or_else(|| self.range.next())
     }
 
-    fn ended(&mut self, number: u64, key: &str, fate: Fate) {
+    fn ended(&mut self, number: u64, key: &str, key_outcome: KeyOutcome) {
         let cleaned = &mut self.cleaned;
-        match fate {
-            Fate::Absent => return,
-            Fate::Deleted => cleaned.deleted += 1,
-            Fate::Kept => cleaned.kept += 1,
-            Fate::Failed(failure) => {
+        match key_outcome {
+            KeyOutcome::Absent => return,
+            KeyOutcome::Deleted => cleaned.deleted += 1,
+            KeyOutcome::Kept => cleaned.kept += 1,
+            KeyOutcome::Failed(failure) => {
                 cleaned.failed += 1;
                 cleaned
                     .first_failure

@@ -1,6 +1,6 @@
 //! The clock of a run: monotonic nanoseconds since an origin that everything in the record shares.
 //!
-//! It never goes backwards and never follows wall-clock adjustments.
+//! The clock never goes backwards and never follows wall-clock adjustments.
 
 use std::time::{Duration, Instant};
 
@@ -53,7 +53,7 @@ pub fn nanos(duration: Duration) -> Nanos {
 }
 
 /// Serializes a duration as text such as `1m 30s`, for `serde(with)`. Exact to the nanosecond.
-pub(crate) mod humane {
+pub(crate) mod duration_text {
     use std::time::Duration;
 
     use serde::de::Error;

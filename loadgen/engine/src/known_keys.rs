@@ -1,4 +1,4 @@
-//! What a run knows about its keys, and the calls of its operations, which depend on that.
+//! Tracks the keys and values that a run has seen, and builds the calls that depend on them.
 
 use std::collections::HashMap;
 
@@ -13,7 +13,7 @@ use crate::workload::{Inserts, Workload};
 #[derive(Debug)]
 pub struct KnownKeys {
     pub(crate) inserts: Inserts,
-    /// By the number of the key. Empty if the mix has no compare-and-swap, because only that expects a value.
+    /// The last value seen, by key number. Empty if the mix has no compare-and-swap, because no other operation expects a value.
     seen: HashMap<u64, KnownValue>,
     has_cas: bool,
     /// Whether a compare-and-swap may expect no value.
@@ -28,7 +28,7 @@ struct KnownValue {
 }
 
 impl KnownKeys {
-    /// The records, with unknown values.
+    /// Starts with the workload's records, with unknown values.
     pub fn new(workload: &Workload) -> KnownKeys {
         KnownKeys {
             inserts: Inserts::beyond(workload.key_count()),
@@ -38,7 +38,7 @@ impl KnownKeys {
         }
     }
 
-    /// The same for this store. If it cannot create a key by a compare-and-swap, a put takes the place of each that would.
+    /// Adapts the operations to `target`. If the store cannot create a key by compare-and-swap, a put replaces each such operation.
     pub(crate) fn for_target(self, target: &dyn Target) -> KnownKeys {
         KnownKeys {
             can_create: target.can_create(),
@@ -62,7 +62,7 @@ impl KnownKeys {
         (self.possible(planned.operation, key), key)
     }
 
-    /// This operation on a key, or the one that takes its place.
+    /// `operation`, or a put if it is a compare-and-swap that would have to create `key` in a store that cannot do so.
     pub(crate) fn possible(&self, operation: Operation, key: u64) -> Operation {
         let has_value = || self.seen.get(&key).is_some_and(|known| known.value.is_some());
         match operation {
@@ -71,7 +71,7 @@ impl KnownKeys {
         }
     }
 
-    /// The call of operation `number` on a key. Of a read-modify-write it is the write; its read is a get.
+    /// The call of operation `number` on a key. For a read-modify-write, returns the write; the read is a get.
     pub fn call(&self, workload: &Workload, operation: Operation, number: u64, key: u64) -> Call {
         let name = workload.key(key);
         let value = || {

@@ -15,22 +15,22 @@ use crate::BoxFuture;
 use crate::client::{Call, Client};
 use crate::workload::Workload;
 
-/// How long an operation is repeated: longer than an election takes.
-const PATIENCE: Duration = Duration::from_secs(5);
-/// Limits of the timeout. A measurement may have one that only some operations meet, or practically none.
+/// How long an operation is retried: longer than an election takes.
+const RETRY_TIME: Duration = Duration::from_secs(5);
+/// Limits of the timeout. A measurement may have a timeout that only some operations meet, or practically none.
 const TIMEOUT_MIN: Duration = Duration::from_secs(2);
 const TIMEOUT_MAX: Duration = Duration::from_secs(30);
-/// The pause before the first repetition; it doubles with each further one.
+/// The pause before the first retry; it doubles with each further one.
 const PAUSE_FIRST: Duration = Duration::from_millis(20);
-/// The key is between one and two times this far beyond the records, where no insert gets.
+/// The key is between one and two times this far beyond the records, out of reach of inserts.
 const KEY_DISTANCE: u64 = 1_000_000_000_000;
 /// No store is expected to refuse a value of this size for its size.
 const SMALL_VALUE_BYTES: usize = 256;
 
-/// What came of the operations.
+/// The result of the preflight check.
 #[derive(Debug, Default)]
 pub struct Preflight {
-    /// The first one that has not succeeded.
+    /// The first operation that has not succeeded.
     pub refusal: Option<Refusal>,
     /// The key, if it may have been written and could not be deleted, and why.
     pub left: Option<(Arc<str>, Failure)>,
@@ -47,7 +47,7 @@ pub struct Refusal {
     pub accepted_bytes: Option<usize>,
 }
 
-/// Tries what these operations of the workload send, with its largest value. `timeout` is that of the measurement.
+/// Tries the calls that these operations send, with the workload's largest value. `timeout` is the measurement's timeout.
 pub fn preflight<'a>(
     client: &'a Client,
     workload: &'a Workload,
@@ -56,31 +56,31 @@ pub fn preflight<'a>(
 ) -> BoxFuture<'a, Preflight> {
     Box::pin(async move {
         let distance = KEY_DISTANCE + hosts::random() as u64 % KEY_DISTANCE;
-        let mut tries = Tries {
+        let mut prober = Prober {
             client,
             workload,
             key: workload.key(workload.key_count() + distance),
             timeout: timeout.clamp(TIMEOUT_MIN, TIMEOUT_MAX),
             may_exist: false,
         };
-        let refusal = tries.all(operations).await.err();
+        let refusal = prober.all(operations).await.err();
         let mut left = None;
-        if tries.may_exist && client.target().supports(Operation::Delete) {
-            let key = Arc::clone(&tries.key);
+        if prober.may_exist && client.target().supports(Operation::Delete) {
+            let key = Arc::clone(&prober.key);
             // The user has waited for this store already.
-            let patience = if refusal.is_some() {
+            let retry_time = if refusal.is_some() {
                 Duration::ZERO
             } else {
-                PATIENCE
+                RETRY_TIME
             };
-            let deleted = tries.execute(&Call::Delete { key }, patience).await;
-            left = deleted.err().map(|failure| (tries.key, failure));
+            let deleted = prober.execute(&Call::Delete { key }, retry_time).await;
+            left = deleted.err().map(|failure| (prober.key, failure));
         }
         Preflight { refusal, left }
     })
 }
 
-struct Tries<'a> {
+struct Prober<'a> {
     client: &'a Client,
     workload: &'a Workload,
     key: Arc<str>,
@@ -89,7 +89,7 @@ struct Tries<'a> {
     may_exist: bool,
 }
 
-impl Tries<'_> {
+impl Prober<'_> {
     async fn all(&mut self, operations: &[Operation]) -> Result<(), Refusal> {
         use Operation::{Cas, Delete, Get, Insert, Put, Rmw, Scan};
         let has = |kinds: &[Operation]| kinds.iter().any(|kind| operations.contains(kind));
@@ -121,7 +121,7 @@ impl Tries<'_> {
             (has(&[Scan]), scan, "a scan".to_owned()),
             (has(&[Delete]), Call::Delete { key }, "a delete".to_owned()),
         ] {
-            if is_sent && let Err(failure) = self.execute(&call, PATIENCE).await {
+            if is_sent && let Err(failure) = self.execute(&call, RETRY_TIME).await {
                 let is_accepted = bytes > SMALL_VALUE_BYTES && self.accepts_small(call).await;
                 return Err(Refusal {
                     what,
@@ -133,7 +133,7 @@ impl Tries<'_> {
         Ok(())
     }
 
-    /// Whether a write succeeds with a small value. Some stores close the connection on a large one, and say nothing.
+    /// Whether a write succeeds with a small value. Some stores close the connection on a large value, without an error message.
     async fn accepts_small(&mut self, mut call: Call) -> bool {
         let small = self.workload.value_of_size(&self.key, SMALL_VALUE_BYTES);
         match &mut call {
@@ -147,8 +147,8 @@ impl Tries<'_> {
         self.execute(&call, Duration::ZERO).await.is_ok()
     }
 
-    /// Repeats a call until it succeeds, every node has rejected it, or `patience` is over. All calls here can be repeated.
-    async fn execute(&mut self, call: &Call, patience: Duration) -> Result<(), Failure> {
+    /// Retries a call until it succeeds, every node has rejected it, or `retry_time` is over. All calls here are safe to repeat.
+    async fn execute(&mut self, call: &Call, retry_time: Duration) -> Result<(), Failure> {
         let (began, mut pause) = (Instant::now(), PAUSE_FIRST);
         let (mut earlier, mut rejections) = (None, 0);
         let sets_value = matches!(call, Call::Put { .. } | Call::Cas { .. });
@@ -163,7 +163,7 @@ impl Tries<'_> {
                 Outcome::Failed(failure) | Outcome::Unknown(failure) => failure.or_earlier(earlier.take()),
             };
             rejections += usize::from(failure.kind == OutcomeKind::Rejected);
-            if rejections >= self.client.endpoints().len() || began.elapsed() + pause >= patience {
+            if rejections >= self.client.endpoints().len() || began.elapsed() + pause >= retry_time {
                 return Err(failure);
             }
             earlier = Some(failure);

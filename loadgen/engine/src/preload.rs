@@ -101,7 +101,7 @@ pub fn verify<'a>(client: &'a Client, workload: &'a Arc<Workload>) -> BoxFuture<
 /// Keys whose read has failed, and why.
 type Unread = Vec<(String, Failure)>;
 
-/// Like [`verify`], but a key that could not be read is not missing: it is listed by itself.
+/// Like [`verify`], but a key that could not be read is not missing: it is listed separately.
 #[doc(hidden)]
 pub fn read_back<'a>(client: &'a Client, workload: &'a Arc<Workload>) -> BoxFuture<'a, (Verified, Unread)> {
     Box::pin(async move {

@@ -1,8 +1,8 @@
 //! The result of a run, in memory.
 //!
-//! The engine ([`crate::run()`]) produces it, [`crate::verdict`] completes it, and thresholds, searches, the
-//! coordinator of agents, summaries and pages use it. Files are written from it and never read back by the same
-//! process, so a disk that fails after the load costs files, not results.
+//! The engine ([`crate::run()`]) produces the result, [`crate::verdict`] completes it, and thresholds, searches, the coordinator of agents,
+//! summaries and pages use it. Files are written from it and never read back by the same process, so a disk that fails after the load costs
+//! files, not results.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -118,9 +118,9 @@ pub struct Diagnostics {
 /// A period in which operations were pending and none was answered.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Stall {
-    /// Its length in nanoseconds.
+    /// The length of the stall in nanoseconds.
     pub length: Nanos,
-    /// Its start, in nanoseconds since measuring began.
+    /// The start of the stall, in nanoseconds since measuring began.
     pub from: Nanos,
     /// Length of the measured time in nanoseconds.
     pub measured: Nanos,

@@ -37,11 +37,11 @@ pub type IntervalSink = Box<dyn FnMut(&IntervalHistograms) + Send>;
 
 /// Where the history goes.
 pub enum HistoryTarget {
-    /// It is not stored.
+    /// The history is not stored.
     Discard,
-    /// To [`crate::RunData::history`].
+    /// The history goes to [`crate::RunData::history`].
     Memory,
-    /// To this function, event by event, on the writer thread.
+    /// The history goes to this function, event by event, on the writer thread.
     Stream(EventSink),
 }
 
@@ -94,7 +94,7 @@ enum Batch {
 #[derive(Debug)]
 pub(crate) struct Writer {
     batches: SyncSender<Batch>,
-    /// A batch of events that was written. It takes megabytes, and new ones would cost a page fault for every 20 events.
+    /// Returns written batches for reuse. A batch takes megabytes, and new ones would cost a page fault for every 20 events.
     emptied: Receiver<Vec<Event>>,
     done: oneshot::Receiver<io::Result<WriterResult>>,
 }
@@ -134,7 +134,7 @@ impl Writer {
         })
     }
 
-    /// For the next events.
+    /// A buffer for the next events, reused if possible.
     pub(crate) fn empty_batch(&self) -> Vec<Event> {
         self.emptied.try_recv().unwrap_or_default()
     }
@@ -213,7 +213,7 @@ fn write_all(
                     HistoryTarget::Memory => history.append(&mut events),
                     HistoryTarget::Stream(sink) => events.drain(..).try_for_each(|event| sink(&event))?,
                 }
-                // One is enough.
+                // One spare batch is enough.
                 let _ = give_back.try_send(events);
             }
             Batch::Interval(interval) => {

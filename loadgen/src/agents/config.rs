@@ -50,7 +50,7 @@ impl SharedRun {
 
     /// The store and its nodes. Fails if none are named, which means a local cluster elsewhere.
     pub(crate) fn endpoints(&self) -> Result<Endpoints, String> {
-        // It would make an agent read the files of its host, and run their programs, for whoever connects to it.
+        // A store file would make an agent read the files of its host, and run their programs, for whoever connects to it.
         if stores::endpoints::split_file(&self.target).is_some() {
             return Err("agents take no store file: use `loadgen run`".to_owned());
         }

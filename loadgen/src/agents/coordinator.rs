@@ -1,7 +1,7 @@
 //! The coordinator: sends orders to the agents and collects their results.
 //!
-//! Agents start together or not at all, and all of them have finished or stopped when it returns. It never continues
-//! with fewer agents than requested.
+//! Agents start together or not at all, and all of them have finished or stopped when the coordinator returns. It never continues with
+//! fewer agents than requested.
 
 use std::error::Error as _;
 use std::fmt::Display;
@@ -64,7 +64,7 @@ pub struct Coordinated {
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 #[error("agent {agent} was lost during the run: {reason}")]
 pub struct LostAgent {
-    /// Its address, or the name of its host.
+    /// The agent's address, or the name of its host.
     pub agent: String,
     /// The error.
     pub reason: String,
@@ -79,7 +79,7 @@ pub enum CoordinateError {
     /// The agent cannot be reached.
     #[error("agent {agent} is unreachable ({reason}); start it with `loadgen agent`, or correct --agents")]
     Unreachable {
-        /// Its address.
+        /// The agent's address.
         agent: String,
         /// The error.
         reason: String,
@@ -87,9 +87,9 @@ pub enum CoordinateError {
     /// The agent rejected the run.
     #[error("agent {agent} rejected the run: {reason}")]
     Refused {
-        /// Its address, or the name of its host.
+        /// The agent's address, or the name of its host.
         agent: String,
-        /// Why.
+        /// The agent's reason.
         reason: String,
         /// The run itself is invalid, so a retry would not help.
         wrong_order: bool,
@@ -133,8 +133,8 @@ pub async fn coordinate(
     coordinate_over(channels, plan, clock, stop).await
 }
 
-/// Like [`coordinate`], over connections that exist already: one to each agent of the plan, in the same order. They end
-/// with the run.
+/// Like [`coordinate`], over connections that exist already: one to each agent of the plan, in the same order. The connections end with the
+/// run.
 pub async fn coordinate_over(
     channels: Vec<Channel>,
     plan: &SharedPlan,

@@ -1,4 +1,4 @@
-//! Agents that the coordinator starts itself, each with a command whose standard input and output lead to it.
+//! Agents that the coordinator starts itself, each with a command whose standard input and output are the connection to the agent.
 
 use std::time::Duration;
 
@@ -16,8 +16,8 @@ use super::coordinator::{CoordinateError, Coordinated, LostAgent, SharedPlan, co
 /// Time for all agents to exit after their connections have ended.
 const EXIT_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Agents for one run, each on a host of its own. Dropping this kills the processes that lead to them, which also ends
-/// the agents.
+/// Agents for one run, each on a host of its own. Dropping this kills the local processes that carry their connections, which also ends the
+/// agents.
 #[derive(Debug)]
 pub struct HostAgents {
     hosts: Vec<Host>,
@@ -31,8 +31,8 @@ struct Host {
 }
 
 impl HostAgents {
-    /// Starts an agent on each host and connects to it. If one of them fails, or `stop` completes before all are there,
-    /// the others end as well.
+    /// Starts an agent on each host and connects to it. If one of them fails, or `stop` completes before all are connected, the others end
+    /// as well.
     pub async fn start(
         pipes: Vec<HostPipe>,
         stop: impl Future<Output = ()> + Send,
@@ -109,8 +109,8 @@ async fn connect_all(pipes: Vec<HostPipe>, hosts: &mut Vec<Host>) -> Result<Vec<
     Ok(channels.into_iter().map(|(_, channel)| channel).collect())
 }
 
-/// Makes the first call, with which the connection begins: an agent that hears nothing for long exits, and others may
-/// still be logging in.
+/// Makes the first call, which establishes the connection. An agent exits if it receives nothing for long, and logins to other hosts may
+/// still be in progress.
 async fn greet(channel: Channel) -> Result<Channel, NoAgent> {
     let answer = AgentServiceClient::new(channel.clone())
         .clock(ClockRequest {})
@@ -118,7 +118,7 @@ async fn greet(channel: Channel) -> Result<Channel, NoAgent> {
     answer.map(|_| channel).map_err(|_| NoAgent::Ended)
 }
 
-/// Waits until all agents have exited, whose connections have ended. Kills the processes that take too long.
+/// Waits for all agents to exit after their connections have ended. Kills the processes that take too long.
 async fn wait_for_exits(hosts: &[Host]) {
     let deadline = Instant::now() + EXIT_TIMEOUT;
     for host in hosts {
@@ -142,11 +142,11 @@ impl Host {
         not_started(&self.name, reason)
     }
 
-    /// Adds to a problem with the connection the standard error of the process that leads to the agent.
+    /// Extends a connection problem with the standard error of the process that carries the connection.
     async fn explain(&self, problem: &str) -> String {
         match self.process.last_lines().await {
-            said if said.is_empty() => format!("{problem}; check that the host is up"),
-            said => format!("{problem}: {said}"),
+            stderr if stderr.is_empty() => format!("{problem}; check that the host is up"),
+            stderr => format!("{problem}: {stderr}"),
         }
     }
 }
@@ -188,7 +188,7 @@ mod tests {
             ("exit 1", "the connection has ended; check that the host is up"),
             ("exec yes", "\"y | y | y\" came instead of its answer; "),
         ] {
-            // The first one waits for a connection, and ends with its standard input.
+            // The first host waits for a connection, and ends with its standard input.
             let hosts = vec![host("db1", "exec cat"), host("db2", script)];
             let error = HostAgents::start(hosts, pending()).await.unwrap_err().to_string();
             let expected = format!("cannot start an agent on db2: {reason}");

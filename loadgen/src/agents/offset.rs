@@ -1,10 +1,9 @@
 //! Clock offset of another machine.
 //!
-//! The exchange is that of NTP (RFC 5905, section 8), with four timestamps: the outer two from our clock, the inner two
-//! from the remote one. The error of the estimate is at most half the round trip, even if the delays are asymmetric. Of
-//! several exchanges, the one with the shortest round trip counts, as in NTP's clock filter (section 10). Drift is not
-//! corrected: runs are short, but a clock that is off by 50 ppm drifts by 3 ms per minute, which the error does not
-//! include.
+//! The exchange follows NTP (RFC 5905, section 8), with four timestamps: the outer two from our clock, the inner two from the remote one.
+//! The error of the estimate is at most half the round trip, even if the delays are asymmetric. Of several exchanges, the one with the
+//! shortest round trip counts, as in NTP's clock filter (section 10). Drift is not corrected: runs are short, but a clock that is off by 50
+//! ppm drifts by 3 ms per minute, which the error does not include.
 
 use reports::record::Nanos;
 use serde::Serialize;

@@ -21,7 +21,7 @@ use crate::client::Client;
 use crate::history::HistoryLog;
 use crate::workload::Workload;
 
-/// First process number of the preload in the history; those of the run start at zero.
+/// First process number of the preload in the history; the run's process numbers start at zero.
 const PRELOAD_PROCESSES: u64 = 1 << 31;
 
 pub(super) struct Session {
@@ -115,7 +115,7 @@ async fn prepare(order: &Prepare, clock: RunClock) -> Result<Prepared, Status> {
     })
 }
 
-/// Refuses the order of a coordinator that would mean another plan by it.
+/// Refuses the order of an incompatible coordinator, for which the order would describe a different plan.
 fn check_compatible(order: &Prepare) -> Result<(), Status> {
     let own = env!("CARGO_PKG_VERSION");
     if order.version != own {

@@ -15,7 +15,7 @@ const PROGRAM: AgentProgram = AgentProgram {
     arguments: &["agent", "--stdio"],
     // Agents write no files.
     takes_folder: false,
-    // They test nothing that runs there.
+    // Agents test nothing that runs on their host.
     consent: None,
 };
 
@@ -46,7 +46,7 @@ impl AgentHosts {
         self.count
     }
 
-    /// Prepares the hosts, and tells what takes long, unless `quiet`. Dropping the future leaves nothing running.
+    /// Prepares the hosts, and reports slow steps, unless `quiet`. Dropping the future leaves nothing running.
     pub(super) async fn prepare(&self, quiet: bool) -> Result<Vec<HostPipe>, CommandError> {
         let tell = |what: String| {
             if !quiet {
@@ -58,7 +58,7 @@ impl AgentHosts {
     }
 }
 
-/// The number of agents, if the file names so many hosts. Containers and pods are not limited.
+/// The number of agents. `named` is the number of hosts in the file; containers and pods are not limited.
 fn agent_count(wanted: Option<usize>, named: Option<usize>) -> Result<usize, String> {
     let agents = match (wanted, named) {
         (Some(wanted), Some(named)) if wanted > named => {
@@ -83,7 +83,7 @@ fn agent_count(wanted: Option<usize>, named: Option<usize>) -> Result<usize, Str
     }
 }
 
-/// Refuses a store that is not the same one from every host.
+/// Refuses a store with a loopback address, which would be a different store on each host.
 pub(super) fn check_target(run: &SharedRun) -> Result<(), CommandError> {
     let endpoints = run.endpoints().map_err(CommandError::usage)?;
     let mut addresses = endpoints.addresses().iter();
@@ -96,7 +96,7 @@ pub(super) fn check_target(run: &SharedRun) -> Result<(), CommandError> {
     }
 }
 
-/// Whether an address, as host:port, leads every machine to itself.
+/// Whether an address, as host:port, is a loopback or unspecified address.
 pub(super) fn is_own_address(address: &str) -> bool {
     let host = address.rsplit_once(':').map_or(address, |(host, _)| host);
     let host = host.trim_matches(['[', ']']);

@@ -38,10 +38,10 @@ pub(super) struct CleanupArgs {
     /// Runs whose keys are deleted: their directories, their names, or `latest` [default: the records of `loadgen load`]
     #[arg(value_name = "RUN", conflicts_with_all = ["key_prefix", "key_space", "key_size"])]
     runs: Vec<PathBuf>,
-    /// Without a run: what the keys begin with.
+    /// Without a run: the key prefix.
     #[arg(long, value_name = "TEXT", default_value = LOADED_PREFIX)]
     key_prefix: String,
-    /// Without a run: the number of keys. Those that follow them are deleted too, up to a long gap.
+    /// Without a run: the number of keys. Keys with higher numbers are deleted too, up to a long gap.
     #[arg(long, value_parser = units::count, default_value = "1000", value_name = "N")]
     key_space: u64,
     /// Without a run: the length of the keys in bytes, if their numbers are padded.
@@ -192,7 +192,7 @@ fn recorded_keys(run: &Path) -> Result<Written, CommandError> {
         .ok_or_else(|| refuse("has no workload in its manifest.json; give its keys with --key-prefix"))?;
     // A damaged file only makes the search longer.
     let load = folder.read_load().ok().flatten();
-    // Probes share their keys, agents leave out operations, and those of a warm-up are not counted.
+    // Probes share their keys, agents leave out operations, and warm-up operations are not counted.
     let is_whole = manifest.command.get(1).is_some_and(|command| command == "run")
         && config["preload"] == false
         && config["warmup"] == "0s";
@@ -200,7 +200,7 @@ fn recorded_keys(run: &Path) -> Result<Written, CommandError> {
     Ok(own_keys(workload, operations, load.as_ref().map_or(0, inserts)))
 }
 
-/// Returns the prefix of the keys of each load, and what became of them.
+/// Returns the key prefix of each load, and the result of its cleanup.
 async fn delete(
     target: &TargetArgs,
     loads: Vec<Written>,

@@ -224,7 +224,7 @@ fn sides(args: &CompareArgs, task: Option<&RatioTask<'_>>) -> Result<Sides, Comm
     Ok(sides)
 }
 
-/// The differences in the conditions of the runs, without those that this command makes itself.
+/// The differences in the conditions of the runs, without the differences that this command causes itself.
 fn differences(args: &CompareArgs, task: Option<&RatioTask<'_>>, sides: &Sides) -> Vec<(String, Difference)> {
     let mut differences = sides.differences();
     if args.is_live() {

@@ -1,10 +1,10 @@
-//! What the checks of recorded `chaos` runs found on the new side of a comparison. It matters more than any number.
+//! What the checks of recorded `chaos` runs found on the new side of a comparison. A violation matters more than any number.
 
 use reports::cli::Sides;
 use reports::compare::{CheckComparison, checks, found_in_new};
 use reports::printable;
 
-/// The results of all checks, and in words those on the new side that did not pass; empty if there are none.
+/// The results of all checks, and descriptions of the checks that did not pass on the new side (empty if all passed).
 pub(super) struct ComparedChecks {
     pub(super) all: Vec<CheckComparison>,
     pub(super) violations: String,

@@ -117,7 +117,7 @@ fn agent(text: &str) -> Result<String, &'static str> {
     }
 }
 
-/// A password that is in no file travels to the agents, and the connections of `--agents` are not encrypted.
+/// A password that is not given as a file is sent to the agents, and the connections of `--agents` are not encrypted.
 fn check_password(run: &SharedRun, agents: &[String]) -> Result<(), CommandError> {
     let has_password = Sources::from(run.client.security.clone()).password.is_some();
     match agents.iter().find(|agent| !is_own_address(agent)) {
@@ -215,8 +215,7 @@ async fn measure(
     }
 }
 
-/// Runs the plan, and says when its clock was started. With `hosts`, their agents are started before, and become those
-/// of the plan.
+/// Runs the plan, and returns when its clock was started. With `hosts`, their agents are started first, and become the plan's agents.
 async fn run_plan(
     plan: &mut SharedPlan,
     hosts: Option<&AgentHosts>,

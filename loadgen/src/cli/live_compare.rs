@@ -31,8 +31,8 @@ pub(super) struct Sides {
 }
 
 impl Sides {
-    /// `options` are those of `loadgen run`, for the trials of both targets. `new_node_arguments` apply only to nodes
-    /// of the second.
+    /// `options` are options of `loadgen run`, for the trials of both targets. `new_node_arguments` apply only to nodes of the second
+    /// target.
     pub(super) fn of(
         targets: &[String],
         new_node_arguments: &[String],

@@ -106,7 +106,7 @@ async fn fill(session: &Session, workload: &Arc<Workload>) -> Result<(Duration, 
     if is_whole(&verified) {
         return Err(CommandError::environment(text));
     }
-    // What was found matters more.
+    // Missing or wrong records matter more than this error.
     edges::say!("error: {text}");
     Ok((took, verified))
 }

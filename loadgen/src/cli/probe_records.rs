@@ -21,7 +21,7 @@ use crate::session::Session;
 pub(super) struct RecordedProber {
     pub(super) prober: LoadProber,
     pub(super) records: Option<ProbeRecords>,
-    /// Of all probes so far.
+    /// The successes and errors of all probes so far.
     pub(super) tally: Tally,
 }
 
@@ -39,7 +39,7 @@ impl Prober for RecordedProber {
     }
 }
 
-/// The directory of the record, with one for each probe.
+/// The directory of the record, with a subdirectory for each probe.
 pub(super) struct ProbeRecords {
     folder: RunFolder,
     /// What the manifests of all probes have in common.

@@ -161,7 +161,7 @@ impl ProbeArgs {
 pub(super) struct Probed<T> {
     pub(super) result: T,
     pub(super) seed: u64,
-    /// Of all probes.
+    /// The successes and errors of all probes.
     pub(super) tally: Tally,
     command: &'static str,
     records: Option<ProbeRecords>,
@@ -170,7 +170,7 @@ pub(super) struct Probed<T> {
 }
 
 impl Probing {
-    /// Stops the local cluster, if there is one. If a probe has failed, writes those before it to the record.
+    /// Stops the local cluster, if there is one. If a probe has failed, writes the earlier probes to the record.
     pub(super) async fn end<T>(
         self,
         command: &'static str,
@@ -179,7 +179,7 @@ impl Probing {
     ) -> Result<Probed<T>, CommandError> {
         let closed = self.session.close().await;
         if let Err(error) = &closed {
-            // This must not lose the results.
+            // A failure to stop the cluster must not lose the results.
             edges::say!("error: {error}");
         }
         let (seed, records) = (self.seed, self.prober.records);
@@ -281,7 +281,7 @@ pub(super) fn format_nanos(value: Option<f64>) -> String {
     )
 }
 
-/// Four significant digits, as the measurement is not more precise.
+/// Formats a rate with four significant digits, as the measurement is not more precise.
 pub(super) fn format_rate(rate: f64) -> String {
     let digits = (3.0 - rate.max(1e-6).log10().floor()).clamp(0.0, 9.0) as usize;
     let text = format!("{rate:.digits$}");

@@ -62,7 +62,7 @@ pub(super) struct RatioArgs {
 pub(super) enum RatioTask<'a> {
     /// Write the ratios to this file.
     Record(&'a Path),
-    /// Compare them with these ratios, read from this file.
+    /// Compare the measured ratios with the recorded ones, read from this file.
     Compare(&'a Path, Box<Ratios>),
 }
 
@@ -299,7 +299,7 @@ fn interval(ratio: &Ratio) -> String {
     )
 }
 
-/// At least three significant digits.
+/// Formats a ratio with at least three significant digits.
 fn number(ratio: f64) -> String {
     match ratio {
         100.0.. => format!("{ratio:.0}"),

@@ -29,8 +29,8 @@ pub(super) fn create_folder(args: &OutputArgs, now_ms: u64) -> Result<RunFolder,
     Ok(RunFolder::create(path)?)
 }
 
-/// The manifest before the run. It is partial until the end of the run is written. `data` is a directory on the disk to
-/// describe: that of the nodes if this process has started them.
+/// The manifest before the run. It is partial until the end of the run is written. `data` is a directory on the disk to describe: the
+/// nodes' data directory if this process has started them.
 pub(super) fn manifest(
     name: &str,
     config: &LoadConfig,

@@ -99,7 +99,7 @@ fn planned_operations(config: &LoadConfig, threshold: Option<&Threshold>) -> Opt
     let (start, end) = phase.map_or((warmup, nanos(end)), |(_, start, end)| (start.max(warmup), end));
     let planned = config.arrivals.operations_between(start, end)?;
     let window = threshold.and_then(|threshold| threshold.over);
-    // A short rest at the end is no window, so the others may have all operations.
+    // A short remainder at the end is not a window, so the full windows may have all operations.
     let windows = window.map_or(1, |window| end.saturating_sub(start) / nanos(window).max(1));
     Some(planned / windows.max(1) as f64)
 }
@@ -161,7 +161,7 @@ pub(super) struct Recorded {
     pub(super) operations: Option<Operations>,
     /// Parts of the record that could not be written.
     pub(super) write_errors: WriteErrors,
-    /// Whether keys are left in spite of `--cleanup`. That has been reported.
+    /// Whether keys are left in spite of `--cleanup`. The error has been reported.
     pub(super) has_left_keys: bool,
 }
 
@@ -172,7 +172,7 @@ pub(super) async fn measure(
     now_ms: u64,
     stop: oneshot::Receiver<()>,
 ) -> Result<Recorded, CommandError> {
-    // First, because its port may be taken.
+    // Start the monitor first, because its port may be taken.
     let monitor = Monitor::start(args, &config).await?;
     let folder = create_folder(&args.output, now_ms)?;
     let session = match session::open(&args.target, args.load.timeout, &Work::of(&config)).await {
@@ -327,7 +327,7 @@ async fn sampler(args: &RunArgs, session: &Session, clock: RunClock) -> Option<S
         return None;
     }
     let (processes, period) = (session.sampled_processes(), args.output.sampling);
-    let started = Sampler::start_elsewhere(move || Sampler::start(processes(), clock, period)).await;
+    let started = Sampler::start_on_blocking_thread(move || Sampler::start(processes(), clock, period)).await;
     started
         .inspect_err(|error| {
             edges::say!("warning: CPU, memory and disk are not sampled: {error}");

@@ -11,7 +11,7 @@ use reports::statistic::{self, Output};
 use reports::{ColorMode, JudgedRun, count, duration};
 use serde_json::{Value, json};
 
-/// From here on, a brief summary mentions the longest time without an acknowledged write.
+/// From this length on, a brief summary mentions the longest time without an acknowledged write.
 const LONG_WRITE_GAP: Nanos = 1_000_000_000;
 
 pub(super) struct RunSummary<'a> {
@@ -21,7 +21,7 @@ pub(super) struct RunSummary<'a> {
     pub(super) page: Option<&'a Path>,
 }
 
-/// What fits a glance, or everything if `verbose`.
+/// A brief summary, or all details if `verbose`.
 pub(super) fn text(finished: &RunSummary<'_>, verbose: bool, color: ColorMode) -> String {
     let judged = JudgedRun::new(finished.run, Vec::new());
     let mut text = if verbose {
@@ -49,7 +49,7 @@ fn remarks(data: &RunData) -> Vec<String> {
     lines
 }
 
-/// What the record's own summary lacks. `data` is that of a run that has just ended.
+/// What the record's own summary lacks. `data` is the result of a run that has just ended.
 pub(super) fn details(run: &Run, data: Option<&RunData>) -> Vec<String> {
     let Some(load) = &run.load else { return Vec::new() };
     let resources = run.resources.as_ref();

@@ -1,4 +1,4 @@
-//! What the loads of a command have achieved together. Without one success, a command has measured nothing, and does not exit with 0.
+//! The successes and errors of all loads of a command. Without one success, a command has measured nothing, and does not exit with 0.
 
 use record::ErrorCounts;
 use reports::record::Load;

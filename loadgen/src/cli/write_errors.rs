@@ -31,7 +31,7 @@ impl WriteErrors {
         written.map_err(|error| self.note(with_causes(&error))).ok()
     }
 
-    /// All of them in one line; `None` if everything could be written.
+    /// All errors in one line; `None` if everything could be written.
     pub(super) fn summary(&self) -> Option<String> {
         let write_errors = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         (!write_errors.is_empty()).then(|| write_errors.join("; "))

@@ -23,14 +23,14 @@ pub enum Line<'a> {
         name: &'a str,
         /// Wall-clock start, RFC 3339 in UTC.
         started_at: &'a str,
-        /// Everything random in the run follows from it.
+        /// The seed of all random choices in the run.
         seed: u64,
     },
     /// An interval is over, and so is every operation that was planned in it.
     Interval {
         /// Version of the record's schema.
         schema: u32,
-        /// Which, counted from zero.
+        /// Number of the interval, counted from zero.
         number: u64,
         /// What `latency` is measured from.
         measure: Measure,
@@ -44,7 +44,7 @@ pub enum Line<'a> {
         schema: u32,
         /// Operations that the plan wanted to start.
         planned: u64,
-        /// How they ended.
+        /// Outcomes of the planned operations.
         counts: Counts,
         /// Longest time without any acknowledged write, and when it began.
         longest_write_gap: Option<(Nanos, Nanos)>,

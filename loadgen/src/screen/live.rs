@@ -1,7 +1,7 @@
 //! The drawing thread.
 //!
-//! It polls reports, keys and signals ten times a second and draws at most four frames a second. Reports come through a
-//! channel of [`REPORTS_MAX`] entries. If it is full, the sender drops the report; the next one contains everything.
+//! The thread polls reports, keys and signals ten times a second and draws at most four frames a second. Reports come through a channel of
+//! [`REPORTS_MAX`] entries. If the channel is full, the sender drops the report; the next one contains everything.
 
 use std::io;
 use std::sync::mpsc::{Receiver, SyncSender, TryRecvError, TrySendError, sync_channel};

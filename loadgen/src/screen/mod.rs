@@ -6,7 +6,7 @@
 //! standard error, so results can be piped. The screen does not control the run: its stop key sends this process the
 //! same signal as Ctrl-C.
 //!
-//! [`Live`] shows any [`Picture`]; that of this crate shows a [`Snapshot`] and is wrapped by [`Display`].
+//! [`Live`] shows any [`Picture`]; this crate's picture shows a [`Snapshot`] and is wrapped by [`Display`].
 //!
 //! Keys: `q` and Ctrl-C stop the run; `p` pauses the display. When the run is being stopped, plain lines replace the
 //! screen, so that messages stay readable.

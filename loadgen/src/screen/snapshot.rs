@@ -48,7 +48,7 @@ pub struct OperationRow {
     pub name: String,
     /// Successful operations.
     pub ok: u64,
-    /// Their latency.
+    /// Latency of the successful operations.
     pub latency: LatencyRow,
 }
 
@@ -65,7 +65,7 @@ impl OutcomeRow {
     /// The name that identifies the row of successful operations.
     const OK: &str = "ok";
 
-    /// Whether it counts any operations that did not succeed.
+    /// Whether the row counts any operations that did not succeed.
     pub(super) fn has_failures(&self) -> bool {
         self.name != OutcomeRow::OK && self.count > 0
     }

@@ -37,7 +37,7 @@ const RECOVERED: f64 = 1.1;
 pub struct SearchResult {
     /// The measured capacity.
     pub capacity: Capacity,
-    /// The run at 90 % of it, if any.
+    /// The run at 90 % of the capacity, if any.
     pub sustained: Option<ProbeRecord>,
     /// All probes in order.
     pub probes: Vec<ProbeRecord>,
@@ -50,7 +50,7 @@ pub struct SearchResult {
 pub enum Step<'a> {
     /// A probe starts.
     Begins {
-        /// Its purpose.
+        /// The probe's purpose.
         purpose: Purpose,
         /// Operations per second.
         rate: f64,
@@ -210,7 +210,7 @@ impl<P: Prober, W: FnMut(Step<'_>)> Search<'_, P, W> {
         };
         self.wait_for_recovery().await?;
         let sustained_rate = round_rate(rate * SUSTAINED_SHARE);
-        // What needed more time at the result needs it here too.
+        // If the highest passing rate needed longer probes, the sustained run needs that length too.
         let length = self.length(sustained_rate).max(self.length(rate));
         let sustained = self.probe(Purpose::Sustained, sustained_rate, length).await?;
         Ok((capacity, Some(sustained)))
@@ -333,7 +333,7 @@ impl<P: Prober, W: FnMut(Step<'_>)> Search<'_, P, W> {
     fn capacity_so_far(&self) -> Capacity {
         let passed = self.passed.last().copied();
         let because = match self.failed.last() {
-            // More probes might have decided it.
+            // More probes might have decided this rate.
             Some(failure) if failure.cause == FailureCause::Undecided => None,
             Some(failure) => failure.cause.unknown(),
             None if passed.is_some_and(|rate| rate >= self.config.rate_max) => Some(Unknown::RateMax),
@@ -496,7 +496,7 @@ impl<P: Prober, W: FnMut(Step<'_>)> Search<'_, P, W> {
         Ok(())
     }
 
-    /// The length of the next probe at `rate`: at least that of the longest one so far, which may have needed it.
+    /// The length of the next probe at `rate`: at least as long as any earlier probe at this rate, which may have needed that length.
     fn length(&self, rate: f64) -> Duration {
         let earlier = || self.probes.iter().filter(|probe| probe.rate == rate);
         let longest = earlier().map(|probe| probe.seconds).fold(0.0, f64::max);

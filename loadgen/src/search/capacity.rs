@@ -6,8 +6,7 @@ use serde::Serialize;
 #[derive(Debug, Clone, Copy, PartialEq, Serialize)]
 #[serde(tag = "is", rename_all = "kebab-case")]
 pub enum Capacity {
-    /// `= rate`: it passed repeatedly, and `fails_at`, within the precision above it, failed and did not pass when it was
-    /// repeated.
+    /// `= rate`: `rate` passed repeatedly, and `fails_at`, within the precision above it, failed and did not pass when it was repeated.
     Exactly {
         /// Operations per second.
         rate: f64,
@@ -22,14 +21,14 @@ pub enum Capacity {
         /// The lowest rate that failed.
         fails_at: f64,
     },
-    /// `>= rate`: it passed, repeatedly unless the probes ran out; higher rates are inconclusive.
+    /// `>= rate`: `rate` passed, repeatedly unless the probes ran out; higher rates are inconclusive.
     AtLeast {
         /// Operations per second.
         rate: f64,
         /// The reason why there is no upper bound.
         because: Unknown,
     },
-    /// `< rate`: it failed, and no rate passed. Lower ones may not be tried, or were undecided.
+    /// `< rate`: `rate` failed, and no rate passed. Lower rates may not be tried, or were undecided.
     Below {
         /// Operations per second.
         rate: f64,

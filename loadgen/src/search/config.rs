@@ -139,7 +139,7 @@ pub struct SearchConfigError(String);
 struct Requirement {
     objective: String,
     operations: u64,
-    /// The time in which they must complete.
+    /// The time in which the operations must complete.
     length: Duration,
     /// The average rate that this requires.
     rate: f64,

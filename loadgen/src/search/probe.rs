@@ -70,7 +70,7 @@ pub struct Limits {
 pub enum ProbeVerdict {
     /// The store sustained the rate and met the objectives.
     Passed,
-    /// The store did not.
+    /// The store did not sustain the rate, or missed an objective.
     Failed,
     /// Undecided: the limit of an objective lies within its confidence interval, and nothing else failed.
     Marginal,
@@ -109,7 +109,7 @@ pub enum Purpose {
     Recovery,
     /// Repeats the highest passing rate.
     Confirm,
-    /// Repeats the failed rate above it.
+    /// Repeats the failed rate above the highest passing rate.
     ConfirmLimit,
     /// Runs at 90 % of the result, the rate to quote as sustained.
     Sustained,
@@ -120,7 +120,7 @@ pub enum Purpose {
 /// A probe in the result.
 #[derive(Debug, Clone, Serialize)]
 pub struct ProbeRecord {
-    /// Its purpose.
+    /// The probe's purpose.
     pub purpose: Purpose,
     /// Planned operations per second.
     pub rate: f64,
@@ -140,7 +140,7 @@ pub struct ProbeRecord {
     pub reasons: Vec<String>,
     /// The result of each objective.
     pub objectives: Vec<ThresholdResult>,
-    /// Directory of its record.
+    /// Directory of the probe's record.
     #[serde(skip_serializing_if = "Option::is_none", serialize_with = "as_text")]
     pub folder: Option<PathBuf>,
 }
@@ -152,7 +152,7 @@ fn as_text<S: Serializer>(path: &Option<PathBuf>, serializer: S) -> Result<S::Ok
 }
 
 impl ProbeRecord {
-    /// Whether it is undecided because an interval has no upper bound: the slow values came in too few bursts to tell how
+    /// Whether the probe is undecided because a confidence interval has no upper bound: the slow values came in too few bursts to tell how
     /// frequent they are. A longer probe sees more of them.
     pub(super) fn has_open_interval(&self) -> bool {
         let is_open = |result: &ThresholdResult| {

@@ -154,8 +154,8 @@ fn latest_window(threshold: &Threshold, evidence: &dyn Evidence) -> Option<Optio
     }
 }
 
-/// The windows that a threshold checks; `None` stands for the whole run. The rest that `over` leaves at the end counts
-/// if it has at least half the length, unless the threshold requires a minimum count.
+/// The windows that a threshold checks; `None` stands for the whole run. The remainder that `over` leaves at the end counts if it has at
+/// least half the length, unless the threshold requires a minimum count.
 fn time_windows(threshold: &Threshold, evidence: &dyn Evidence) -> Result<Vec<Option<TimeWindow>>, String> {
     let mut time_windows = vec![None];
     if let Some(phase) = &threshold.selector.phase {

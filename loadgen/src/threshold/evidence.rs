@@ -78,7 +78,7 @@ pub struct TimeWindow {
 }
 
 impl TimeWindow {
-    /// Its length; zero if the end is before the start.
+    /// The window's length; zero if the end is before the start.
     pub fn length(self) -> Nanos {
         self.end.saturating_sub(self.start)
     }
@@ -111,7 +111,7 @@ pub struct Sample {
 pub struct Tally {
     /// The count.
     pub count: u64,
-    /// Number of operations that it refers to.
+    /// Number of operations that the count refers to.
     pub of: u64,
     /// The part of the count within `time`; later operations count, but do not add to the rate.
     pub achieved: u64,
@@ -124,7 +124,7 @@ pub struct Tally {
 /// Times without an acknowledged operation.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Outages {
-    /// The length of each. Those shorter than 100 ms do not count as outages.
+    /// The length of each gap. Gaps shorter than 100 ms do not count as outages.
     pub lengths: Vec<Nanos>,
     /// Upper bound of the length of outages that are not listed; zero if the list is complete.
     pub untold: Nanos,

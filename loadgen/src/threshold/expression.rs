@@ -142,7 +142,7 @@ impl Percentile {
         percentile_rank(self.millionths, total)
     }
 
-    /// The number of values from which enough lie beyond it: [`BEYOND_MIN`].
+    /// The smallest sample size with [`BEYOND_MIN`] values beyond this percentile.
     pub(crate) fn values_needed(self) -> u64 {
         (BEYOND_MIN as f64 / (1.0 - self.quantile())).round() as u64
     }
@@ -183,7 +183,7 @@ impl Comparison {
 pub struct Limit {
     /// The number, in `unit`.
     pub number: f64,
-    /// Its unit.
+    /// The unit of `number`.
     pub unit: Unit,
 }
 
@@ -260,7 +260,7 @@ impl Metric {
         }
     }
 
-    /// The type of its data.
+    /// The type of the metric's data.
     pub fn kind(self) -> MetricKind {
         match self {
             Metric::Response | Metric::Service | Metric::Attempt | Metric::Lag | Metric::Scheduled => {
@@ -273,7 +273,7 @@ impl Metric {
         }
     }
 
-    /// The tags that its selectors support.
+    /// The tags that the metric's selectors support.
     pub fn tags(self) -> &'static [Tag] {
         use Tag::{Endpoint, Operation, Outcome, Phase};
         match self {

@@ -21,13 +21,13 @@ const SLACK_MAX: Nanos = 10_000_000;
 /// Identifies a series of measurements.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Series {
-    /// Of what.
+    /// The metric.
     pub metric: Metric,
-    /// `None` for all operations.
+    /// The operation; `None` for all operations.
     pub operation: Option<Operation>,
-    /// `None` for the default of the metric.
+    /// The outcome; `None` for the default of the metric.
     pub outcome: Option<OutcomeKind>,
-    /// `None` for all endpoints.
+    /// The endpoint; `None` for all endpoints.
     pub endpoint: Option<String>,
 }
 
@@ -87,7 +87,7 @@ pub struct Slice {
     /// Counts, and the number of operations that they refer to. For `scheduled`, the number of infinite latencies, and of
     /// all.
     pub tallies: Tallies,
-    /// The part of them that completed after the measured time.
+    /// The part of `tallies` that completed after the measured time.
     pub late: Tallies,
 }
 
@@ -112,8 +112,8 @@ impl Slice {
         *beyond += infinite;
     }
 
-    /// Whether it belongs to a window. The clocks of several generators differ slightly, so it may begin shortly before
-    /// the window.
+    /// Whether the interval belongs to a window. The clocks of several generators differ slightly, so it may begin shortly before the
+    /// window.
     pub(super) fn begins_in(&self, within: TimeWindow) -> bool {
         let slack = (self.stretch.length() / 10).min(SLACK_MAX);
         (within.start..within.end).contains(&self.stretch.start.saturating_add(slack))
@@ -254,7 +254,7 @@ impl Measurements {
     }
 
     /// Effective sample size of a share, estimated from the variation between intervals, because errors come in bursts.
-    fn share_worth(&self, series: &Series) -> f64 {
+    fn ess_ratio_of_share(&self, series: &Series) -> f64 {
         if let Some(known) = self.independence.get(series) {
             return known.mean;
         }
@@ -347,7 +347,7 @@ impl Evidence for Measurements {
             of,
             achieved,
             time,
-            effective_of: of as f64 * self.share_worth(&series),
+            effective_of: of as f64 * self.ess_ratio_of_share(&series),
         })
     }
 

@@ -27,7 +27,7 @@ const TLS: &str = "--tls-ca cert --tls-cert cert --tls-key key";
 /// The needed part of the requests of the service `Auth`.
 #[derive(Message)]
 struct AuthRequest {
-    /// Of a user or a role.
+    /// The name of a user or a role.
     #[prost(string, tag = "1")]
     name: String,
     /// The user's password, or the role to grant.
@@ -41,7 +41,7 @@ struct AuthenticateResponse {
     token: String,
 }
 
-/// One member that accepts only TLS. Its certificate, `cert` in its directory, is also the authority and that of clients.
+/// One member that accepts only TLS. Its certificate, `cert` in its directory, is also the CA certificate and the client certificate.
 struct Member {
     _process: Child,
     address: String,
@@ -137,12 +137,12 @@ impl Member {
         AuthenticateResponse::decode(&answer.unwrap()[..]).unwrap().token
     }
 
-    /// Runs `loadgen` in its directory. Returns the exit code and the messages.
+    /// Runs `loadgen` in the member's directory. Returns the exit code and the messages.
     async fn run(&self, options: &str) -> (Option<i32>, String) {
         self.run_as("", options).await
     }
 
-    /// The same with a login in the URL.
+    /// Like `run`, with a login in the URL.
     async fn run_as(&self, login: &str, options: &str) -> (Option<i32>, String) {
         let line = format!(
             "run --target etcd://{login}{} --rate 50 --arrival constant --duration 1s --timeout 1m --drain 1m \

@@ -8,7 +8,7 @@ use hosts::proc::ProcessStat;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 
-/// Exits at SIGTERM, and leaves a process behind that speaks up when its input ends. The subshell says `ready` itself: until it has
+/// Exits at SIGTERM, and leaves a process behind that prints a line when its input ends. The subshell says `ready` itself: until it has
 /// reset the trap that it inherits, it loses a SIGTERM.
 const CARELESS: &str = "trap 'exit 0' TERM; exec 3<&0; (echo ready; read -r line <&3; echo survived) & wait";
 

@@ -9,7 +9,7 @@ fn refusal(store: &str) -> Option<(&'static str, &'static str)> {
     Some(match store {
         "etcd" => ("etcd:// --value-size 1600000", "etcdserver: request is too large"),
         "redis" => ("redis://?maxmemory=1", "OOM command not allowed"),
-        // It has the client of Redis, and no package in Debian 12.
+        // Valkey has the client of Redis, and no package in Debian 12.
         "valkey" => return None,
         "postgres" => (
             "postgres:// --key-prefix LONG --value-size 8000",
@@ -17,7 +17,7 @@ fn refusal(store: &str) -> Option<(&'static str, &'static str)> {
         ),
         "galera" => ("galera:// --key-size 4000 --value-size 8000", "Data too long"),
         "nats" => ("nats:// --value-size 2000000", "Maximum Payload Violation"),
-        // It closes the connection without a word.
+        // ZooKeeper closes the connection without an error message.
         "zookeeper" => ("zookeeper:// --value-size 2000000", "one of 256 bytes succeeds"),
         other => panic!("say how {other} can be made to refuse"),
     })

@@ -165,7 +165,7 @@ async fn a_cluster_of_galera_works_and_leaves_no_traces() {
     );
     let client = client(&cluster);
     check_answers(&client).await;
-    // They are one cluster: each node has what one of them took.
+    // The nodes form one cluster: a write to one node is visible at all of them.
     execute(&client, put("shared", "one")).await;
     for endpoint in cluster.endpoints() {
         let node = Client::of(cluster.target().clone(), &[endpoint], ClientOptions::default()).unwrap();
@@ -233,7 +233,7 @@ async fn a_cluster_of_zookeeper_works_and_leaves_no_traces() {
         assert_eq!(answer, expected, "{call:?}");
         match (kind, value) {
             ("changed", _) => assert!(index > last, "{call:?}"),
-            // The value that was found is that of the last change.
+            // The value that was found comes from the last change.
             (_, Some(_)) => assert_eq!(index, last, "{call:?}"),
             _ => assert!(index >= last, "{call:?}"),
         }

@@ -15,7 +15,7 @@ fn url_of(store: &str) -> (String, bool) {
             format!("jdbc:postgresql://NODES/template1?user=postgres&password={PASSWORD}&sslmode=prefer"),
             true,
         ),
-        // Its `root` has no password, and refuses any.
+        // Galera's `root` has no password, and refuses any.
         "galera" => ("mysql://root@NODES/shop?useSSL=false".to_owned(), true),
         "nats" => (format!("nats://{PASSWORD}@NODES"), false),
         "zookeeper" => (format!("zk://me:{PASSWORD}@NODES/my/app"), true),
@@ -27,7 +27,7 @@ fn url_of(store: &str) -> (String, bool) {
 #[ignore = "needs all built-in stores"]
 async fn every_store_works_with_the_url_of_its_own_tools() {
     for store in stores::builtin::names() {
-        // Debian has no package of it, and its client is that of Redis.
+        // Debian has no package of Valkey, which uses the client of Redis.
         if store == "valkey" {
             continue;
         }

@@ -4,8 +4,8 @@
 //! - A *scan* client reads ranges of keys from any node.
 //! - A *session* client writes to its own key. It resends every write without a response, and sometimes one that had a response.
 //!
-//! They have no clock and no socket, so real runs and the simulator run the same code. A client names its next [`Step`], and gets the
-//! result. It only reports what it sees; the checker judges that.
+//! The clients have no clock and no socket, so real runs and the simulator run the same code. A client names its next [`Step`], and gets
+//! the result. It only reports what it sees; the checker judges that.
 
 mod nodes;
 mod scan;
@@ -42,7 +42,7 @@ pub struct AuxiliaryConfig {
     pub sessions: u32,
     /// The time limit for a [`Step::Call`].
     pub timeout: Duration,
-    /// The seed for their random choices.
+    /// The seed for the clients' random choices.
     pub seed: u64,
 }
 
@@ -51,7 +51,7 @@ pub struct AuxiliaryConfig {
 pub enum Step {
     /// Sends a request to the node with this number. The result is the response or an error, such as [`timed_out`].
     Call(usize, Request),
-    /// Waits for a message of its stream. There is no result after this time, or if the stream ends.
+    /// Waits for a message on the client's watch stream. There is no result after this time, or if the stream ends.
     Receive(Duration),
     /// Waits. There is no result.
     Sleep(Duration),
@@ -78,7 +78,7 @@ pub enum Request {
 pub enum Response {
     /// The stream of a watch is open.
     Watch,
-    /// A message of that stream.
+    /// A message of the watch stream.
     Changes(WatchResponse),
     Scan(ScanResponse),
     OpenSession(OpenSessionResponse),
@@ -88,7 +88,7 @@ pub enum Response {
     CompareAndSwap(CompareAndSwapResponse),
 }
 
-/// The result of a [`Step`]. There is none before the first one.
+/// The result of a [`Step`]. `None` before the first step.
 pub type StepResult = Option<Result<Response, Status>>;
 
 /// What a client has seen.
@@ -96,7 +96,7 @@ pub type StepResult = Option<Result<Response, Status>>;
 pub enum Report {
     /// The start or end of an operation on a single key, for the history. It has no time yet.
     Event(Event),
-    /// Anything else.
+    /// A watch message, a scan result, or the response to a session's write.
     Observation(Observation),
 }
 
@@ -112,7 +112,7 @@ enum Kind {
 impl AuxiliaryClient {
     /// All clients for the nodes with these names. They watch, scan and write only keys that begin with `prefix`.
     pub fn all(config: &AuxiliaryConfig, prefix: &str, names: &[String]) -> Vec<AuxiliaryClient> {
-        // They start at different nodes.
+        // The clients start at different nodes.
         let mut first_node = (0..names.len()).cycle();
         let mut nodes = || Nodes::new(names, first_node.next().unwrap_or(0));
         let (mut all, seed) = (Vec::new(), config.seed);
@@ -139,7 +139,7 @@ impl AuxiliaryClient {
         }
     }
 
-    /// Whether it is a session client. The others are never [`Step::Done`].
+    /// Whether this is a session client. Other clients are never [`Step::Done`].
     pub fn is_session(&self) -> bool {
         matches!(self.0, Kind::Session(_))
     }
@@ -159,7 +159,7 @@ impl AuxiliaryClient {
         }
     }
 
-    /// Lets a session client that is done go on, until it has read its key once more.
+    /// Resumes a session client that is done, until it has read its key once more.
     pub fn begin_final_read(&mut self) {
         if let Kind::Session(session) = &mut self.0 {
             session.begin_final_read();

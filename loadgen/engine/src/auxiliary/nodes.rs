@@ -7,7 +7,7 @@ use tonic::Status;
 
 use super::{Request, Step};
 
-/// Before trying the next node.
+/// The pause before trying the next node.
 const RETRY_PAUSE: Duration = Duration::from_millis(25);
 /// Redirects followed without a pause: one to the leader, and one more in case it has just changed.
 const REDIRECTS_MAX: u32 = 2;

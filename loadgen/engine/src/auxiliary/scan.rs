@@ -23,7 +23,7 @@ pub(super) struct Scan {
     rng: ChaCha8Rng,
     /// The first key of the current scan.
     start: String,
-    /// When it began.
+    /// When the current scan began.
     begun: Nanos,
 }
 
@@ -99,7 +99,7 @@ fn to_answer(
 mod tests {
     use super::*;
 
-    /// Otherwise, keys of others would be missing in the history.
+    /// Otherwise, a scan would return foreign keys, whose writes are not in the history.
     #[test]
     fn a_scan_ends_with_the_keys_of_its_run() {
         let end = end_of("whitewater-1-");

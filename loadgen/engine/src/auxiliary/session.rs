@@ -21,11 +21,11 @@ use super::{Report, Request, Response, Step, StepResult, session_key};
 
 /// Pause between two operations.
 const OPERATION_INTERVAL: Duration = Duration::from_millis(40);
-/// How many completed writes can be resent. Until then, the store must keep their responses.
+/// How many of the latest completed writes can be resent. The store must keep their responses.
 const RECENT_WRITES_MAX: usize = 8;
 /// How often a completed write is resent.
 const RESEND_PROBABILITY: f64 = 0.3;
-/// Process numbers of sessions start here, above those of any load.
+/// Process numbers of sessions start here, above the process numbers of any load.
 const FIRST_PROCESS: u64 = 1 << 40;
 /// Process numbers for each session. After an operation with an unknown outcome, the session uses the next one.
 const PROCESSES_PER_SESSION: u64 = 1 << 20;
@@ -73,7 +73,7 @@ enum Write {
 }
 
 impl Write {
-    /// The value of the key after it.
+    /// The value of the key after this write.
     fn new_value(&self) -> Option<String> {
         match self {
             Write::Put(value) | Write::CompareAndSwap(_, value) => Some(value.clone()),
@@ -140,7 +140,7 @@ impl Session {
             (State::Resending(sequence), Some(result)) => {
                 // An error proves nothing, and the next operation handles it.
                 let _ = self.observe(sequence, result, now, reports);
-                self.rest(Duration::ZERO)
+                self.sleep_or_finish(Duration::ZERO)
             }
         }
     }
@@ -154,7 +154,7 @@ impl Session {
     }
 
     /// Waits before the next operation: `pause` longer than usual.
-    fn rest(&self, pause: Duration) -> Step {
+    fn sleep_or_finish(&self, pause: Duration) -> Step {
         if self.is_done() {
             Step::Done
         } else {
@@ -205,7 +205,7 @@ impl Session {
             Ok(other) => unreachable!("{other:?} opens no session"),
             Err(error) => self.nodes.switch_after_error(&error),
         };
-        self.rest(pause)
+        self.sleep_or_finish(pause)
     }
 
     fn was_read(&mut self, result: Result<Response, Status>, reports: &mut Vec<Report>) -> Step {
@@ -233,7 +233,7 @@ impl Session {
             }
         };
         reports.push(Report::Event(event));
-        self.rest(pause)
+        self.sleep_or_finish(pause)
     }
 
     /// Sends the current write once more.
@@ -333,14 +333,14 @@ impl Session {
         if retired {
             self.process += 1;
             self.recent.clear();
-            return self.rest(Duration::ZERO);
+            return self.sleep_or_finish(Duration::ZERO);
         }
         self.recent.push_back((self.sequence, write));
         if self.recent.len() > RECENT_WRITES_MAX {
             self.recent.pop_front();
         }
         if self.is_done() || !self.rng.random_bool(RESEND_PROBABILITY) {
-            return self.rest(Duration::ZERO);
+            return self.sleep_or_finish(Duration::ZERO);
         }
         // A completed write must not be applied again, and the response must be the same as before.
         let which = self.rng.random_range(0..self.recent.len());

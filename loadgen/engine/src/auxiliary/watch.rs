@@ -1,4 +1,4 @@
-//! A client that watches all keys, or those of its run.
+//! A client that watches all keys, or the keys of its run.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -23,7 +23,7 @@ const RECONNECT_PAUSE: Duration = Duration::from_millis(50);
 
 pub(super) struct Watch {
     number: u32,
-    /// What all watched keys begin with.
+    /// The prefix of all watched keys.
     prefix: String,
     nodes: Nodes,
     rng: ChaCha8Rng,

@@ -18,7 +18,7 @@ pub(crate) struct FirstAttempt {
     index: usize,
     endpoint: Arc<Endpoint>,
     id: CallId,
-    /// Counts it as a request on its connection.
+    /// Counts the attempt as a request on its connection.
     _lease: Option<Lease>,
     pub(crate) began: Instant,
     deadline: Instant,
@@ -42,14 +42,14 @@ pub(crate) struct FailedAttempt {
     error: AttemptError,
 }
 
-/// What a failed attempt means.
+/// The classification of a failed attempt.
 #[derive(Debug)]
-pub(crate) struct Explained {
+pub(crate) struct ClassifiedFailure {
     pub(crate) disposition: Disposition,
     pub(crate) failure: Failure,
     /// The index of the endpoint that the error names as the leader.
     pub(crate) leader: Option<usize>,
-    /// Only a store file says that it was not executed.
+    /// Whether only a store file says that the attempt was not executed.
     pub(crate) is_claimed: bool,
     pub(crate) took: Duration,
     pub(crate) at: Instant,
@@ -75,7 +75,7 @@ impl Client {
         Some(self.submit(endpoint, to, call, times, token, completions))
     }
 
-    /// Sends an attempt to the endpoint with this index, whatever its health. If it fails, continue with [`Client::explain`].
+    /// Sends an attempt to the given endpoint, whatever its health. If it fails, continue with [`Client::classify`].
     pub(crate) fn start_attempt_at(
         &self,
         to: (usize, AttemptReason),
@@ -111,8 +111,8 @@ impl Client {
         }
     }
 
-    /// What a failed attempt means, for a caller that decides on retries itself.
-    pub(crate) fn explain(&self, failed: FailedAttempt) -> Explained {
+    /// Classifies a failed attempt, for a caller that decides on retries itself.
+    pub(crate) fn classify(&self, failed: FailedAttempt) -> ClassifiedFailure {
         let FailedAttempt {
             index,
             began,
@@ -125,7 +125,7 @@ impl Client {
         if is_redirect {
             endpoint.count_redirected_away();
         }
-        Explained {
+        ClassifiedFailure {
             disposition,
             leader: is_redirect
                 .then(|| self.shared.hinted_endpoint(index, &error))

@@ -24,8 +24,8 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
 const QUEUED_CALLS_MAX: usize = 100_000;
 /// Connections to a node that speaks gRPC, unless the options name a number.
 const MULTIPLEXED_CONNECTIONS: usize = 2;
-/// The same for a store that answers the requests of a connection one after the other, so that a slow one holds up
-/// the others. Those that are not needed are never opened. ZooKeeper accepts at most 60 from one address by default.
+/// Default connections to a node that answers the requests of a connection in order (head-of-line blocking). Connections that are not
+/// needed are never opened. ZooKeeper accepts at most 60 from one address by default.
 const ORDERED_CONNECTIONS: usize = 48;
 
 #[derive(Debug)]
@@ -34,10 +34,10 @@ pub(super) struct Endpoint {
     /// Name of the node in results, overriding the one that it reports.
     given_name: Option<Arc<str>>,
     connections: Vec<NodeConnection>,
-    /// If requests on a connection wait for each other.
+    /// The request counts of the connections, if the protocol has head-of-line blocking.
     occupancy: Option<Arc<Occupancy>>,
     next_connection: AtomicUsize,
-    /// For keys of slots that are being migrated to this node.
+    /// The connection for keys of slots that are being migrated to this node.
     importing: Option<NodeConnection>,
     node_id: RwLock<Option<Arc<str>>>,
     /// Whether a connection was lost or a deadline passed, with no answer since.
@@ -112,8 +112,8 @@ impl Endpoint {
         })
     }
 
-    /// The connection for the next request. If requests wait for each other, it is one with the fewest, and the request counts
-    /// until the lease is dropped. Otherwise it is the next in turn.
+    /// The connection for the next request. With head-of-line blocking, the least busy connection is chosen, and the request counts until
+    /// the lease is dropped. Otherwise connections are used round-robin.
     pub(super) fn connection(&self) -> (&NodeConnection, Option<Lease>) {
         if let Some(occupancy) = &self.occupancy {
             let lease = occupancy.lease(|number| self.connections[number].is_idle());
@@ -181,7 +181,7 @@ impl Endpoint {
         known.as_deref() == Some(id)
     }
 
-    /// Whether it leads to this node, which may have replaced the member that answered last.
+    /// Whether this endpoint leads to node `id`, which may have replaced the member that answered last.
     pub(super) fn leads_to(&self, id: &str) -> bool {
         let has_its_place = |place| self.given_name.as_deref() == Some(place);
         self.is_node(id) || record::place_of_member(id).is_some_and(has_its_place)

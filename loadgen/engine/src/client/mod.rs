@@ -143,7 +143,7 @@ pub struct Client {
 
 #[derive(Debug)]
 struct Shared {
-    /// For tasks in the background.
+    /// A weak reference to this value, for background tasks.
     this: Weak<Shared>,
     options: ClientOptions,
     endpoints: RwLock<Vec<Arc<Endpoint>>>,
@@ -253,7 +253,7 @@ impl Client {
             .collect()
     }
 
-    /// The error of a single read at endpoint number `number`, if there is one within `limit`. It is not counted.
+    /// The error of a single read at endpoint number `number`, if there is one within `limit`. The read is not counted.
     #[doc(hidden)]
     pub async fn read_error(&self, number: usize, limit: Duration) -> Option<CallError> {
         let (endpoint, read) = (self.shared.endpoint(number), Call::Get { key: "k".into() });
@@ -468,8 +468,8 @@ impl Shared {
         Some(endpoints.len() - 1)
     }
 
-    /// What to do about the leader that an error of endpoint `index` names, if it is certainly not among the endpoints.
-    /// Errors are grouped by this text, so only the leader may vary in it.
+    /// Advice about the leader that an error of endpoint `index` names, if that leader is certainly not among the endpoints. Errors are
+    /// grouped by this text, so only the leader may vary in the text.
     fn unnamed_leader(&self, index: usize, error: &AttemptError) -> Option<String> {
         let AttemptError::Wire(CallError::Status(status)) = error else {
             return None;

@@ -1,7 +1,7 @@
-//! How many requests each connection has, to a store that answers the requests of a connection one after the other.
+//! Counts the requests in flight on each connection, for a store that answers the requests of a connection in order.
 //!
-//! A request takes a connection with the fewest. So it waits behind as few others as possible, and the requests that follow a batch of
-//! answers share its connection, and one system call. Taking and returning a connection take constant time.
+//! A request takes the least busy connection. So it waits behind as few others as possible, and the requests that follow a batch of answers
+//! share its connection, and one system call. Taking and returning a connection take constant time.
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
@@ -13,7 +13,7 @@ pub(super) struct Occupancy(Mutex<Ranking>);
 #[derive(Debug)]
 struct Ranking {
     order: Vec<usize>,
-    /// By the number of the connection.
+    /// The entry of each connection, by its number.
     places: Vec<Place>,
     /// `ends[n]` connections have at most `n` requests.
     ends: Vec<usize>,
@@ -21,7 +21,7 @@ struct Ranking {
 
 #[derive(Debug, Clone, Copy)]
 struct Place {
-    /// In `order`.
+    /// The index of the connection in `order`.
     position: usize,
     requests: usize,
 }
@@ -47,8 +47,8 @@ impl Occupancy {
         })))
     }
 
-    /// Takes a connection with the fewest requests. `is_free` tells whether one without any can be used at once: a request that was given
-    /// up may still hold it up. Such a connection is taken only if all others are busy or held up too.
+    /// Takes a connection with the fewest requests. `is_free` tells whether a connection without requests can be used at once: an abandoned
+    /// request may still block it. Such a connection is taken only if all others are busy or blocked too.
     pub(super) fn lease(self: &Arc<Self>, is_free: impl Fn(usize) -> bool) -> Lease {
         let mut ranking = self.ranking();
         let fewest = ranking.places[ranking.order[0]].requests;

@@ -1,4 +1,4 @@
-//! What becomes of the refusals of every store.
+//! Tests how the refusals of every store are classified and reported.
 
 #![allow(clippy::unwrap_used)]
 

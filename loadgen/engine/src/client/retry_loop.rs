@@ -35,12 +35,12 @@ pub(super) struct RetryLoop<'a> {
     pauses: u32,
     /// Whether the next attempt follows a leader hint.
     redirected: bool,
-    /// Whether that hint holds for this operation only, because its key is being migrated.
+    /// Whether the leader hint holds for this operation only, because its key is being migrated.
     is_import: bool,
     /// Redirects since the last pause. Two nodes that point at each other must not cause a tight loop.
     consecutive_redirects: u32,
     last_error: Failure,
-    /// Why a node that was in charge has last refused. It says more than later redirects, and than nodes that are down.
+    /// The last refusal by a node that was responsible for the operation. It is more informative than later redirects or connection errors.
     refusal: Option<Failure>,
     /// What the last node that answered said about a leader that is not among the endpoints.
     unnamed_leader: Option<String>,
@@ -52,9 +52,9 @@ pub(super) struct RetryLoop<'a> {
 pub(super) struct AttemptResult {
     /// Index of the endpoint.
     pub(super) index: usize,
-    /// When it was sent.
+    /// When the attempt was sent.
     pub(super) began: Instant,
-    /// When its result arrived.
+    /// When the result arrived.
     pub(super) at: Instant,
     /// The result of the operation if it was answered, or the error.
     pub(super) result: Result<OperationResult, AttemptError>,
@@ -87,7 +87,7 @@ impl<'a> RetryLoop<'a> {
         }
     }
 
-    /// The same loop, which reports to `on_refusal`.
+    /// Makes the loop report refusals to `on_refusal`.
     pub(super) fn reporting(self, on_refusal: Option<OnRefusal<'a>>) -> RetryLoop<'a> {
         RetryLoop { on_refusal, ..self }
     }

@@ -17,7 +17,7 @@ use super::{AttemptError, Call, Route, Shared};
 const ANNOUNCED_MAX: usize = 1_000;
 /// Time limit for asking a node for the map.
 const REFRESH_TIMEOUT: Duration = Duration::from_secs(1);
-/// Shortest time between two such questions.
+/// Shortest time between two requests for the map.
 const REFRESH_PAUSE: Duration = Duration::from_millis(200);
 
 /// Which endpoints hold which slots.
@@ -44,7 +44,7 @@ impl SlotMap {
 }
 
 impl Shared {
-    /// The number of endpoints that are nodes of the cluster: those given, and those that it has announced.
+    /// The number of endpoints that are nodes of the cluster: the given ones and the announced ones.
     pub(super) fn members(&self) -> usize {
         match self.target.sharding() {
             Some(_) => self
@@ -102,7 +102,7 @@ impl Shared {
         to
     }
 
-    /// Asks these endpoints for their status concurrently, and takes the map of the first one that has one.
+    /// Asks these endpoints for their status concurrently, and takes the first slot map that any of them returns.
     pub(super) async fn survey(
         &self,
         numbers: Vec<usize>,
@@ -131,7 +131,7 @@ impl Shared {
                 status
             }));
         }
-        // Only now, when all of them have said which node they are.
+        // Apply the map only now, after all endpoints have reported their node IDs.
         for shard in map {
             self.learn(shard);
         }
@@ -173,7 +173,7 @@ impl Shared {
 
     /// The endpoint of the node that announces `address`, which is added if there is none. `id` may be empty.
     ///
-    /// A client whose endpoints have names keeps to them, unless it may dial hints: in a fault test, they are proxies.
+    /// A client with named endpoints adds no endpoint, unless it may dial hints: in a fault test, the endpoints are proxies.
     fn member(&self, id: &str, address: &str) -> Option<usize> {
         let mut addresses = self.slots.addresses();
         let mut endpoints = self.endpoints.write().unwrap_or_else(PoisonError::into_inner);
@@ -199,7 +199,7 @@ impl Shared {
         Some(number)
     }
 
-    /// Asks an endpoint for the map in the background, and those that were given for the identifiers of their nodes.
+    /// In the background, asks endpoint `number` for the slot map, and the given endpoints for their node IDs if those are unknown.
     fn refresh(&self, number: usize) {
         let Some(shared) = self.this.upgrade() else {
             return;
@@ -219,7 +219,7 @@ impl Shared {
     }
 }
 
-/// Adds to the error of a node that the user has not named where its address comes from.
+/// Extends the error of an announced node, which the user has not named, with the origin of its address.
 pub(super) fn explain_announced(failed: &mut ProbeError) {
     if let CallError::NotSent { reason } | CallError::Lost { reason } = &mut failed.error {
         reason.push_str(

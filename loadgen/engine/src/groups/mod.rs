@@ -28,12 +28,14 @@ use crate::KnownKeys;
 use crate::clock::nanos;
 use crate::workload::{Mix, Workload, mix_bits};
 
-/// Most reads of write-once keys choose among so many of those that were acknowledged last.
+/// Most reads of write-once keys choose among this many most recently acknowledged keys.
 const RECENT_KEYS_MAX: usize = 4;
-/// One in so many chooses among [`EARLIER_KEYS_MAX`] instead. A node may lose writes and get them back with a snapshot before the final reads.
+/// One read in this many chooses among [`EARLIER_KEYS_MAX`] keys instead. A node may lose writes and get them back with a snapshot before
+/// the final reads.
 const READS_PER_EARLIER_KEY: u64 = 4;
 const EARLIER_KEYS_MAX: usize = 8192;
-/// Shortest time to the deadline for another attempt. With less, it would probably turn a definite failure into an unknown outcome.
+/// Shortest time to the deadline for another attempt. With less, the attempt would probably turn a definite failure into an unknown
+/// outcome.
 const ATTEMPT_TIME_MIN: Nanos = 10_000_000;
 
 /// Where the clients of a group send their operations. Nodes are numbered from zero.
@@ -43,7 +45,7 @@ pub enum At {
     EachNode,
     /// One pool is pinned to this node.
     Node(usize),
-    /// One pool stays with a node until that fails or names another as the leader.
+    /// One pool stays with a node until that node fails or names another as the leader.
     Leader,
     /// One pool asks the nodes in turn, and follows redirects.
     Any,
@@ -52,22 +54,22 @@ pub enum At {
 /// The keys of a group.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Keys {
-    /// The first so many keys of the workload.
+    /// The first `n` keys of the workload.
     Shared(u64),
-    /// Each write has a new key, beyond those of the workload. Most reads ask for those that were acknowledged last.
+    /// Each write has a new key, beyond the workload's key space. Most reads ask for the most recently acknowledged keys.
     Fresh,
 }
 
-/// Clients that do the same.
+/// Clients with the same behaviour.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Group {
-    /// Where they send their operations.
+    /// Where the clients send their operations.
     pub at: At,
     /// The weights of gets, puts, compare-and-swaps and deletes.
     pub mix: Mix,
-    /// Their keys.
+    /// The keys that the clients use.
     pub keys: Keys,
-    /// The clients of each pool.
+    /// The number of clients in each pool.
     pub clients: usize,
     /// The most operations per second of each pool, on average.
     pub rate: f64,
@@ -80,20 +82,20 @@ pub struct Group {
 /// An operation in flight. It occupies a client until [`Groups::answered`] gets it, or [`Groups::failed`] ends it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Started {
-    /// The node of its current attempt.
+    /// The node of the current attempt.
     pub node: usize,
-    /// When its client gives up: the attempt has failed then, with [`OutcomeKind::TimeoutClient`].
+    /// When the client gives up: the attempt has failed then, with [`OutcomeKind::TimeoutClient`].
     pub deadline: Nanos,
-    /// Its kind.
+    /// The kind of operation.
     pub operation: Operation,
-    /// Its number among the operations of all groups, which makes its value unique.
+    /// The operation's number among the operations of all groups, which makes its value unique.
     pub number: u64,
-    /// The number of its key.
+    /// The number of the key.
     pub key: u64,
     pool: usize,
     retries: u32,
     is_last_attempt: bool,
-    /// A read beyond the clients of its pool.
+    /// Whether this is an extra read, which occupies no client of the pool.
     is_extra: bool,
 }
 
@@ -107,11 +109,11 @@ impl Started {
 /// What follows a failed attempt.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Next {
-    /// Another attempt, at [`Started::node`], after this pause. That is well before the deadline.
+    /// Another attempt, at [`Started::node`], after this pause. The pause ends well before the deadline.
     Retry(Nanos),
     /// The operation has ended without an answer.
     End,
-    /// The operation has ended, because the only node that it could ask does not lead. That is expected: the history has it as failed,
+    /// The operation has ended, because the only node that it could ask is not the leader. That is expected: the history has it as failed,
     /// and the statistics of the load leave it out.
     Refused,
 }
@@ -136,13 +138,12 @@ pub struct Groups {
     /// When a write was acknowledged last, by any node.
     acknowledged: Nanos,
     /// The longest timeout of a read.
-    patience: Nanos,
+    read_timeout: Nanos,
     seed: u64,
 }
 
 impl Groups {
-    /// Groups that begin at `now`, in a cluster of so many `nodes`. The `workload` has their shared keys, and all their operations in
-    /// its mix.
+    /// Groups that begin at `now`, in a cluster of size `nodes`. The `workload` has their shared keys, and all their operations in its mix.
     pub fn new(groups: &[Group], workload: &Workload, nodes: usize, seed: u64, now: Nanos) -> Groups {
         let readers = groups.iter().filter(|group| group.mix.has(Operation::Get));
         let mut all = Groups {
@@ -156,7 +157,7 @@ impl Groups {
             recent: VecDeque::new(),
             next_number: 0,
             acknowledged: now,
-            patience: readers.map(|group| nanos(group.timeout)).max().unwrap_or(0),
+            read_timeout: readers.map(|group| nanos(group.timeout)).max().unwrap_or(0),
             seed,
         };
         for (number, group) in groups.iter().enumerate() {
@@ -170,7 +171,7 @@ impl Groups {
         all
     }
 
-    /// The same for this store: see [`KnownKeys::for_target`].
+    /// Adapts the operations to `target`: see [`KnownKeys::for_target`].
     pub(crate) fn for_target(self, target: &dyn Target) -> Groups {
         Groups {
             known: self.known.for_target(target),
@@ -216,8 +217,8 @@ impl Groups {
         }
     }
 
-    /// Moves the groups at the leader to this node. They need that in a store whose followers forward operations.
-    /// Only a change moves them: they may have left a leader that they cannot reach.
+    /// Points the groups with [`At::Leader`] at this node, which is needed in a store whose followers forward operations. Only a change of
+    /// leader moves the groups: they may have left a leader that they cannot reach.
     pub fn follow_leader(&mut self, node: usize) {
         if self.leader.replace(node) == Some(node) {
             return;
@@ -232,7 +233,7 @@ impl Groups {
         self.next_key
     }
 
-    /// When [`Groups::start`] is to be called next; it may have passed. It changes with every other call.
+    /// When [`Groups::start`] is to be called next. The time may have passed, and any other call may change it.
     pub fn next_due(&self) -> Option<Nanos> {
         self.pools.iter().fold(None, |first, pool| match first {
             Some(time) if time <= pool.earliest() => first,
@@ -252,10 +253,13 @@ impl Groups {
         self.pools[index]
             .due(self.acknowledged)
             .filter(|due| *due <= now)?;
-        let relief = self.pools.iter().map(|pool| pool.relief(now, self.patience));
-        let relief = relief.max().unwrap_or(0);
+        let halvings = self
+            .pools
+            .iter()
+            .map(|pool| pool.rate_halvings(now, self.read_timeout));
+        let halvings = halvings.max().unwrap_or(0);
         let pool = &mut self.pools[index];
-        let operation = pool.arrive(now, self.acknowledged, relief)?;
+        let operation = pool.arrive(now, self.acknowledged, halvings)?;
         let key = match pool.group.keys {
             Keys::Shared(count) => pool.below(count),
             Keys::Fresh if operation.is_write() => {
@@ -329,7 +333,7 @@ impl Groups {
         if let Some(joined) = leader.filter(|leader| *leader >= self.given) {
             self.add_node(joined, now);
         }
-        // No proxy stands before a node that has joined, so its process is gone.
+        // A node that has joined has no proxy, so a failure to connect means that its process is gone.
         if error == Disposition::NotSent && started.node >= self.given {
             self.remove_node(started.node);
         }
@@ -363,7 +367,7 @@ impl Groups {
         pool.release(started);
         let is_refusal = matches!(error, Disposition::Redirect | Disposition::Elsewhere);
         if error == Disposition::Ambiguous(OutcomeKind::TimeoutClient) {
-            // It has waited long enough, and needs no pause.
+            // The client has waited long enough, and needs no pause.
             pool.timed_out(started, now);
         } else {
             pool.back_off(started.operation, is_refusal, now);
@@ -376,7 +380,7 @@ impl Groups {
     }
 }
 
-/// The node after this one, in a circle.
+/// The node after this one, wrapping around.
 fn following(nodes: &[usize], node: usize) -> usize {
     let later = nodes.iter().filter(|other| **other > node).min();
     later.or(nodes.iter().min()).copied().unwrap_or(node)

@@ -1,4 +1,4 @@
-//! When the clients of one pool start operations: at random times, while one is free, and seldom while they are refused.
+//! Schedules the operations of one pool: Poisson arrivals while a client is free, with backoff after refusals.
 
 use record::{Nanos, Operation};
 
@@ -6,46 +6,46 @@ use super::{At, Group, Started};
 use crate::clock::nanos;
 use crate::workload::{below, mix_bits};
 
-/// A pinned pool without a free client still starts so many reads within one timeout.
+/// A pinned pool without a free client still starts this many reads within one timeout.
 pub(super) const EXTRA_READS: u64 = 16;
-/// So many clients of a pool go on writing however many writes have timed out.
+/// The smallest write window: this many clients of a pool keep writing, however many writes have timed out.
 const WINDOW_MIN: usize = 4;
-/// A node whose reads have timed out for so many further timeouts may be lagging behind a store at its limit.
+/// A node whose reads have timed out for this many further timeouts may be lagging in a saturated store.
 const LAGGING_TIMEOUTS: u64 = 2;
-/// Writes per second of a pool that gives such a node time to catch up.
-const RELIEF_RATE_MIN: f64 = 10.0;
-/// The least time after an arrival that has started nothing. At a high rate, these would take all the time of the caller.
+/// The lowest rate, per second, to which a writing pool is throttled so that a lagging node can catch up.
+const THROTTLED_RATE_MIN: f64 = 10.0;
+/// The shortest pause after an arrival that started no operation. At a high rate, such arrivals would take all of the caller's time.
 const SKIP_PAUSE: Nanos = 1_000_000;
-/// Pauses are fractions of the timeout, which follows the speed of the store, as long as it is within these limits.
+/// Pauses are fractions of the timeout, which reflects the speed of the store. For this, the timeout is clamped to these limits.
 const TIME_SCALE: (Nanos, Nanos) = (200_000_000, 2_000_000_000);
 /// The first pause after a failure is the timeout divided by this.
 const PAUSE_FIRST_DIVISOR: u64 = 100;
-/// The same for the longest pause at a follower.
+/// The longest pause at a follower is the timeout divided by this.
 const PAUSE_MAX_DIVISOR: u64 = 4;
-/// The same for the time without an acknowledged write after which any node may be about to lead.
+/// If no write is acknowledged for the timeout divided by this, any node may be about to become the leader.
 const SILENCE_DIVISOR: u64 = 20;
 
 #[derive(Debug)]
 pub(super) struct Pool {
-    /// The number of its group.
+    /// The number of the pool's group.
     pub(super) number: usize,
     pub(super) group: Group,
-    /// The node that it is pinned to, or else the one that it asks at present.
+    /// The node that the pool is pinned to, or else the node that it currently uses.
     pub(super) node: usize,
-    /// Its node is gone.
+    /// Whether the pool's node is gone.
     pub(super) is_retired: bool,
     busy: usize,
-    /// Those of them that write.
+    /// The number of busy clients that are writing.
     writing: usize,
-    /// A write starts only while fewer are writing.
+    /// The write window: a write starts only while fewer clients than this are writing.
     window: usize,
     /// When the window was last halved.
     halved: Nanos,
-    /// Since when all its reads have timed out.
+    /// Since when all reads of the pool have timed out.
     silent_since: Option<Nanos>,
     next_arrival: Nanos,
     last_read: Nanos,
-    /// Of reads and of writes, since a replica may serve the first and refuse the second. `None` if the mix has none.
+    /// The backoff of reads and of writes, since a replica may serve reads and refuse writes. `None` for a kind that the mix lacks.
     backoffs: [Option<Backoff>; 2],
     random: u64,
 }
@@ -56,7 +56,7 @@ struct Backoff {
     failures: u32,
     /// The last failure, or the start of the last operation after it.
     since: Nanos,
-    /// Whether the node has said that it does not lead.
+    /// Whether the node has said that it is not the leader.
     is_follower: bool,
 }
 
@@ -86,13 +86,13 @@ impl Pool {
         matches!(self.group.at, At::EachNode | At::Node(_))
     }
 
-    /// When it may start an operation, if the last write in the cluster was `acknowledged` then.
+    /// When the pool may start an operation. `acknowledged` is the time of the last acknowledged write in the cluster.
     pub(super) fn due(&self, acknowledged: Nanos) -> Option<Nanos> {
         let due = [false, true].map(|is_write| self.due_of(is_write, acknowledged));
         due.into_iter().flatten().min()
     }
 
-    /// It is not [due](Self::due) before this time, which is much faster to tell.
+    /// A lower bound of [`Self::due`] that is much cheaper to compute.
     pub(super) fn earliest(&self) -> Nanos {
         self.next_arrival
     }
@@ -107,7 +107,8 @@ impl Pool {
         (self.is_pinned() && !is_write).then_some(due.max(extra))
     }
 
-    /// A follower is asked less and less often while another node acknowledges writes, and often again as soon as none does.
+    /// The end of a backoff. A follower is asked less and less often while another node acknowledges writes, and often again as soon as
+    /// none does.
     fn end_of(&self, backoff: Backoff, acknowledged: Nanos) -> Nanos {
         if backoff.failures == 0 {
             return 0;
@@ -130,15 +131,15 @@ impl Pool {
         (self.fraction(PAUSE_FIRST_DIVISOR) << round.min(16)).min(self.fraction(divisor))
     }
 
-    /// The pause of an operation that has had so many retries. It is random, so that clients do not return all at once.
+    /// The pause before an operation's next retry. It is random, so that clients do not all retry at once.
     pub(super) fn retry_pause(&mut self, retries: u32) -> Nanos {
         let longest = self.pause(retries, SILENCE_DIVISOR);
         longest / 2 + self.below(longest / 2)
     }
 
-    /// The operation that is to start now that it is due, if any. Without one, it is not due any more. A pool that writes halves its rate
-    /// `relief` times.
-    pub(super) fn arrive(&mut self, now: Nanos, acknowledged: Nanos, relief: u32) -> Option<Operation> {
+    /// Draws the operation to start when the pool is due. After `None`, the pool is no longer due. A pool that writes halves its rate
+    /// `halvings` times.
+    pub(super) fn arrive(&mut self, now: Nanos, acknowledged: Nanos, halvings: u32) -> Option<Operation> {
         let total = self.group.mix.weights().values().copied().map(u64::from).sum();
         let (point, mut sum) = (self.below(total), 0);
         let (&operation, _) = self.group.mix.weights().iter().find(|(_, weight)| {
@@ -146,7 +147,7 @@ impl Pool {
             point < sum
         })?;
         let due = self.due_of(operation.is_write(), acknowledged);
-        self.draw_arrival(now, relief);
+        self.draw_arrival(now, halvings);
         if due.is_none_or(|due| due > now) {
             self.skip(now);
             return None;
@@ -154,18 +155,18 @@ impl Pool {
         Some(operation)
     }
 
-    /// An arrival has started nothing.
+    /// Delays the next arrival after an arrival that started no operation.
     pub(super) fn skip(&mut self, now: Nanos) {
         self.next_arrival = self.next_arrival.max(now + SKIP_PAUSE);
     }
 
-    /// The gaps are those of a Poisson process.
-    fn draw_arrival(&mut self, now: Nanos, relief: u32) {
+    /// Draws the next arrival of a Poisson process.
+    fn draw_arrival(&mut self, now: Nanos, halvings: u32) {
         const STEPS: u64 = 1 << 53;
         let uniform = (self.below(STEPS) + 1) as f64 / STEPS as f64;
         let mut rate = self.group.rate;
-        if relief > 0 && self.group.mix.writes() {
-            rate = rate.min((rate / f64::from(relief).exp2()).max(RELIEF_RATE_MIN));
+        if halvings > 0 && self.group.mix.writes() {
+            rate = rate.min((rate / f64::from(halvings).exp2()).max(THROTTLED_RATE_MIN));
         }
         let gap = (-uniform.ln() / rate * 1e9) as Nanos;
         self.next_arrival = now.saturating_add(gap.clamp(1, Nanos::MAX / 4));
@@ -177,7 +178,7 @@ impl Pool {
         below(mix_bits(self.random), limit)
     }
 
-    /// Takes a client for an operation. Returns whether it is an extra read, which has none.
+    /// Takes a client for an operation. Returns whether the operation is an extra read, which takes no client.
     pub(super) fn occupy(&mut self, operation: Operation, now: Nanos) -> bool {
         if let Some(backoff) = self.backoff(operation) {
             backoff.since = now;
@@ -212,8 +213,8 @@ impl Pool {
         }
     }
 
-    /// An operation has timed out. A store may still be working on such writes, and would never catch up if as many new ones followed.
-    /// So the window is halved once for each timeout, and grows by one with each answer, like that of TCP.
+    /// An operation has timed out. A store may still be working on such writes, and would never catch up if as many new ones followed. So
+    /// the window is halved once for each timeout, and grows by one with each answer, like TCP's congestion window.
     pub(super) fn timed_out(&mut self, started: &Started, now: Nanos) {
         if !started.operation.is_write() {
             self.silent_since.get_or_insert(now);
@@ -235,17 +236,17 @@ impl Pool {
         }
     }
 
-    /// How often writers are to halve their rate for the sake of its node, where readers wait for up to `patience`. A follower that lags
-    /// behind a store at its limit would never catch up, and look like one that is stuck.
-    pub(super) fn relief(&self, now: Nanos, patience: Nanos) -> u32 {
+    /// How many times writers must halve their rate so that this pool's node can catch up. `read_timeout` is the longest timeout of a read.
+    /// In a saturated store, a lagging follower would otherwise never catch up, and would look stuck.
+    pub(super) fn rate_halvings(&self, now: Nanos, read_timeout: Nanos) -> u32 {
         let since = self.silent_since.filter(|_| self.is_pinned() && !self.is_retired);
-        let timeouts = since.map_or(0, |since| now.saturating_sub(since) / patience.max(1));
+        let timeouts = since.map_or(0, |since| now.saturating_sub(since) / read_timeout.max(1));
         timeouts
             .saturating_sub(LAGGING_TIMEOUTS - 1)
             .min(u64::from(u32::BITS)) as u32
     }
 
-    /// Its node has acknowledged a write, so it is no follower that refuses.
+    /// Ends the backoff for a follower, because the pool's node has acknowledged a write.
     pub(super) fn wake(&mut self) {
         let backoffs = self.backoffs.iter_mut().flatten();
         for backoff in backoffs.filter(|backoff| backoff.is_follower) {

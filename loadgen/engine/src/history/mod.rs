@@ -22,8 +22,8 @@ use crate::client::{Call, Client};
 use crate::clock::RunClock;
 use crate::workload::{Inspected, Workload};
 
-/// Called with every event of a history as it is appended, in order of time. Returning `Break` ends the load; it is not
-/// called again after that. It runs on the load's own thread, so it must be quick.
+/// Called with every event of a history as it is appended, in order of time. Returning `Break` ends the load; the function is not called
+/// again after that. It runs on the load's own thread, so it must be quick.
 pub type EventWatch = Box<dyn FnMut(&Event) -> ControlFlow<()> + Send>;
 
 /// The events appended since the last [`HistoryLog::take`].
@@ -221,7 +221,7 @@ impl EventTemplate {
                 event.error = answer.may_be_truncated().then(|| record::NO_LENGTH.into());
                 // Deleting an absent key may write no log entry, so the index may belong to another operation.
                 let idle = matches!(answer, Answer::Deleted { existed: false, .. });
-                // In a store with terms, 0 may mean that the key was never written. Otherwise it stands for no index.
+                // In a store with terms, index 0 may mean that the key was never written. Otherwise 0 means no index.
                 let is_absent = matches!(
                     answer,
                     Answer::Read { value: None, .. } | Answer::Mismatch { current: None, .. }
@@ -284,8 +284,8 @@ pub struct FinalReads {
     pub integrity_errors: u64,
 }
 
-/// Reads every key of the workload, retrying each until it is answered or the deadline passes. Process identifiers
-/// start at `first_process`, which must be beyond those of the run ([`crate::RunData::next_process`]).
+/// Reads every key of the workload, retrying each until it is answered or the deadline passes. Process identifiers start at
+/// `first_process`, which must be beyond the identifiers of the run ([`crate::RunData::next_process`]).
 pub async fn final_reads(
     client: &Client,
     workload: &Arc<Workload>,

@@ -1,7 +1,7 @@
 //! The reads after a load: each key through the cluster, and then at each node.
 //!
-//! A node's own data may lag, so it is only asked once it shows a write that followed the load. It then has to return what the cluster has
-//! returned. If it does not, the history gets its read, and is no longer linearizable.
+//! A node's own data may lag, so a node is only read once it returns a write that followed the load. The node must then return what the
+//! cluster has returned. Otherwise its read is added to the history, which is then not linearizable.
 
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -26,7 +26,7 @@ const READ_TIMEOUT: Duration = Duration::from_secs(1);
 const READ_PAUSE: Duration = Duration::from_millis(50);
 /// Time for a node to show the last write, and again to return what the cluster has returned.
 const CATCH_UP_TIME: Duration = Duration::from_secs(2);
-/// A node gets no more reads after so many keys for which it has returned something else, or nothing.
+/// A node gets no more reads after this many keys for which it has returned a different value, or nothing.
 const DIFFERENCES_MAX: usize = 16;
 
 /// The reads of the keys of one run.
@@ -37,32 +37,34 @@ pub struct ReadBack {
     keys: u64,
     clock: RunClock,
     next_process: AtomicU64,
-    /// The number of each key that the cluster has answered for, and the end of that read.
+    /// The number of each key that the cluster has answered for, and the completion event of that read.
     answers: Mutex<Vec<(u64, Event)>>,
 }
 
 /// One node, and how to read from it alone.
 #[derive(Debug)]
 pub struct NodeReader {
-    /// Its name in the history.
+    /// The node's name in the history.
     pub name: String,
-    /// Clients with this node as their only endpoint, the one with the strongest reads first. The first that it serves is used.
+    /// Clients with this node as their only endpoint, the one with the strongest reads first. The first client that the node serves is
+    /// used.
     pub clients: Vec<Client>,
 }
 
 /// Why a node was not read in full.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Unread {
-    /// It answered no read, as the followers of some stores do.
+    /// The node answered no read, as the followers of some stores do.
     NoReads,
-    /// It answered, but did not show the last write in time.
+    /// The node answered, but did not show the last write in time.
     Behind,
-    /// So many keys were not compared.
+    /// This many keys were not compared.
     Keys(usize),
 }
 
 impl ReadBack {
-    /// For the first so many `keys` of a workload. Process identifiers start at `first_process`, which must be beyond those of the load.
+    /// Prepares to read the first `keys` keys of a workload. Process identifiers start at `first_process`, which must be beyond the
+    /// identifiers of the load.
     pub fn new(
         client: Client,
         workload: Arc<Workload>,
@@ -80,12 +82,12 @@ impl ReadBack {
         })
     }
 
-    /// Reads each key until it is answered, or until the `deadline`. That is never less than `patience` after an answer, so the time grows
-    /// with the keys.
+    /// Reads each key until it is answered, or until the `deadline`. Each answer extends the deadline to at least `idle_timeout` from then,
+    /// so the time limit grows with the number of keys.
     pub fn through_cluster(
         self: &Arc<Self>,
         deadline: Instant,
-        patience: Duration,
+        idle_timeout: Duration,
     ) -> BoxFuture<'_, FinalReads> {
         Box::pin(async move {
             let log = Arc::new(HistoryLog::new(self.clock, true));
@@ -102,7 +104,7 @@ impl ReadBack {
                             Some(is_intact) => {
                                 corrupt += u64::from(!is_intact);
                                 let mut deadline = lock(&deadline);
-                                *deadline = (*deadline).max(Instant::now() + patience);
+                                *deadline = (*deadline).max(Instant::now() + idle_timeout);
                             }
                             None => unread.push(this.workload.key(number).to_string()),
                         }
@@ -147,8 +149,9 @@ impl ReadBack {
         }
     }
 
-    /// After [`ReadBack::through_cluster`]: reads the keys again, at each of the `nodes` that returns the `value` of this `key`. That must
-    /// have been written after the load. The history gets only reads with an answer. Also returns the nodes that were not read in full.
+    /// After [`ReadBack::through_cluster`]: reads the keys again, at each of the `nodes` that returns the `value` of this `key`. That value
+    /// must have been written after the load. The history gets only reads with an answer. Also returns the nodes that were not read in
+    /// full.
     pub fn at_nodes<'a>(
         self: &'a Arc<Self>,
         nodes: Vec<NodeReader>,
@@ -212,7 +215,7 @@ impl ReadBack {
                             differences.fetch_add(1, Ordering::Relaxed);
                             unanswered += 1;
                         }
-                        // The index of an absent key may be that of the moment, by which nodes need not agree.
+                        // For an absent key, a node may return its current index, on which nodes need not agree.
                         Ok(Some(read)) if read.end.value == expected.value => {
                             reads.extend((read.end.index == expected.index).then_some(read));
                         }
@@ -232,8 +235,8 @@ impl ReadBack {
         (reads, (unread > 0).then_some(Unread::Keys(unread)))
     }
 
-    /// Reads a key at a node until that returns the `expected` value. Another value is only returned if it stays, and if the cluster still
-    /// has the expected one afterwards: a write of unknown outcome may take effect at any time.
+    /// Reads a key at a node until the node returns the `expected` value. Another value is only returned if it persists, and if the cluster
+    /// still has the expected one afterwards: a write of unknown outcome may take effect at any time.
     async fn compare(
         &self,
         node: &Client,
@@ -383,11 +386,15 @@ mod tests {
     #[tokio::test]
     async fn the_time_grows_with_the_keys() {
         let (_, client) = store([1, 2], "", Duration::from_millis(5));
-        for (patience, is_complete) in [(Duration::ZERO, false), (Duration::from_secs(60), true)] {
+        for (idle_timeout, is_complete) in [(Duration::ZERO, false), (Duration::from_secs(60), true)] {
             let reads = ReadBack::new(client.clone(), workload(), 100, RunClock::start(), 0);
             let deadline = Instant::now() + Duration::from_millis(400);
             assert_eq!(
-                reads.through_cluster(deadline, patience).await.unread.is_empty(),
+                reads
+                    .through_cluster(deadline, idle_timeout)
+                    .await
+                    .unread
+                    .is_empty(),
                 is_complete
             );
         }

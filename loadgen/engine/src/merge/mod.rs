@@ -5,8 +5,8 @@
 //! gap, gaps without writes of less than 100 ms (only an upper bound is known), and gaps beyond the number that each
 //! agent keeps.
 //!
-//! Confidence intervals are conservative. The agents measure the same store at the same time, so their values are
-//! treated as duplicates: the effective sample size is that of the agent with the smallest one.
+//! Confidence intervals are conservative. The agents measure the same store at the same time, so their values are treated as duplicates:
+//! the effective sample size is the smallest of any agent.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

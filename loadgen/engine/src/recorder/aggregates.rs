@@ -18,7 +18,7 @@ const RMW_WRITE: &str = "rmw.write";
 /// Results by operation and in total.
 #[derive(Debug)]
 pub struct Summary {
-    /// By operation.
+    /// The results of each kind of operation.
     pub operations: BTreeMap<Operation, OperationLoad>,
     /// All operations together.
     pub total: OperationLoad,

@@ -1,8 +1,8 @@
 //! Effective sample sizes of the latencies of a run.
 //!
-//! Each operation has its own: many fast reads would hide the drift of a few slow writes. Its response times, service
-//! times, attempts and start delays share one, because each is a part of the other or contains it: what comes in bursts
-//! in one does so in all, as far as it is large enough to matter.
+//! Each kind of operation has its own effective sample size: many fast reads would hide the drift of a few slow writes. An operation's
+//! response times, service times, attempts and start delays share one size, because each is a part of the other or contains it: bursts in
+//! one appear in all, if they are large enough to matter.
 
 use std::collections::BTreeMap;
 
@@ -30,11 +30,11 @@ impl EssEstimator {
 /// Ratios of effective to actual sample size.
 #[derive(Debug, Clone, PartialEq)]
 pub struct EssRatios {
-    /// Of the latencies of all operations together.
+    /// The ratio for the latencies of all operations together.
     pub total: EssRatio,
-    /// Of the latencies of single operations; those that are missing have the ratio of the total.
+    /// The ratio for the latencies of each kind of operation. Missing kinds use `total`.
     operations: BTreeMap<Operation, EssRatio>,
-    /// Of the share of operations without success.
+    /// The ratio for the share of operations without success.
     pub(super) failures: f64,
 }
 
@@ -61,7 +61,7 @@ impl EssRatios {
         }
     }
 
-    /// From the record of a run, which has the ratios of single operations.
+    /// Reads the ratios from the record of a run, which has them for each kind of operation.
     pub(super) fn recorded(total: EssRatio, load: &Load) -> EssRatios {
         let operations = load.operations.iter().filter_map(|(operation, load)| {
             let latency = load.response.as_ref().or(load.service.as_ref())?;
@@ -76,7 +76,7 @@ impl EssRatios {
         self.operations.get(&operation).copied().unwrap_or(self.total)
     }
 
-    /// For several generators that measured the same store at the same time: their values count as duplicates.
+    /// Combines the ratios of several generators that measured the same store at the same time: their values count as duplicates.
     pub(crate) fn of_duplicates<'a>(parts: impl IntoIterator<Item = &'a EssRatios>) -> Option<EssRatios> {
         let mut parts = parts.into_iter();
         let (mut least, mut count) = (parts.next()?.clone(), 1.0);
@@ -99,7 +99,7 @@ impl EssRatios {
     }
 }
 
-/// Ratios from another process may be anything.
+/// Clamps a ratio to the range from 0 to 1: another process may send any number.
 fn valid(ratio: EssRatio) -> EssRatio {
     ratio.map(|ratio| {
         if ratio.is_finite() {

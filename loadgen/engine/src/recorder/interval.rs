@@ -100,7 +100,7 @@ fn tag(index: usize) -> Tag {
 pub(super) struct OpenInterval {
     /// Number of operations planned in this interval.
     pub(super) planned: u64,
-    /// How many of those have ended.
+    /// How many of the planned operations have ended.
     ended: u64,
     /// Outcomes of the operations that ended in this interval, whenever they were planned.
     pub(super) counts: Counts,

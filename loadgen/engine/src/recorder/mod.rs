@@ -37,11 +37,11 @@ pub use record::Tag;
 pub enum Class {
     /// The store answered.
     Ok,
-    /// It was not executed.
+    /// The operation was not executed.
     Failed,
-    /// It may have been executed.
+    /// The operation may have been executed.
     Unknown,
-    /// It was never sent.
+    /// The operation was never sent.
     Unsent,
 }
 
@@ -68,13 +68,13 @@ pub struct Ended {
     pub first: Nanos,
     /// When the outcome was known.
     pub done: Nanos,
-    /// The class under which it is counted.
+    /// The class under which the operation is counted.
     pub class: Class,
     /// The detailed outcome.
     pub outcome: OutcomeKind,
     /// Error label, if there was no answer.
     pub error: Option<String>,
-    /// Whether it is an acknowledged write.
+    /// Whether the operation is an acknowledged write.
     pub acknowledged_write: bool,
     /// Term of the answer, if known.
     pub term: Option<u64>,
@@ -111,7 +111,7 @@ pub struct Recorder {
     load_ends: Nanos,
     stall: StallTracker,
     terms: TermCounter,
-    /// For the effective sample size of all latencies together, and of those of each operation.
+    /// Estimators of the effective sample size: for all latencies together, and for each kind of operation.
     all_latencies: EssEstimator,
     operation_latencies: [EssEstimator; Operation::ALL.len()],
 }

@@ -12,7 +12,7 @@ const TERMS_MAX: usize = 1000;
 /// Counts answers by term.
 #[derive(Debug, Default)]
 pub(super) struct TermCounter {
-    /// The term of the last answer, which is nearly always that of the next one.
+    /// The term of the last answer, which the next answer nearly always shares.
     current: Option<TermLoad>,
     others: BTreeMap<u64, TermLoad>,
 }

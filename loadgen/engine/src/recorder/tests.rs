@@ -269,7 +269,7 @@ fn answers_after_the_load_count_but_not_as_in_time() {
     }
     recorder.ended(&ended(0, 0, S, OutcomeKind::Ok));
     recorder.load_ends_at(10 * S);
-    // It ended just in time, and is processed after the end of the load.
+    // The operation ended just in time, and is processed after the end of the load.
     recorder.ended(&ended(S, S, 10 * S, OutcomeKind::Ok));
     for n in 2..10 {
         recorder.ended(&ended(n * S, n * S, 11 * S, OutcomeKind::Ok));

@@ -1,7 +1,7 @@
-//! The attempts of a write that a store file says were refused, and those of a compare-and-swap that its store has rejected.
+//! Records refused attempts in the history: writes that a store file says were refused, and compare-and-swaps that the store rejected.
 //!
-//! Either may be wrong. If the write were sent again as it is, it could take effect twice, and the history would not show why. So each
-//! refused attempt ends an operation of the history, and the next one has a value of its own.
+//! Either kind of refusal may be wrong. If the write were sent again as it is, it could take effect twice, and the history would not show
+//! why. So each refused attempt ends an operation of the history, and the next one has a value of its own.
 
 use std::sync::Arc;
 
@@ -16,7 +16,7 @@ use crate::workload::Workload;
 pub(super) struct Attempts {
     pub(super) call: Call,
     pub(super) template: EventTemplate,
-    /// Its number in the plan.
+    /// The write's number in the plan.
     number: u64,
     refusals: u32,
     history: Arc<HistoryLog>,

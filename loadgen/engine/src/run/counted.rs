@@ -1,4 +1,4 @@
-//! A run of a number of operations. It begins with a duration that is long enough, and shortens it when they are reached.
+//! A run that is limited to a number of operations. It begins with an ample duration, which is shortened when that number is reached.
 
 use std::num::NonZeroU64;
 use std::time::Duration;
@@ -9,11 +9,11 @@ use crate::clock::{LENGTH_MAX, nanos};
 use crate::schedule::Arrivals;
 use crate::writer::INTERVALS_KEPT_MAX;
 
-/// The arrivals of a Poisson process are never so many standard deviations fewer than expected.
+/// A safety margin: a Poisson process practically never has this many standard deviations fewer arrivals than expected.
 const DEVIATIONS: f64 = 10.0;
 
-/// The duration with which a run of so many operations begins. A plan with a length of its own keeps that, and a closed loop gets as many
-/// intervals as are kept one by one. `None` if the operations take more than a year.
+/// The initial duration of a run of this many operations. A plan with a length of its own keeps that length, and a closed loop gets as many
+/// intervals as are kept without merging. `None` if the operations take more than a year.
 pub fn duration_for(
     operations: NonZeroU64,
     arrivals: &Arrivals,

@@ -54,7 +54,7 @@ pub(super) struct Driver {
     pub(super) history: Arc<HistoryLog>,
     pub(super) clock: RunClock,
     pub(super) source: Source,
-    /// The run ends with so many operations after the warm-up, if not earlier.
+    /// The run ends after this many operations beyond the warm-up, if not earlier.
     pub(super) operations_max: Option<u64>,
     /// If there are groups, they start the operations of the closed loop.
     pub(super) grouped: Option<Grouped>,
@@ -196,7 +196,7 @@ impl Driver {
         })
     }
 
-    /// The same with these groups as its clients.
+    /// Makes these groups the clients of the run.
     pub(super) fn with_groups(mut self, load: GroupLoad) -> Driver {
         let seed = self.config.seed;
         self.grouped = Some(Grouped::new(
@@ -239,7 +239,7 @@ impl Driver {
             if self.is_over() {
                 return Ok(());
             }
-            // The earliest deadline moves on with nearly every answer. A timer that is early costs less than following it.
+            // The earliest deadline moves on with nearly every answer. A timer that fires early costs less than resetting it each time.
             let next = self.next_boundary().into();
             if next < boundary.deadline() || boundary.is_elapsed() {
                 boundary.as_mut().reset(next);

@@ -1,4 +1,4 @@
-//! A load of groups of clients. [`Groups`] decides what starts, and what follows a failed attempt; this sends the attempts.
+//! A load of groups of clients. [`Groups`] decides what starts, and what follows a failed attempt; this module sends the attempts.
 
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
@@ -17,13 +17,13 @@ use crate::workload::Workload;
 
 /// The groups of a load.
 pub struct GroupLoad {
-    /// Their nodes are the endpoints of the client, by number.
+    /// The groups. Their node numbers are the client's endpoint numbers.
     pub groups: Vec<Group>,
-    /// The node that leads, as far as the caller knows. It is asked about ten times a second.
+    /// Returns the leader, as far as the caller knows. Called about ten times a second.
     pub leader: Box<dyn Fn() -> Option<usize> + Send + Sync>,
 }
 
-/// The state of such a load.
+/// The state of a load of groups.
 pub(super) struct Grouped {
     load: GroupLoad,
     groups: Groups,
@@ -31,7 +31,7 @@ pub(super) struct Grouped {
     pauses: BinaryHeap<Reverse<(Nanos, u64)>>,
 }
 
-/// What an operation of a group has in addition.
+/// The additional state of an operation that belongs to a group.
 #[derive(Debug)]
 pub(super) struct GroupPart {
     started: Started,
@@ -40,7 +40,7 @@ pub(super) struct GroupPart {
     redirects: u32,
     retries: u32,
     refused: Vec<(OutcomeKind, Duration)>,
-    /// It has ended with [`Next::Refused`].
+    /// Whether the operation has ended with [`Next::Refused`].
     pub(super) is_expected_refusal: bool,
 }
 
@@ -67,14 +67,14 @@ impl Grouped {
         start.into_iter().chain(retry).min()
     }
 
-    /// Tells the groups whom the caller takes for the leader.
+    /// Tells the groups which node the caller considers the leader.
     pub(super) fn follow_leader(&mut self) {
         if let Some(leader) = (self.load.leader)() {
             self.groups.follow_leader(leader);
         }
     }
 
-    /// Takes an operation that has ended.
+    /// Reports an operation that has ended to the groups, if it was answered.
     pub(super) fn ended(&mut self, part: &GroupPart, pending: Pending, outcome: Outcome, now: Nanos) {
         if let Outcome::Ok(answer) = outcome {
             self.groups.answered(part.started, pending.call, answer, now);
@@ -83,7 +83,7 @@ impl Grouped {
 }
 
 impl GroupPart {
-    /// Adds the earlier attempts to the result of the last one, and the node of that even if it has not answered.
+    /// Adds the earlier attempts to the result of the last one, and the last attempt's node even if that node has not answered.
     pub(super) fn complete(&mut self, result: &mut OperationResult, client: &Client) {
         result.node = client.node_name(self.started.node);
         (result.redirects, result.retries) = (self.redirects, self.retries);
@@ -150,7 +150,7 @@ impl Driver {
         }
     }
 
-    /// A node that has not answered is not probed first: it is to have requests waiting when it resumes.
+    /// A node that has not answered is not probed first: it should have requests waiting when it resumes.
     fn send_attempt(&mut self, token: u64) {
         let Some(pending) = self.in_flight.get_mut(token) else {
             return;
@@ -172,7 +172,7 @@ impl Driver {
             return;
         };
         let Some(part) = &mut pending.group else { return };
-        let (error, now) = (self.client.explain(failed), self.clock.now());
+        let (error, now) = (self.client.classify(failed), self.clock.now());
         part.refused.push((error.failure.kind, error.took));
         let (node, refusals) = (part.started.node, part.redirects + part.retries);
         if error.is_claimed {

@@ -31,7 +31,7 @@ pub(super) struct Pending {
     pub(super) deadline: Instant,
     /// The first attempt, while it is in flight; `None` while the operation is being retried.
     pub(super) first_attempt: Option<FirstAttempt>,
-    /// Its history events, if a history is kept.
+    /// The operation's history events, if a history is kept.
     pub(super) template: Option<EventTemplate>,
     pub(super) part: Part,
     /// The completed read of a read-modify-write.
@@ -43,18 +43,18 @@ pub(super) struct Pending {
 /// The completed read of a read-modify-write.
 #[derive(Debug)]
 pub(super) struct ReadPart {
-    /// How long it took, with all attempts.
+    /// How long the read took, with all attempts.
     pub(super) took: Nanos,
-    /// Its outcome.
+    /// The outcome of the read.
     pub(super) outcome: OutcomeKind,
-    /// Its result.
+    /// The result of the read.
     pub(super) result: OperationResult,
 }
 
 /// The part of an operation that is in flight.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Part {
-    /// All of it.
+    /// The whole operation.
     Whole,
     /// The read of a read-modify-write.
     Read,
@@ -101,7 +101,7 @@ impl InFlight {
         self.slots[index(token)].pending = Some(pending);
     }
 
-    /// An operation has a further attempt in flight. Its deadline may have been dropped while it had none.
+    /// Tracks an operation's deadline again for a further attempt. The deadline may have been dropped while no attempt was in flight.
     pub(super) fn watch_deadline(&mut self, token: u64) {
         if let Some(deadline) = self.get_mut(token).map(|pending| pending.deadline) {
             self.add_deadline(token, deadline);

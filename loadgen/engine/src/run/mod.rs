@@ -54,16 +54,16 @@ pub struct LoadConfig {
     /// When operations arrive.
     pub arrivals: Arrivals,
     /// Length of the measured load, after the warm-up.
-    #[serde(with = "crate::clock::humane")]
+    #[serde(with = "crate::clock::duration_text")]
     pub duration: Duration,
     /// Length of the warm-up. Its operations are in the history but not in the results.
-    #[serde(with = "crate::clock::humane")]
+    #[serde(with = "crate::clock::duration_text")]
     pub warmup: Duration,
     /// How long to wait for open operations at the end.
-    #[serde(with = "crate::clock::humane")]
+    #[serde(with = "crate::clock::duration_text")]
     pub drain: Duration,
     /// Time limit of each operation, from its first attempt.
-    #[serde(with = "crate::clock::humane")]
+    #[serde(with = "crate::clock::duration_text")]
     pub timeout: Duration,
     /// Most operations in flight. Further arrivals wait, and the wait counts in their response time.
     pub max_in_flight: usize,
@@ -76,7 +76,7 @@ pub struct LoadConfig {
     #[serde(deserialize_with = "infinite_if_absent")]
     pub catch_up: f64,
     /// Length of an interval in the record.
-    #[serde(with = "crate::clock::humane")]
+    #[serde(with = "crate::clock::duration_text")]
     pub interval: Duration,
     /// Random seed.
     pub seed: u64,
@@ -84,7 +84,7 @@ pub struct LoadConfig {
     pub client_cores: Option<u32>,
     /// For the verdict: how late 1 % of the arrivals may be noticed, unless a tenth of the median response time is
     /// more. Raise it if the process does other work too.
-    #[serde(with = "crate::clock::humane")]
+    #[serde(with = "crate::clock::duration_text")]
     pub lateness_limit: Duration,
     /// The verdict accepts arrivals that wait for a free slot or are never sent. Meant for runs with deliberate
     /// outages, where waiting is part of the result; elsewhere it hides that the store did not get the planned load.
@@ -157,9 +157,9 @@ impl Default for LoadConfig {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Overflow {
-    /// Queue it; the wait counts in its response time.
+    /// Queue the arrival; the wait counts in its response time.
     Queue,
-    /// Drop it; it counts as infinitely slow.
+    /// Drop the arrival; it counts as infinitely slow.
     Shed,
     /// End the run.
     Abort,
@@ -257,8 +257,8 @@ pub enum LoadError {
     OutputBehind,
 }
 
-/// Executes a load until its plan is over and all operations have ended. `stop` ends the plan early. Calls `progress`
-/// at the start of the load and then about ten times a second. Times in the result are those of `clock`.
+/// Executes a load until its plan is over and all operations have ended. `stop` ends the plan early. Calls `progress` at the start of the
+/// load and then about ten times a second. Times in the result are measured on `clock`.
 ///
 /// Dropping the future stops the run and leaves nothing in the background, but there is no result.
 pub async fn run(
@@ -361,7 +361,7 @@ async fn execute(
     })
 }
 
-/// The workload of a configuration with which this client can run.
+/// Checks that this client can run the configuration, and returns its workload.
 fn checked_workload(config: &LoadConfig, client: &Client) -> Result<Arc<Workload>, LoadError> {
     check(config)?;
     let workload = Arc::new(Workload::new(config.workload.clone(), config.seed)?);
@@ -388,7 +388,7 @@ async fn cpu_usage(client: &Client, clock: RunClock) -> Option<Sampler> {
         let watched = std::iter::once(Watched::this_process()).chain(servers);
         Sampler::of_totals(watched.collect(), clock)
     };
-    Sampler::start_elsewhere(start).await.ok()
+    Sampler::start_on_blocking_thread(start).await.ok()
 }
 
 /// A `stop` for [`run()`] that is triggered through a channel. If the sender is dropped, the run continues to its end.

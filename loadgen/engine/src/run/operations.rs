@@ -243,7 +243,7 @@ impl Driver {
         Workload::name_of(value.0, value.1).is_some()
     }
 
-    /// Sends the write of a read-modify-write after its read. It has the remaining time.
+    /// Sends the write of a read-modify-write after its read. The write has the remaining time.
     fn write_after_read(&mut self, pending: Pending, read: OperationResult) {
         let read = ReadPart {
             took: self.clock.nanos_of(read.at).saturating_sub(pending.first),

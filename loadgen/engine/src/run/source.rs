@@ -38,7 +38,7 @@ pub(super) struct Plan {
     /// Position of the first arrival noticed at a time, and that time.
     notices: VecDeque<(u64, Nanos)>,
     catch_up: CatchUp,
-    /// If arrivals were dropped from its end: when the next ones would have been due.
+    /// If arrivals were dropped from the end of the plan: when the next ones would have been due.
     pub(super) ends_early: Option<Nanos>,
 }
 

@@ -1,7 +1,7 @@
 //! Runs the main loop as a task of its own.
 //!
-//! Every batch of answers wakes that loop. As a part of its caller's future, it would have all of that future polled each time. And before
-//! tokio polls the future of `block_on`, it asks the kernel for events once more.
+//! Every batch of answers wakes that loop. As a part of its caller's future, the loop would cause that whole future to be polled each time.
+//! And before tokio polls the future of `block_on`, tokio asks the kernel for events once more.
 
 use std::future::Future;
 

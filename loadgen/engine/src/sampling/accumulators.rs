@@ -266,9 +266,9 @@ impl Accumulators {
     }
 
     /// For each process, whether it is on this machine, as far as that is known.
-    pub(super) fn are_here(&self) -> Vec<bool> {
+    pub(super) fn are_on_this_machine(&self) -> Vec<bool> {
         let entries = self.entries.iter();
-        entries.map(|entry| entry.watched.is_here()).collect()
+        entries.map(|entry| entry.watched.is_on_this_machine()).collect()
     }
 
     /// Computes the totals.

@@ -17,7 +17,7 @@ pub(super) struct Counters {
 }
 
 impl Counters {
-    /// The counters of one process, without those of its control group.
+    /// The counters of one process, without the counters of its control group.
     pub(super) fn read(reader: &mut Reader, pid: u32, stat: &ProcessStat) -> Counters {
         let (read_bytes, write_bytes) = match reader.read(format_args!("/proc/{pid}/io")) {
             Ok(text) => (line_number(text, "read_bytes"), line_number(text, "write_bytes")),
@@ -33,9 +33,8 @@ impl Counters {
         }
     }
 
-    /// Replaces values that are missing, as some of a zombie are, or lower than in the last sample. A sum of several
-    /// processes can fall: they are not read at the same moment, and the usage of a child is lost if its parent does not
-    /// wait for it.
+    /// Replaces values that are missing, as for a zombie, or lower than in the last sample. A sum of several processes can fall: they are
+    /// not read at the same moment, and the usage of a child is lost if its parent does not wait for it.
     pub(super) fn at_least(self, last: Counters) -> Counters {
         Counters {
             user: self.user.max(last.user),

@@ -1,8 +1,7 @@
 //! Totals of a process since the first sample, across restarts.
 //!
-//! Counters never fall. A reused process ID is detected by its start time. The usage of ended threads is kept. Usage
-//! between the last sample and the end of a process is lost, which is at most one period. What a server has started
-//! counts as part of it.
+//! Counters never fall. A reused process ID is detected by its start time. The usage of ended threads is kept. Usage between the last
+//! sample and the end of a process is lost, which is at most one period. The descendants of a server count as part of it.
 
 use std::collections::HashMap;
 use std::fs;
@@ -63,7 +62,7 @@ struct Thread {
 /// Totals of a server or client, across restarts.
 #[derive(Debug)]
 pub(super) struct ProcessTotals {
-    /// Whether its descendants are part of it.
+    /// Whether the totals include the descendants of the process.
     is_tree: bool,
     pub(super) running: Option<RunningProcess>,
     pub(super) pids: Vec<u32>,
@@ -104,8 +103,8 @@ impl ProcessTotals {
         }
     }
 
-    /// Continues the totals with process `pid`. If it started after `sampling_since` (in clock ticks since boot), all
-    /// of its usage counts; otherwise only that from its next sample on.
+    /// Continues the totals with process `pid`. If it started after `sampling_since` (in clock ticks since boot), all of its usage counts;
+    /// otherwise only the usage from its next sample on.
     pub(super) fn attach(
         &mut self,
         reader: &mut Reader,
@@ -191,7 +190,7 @@ impl ProcessTotals {
         }
         self.sample_threads(reader, running, &processes);
         running.first = false;
-        // The largest process: how much memory the others share with it is not known.
+        // Take the largest process: how much memory the others share with it is not known.
         let rss = processes.iter().map(|(pid, _)| {
             let status = reader.read(format_args!("/proc/{pid}/status")).ok()?;
             line_number(status, "VmRSS")

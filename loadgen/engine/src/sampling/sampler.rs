@@ -43,7 +43,7 @@ pub struct Sampler {
 }
 
 impl Sampler {
-    /// Starts sampling; the first sample is taken before this returns. Times are those of `clock`.
+    /// Starts sampling; the first sample is taken before this returns. Times are measured on `clock`.
     ///
     /// Fails if `period` is outside [`PERIOD_MIN`] to [`PERIOD_MAX`], if there are more than [`WATCHED_MAX`] processes,
     /// or if a thread cannot be started. Later read errors only leave data out of the result and add a note.
@@ -68,14 +68,13 @@ impl Sampler {
     /// Calls `start` on another thread: to resolve names and to search all processes for the servers takes time, in which
     /// the caller's thread has connections to serve.
     #[doc(hidden)]
-    pub async fn start_elsewhere(
+    pub async fn start_on_blocking_thread(
         start: impl FnOnce() -> io::Result<Sampler> + Send + 'static,
     ) -> io::Result<Sampler> {
         spawn_blocking(start).await?
     }
 
-    /// Reads the counters of the kernel only at the start and at the end. What a process uses before it ends is then
-    /// unknown.
+    /// Reads the counters of the kernel only at the start and at the end. The usage of a process that ends in between is then unknown.
     pub(crate) fn of_totals(watched: Vec<Watched>, clock: RunClock) -> io::Result<Sampler> {
         Sampler::without_pages(watched, clock, LENGTH_MAX)
     }
@@ -125,25 +124,25 @@ impl Sampler {
         self.finish_with_local(ok_operations).0
     }
 
-    /// Like [`Sampler::finish`]. The second result has only the totals of this machine: it lacks the servers on others,
-    /// which use no CPU time here.
+    /// Like [`Sampler::finish`]. The second result has only the totals of this machine: it lacks the servers on other machines, which use
+    /// no CPU time here.
     #[doc(hidden)]
     pub fn finish_with_local(mut self, ok_operations: u64) -> (Resources, Resources) {
         if let Some(scraper) = self.scraper.take() {
             scraper.stop();
             // Include the server's work since its last page. The caller's thread may drive a runtime, and cannot start another.
             std::thread::scope(|scope| {
-                // If no thread can be started, the last page stays the one before.
+                // If no thread can be started, the previous scrape stays the last one.
                 let _ = std::thread::Builder::new().spawn_scoped(scope, || self.pages.refresh());
             });
         }
         let mut accumulators = self.proc.stop();
         accumulators.sample(self.clock.now());
-        let are_here = accumulators.are_here();
+        let are_on_this_machine = accumulators.are_on_this_machine();
         let all = accumulators.close(nanos(self.period), ok_operations);
-        let processes = all.processes.iter().zip(are_here);
+        let processes = all.processes.iter().zip(are_on_this_machine);
         let processes = processes
-            .filter(|(_, is_here)| *is_here)
+            .filter(|(_, is_on_this_machine)| *is_on_this_machine)
             .map(|(process, _)| process.clone());
         let local = Resources {
             span: all.span,

@@ -25,7 +25,7 @@ const HISTOGRAMS: [&str; 2] = [
 #[derive(Debug, Clone, Default, PartialEq)]
 pub(super) struct Fsyncs {
     pub(super) count: u64,
-    /// In nanoseconds.
+    /// Total time in nanoseconds.
     pub(super) total: u64,
     /// Maximum in nanoseconds, if the server reports it.
     pub(super) max: Option<u64>,

@@ -32,7 +32,7 @@ fn use_cpu_time() {
     }
 }
 
-/// A process that works for a server, as those of PostgreSQL do for each connection. Afterwards it `ends` or `stays`.
+/// A worker process of a server, like a PostgreSQL backend. Afterwards it `ends` or `stays`.
 fn work(arguments: &[&str]) {
     use_cpu_time();
     let mut output = std::io::stdout();
@@ -168,7 +168,7 @@ fn a_process_without_a_port_is_not_searched_again() {
     assert_eq!(resources.notes, Vec::<String>::new());
 }
 
-/// The server only starts others: one that ends, and one that is still there at the end.
+/// The server only starts child processes: one that ends, and one that is still there at the end.
 #[test]
 fn processes_that_a_server_has_started_are_part_of_it() {
     let program = Program::new(work);

@@ -14,10 +14,10 @@ pub struct Watched {
     pub pid: Option<u32>,
     /// Client or server.
     pub role: ProcessRole,
-    /// Local address at which it accepts clients. It serves to find the process, also after a restart.
+    /// Local address at which the process accepts clients. The address serves to find the process, also after a restart.
     pub listens: Option<SocketAddr>,
-    /// Address of its Prometheus page. By default, it is derived from the command line: `--metrics-port` of our server,
-    /// or the client address of etcd.
+    /// Address of the process's Prometheus page. By default, it is derived from the command line: `--metrics-port` of our server, or the
+    /// client address of etcd.
     pub metrics: Option<SocketAddr>,
 }
 
@@ -52,8 +52,8 @@ impl Watched {
         }
     }
 
-    /// Whether it is on this machine, as far as that is known.
-    pub(super) fn is_here(&self) -> bool {
+    /// Whether the process is on this machine, as far as that is known.
+    pub(super) fn is_on_this_machine(&self) -> bool {
         self.pid.is_some() || self.listens.is_some()
     }
 }

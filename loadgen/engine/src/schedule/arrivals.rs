@@ -36,7 +36,7 @@ pub enum Arrivals {
         /// Operations per burst; above zero.
         size: u64,
         /// Time between bursts; above zero.
-        #[serde(with = "crate::clock::humane")]
+        #[serde(with = "crate::clock::duration_text")]
         every: Duration,
     },
     /// An open loop with a plan from a file.

@@ -21,7 +21,7 @@ pub enum PlanError {
     Stage {
         /// Number of the stage, from one.
         number: usize,
-        /// What is wrong with it.
+        /// What is wrong with the stage.
         #[source]
         source: Box<PlanError>,
     },
@@ -32,7 +32,7 @@ pub enum PlanError {
         file: PathBuf,
         /// Number of the line, from one.
         line: u64,
-        /// What is wrong with it.
+        /// What is wrong with the line.
         reason: String,
     },
     /// A plan file cannot be read.

@@ -23,7 +23,7 @@ pub const STAGES_LENGTH_MAX: Duration = Duration::from_secs(365 * 86_400);
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Stage {
     /// Length of the stage.
-    #[serde(with = "crate::clock::humane")]
+    #[serde(with = "crate::clock::duration_text")]
     pub length: Duration,
     /// Rate at the start.
     pub from: Rate,

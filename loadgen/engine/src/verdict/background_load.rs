@@ -190,8 +190,8 @@ mod tests {
             LoadVerdict::GeneratorBound(reason)
                 if reason.contains("waited for a core for 75 %") && reason.contains("used 1.60 cores")
         ));
-        // It had time to spare, or waited for the servers only: 2·0.3 - 0.3 = 0.3 and 2·0.2 - 0.3 = 0.1 cores, without
-        // the steal time.
+        // The generator had time to spare, or waited for the servers only: 2·0.3 - 0.3 = 0.3 and 2·0.2 - 0.3 = 0.1 cores, without the steal
+        // time.
         assert_eq!(judged(0.1, 0.65, 1.0, &overloaded, false), overloaded);
         assert!(matches!(
             judged(0.1, 0.75, 0.35, &overloaded, false),

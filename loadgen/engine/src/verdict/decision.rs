@@ -24,8 +24,8 @@ pub fn set_verdict(mut data: RunData) -> RunData {
     data
 }
 
-/// Sets the verdict if the generator was the limit, by its CPU time from the start of the load to the end.
-/// [`set_verdict`] keeps that, unless all servers were also sampled in between, which shows more.
+/// Sets the verdict if the generator was the limit, by its CPU time from the start of the load to the end. [`set_verdict`] keeps that
+/// verdict, unless all servers were also sampled in between, which is more informative.
 pub fn check_generator(mut data: RunData, usage: &Resources) -> RunData {
     let verdict = judge_with_cpu(&data, usage);
     if let LoadVerdict::GeneratorBound(_) = verdict {

@@ -293,7 +293,7 @@ mod tests {
             parts([LoadVerdict::Noisy("steal".into()), bound]),
             LoadVerdict::GeneratorBound("agent b: busy".into())
         );
-        // Together they have enough operations.
+        // Together the agents have enough operations.
         let thin = LoadVerdict::TooThin("few".into());
         assert_eq!(parts([thin.clone(), thin]), LoadVerdict::Valid);
     }

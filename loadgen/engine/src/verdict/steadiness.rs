@@ -125,9 +125,9 @@ fn wide_median(steadiness: &Steadiness) -> Option<String> {
     })
 }
 
-/// The reason if the median has no confidence interval, which counts as too wide unless almost all latencies are
-/// similar. Among few operations it may be missing by chance. Otherwise they depend on each other so much that they say
-/// no more than `independent` ones.
+/// The reason if the median has no confidence interval, which counts as too wide unless almost all latencies are similar. Among few
+/// operations the interval may be missing by chance. Otherwise the latencies are so autocorrelated that their effective sample size is only
+/// `independent`.
 fn no_interval(steadiness: &Steadiness, independent: f64) -> Option<String> {
     let count = steadiness.latency.count;
     if are_similar(&steadiness.latency) {
@@ -257,7 +257,7 @@ mod tests {
         );
     }
 
-    /// Neighbouring samples are similar, so a hundred of them are no hundred pieces of evidence for a trend.
+    /// Neighbouring samples are autocorrelated, so a hundred of them are not a hundred independent observations of a trend.
     #[test]
     fn a_slow_wave_of_the_backlog_is_not_growth() {
         let wave = |n: u32| {

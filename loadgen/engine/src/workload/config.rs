@@ -157,7 +157,7 @@ pub enum WorkloadError {
     BadText {
         /// Name of the setting.
         what: &'static str,
-        /// Its value.
+        /// Value of the setting.
         text: String,
     },
     /// A setting is invalid.
@@ -165,7 +165,7 @@ pub enum WorkloadError {
     BadSetting {
         /// Name of the setting.
         what: &'static str,
-        /// Its value.
+        /// Value of the setting.
         text: String,
         /// What is wrong.
         problem: String,

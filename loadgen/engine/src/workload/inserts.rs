@@ -1,8 +1,8 @@
 //! Tracks the keys that a run inserts: which inserts were started, and which keys exist.
 //!
-//! It follows YCSB's `AcknowledgedCounterGenerator`: reads may use the keys of all inserts before the first open one.
-//! Unlike YCSB, it excludes inserts that failed or have an unknown outcome; they leave gaps, which positions skip. So
-//! [`Inserts::key_at`] returns only acknowledged keys.
+//! The tracker follows YCSB's `AcknowledgedCounterGenerator`: reads may use the keys of all inserts before the first open one. Unlike YCSB,
+//! it excludes inserts that failed or have an unknown outcome; they leave gaps, which positions skip. So [`Inserts::key_at`] returns only
+//! acknowledged keys.
 
 use std::collections::BTreeMap;
 
@@ -24,7 +24,7 @@ pub struct Inserts {
 }
 
 impl Inserts {
-    /// No inserts yet; their numbers follow those of the `records`.
+    /// No inserts yet; their key numbers follow the `records`.
     pub fn beyond(records: u64) -> Inserts {
         Inserts {
             records,

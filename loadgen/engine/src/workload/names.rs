@@ -1,5 +1,4 @@
-//! Names of keys: a prefix and the number of the key. The names of records are cached up to a limit; those of inserted
-//! keys are not.
+//! Names of keys: a prefix and the number of the key. The names of records are cached up to a limit; the names of inserted keys are not.
 
 use std::sync::Arc;
 

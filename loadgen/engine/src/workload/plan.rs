@@ -20,11 +20,11 @@ const RECORD: &str = "p";
 /// One operation of a run.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Planned {
-    /// Its number, from zero.
+    /// The operation's number, from zero.
     pub number: u64,
     /// Kind of operation.
     pub operation: Operation,
-    /// Position of its key among those known to exist: for records, the number of the key; for inserted keys, see
+    /// Position of the operation's key among the keys known to exist: for records, the number of the key; for inserted keys, see
     /// [`Inserts::key_at`](super::Inserts::key_at). `None` for an insert, which gets a new key from
     /// [`Inserts::start`](super::Inserts::start).
     pub key: Option<u64>,
@@ -79,9 +79,8 @@ impl Workload {
         self.mix.pick(self.random.word(Stream::Operation, number))
     }
 
-    /// Operation `number`. `known` is the number of keys known to exist ([`Inserts::known`](super::Inserts::known)), at
-    /// least that of the records; only distributions that prefer new keys use it. Apart from that, the result depends
-    /// only on the seed.
+    /// Operation `number`. `known` is the number of keys known to exist ([`Inserts::known`](super::Inserts::known)), at least the number of
+    /// records; only distributions that prefer new keys use it. Apart from that, the result depends only on the seed.
     #[inline]
     pub fn operation(&self, number: u64, known: u64) -> Planned {
         let operation = self.kind(number);
@@ -155,7 +154,7 @@ impl Workload {
         (value, name)
     }
 
-    /// The value that operation `number` writes to `key` after so many `refusals`. It differs from all others.
+    /// The value that operation `number` writes to `key` after this many `refusals`. It differs from all other values.
     pub(crate) fn value_after(&self, refusals: u32, number: u64, key: &str) -> String {
         let (mut value, kind) = (String::new(), format!("r{refusals}-"));
         self.value_format

@@ -1,4 +1,4 @@
-//! Workloads of other benchmarks: YCSB's core workloads A to F, and those of etcd's benchmark tool.
+//! Workloads of other benchmarks: YCSB's core workloads A to F, and the workloads of etcd's benchmark tool.
 //!
 //! The YCSB presets have the proportions, distributions, record count and scan lengths of YCSB's workload files,
 //! including its scrambled zipfian generator (`--keys zipfian` is the exact distribution, which is steeper). Two

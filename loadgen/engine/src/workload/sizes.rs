@@ -56,7 +56,7 @@ impl ValueSize {
         }
     }
 
-    /// The largest size that is asked for explicitly; of `lognormal`, the median.
+    /// The largest size that is asked for explicitly; for `lognormal`, the median.
     #[doc(hidden)]
     pub fn largest(&self) -> usize {
         match self {

@@ -1,9 +1,9 @@
 //! YCSB's `ScrambledZipfianGenerator`, including its flaws, for results that can be compared with YCSB's.
 //!
-//! It samples a rank from ten billion items by the method of Gray et al. (*Quickly Generating Billion-Record Synthetic
-//! Databases*, SIGMOD 1994) with a precomputed sum, hashes the rank with FNV-1a, and takes the remainder by the actual
-//! number of keys. With few keys, the distribution is therefore much flatter than its `theta` of 0.99 suggests (YCSB
-//! issue 1495), and several ranks share a key while other keys have none.
+//! The generator samples a rank from ten billion items by the method of Gray et al. (*Quickly Generating Billion-Record Synthetic
+//! Databases*, SIGMOD 1994) with a precomputed sum, hashes the rank with FNV-1a, and takes the remainder by the actual number of keys. With
+//! few keys, the distribution is therefore much flatter than its `theta` of 0.99 suggests (YCSB issue 1495), and several ranks share a key
+//! while other keys have none.
 //!
 //! The same random fraction gives the same key as in YCSB's class. YCSB's `CoreWorkload` also adds the number of
 //! expected inserts, and one more, to the number of keys; that is not reproduced here.

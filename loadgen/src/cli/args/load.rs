@@ -12,9 +12,9 @@ use crate::schedule::Arrivals;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub(in super::super) enum OverflowArg {
-    /// They wait, and the wait counts as response time.
+    /// Arrivals wait, and the wait counts as response time.
     Queue,
-    /// Drop them; each counts as infinitely slow.
+    /// Drop arrivals; each counts as infinitely slow.
     Shed,
     /// End the run.
     Abort,
@@ -30,7 +30,8 @@ pub(in super::super) struct LoadArgs {
     duration: Option<Duration>,
     /// Measure this many operations, such as 100k, instead of a duration.
     ///
-    /// Failed ones count too, and those of the warm-up do not. If --duration, the stages or a replayed file end earlier, so does the run.
+    /// Failed operations count too, and warm-up operations do not. If --duration, the stages or a replayed file end earlier, so does the
+    /// run.
     #[arg(short = 'n', long, value_parser = operations, value_name = "N", alias = "requests")]
     pub(in super::super) operations: Option<NonZeroU64>,
     /// Time before the measurement, in which operations are not counted.

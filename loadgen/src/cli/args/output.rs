@@ -41,16 +41,16 @@ pub(in super::super) struct OutputArgs {
     pub(in super::super) no_report: bool,
     /// Condition that must hold, such as 'response:p99<20ms'; repeatable.
     ///
-    /// More examples: 'response{op=put}:p99<20ms', 'errors:rate<0.1%', 'unavailable:longest<3s',
-    /// 'goodput{phase=stage-2}:rate>900/s' and 'scheduled:p99<50ms abort after 5s'. Without samples it fails, unless it
-    /// ends in `allow-empty`. With `over 10s` it must hold in every 10-second window, and in a last window of at least
-    /// half that length. A measured value beyond the limit fails, even if a longer run might have met it.
+    /// More examples: 'response{op=put}:p99<20ms', 'errors:rate<0.1%', 'unavailable:longest<3s', 'goodput{phase=stage-2}:rate>900/s' and
+    /// 'scheduled:p99<50ms abort after 5s'. Without samples a threshold fails, unless it ends in `allow-empty`. With `over 10s` it must
+    /// hold in every 10-second window, and in a last window of at least half that length. A measured value beyond the limit fails, even if
+    /// a longer run might have met it.
     ///
-    /// `abort` stops the run once it fails with statistical certainty. Without `over`, percentiles, means and error rates
-    /// need at least five intervals with operations beyond the limit. Five in a row suffice if at least 90 % of the
-    /// operations in each are beyond it, and the whole run so far is too. In a steady run, percentiles, means and error
-    /// shares stop at most about one run in twenty that would have met its thresholds, however many there are. A minimum
-    /// `count` can still be reached, so it stops no run, except that of `goodput` or `throughput` with `over`.
+    /// `abort` stops the run once the threshold fails with statistical certainty. Without `over`, percentiles, means and error rates need
+    /// at least five intervals with operations beyond the limit. Five in a row suffice if at least 90 % of the operations in each are
+    /// beyond it, and the whole run so far is too. In a steady run, percentiles, means and error shares stop at most about one run in
+    /// twenty that would have met its thresholds, however many there are. A minimum `count` can still be reached, so it stops no run,
+    /// except a count of `goodput` or `throughput` with `over`.
     #[arg(short, long, value_parser = threshold, value_name = "EXPRESSION", help_heading = "Gates")]
     pub(in super::super) threshold: Vec<Threshold>,
     /// Fail a threshold also if it holds, but its limit lies within the confidence interval of the measurement.

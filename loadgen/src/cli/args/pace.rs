@@ -19,7 +19,7 @@ choose an open or a closed loop:
 pub(in super::super) struct PaceArgs {
     /// Open loop: operations to start per second, such as 5k.
     ///
-    /// They start on schedule, however slow the store is. Other examples: 5000, 2.5/s.
+    /// Operations start on schedule, however slow the store is. Other examples: 5000, 2.5/s.
     #[arg(short, long, value_parser = units::rate, value_name = "RATE", visible_alias = "rps", alias = "qps")]
     #[arg(conflicts_with = "closed")]
     pub(in super::super) rate: Option<Rate>,

@@ -67,15 +67,15 @@ pub(in super::super) struct TargetArgs {
     /// Private key of the client certificate (PEM).
     #[arg(long, value_name = "FILE", requires = "tls_cert", hide_short_help = true)]
     tls_key: Option<PathBuf>,
-    /// File with a token, a password or `user:password`. If the URL names the user, it holds only the password. It is read again
-    /// for each new connection, and when a token is refused.
+    /// File with a token, a password or `user:password`. If the URL names the user, the file holds only the password. The file is read
+    /// again for each new connection, and when a token is refused.
     #[arg(long, value_name = "FILE", hide_short_help = true)]
     token_file: Option<PathBuf>,
     /// Start even if some nodes are unreachable, as long as one answers. A node that answers and refuses, for example the
     /// password, is an error nevertheless.
     #[arg(long, hide_short_help = true)]
     pub(in super::super) allow_unreachable: bool,
-    /// Made once: a file may be a pipe.
+    /// The security settings, built only once because a file may be a pipe.
     #[arg(skip)]
     security: OnceLock<Result<Security, String>>,
 }

@@ -1,6 +1,6 @@
 //! The file of recorded ratios: small, and readable without this program.
 //!
-//! It is replaced atomically, and only a file of recorded ratios is ever overwritten.
+//! The file is replaced atomically, and only a file of recorded ratios is ever overwritten.
 
 use std::fs::File;
 use std::io::{ErrorKind, Read};
@@ -63,7 +63,7 @@ pub enum RatiosError {
     Occupied {
         /// The file.
         path: PathBuf,
-        /// What is there.
+        /// A description of what is at the path.
         reason: String,
     },
 }

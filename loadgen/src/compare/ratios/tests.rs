@@ -384,7 +384,7 @@ fn differences_in_targets_and_options_are_listed() {
     let mut other = configuration("etcd://");
     other["load"]["workload"]["value_size"] = json!(1024);
     other["load"]["overflow"] = json!("shed");
-    // These do not matter.
+    // These options do not matter.
     other["load"]["duration"] = json!("3s");
     other["load"]["seed"] = json!(8);
     let etcd = Setup::of(&other, Some(3)).unwrap();

@@ -48,7 +48,7 @@ pub struct Judged {
     pub measured: Option<Ratio>,
     /// The result.
     pub verdict: RatioVerdict,
-    /// Whether it is a gate; other ratios are only shown.
+    /// Whether the ratio is a gate; other ratios are only shown.
     pub decides: bool,
 }
 

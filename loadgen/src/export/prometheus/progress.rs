@@ -1,7 +1,6 @@
 //! The metrics of a run in progress.
 //!
-//! The counters are those of a finished run, for all operations together. Values that exist only during a run are
-//! gauges.
+//! The counters are the same as for a finished run, for all operations together. Values that exist only during a run are gauges.
 
 use engine::run::Progress;
 

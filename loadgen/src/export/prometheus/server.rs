@@ -1,8 +1,8 @@
 //! A minimal HTTP server for `GET /metrics`.
 //!
-//! It accepts at most [`CONNECTIONS_MAX`] connections, each with one request of at most [`HEAD_BYTES_MAX`] bytes within
-//! [`REQUEST_TIME_MAX`], so that slow or excess clients cannot disturb the load. Dropping the future closes all
-//! connections. There is no TLS, no keep-alive, and request bodies are not read.
+//! The server accepts at most [`CONNECTIONS_MAX`] connections, each with one request of at most [`HEAD_BYTES_MAX`] bytes within
+//! [`REQUEST_TIME_MAX`], so that slow or excess clients cannot disturb the load. Dropping the future closes all connections. There is no
+//! TLS, no keep-alive, and request bodies are not read.
 
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};

@@ -91,9 +91,8 @@ pub struct Waited {
 }
 
 impl Evidence {
-    /// Extracts the evidence from the record of a load that lasted `measured`. The median write is that of the most
-    /// frequent type of write. Data that the record lacks (client cores, round trip, lateness limit, waits) keeps its
-    /// default.
+    /// Extracts the evidence from the record of a load that lasted `measured`. The median write is taken from the most frequent type of
+    /// write. Data that the record lacks (client cores, round trip, lateness limit, waits) keeps its default.
     pub fn of_load(load: &Load, measured: Duration) -> Evidence {
         let service = |operation: &OperationLoad| operation.service.as_ref().and_then(|times| times.p50);
         let writes = load

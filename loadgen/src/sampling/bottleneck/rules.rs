@@ -10,7 +10,7 @@ use super::{
 };
 use crate::verdict::lateness_allowed;
 
-/// Cores used by other processes are shown from here on: below it, they are within the error of tick-based accounting.
+/// Cores used by other processes are shown from this number on: below it, they are within the error of tick-based accounting.
 const OTHER_CORES_MIN: f64 = 0.05;
 
 type Rule = fn(&Resources, &Evidence) -> Option<Bottleneck>;

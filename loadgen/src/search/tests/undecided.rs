@@ -44,7 +44,7 @@ fn probe(rate: f64, length: Duration, slowest: u64, effective_size: f64) -> Prob
 /// An effective sample size that gives the 99th percentile no upper bound.
 const OPEN: f64 = 100.0;
 
-/// One that gives it the slowest operation as upper bound.
+/// An effective sample size that gives the 99th percentile the slowest operation as upper bound.
 const CLOSED: f64 = 640.0;
 
 /// A store with stalls at high rates. Only long probes tell how frequent they are.
@@ -52,7 +52,7 @@ struct Stalling {
     stalls_from: f64,
     /// Length of a probe that is long enough.
     decided_after: Duration,
-    /// Effective sample size of shorter ones.
+    /// Effective sample size of shorter probes.
     undecided_size: f64,
     /// Most operations above this rate are never answered.
     capacity: f64,
@@ -114,7 +114,7 @@ fn an_undecided_rate_gets_the_time_that_it_needs() {
         let probes = result.probes.iter().filter(|probe| probe.rate == 1600.0);
         let lengths: Vec<f64> = probes.map(|probe| probe.seconds).collect();
         let longest = longest as f64;
-        // The first one, its repetition, and three confirmations.
+        // The first probe, its repetition, and three confirmations.
         assert_eq!(lengths, [10.0, longest, longest, longest, longest]);
         let sustained = result.sustained.unwrap();
         assert_eq!(

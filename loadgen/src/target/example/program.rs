@@ -1,6 +1,6 @@
 //! `line-store ADDRESS FILE [--data=memory]`: the store of the examples, for the tests of `loadgen` and `chaos`.
 //!
-//! It is the program of the tests again, in a process of its own, so that nothing has to be built or installed.
+//! The store is the test executable itself, in a process of its own, so that nothing has to be built or installed.
 
 #![allow(clippy::unwrap_used)]
 
@@ -92,7 +92,7 @@ fn whole_line(reader: &mut impl BufRead) -> Option<String> {
 struct Store {
     values: HashMap<String, String>,
     writes: u64,
-    /// Has a line for each write.
+    /// The log has a line for each write.
     log: File,
 }
 

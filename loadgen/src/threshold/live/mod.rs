@@ -27,7 +27,7 @@ use super::evaluate::{broken, due_window, has_interval};
 use super::evidence::{Query, TimeWindow};
 use super::expression::{Metric, Threshold};
 use super::measurements::{Measurements, Series, Slice};
-use super::recorded::{Ends, add_histogram, count, count_outcomes, known};
+use super::recorded::{OutcomeCounts, add_histogram, count, count_outcomes, known};
 use crate::recorder::Tag;
 
 /// Number of checks that the correction assumes from the start.
@@ -56,7 +56,7 @@ pub(crate) struct LiveEvidence {
     counts: Counts,
     /// The part of `counts` after the plan.
     late: Counts,
-    ends: Ends,
+    ends: OutcomeCounts,
     /// Start of the latest interval with histograms.
     latest: Nanos,
     /// Number of leading intervals that are final or merged.
@@ -72,9 +72,9 @@ pub(crate) struct LiveEvidence {
 struct LiveThreshold {
     threshold: Threshold,
     series: Series,
-    /// How its values compare with the limit in each interval, for the effective sample size.
+    /// How the threshold's values compare with the limit in each interval, for the effective sample size.
     trials: Trials,
-    /// Number of bad intervals since the last other one.
+    /// Number of consecutive bad intervals so far.
     bad_intervals: u32,
     /// Number of checks so far.
     checks: u64,
@@ -98,7 +98,7 @@ impl LiveThreshold {
     }
 
     /// Counts the values beyond the limit, or the errors.
-    fn add(&mut self, slice: &Slice, ends: &Ends) {
+    fn add(&mut self, slice: &Slice, ends: &OutcomeCounts) {
         if let Some((values, infinite)) = slice.latencies.get(&self.series) {
             let (comparison, limit) = (self.threshold.comparison, self.threshold.limit.value());
             let holds = |value| comparison.holds(value, limit);
@@ -183,7 +183,7 @@ impl LiveEvidence {
             warmup,
             counts: Counts::default(),
             late: Counts::default(),
-            ends: Ends::new(),
+            ends: OutcomeCounts::new(),
             latest: 0,
             merged: 0,
             changed: false,
@@ -224,7 +224,7 @@ impl LiveEvidence {
         }
         let index = self.slice_at(slice);
         let wanted = |series: &Series| self.wanted.contains(series);
-        let mut ends = Ends::new();
+        let mut ends = OutcomeCounts::new();
         for (tag, histogram) in tagged {
             add_histogram(&mut self.evidence.whole, *tag, histogram, &wanted);
             add_histogram(&mut self.evidence.slices[index], *tag, histogram, &wanted);

@@ -187,7 +187,7 @@ fn a_threshold_does_not_hold_up_another_one_on_the_same_series() {
     let slow = slices(10, |_| (80 * MS, OutcomeKind::Ok));
     let failing = slices(10, |_| (MS, OutcomeKind::Unavailable));
     for (text, others, run) in [
-        // The others have no effective sample size: no operation is beyond their limit, or in their phase.
+        // The other thresholds have no effective sample size: no operation is beyond their limit, or in their phase.
         (
             "response:p50<50ms abort",
             ["response:p99<1s abort", "response:mean<1s abort"],
@@ -231,7 +231,7 @@ fn a_threshold_knows_how_often_it_was_checked() {
     assert_eq!(checks.collect::<Vec<_>>(), [10, 5, 2, 8]);
 }
 
-/// Exact values have no confidence interval, so they leave those of other thresholds as they are.
+/// Exact values have no confidence interval, so they leave the intervals of other thresholds as they are.
 #[test]
 fn only_thresholds_with_a_confidence_interval_widen_each_other() {
     let uncertain = |texts: &[&str]| LiveEvidence::new(&parsed(texts), true, Vec::new(), 0).uncertain;
@@ -263,7 +263,7 @@ fn long_proof_at_most_one_healthy_run_in_twenty_is_aborted() {
         [100 - slow, slow]
     };
     assert_few_false_alarms(&["response:p50<0.002us abort"], alike);
-    // The others see the same operations, and operations beyond their limits are as frequent.
+    // The other thresholds see the same operations, and operations beyond their limits are as frequent.
     let others = [
         "response:p50<0.002us abort",
         "response{op=put}:p50<0.002us abort",

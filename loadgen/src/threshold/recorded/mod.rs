@@ -82,7 +82,7 @@ fn series_of<'a>(thresholds: impl Iterator<Item = &'a Threshold>) -> BTreeSet<Se
     let series = thresholds.map(|threshold| Series::for_query(&Query::of(&threshold.selector, None)));
     let mut series: BTreeSet<Series> = series.collect();
     if series.contains(&Series::total(Metric::Scheduled)) {
-        // It derives from this one.
+        // `scheduled` is derived from `response`.
         series.insert(Series::total(Metric::Response));
     }
     series
@@ -105,7 +105,7 @@ fn gather(
     evidence.slices = intervals.iter().map(slice_of).collect();
     let open_loop = load.kind != LoopKind::Closed;
     evidence.known = known(open_loop);
-    let mut ends = vec![Ends::new(); evidence.slices.len()];
+    let mut ends = vec![OutcomeCounts::new(); evidence.slices.len()];
     for entry in &log.entries {
         let Some(tag) = entry.tag.as_deref().and_then(Tag::parse) else {
             continue;
@@ -313,11 +313,11 @@ fn add_scheduled(slice: &mut Slice, planned: u64) {
 }
 
 /// Number of operations by type and outcome.
-pub(super) type Ends = BTreeMap<(Operation, OutcomeKind), u64>;
+pub(super) type OutcomeCounts = BTreeMap<(Operation, OutcomeKind), u64>;
 
 /// Adds errors by operation and outcome, except for existing series. The total of an interval counts operations by
 /// completion time, these series by planned time.
-pub(super) fn count_outcomes(slice: &mut Slice, ends: &Ends) {
+pub(super) fn count_outcomes(slice: &mut Slice, ends: &OutcomeCounts) {
     let mut ended = BTreeMap::<Option<Operation>, u64>::new();
     for ((operation, _), count) in ends {
         *ended.entry(None).or_default() += count;
@@ -415,8 +415,8 @@ fn tallies(whole: &mut Slice, load: &Load) {
     }
 }
 
-/// Adds the operations that completed after the measured time. It may end within an interval, whose failures count as in
-/// time, like those of single operations: only for answers is the number recorded.
+/// Adds the operations that completed after the measured time. That time may end within an interval, whose failures count as in time, like
+/// the failures of single operations: only for answers is the number recorded.
 fn count_late(evidence: &mut Measurements, load: &Load, intervals: &[Interval]) {
     let end = evidence.whole.stretch.end;
     let begun = intervals.partition_point(|interval| interval.start < end);
@@ -441,8 +441,8 @@ fn count_late(evidence: &mut Measurements, load: &Load, intervals: &[Interval]) 
     }
 }
 
-/// Adds the recorded outages. The longest one is added even if it is short or the list was full. It also bounds those
-/// that are not listed.
+/// Adds the recorded outages. The longest one is added even if it is short or the list was full. It also bounds the outages that are not
+/// listed.
 fn outages(evidence: &mut Measurements, load: &Load) {
     let mut gaps = load.write_gaps.clone();
     let at_most = match (load.longest_write_gap, load.write_gap_at_most) {

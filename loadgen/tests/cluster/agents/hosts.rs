@@ -74,7 +74,7 @@ impl Lab {
         noted.lines().map(str::to_owned).collect()
     }
 
-    /// Panics if one of them still runs. Another process may have its number by now, but does not name the directory.
+    /// Panics if a process on the hosts still runs. Another process may have its PID by now, but does not name the directory.
     fn assert_none_is_left(&self) {
         let folder = self.folder.path().to_str().unwrap();
         for process in self.processes() {
@@ -247,7 +247,7 @@ async fn an_agent_ends_with_its_connection() {
 
 #[tokio::test]
 async fn an_agent_without_a_connection_says_who_provides_one() {
-    // Its standard input is empty, and no pipe.
+    // The agent's standard input is empty, and not a pipe.
     let output = loadgen(&["agent", "--stdio"]).output();
     let output = timeout(TEST_TIMEOUT, output).await.unwrap().unwrap();
     let printed = String::from_utf8_lossy(&output.stderr);

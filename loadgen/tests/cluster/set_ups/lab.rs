@@ -19,7 +19,7 @@ const PRELUDE: &str = r#"
 
 const PORTS: usize = 12;
 
-/// Its servers end when it is dropped.
+/// A directory with servers, which end when the lab is dropped.
 pub(super) struct Lab {
     servers: Vec<Child>,
     folder: TempDir,

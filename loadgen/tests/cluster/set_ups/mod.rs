@@ -1,5 +1,5 @@
 //! Stores as people run them: one table of set-ups, each with real servers. A load either works from its preload to its cleanup, or is
-//! refused before it starts, in the words of the store.
+//! refused before it starts, with the store's error message.
 
 mod lab;
 mod redis;
@@ -9,7 +9,7 @@ use lab::Lab;
 /// What `loadgen` does.
 enum Expected {
     Works,
-    /// With all these words.
+    /// The load is refused with a message that contains all these words.
     Refused(&'static [&'static str]),
 }
 use Expected::{Refused, Works};
@@ -17,7 +17,7 @@ use Expected::{Refused, Works};
 struct SetUp {
     /// A script for each server: see [`Lab::start`].
     servers: &'static [&'static str],
-    /// Each is repeated until it succeeds.
+    /// Scripts that prepare the servers. Each is repeated until it succeeds.
     prepare: &'static [&'static str],
     /// The target with further arguments, and the text for `--token-file` if there is one.
     loads: &'static [(&'static str, &'static str, Expected)],
@@ -109,7 +109,7 @@ const POSTGRES_ROLES: &str = r#"psql -h 127.0.0.1 -p $P0 -U postgres -c "
     SET password_encryption = md5; CREATE ROLE hashed LOGIN PASSWORD 's3cret';
     CREATE TABLE whitewater (k bytea PRIMARY KEY, v bytea NOT NULL); GRANT ALL ON whitewater TO public""#;
 
-/// Has a database for each mode, and reaches the server by its Unix socket.
+/// PgBouncer has a database for each mode, and reaches the server by its Unix socket.
 const PGBOUNCER: &str = r#"
     printf '"%s" "s3cret"\n' postgres quiet >users
     echo '[databases]' >pool.ini

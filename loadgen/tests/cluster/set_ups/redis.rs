@@ -18,7 +18,7 @@ fn client(url: &str) -> Client {
     Client::of(endpoints.target().clone(), endpoints.addresses(), options).unwrap()
 }
 
-/// The slot of `{b}` belongs to the first server, which has begun to give it to the second.
+/// The slot of `{b}` belongs to the first server, which has begun to migrate it to the second.
 const MIGRATION: &str =
     "redis-cli -p $P1 cluster setslot 3300 importing $(redis-cli -p $P0 cluster myid) | grep OK
     redis-cli -p $P0 cluster setslot 3300 migrating $(redis-cli -p $P1 cluster myid) | grep OK
@@ -32,7 +32,7 @@ async fn keys_are_followed_through_a_migration_and_the_loss_of_the_seed() {
     let lab = REDIS_CLUSTER.start();
     let client = client(&format!("redis://{}?wait=1", lab.address(0)));
     assert_eq!(client.presence_of_all(TEST_TIMEOUT).await.len(), 6);
-    // The last one stays with the first server.
+    // The last key stays with the first server.
     for key in ["{b}moved", "{b}stays", "f"] {
         execute(&client, put(key, "old")).await;
     }

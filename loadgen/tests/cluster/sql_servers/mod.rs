@@ -21,7 +21,7 @@ const ROLES: &str = "CREATE ROLE scram LOGIN SUPERUSER PASSWORD 'one'\n\
      SET password_encryption = md5\n\
      CREATE ROLE hashed LOGIN SUPERUSER PASSWORD 'two'\n";
 
-/// An account with a password, beside that of `root` without one.
+/// An account with a password, beside `root`, which has none.
 const ACCOUNT: &str = "FLUSH PRIVILEGES;\n\
      CREATE USER me@'127.0.0.1' IDENTIFIED BY 'secret';\n\
      GRANT ALL ON *.* TO me@'127.0.0.1';\n";
