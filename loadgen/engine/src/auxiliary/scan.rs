@@ -52,12 +52,7 @@ impl Scan {
         if let Ok(Response::Scan(answer)) = result {
             let next = Some(&answer.next_start).filter(|next| !next.is_empty());
             let start = std::mem::replace(&mut self.start, next.unwrap_or(&self.prefix).clone());
-            let answer = to_answer(
-                answer,
-                self.nodes.name().to_owned(),
-                (start, end),
-                (self.begun, now),
-            );
+            let answer = to_answer(answer, self.nodes.name().to_owned(), start, end, self.begun, now);
             reports.push(Report::Observation(Observation::Scan(answer)));
         }
         self.nodes.use_next();
@@ -76,8 +71,10 @@ fn end_of(prefix: &str) -> String {
 fn to_answer(
     answer: ScanResponse,
     node: String,
-    (start, end): (String, String),
-    (begun, time): (Nanos, Nanos),
+    start: String,
+    end: String,
+    begun: Nanos,
+    time: Nanos,
 ) -> ScanAnswer {
     let entries = answer.entries.into_iter().map(|entry| Change {
         value: name(&entry.key, Some(entry.value), entry.value_bytes),
@@ -109,7 +106,7 @@ mod tests {
                 next_start: next_start.to_owned(),
                 ..ScanResponse::default()
             };
-            to_answer(answer, "n1".to_owned(), (String::new(), end.clone()), (1, 2)).end
+            to_answer(answer, "n1".to_owned(), String::new(), end.clone(), 1, 2).end
         };
         assert_eq!(answered(""), Some(end.clone()));
         assert_eq!(answered("whitewater-1-7").as_deref(), Some("whitewater-1-7"));

@@ -12,6 +12,16 @@ use super::occupancy::Lease;
 use super::retry_loop::{AttemptResult, OnRefusal, RetryLoop, is_claimed};
 use super::{AttemptError, Call, Client, Reads};
 
+/// Where, why and when an attempt is sent.
+#[derive(Clone, Copy)]
+pub(crate) struct AttemptSpec {
+    /// The index of the endpoint.
+    pub(crate) index: usize,
+    pub(crate) reason: AttemptReason,
+    pub(crate) began: Instant,
+    pub(crate) deadline: Instant,
+}
+
 /// A first attempt that is in flight.
 #[derive(Debug)]
 pub(crate) struct FirstAttempt {
@@ -71,31 +81,40 @@ impl Client {
         if endpoint.is_suspect() {
             return None;
         }
-        let (to, times) = ((index, AttemptReason::First), (began, began + timeout));
-        Some(self.submit(endpoint, to, call, times, token, completions))
+        let spec = AttemptSpec {
+            index,
+            reason: AttemptReason::First,
+            began,
+            deadline: began + timeout,
+        };
+        Some(self.submit(endpoint, spec, call, token, completions))
     }
 
     /// Sends an attempt to the given endpoint, whatever its health. If it fails, continue with [`Client::classify`].
     pub(crate) fn start_attempt_at(
         &self,
-        to: (usize, AttemptReason),
+        spec: AttemptSpec,
         call: &Call,
-        times: (Instant, Instant),
         token: u64,
         completions: &Arc<Completions>,
     ) -> FirstAttempt {
-        self.submit(self.shared.endpoint(to.0), to, call, times, token, completions)
+        self.submit(self.shared.endpoint(spec.index), spec, call, token, completions)
     }
 
     fn submit(
         &self,
         endpoint: Arc<Endpoint>,
-        (index, reason): (usize, AttemptReason),
+        spec: AttemptSpec,
         call: &Call,
-        (began, deadline): (Instant, Instant),
         token: u64,
         completions: &Arc<Completions>,
     ) -> FirstAttempt {
+        let AttemptSpec {
+            index,
+            reason,
+            began,
+            deadline,
+        } = spec;
         endpoint.count_attempt(reason);
         self.shared.backoff.attempt_started();
         let serializable = self.shared.options.reads == Reads::Serializable;
@@ -154,7 +173,7 @@ impl Client {
         let result = match result {
             Ok(answer) => self
                 .shared
-                .decode(&attempt.endpoint, call, answer.body(), (attempt.began, at)),
+                .decode(&attempt.endpoint, call, answer.body(), attempt.began, at),
             Err(error) => Err(AttemptError::from_call(error, at, attempt.deadline)),
         };
         match result {

@@ -38,7 +38,7 @@ use endpoint::{Endpoint, ProbeError};
 use retry_loop::RetryLoop;
 use shards::SlotMap;
 
-pub(crate) use direct::{AttemptOutcome, FailedAttempt, FirstAttempt};
+pub(crate) use direct::{AttemptOutcome, AttemptSpec, FailedAttempt, FirstAttempt};
 pub use hosts::security::client::{Security, SecurityFiles};
 pub(crate) use retry_loop::{OnRefusal, is_rejected_swap};
 pub use stores::call::{Call, Reads};
@@ -428,7 +428,8 @@ impl Shared {
         endpoint: &Endpoint,
         call: &Call,
         body: &[u8],
-        (began, at): (Instant, Instant),
+        began: Instant,
+        at: Instant,
     ) -> Result<OperationResult, AttemptError> {
         let reply = self.target.answer(call, body).map_err(AttemptError::Malformed)?;
         endpoint.answered(reply.node, at);

@@ -122,7 +122,8 @@ impl<'a> RetryLoop<'a> {
                 self.count_attempt(&endpoint);
                 let attempted = attempt(
                     self.shared,
-                    (index, &endpoint),
+                    index,
+                    &endpoint,
                     &self.call,
                     is_import,
                     self.deadline,
@@ -310,7 +311,8 @@ fn update_health(endpoint: &Endpoint, disposition: Disposition, began: Instant, 
 /// Sends the operation once and waits for the result.
 async fn attempt(
     shared: &Shared,
-    (index, endpoint): (usize, &Endpoint),
+    index: usize,
+    endpoint: &Endpoint,
     call: &Call,
     is_import: bool,
     deadline: Instant,
@@ -322,7 +324,7 @@ async fn attempt(
     let (connection, _lease) = endpoint.connection_for(is_import);
     let sent = connection.call(call, serializable, remaining);
     let result = match timeout_at(deadline.into(), sent).await {
-        Ok(Ok(answer)) => shared.decode(endpoint, call, answer.body(), (began, Instant::now())),
+        Ok(Ok(answer)) => shared.decode(endpoint, call, answer.body(), began, Instant::now()),
         Ok(Err(error)) => Err(AttemptError::from_call(error, Instant::now(), deadline)),
         // The request may have been sent, so it may be executed.
         Err(_) => Err(AttemptError::Deadline),

@@ -25,7 +25,8 @@ fn test_operation() -> impl Strategy<Value = TestOperation> {
     )
 }
 
-fn ended((planned, wait, took, operation, how): TestOperation) -> Ended {
+fn ended(test_operation: TestOperation) -> Ended {
+    let (planned, wait, took, operation, how) = test_operation;
     let (class, outcome) = [
         (Class::Ok, OutcomeKind::Ok),
         (Class::Failed, OutcomeKind::Unavailable),

@@ -11,7 +11,7 @@ use super::attempts::Attempts;
 use super::driver::Driver;
 use super::in_flight::{Part, Pending};
 use crate::client::endpoint::AttemptReason;
-use crate::client::{Client, FailedAttempt, is_rejected_swap};
+use crate::client::{AttemptSpec, Client, FailedAttempt, is_rejected_swap};
 use crate::groups::{Group, Groups, Next, Started};
 use crate::workload::Workload;
 
@@ -157,13 +157,16 @@ impl Driver {
         };
         let Some(part) = &pending.group else { return };
         let began = Instant::now();
-        pending.first_attempt = Some(self.client.start_attempt_at(
-            (part.started.node, part.reason),
-            &pending.call,
-            (began, pending.deadline.max(began)),
-            token,
-            &self.completions,
-        ));
+        let spec = AttemptSpec {
+            index: part.started.node,
+            reason: part.reason,
+            began,
+            deadline: pending.deadline.max(began),
+        };
+        let attempt = self
+            .client
+            .start_attempt_at(spec, &pending.call, token, &self.completions);
+        pending.first_attempt = Some(attempt);
     }
 
     /// Retries or ends an operation of a group.
