@@ -13,7 +13,7 @@ from trials import Plan, Row
 KEYS = 1000
 BARE = ["--no-history", "--no-report"]
 
-# Makes so many operations. Returns the CPU time of its process in seconds, and the operations per second.
+# Runs this many operations. Returns the CPU time of its process in seconds, and the operations per second.
 Client = Callable[[int], tuple[float, float]]
 
 
@@ -70,7 +70,7 @@ class Peer:
         return cpu, summary["load"]["ok_rate"]
 
     def compare(self, case: Case, peer: Client) -> Iterator[Row]:
-        # Both clients read these values: those of the peer's puts have no checksum.
+        # Both clients read these values: the values that the peer writes have no checksum.
         run([self.programs.loadgen, "load", *case.records, f"--value-size={VALUE_BYTES}"])
         few = case.connections * case.depth
         # This warms the server up, too.
@@ -132,23 +132,23 @@ class RedisBenchmark(Peer):
                     yield from self.compare(case, partial(self.repeat, node, case))
 
     def repeat(self, node: str, case: Case, operations: int) -> tuple[float, float]:
-        """It ends with 1 at the first error."""
+        """redis-benchmark exits with 1 at the first error."""
         host, port = node.split(":")
         load = ["-c", str(case.connections), "-P", str(case.depth), "-n", str(operations), "-r", str(KEYS), "-d", str(VALUE_BYTES)]
         finished = run([self.program, "-h", host, "-p", port, *load, "-t", {"put": "set", "get": "get"}[case.operation], "--csv"])
         (result,) = csv.DictReader(finished.output.decode().splitlines())
-        # It measures whole milliseconds, and a short run may have none.
+        # redis-benchmark measures whole milliseconds, and a short run may have none.
         return finished.cpu, min(float(result["rps"]), operations * 1e3)
 
 
 class Pgbench(Peer):
     program = "pgbench"
-    # Those of `loadgen/stores/src/postgres/client/statement.rs`.
+    # The statements of `loadgen/stores/src/postgres/client/statement.rs`.
     STATEMENTS = {
         "put": "INSERT INTO whitewater VALUES (:k, :v) ON CONFLICT (k) DO UPDATE SET v = excluded.v",
         "get": "SELECT (SELECT v FROM whitewater WHERE k = :k) WHERE current_setting('transaction_read_only') = 'off'",
     }
-    # Its keys can only be numbers.
+    # The keys of pgbench can only be numbers.
     FIRST_KEY = 10**15
 
     def __init__(self, programs: Programs, plan: Plan) -> None:

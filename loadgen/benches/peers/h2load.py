@@ -12,9 +12,9 @@ from typing import Any
 
 from programs import VALUE_BYTES, Failed, Finished, run
 
-# Those of loadgen.
+# The same settings as loadgen uses.
 HEADERS = ["content-type: application/grpc", "te: trailers", "grpc-timeout: 2000000u"]
-# A connection on which nothing happens for so many seconds is given up.
+# A connection on which nothing happens for this many seconds is given up.
 TIMEOUT = 30
 
 

@@ -11,7 +11,7 @@ RAFT = Store("raft", "raft", {})
 OPERATIONS = {"put": "puts", "get": "linearizable reads"}
 IN_FLIGHT = 256
 
-# Of the summary of a run with one kind of operation.
+# The figures taken from the summary of a run with one kind of operation.
 MEASURES: dict[str, Callable[[Any, str], float]] = {
     "operations/s": lambda summary, _: summary["load"]["ok_rate"],
     "p99, ms": lambda summary, operation: summary["load"]["operations"][operation]["service"]["p99"] / 1e6,
