@@ -12,7 +12,6 @@ use record::Operation;
 use stores::outcome::{Answer, Failure, Outcome};
 use tokio::task::JoinSet;
 
-use crate::BoxFuture;
 use crate::client::Client;
 use crate::workload::Workload;
 
@@ -73,29 +72,27 @@ pub struct Cleaned {
 }
 
 /// Deletes the keys. `timeout` is the time limit of each read and each delete.
-pub fn clean_up(client: &Client, written: Written, timeout: Duration) -> BoxFuture<'_, Cleaned> {
-    Box::pin(async move {
-        let search = Arc::new(Mutex::new(Search::new(&written)));
-        let written = Arc::new(written);
-        let mut workers = JoinSet::new();
-        for _ in 0..CONCURRENCY {
-            let (client, written, search) = (client.clone(), Arc::clone(&written), Arc::clone(&search));
-            workers.spawn(async move {
-                loop {
-                    let Some(number) = lock(&search).next() else {
-                        return;
-                    };
-                    let key = written.workload.key(number);
-                    let key_outcome = remove(&client, &written, &key, timeout).await;
-                    lock(&search).ended(number, &key, key_outcome);
-                    // A target in this process never waits.
-                    tokio::task::coop::consume_budget().await;
-                }
-            });
-        }
-        workers.join_all().await;
-        std::mem::take(&mut lock(&search).cleaned)
-    })
+pub async fn clean_up(client: &Client, written: Written, timeout: Duration) -> Cleaned {
+    let search = Arc::new(Mutex::new(Search::new(&written)));
+    let written = Arc::new(written);
+    let mut workers = JoinSet::new();
+    for _ in 0..CONCURRENCY {
+        let (client, written, search) = (client.clone(), Arc::clone(&written), Arc::clone(&search));
+        workers.spawn(async move {
+            loop {
+                let Some(number) = lock(&search).next() else {
+                    return;
+                };
+                let key = written.workload.key(number);
+                let key_outcome = remove(&client, &written, &key, timeout).await;
+                lock(&search).ended(number, &key, key_outcome);
+                // A target in this process never waits.
+                tokio::task::coop::consume_budget().await;
+            }
+        });
+    }
+    workers.join_all().await;
+    std::mem::take(&mut lock(&search).cleaned)
 }
 
 fn lock(search: &Mutex<Search>) -> MutexGuard<'_, Search> {

@@ -1,9 +1,5 @@
 //! Internal: what `loadgen` does for each operation and each interval of a run. Other programs use the paths that `loadgen`
 //! re-exports; everything else here may change with any release.
-//!
-//! A release optimises this package, but not `loadgen` and `chaos`. Generic functions and the bodies of `async fn`s are compiled in the
-//! package that uses them, so every loop that these two enter must lie behind a function that is neither: it returns a
-//! [`BoxFuture`]. For the same reason, they run their load with [`block_on`].
 
 pub mod auxiliary;
 pub mod cleanup;
@@ -11,7 +7,6 @@ pub mod client;
 pub mod clock;
 mod compat;
 pub mod groups;
-pub mod histograms;
 pub mod history;
 mod known_keys;
 pub mod merge;
@@ -21,7 +16,6 @@ pub mod preload;
 pub mod recorder;
 pub mod run;
 pub mod run_data;
-mod runtime;
 pub mod sampling;
 pub mod schedule;
 pub mod verdict;
@@ -32,7 +26,6 @@ pub use clock::RunClock;
 pub use known_keys::KnownKeys;
 pub use run::{LoadConfig, run};
 pub use run_data::RunData;
-pub use runtime::{BoxFuture, block_on};
 pub use writer::INTERVALS_KEPT_MAX;
 
 // `loadgen` re-exports the modules of these items whole, and does not publish the items.

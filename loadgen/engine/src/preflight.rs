@@ -11,7 +11,6 @@ use record::{Operation, OutcomeKind};
 use stores::outcome::{Failure, Outcome};
 use tokio::time::sleep;
 
-use crate::BoxFuture;
 use crate::client::{Call, Client};
 use crate::workload::Workload;
 
@@ -48,36 +47,34 @@ pub struct Refusal {
 }
 
 /// Tries the calls that these operations send, with the workload's largest value. `timeout` is the measurement's timeout.
-pub fn preflight<'a>(
-    client: &'a Client,
-    workload: &'a Workload,
-    operations: &'a [Operation],
+pub async fn preflight(
+    client: &Client,
+    workload: &Workload,
+    operations: &[Operation],
     timeout: Duration,
-) -> BoxFuture<'a, Preflight> {
-    Box::pin(async move {
-        let distance = KEY_DISTANCE + hosts::random() as u64 % KEY_DISTANCE;
-        let mut prober = Prober {
-            client,
-            workload,
-            key: workload.key(workload.key_count() + distance),
-            timeout: timeout.clamp(TIMEOUT_MIN, TIMEOUT_MAX),
-            may_exist: false,
+) -> Preflight {
+    let distance = KEY_DISTANCE + hosts::random() as u64 % KEY_DISTANCE;
+    let mut prober = Prober {
+        client,
+        workload,
+        key: workload.key(workload.key_count() + distance),
+        timeout: timeout.clamp(TIMEOUT_MIN, TIMEOUT_MAX),
+        may_exist: false,
+    };
+    let refusal = prober.all(operations).await.err();
+    let mut left = None;
+    if prober.may_exist && client.target().supports(Operation::Delete) {
+        let key = Arc::clone(&prober.key);
+        // The user has waited for this store already.
+        let retry_time = if refusal.is_some() {
+            Duration::ZERO
+        } else {
+            RETRY_TIME
         };
-        let refusal = prober.all(operations).await.err();
-        let mut left = None;
-        if prober.may_exist && client.target().supports(Operation::Delete) {
-            let key = Arc::clone(&prober.key);
-            // The user has waited for this store already.
-            let retry_time = if refusal.is_some() {
-                Duration::ZERO
-            } else {
-                RETRY_TIME
-            };
-            let deleted = prober.execute(&Call::Delete { key }, retry_time).await;
-            left = deleted.err().map(|failure| (prober.key, failure));
-        }
-        Preflight { refusal, left }
-    })
+        let deleted = prober.execute(&Call::Delete { key }, retry_time).await;
+        left = deleted.err().map(|failure| (prober.key, failure));
+    }
+    Preflight { refusal, left }
 }
 
 struct Prober<'a> {

@@ -13,7 +13,6 @@ use stores::outcome::{Answer, Failure, Outcome};
 use thiserror::Error;
 use tokio::task::JoinSet;
 
-use crate::BoxFuture;
 use crate::client::{Call, Client};
 use crate::history::{EventTemplate, HistoryLog};
 use crate::workload::Workload;
@@ -40,41 +39,39 @@ pub struct PreloadError {
 
 /// Writes all records of the workload and returns the first unused process identifier. Identifiers start at
 /// `first_process`.
-pub fn preload<'a>(
-    client: &'a Client,
-    workload: &'a Arc<Workload>,
-    log: &'a Arc<HistoryLog>,
+pub async fn preload(
+    client: &Client,
+    workload: &Arc<Workload>,
+    log: &Arc<HistoryLog>,
     first_process: u64,
-) -> BoxFuture<'a, Result<u64, PreloadError>> {
-    Box::pin(async move {
-        let mut workers = JoinSet::new();
-        let count = CONCURRENCY_MAX.min(workload.key_count());
-        let next = Arc::new(AtomicU64::new(0));
-        let process_ids = Arc::new(AtomicU64::new(first_process));
-        for _ in 0..count {
-            let (client, workload, log) = (client.clone(), Arc::clone(workload), Arc::clone(log));
-            let (next, process_ids) = (Arc::clone(&next), Arc::clone(&process_ids));
-            workers.spawn(async move {
-                loop {
-                    let number = next.fetch_add(1, Ordering::Relaxed);
-                    if number >= workload.key_count() {
-                        return Ok(());
-                    }
-                    write(&client, &workload, &log, &process_ids, number).await?;
+) -> Result<u64, PreloadError> {
+    let mut workers = JoinSet::new();
+    let count = CONCURRENCY_MAX.min(workload.key_count());
+    let next = Arc::new(AtomicU64::new(0));
+    let process_ids = Arc::new(AtomicU64::new(first_process));
+    for _ in 0..count {
+        let (client, workload, log) = (client.clone(), Arc::clone(workload), Arc::clone(log));
+        let (next, process_ids) = (Arc::clone(&next), Arc::clone(&process_ids));
+        workers.spawn(async move {
+            loop {
+                let number = next.fetch_add(1, Ordering::Relaxed);
+                if number >= workload.key_count() {
+                    return Ok(());
                 }
-            });
-        }
-        while let Some(worker) = workers.join_next().await {
-            match worker {
-                Ok(written) => written?,
-                Err(error) => match error.try_into_panic() {
-                    Ok(panic) => std::panic::resume_unwind(panic),
-                    Err(_) => continue,
-                },
+                write(&client, &workload, &log, &process_ids, number).await?;
             }
+        });
+    }
+    while let Some(worker) = workers.join_next().await {
+        match worker {
+            Ok(written) => written?,
+            Err(error) => match error.try_into_panic() {
+                Ok(panic) => std::panic::resume_unwind(panic),
+                Err(_) => continue,
+            },
         }
-        Ok(process_ids.load(Ordering::Relaxed))
-    })
+    }
+    Ok(process_ids.load(Ordering::Relaxed))
 }
 
 /// Result of reading all records back.
@@ -89,13 +86,11 @@ pub struct Verified {
 }
 
 /// Reads all records of the workload back. Each list of keys is limited to `LISTED_MAX`.
-pub fn verify<'a>(client: &'a Client, workload: &'a Arc<Workload>) -> BoxFuture<'a, Verified> {
-    Box::pin(async move {
-        let (mut verified, unread) = read_back(client, workload).await;
-        verified.missing.extend(unread.into_iter().map(|(key, _)| key));
-        verified.missing.truncate(LISTED_MAX);
-        verified
-    })
+pub async fn verify(client: &Client, workload: &Arc<Workload>) -> Verified {
+    let (mut verified, unread) = read_back(client, workload).await;
+    verified.missing.extend(unread.into_iter().map(|(key, _)| key));
+    verified.missing.truncate(LISTED_MAX);
+    verified
 }
 
 /// Keys whose read has failed, and why.
@@ -103,47 +98,45 @@ type Unread = Vec<(String, Failure)>;
 
 /// Like [`verify`], but a key that could not be read is not missing: it is listed separately.
 #[doc(hidden)]
-pub fn read_back<'a>(client: &'a Client, workload: &'a Arc<Workload>) -> BoxFuture<'a, (Verified, Unread)> {
-    Box::pin(async move {
-        let mut workers = JoinSet::new();
-        let count = CONCURRENCY_MAX.min(workload.key_count());
-        for worker in 0..count {
-            let (client, workload) = (client.clone(), Arc::clone(workload));
-            workers.spawn(async move {
-                let (mut found, mut unread) = (Verified::default(), Unread::new());
-                for number in (worker..workload.key_count()).step_by(count as usize) {
-                    let mut expected = String::new();
-                    workload.record_into(&mut expected, number);
-                    let key = workload.key(number);
-                    match client.get(&key, Instant::now() + RECORD_TIMEOUT).await.outcome {
-                        Outcome::Ok(Answer::Read {
-                            value: Some(value), ..
-                        }) if value == expected => found.intact += 1,
-                        Outcome::Ok(Answer::Read { value: Some(_), .. }) => found.wrong.push(key.to_string()),
-                        Outcome::Ok(_) => found.missing.push(key.to_string()),
-                        Outcome::Failed(failure) | Outcome::Unknown(failure) => {
-                            unread.push((key.to_string(), failure));
-                        }
+pub async fn read_back(client: &Client, workload: &Arc<Workload>) -> (Verified, Unread) {
+    let mut workers = JoinSet::new();
+    let count = CONCURRENCY_MAX.min(workload.key_count());
+    for worker in 0..count {
+        let (client, workload) = (client.clone(), Arc::clone(workload));
+        workers.spawn(async move {
+            let (mut found, mut unread) = (Verified::default(), Unread::new());
+            for number in (worker..workload.key_count()).step_by(count as usize) {
+                let mut expected = String::new();
+                workload.record_into(&mut expected, number);
+                let key = workload.key(number);
+                match client.get(&key, Instant::now() + RECORD_TIMEOUT).await.outcome {
+                    Outcome::Ok(Answer::Read {
+                        value: Some(value), ..
+                    }) if value == expected => found.intact += 1,
+                    Outcome::Ok(Answer::Read { value: Some(_), .. }) => found.wrong.push(key.to_string()),
+                    Outcome::Ok(_) => found.missing.push(key.to_string()),
+                    Outcome::Failed(failure) | Outcome::Unknown(failure) => {
+                        unread.push((key.to_string(), failure));
                     }
-                    found.missing.truncate(LISTED_MAX);
-                    found.wrong.truncate(LISTED_MAX);
-                    unread.truncate(LISTED_MAX);
                 }
-                (found, unread)
-            });
-        }
-        let (mut all, mut all_unread) = (Verified::default(), Unread::new());
-        for (found, unread) in workers.join_all().await {
-            all.intact += found.intact;
-            all.missing.extend(found.missing);
-            all.wrong.extend(found.wrong);
-            all_unread.extend(unread);
-        }
-        all.missing.truncate(LISTED_MAX);
-        all.wrong.truncate(LISTED_MAX);
-        all_unread.truncate(LISTED_MAX);
-        (all, all_unread)
-    })
+                found.missing.truncate(LISTED_MAX);
+                found.wrong.truncate(LISTED_MAX);
+                unread.truncate(LISTED_MAX);
+            }
+            (found, unread)
+        });
+    }
+    let (mut all, mut all_unread) = (Verified::default(), Unread::new());
+    for (found, unread) in workers.join_all().await {
+        all.intact += found.intact;
+        all.missing.extend(found.missing);
+        all.wrong.extend(found.wrong);
+        all_unread.extend(unread);
+    }
+    all.missing.truncate(LISTED_MAX);
+    all.wrong.truncate(LISTED_MAX);
+    all_unread.truncate(LISTED_MAX);
+    (all, all_unread)
 }
 
 /// Writes one record until it is acknowledged. After an unknown outcome the write is repeated under a new process,

@@ -36,7 +36,7 @@ fn serve(port: u16) -> Result<(), CommandError> {
         .enable_all()
         .build()
         .map_err(CommandError::environment)?;
-    engine::block_on(&runtime, async {
+    runtime.block_on(async {
         let mut terminate = signal(SignalKind::terminate()).map_err(CommandError::environment)?;
         let listening = |port| {
             // Ignore write errors: the server works without a reader.

@@ -229,7 +229,7 @@ pub(super) fn block_on<T>(work: impl Future<Output = Result<T, CommandError>>) -
         .enable_all()
         .build()
         .map_err(CommandError::environment)?;
-    let result = engine::block_on(&runtime, work);
+    let result = runtime.block_on(work);
     // Connections may still be closing; the result does not depend on them.
     runtime.shutdown_timeout(Duration::from_secs(1));
     result

@@ -301,10 +301,15 @@ async fn load(
             number += 1;
         }
     };
-    let (client, stopped) = (session.client.clone(), Box::pin(monitor.stopped(stop)));
+    let (client, stopped) = (session.client.clone(), monitor.stopped(stop));
     let sampled = sampler.as_ref();
-    let load = (config, args.load.operations);
-    let measured = run::measure_up_to(load, client, clock, outputs, sampled, &mut on_progress, stopped).await;
+    let load = run::LimitedLoad {
+        config,
+        operations_max: args.load.operations,
+    };
+    let measuring = run::measure(load, client, clock, outputs, sampled, &mut on_progress, stopped);
+    // Boxed, because the future holds the whole driver.
+    let measured = Box::pin(measuring).await;
     display.finish();
     let mut data = measured.map_err(load_error)?;
     data.aborted = data.aborted.or_else(|| monitor.reason());

@@ -15,8 +15,7 @@ use reports::record::{ThresholdResult, ThresholdUnit, ThresholdVerdict};
 
 use super::evidence::{Evidence, Missing, Outages, Query, Sample, Tally, TimeWindow};
 use super::expression::{Aggregation, Metric, MetricKind, Percentile, Threshold};
-use engine::histograms::{mean_and_deviation, percentile_interval_among, value_at_quantile};
-use reports::statistics::{BEYOND_MIN, Interval, mean_interval, share_interval};
+use reports::statistics::{BEYOND_MIN, Interval, mean_interval, percentile_interval_among, share_interval};
 
 /// Maximum number of windows that `over` may create.
 pub const WINDOWS_MAX: u64 = 10_000;
@@ -431,7 +430,7 @@ fn of_latencies(aggregation: Aggregation, sample: &Sample) -> Measurement {
         Aggregation::Min if finite == 0 => Measurement::Value(f64::INFINITY, None),
         Aggregation::Min => Measurement::Value(min as f64, None),
         Aggregation::Mean => {
-            let (mean, deviation) = mean_and_deviation(&sample.histogram);
+            let (mean, deviation) = (sample.histogram.mean(), sample.histogram.stdev());
             let mean = or_infinite(mean);
             let interval = mean_interval(mean, deviation, total as f64 * sample.ess_ratio.mean);
             // Without an effective sample size, the interval of the mean is unbounded.
@@ -461,7 +460,8 @@ fn of_percentile(percentile: Percentile, sample: &Sample, total: u64, extremes: 
         f64::INFINITY
     } else {
         // The middle of the rank's step is safe from rounding to the next rank.
-        let value = value_at_quantile(&sample.histogram, (rank as f64 - 0.5) / finite as f64);
+        let quantile = (rank as f64 - 0.5) / finite as f64;
+        let value = sample.histogram.value_at_quantile(quantile);
         value.clamp(extremes.0, extremes.1) as f64
     };
     let interval = percentile_interval_among(

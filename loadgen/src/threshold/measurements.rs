@@ -6,7 +6,6 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use engine::histograms;
 use hdrhistogram::Histogram;
 use reports::record::{Nanos, Operation, OutcomeKind};
 
@@ -108,7 +107,8 @@ impl Slice {
     /// Adds latencies and a number of infinite ones.
     pub(super) fn add(&mut self, series: Series, values: &Histogram<u64>, infinite: u64) {
         let (into, beyond) = self.latencies.entry(series).or_insert_with(|| (growing(), 0));
-        histograms::add(into, values).expect("a histogram that grows takes every value of another");
+        into.add(values)
+            .expect("a histogram that grows takes every value of another");
         *beyond += infinite;
     }
 
@@ -300,10 +300,10 @@ impl Evidence for Measurements {
             return Err(missing(&series));
         }
         let found = slices.iter().filter_map(|slice| slice.latencies.get(&series));
-        let mut histogram = growing();
+        let mut histogram = growing::<u64>();
         let mut infinite = 0;
         for (part, beyond) in found {
-            histograms::add(&mut histogram, part).map_err(|error| {
+            histogram.add(part).map_err(|error| {
                 Missing(format!("the histograms of `{series}` cannot be merged: {error}"))
             })?;
             infinite += beyond;

@@ -30,7 +30,6 @@ use stores::target::{NodeStatus, Target, encode};
 use stores::wire::CallError;
 use thiserror::Error;
 
-use crate::BoxFuture;
 use crate::workload::mix_bits;
 use attempt::AttemptError;
 use backoff::Backoff;
@@ -345,11 +344,8 @@ impl Client {
         if let Some(result) = self.execute_in_process(call) {
             return result;
         }
-        self.retry_loop(call, deadline).await
-    }
-
-    fn retry_loop<'a>(&'a self, call: &'a Call, deadline: Instant) -> BoxFuture<'a, OperationResult> {
-        Box::pin(RetryLoop::new(&self.shared, call, deadline).run())
+        // Boxed, because the future is large and would be part of every caller's future.
+        Box::pin(RetryLoop::new(&self.shared, call, deadline).run()).await
     }
 }
 

@@ -13,7 +13,6 @@ use tokio::task::JoinSet;
 use tokio::time::sleep;
 
 use super::{EventTemplate, FinalReads, HistoryLog};
-use crate::BoxFuture;
 use crate::client::{Call, Client};
 use crate::clock::RunClock;
 use crate::workload::Workload;
@@ -84,43 +83,37 @@ impl ReadBack {
 
     /// Reads each key until it is answered, or until the `deadline`. Each answer extends the deadline to at least `idle_timeout` from then,
     /// so the time limit grows with the number of keys.
-    pub fn through_cluster(
-        self: &Arc<Self>,
-        deadline: Instant,
-        idle_timeout: Duration,
-    ) -> BoxFuture<'_, FinalReads> {
-        Box::pin(async move {
-            let log = Arc::new(HistoryLog::new(self.clock, true));
-            let (next, deadline) = (Arc::new(AtomicU64::new(0)), Arc::new(Mutex::new(deadline)));
-            let mut readers = JoinSet::new();
-            for _ in 0..self.keys.min(CONCURRENT_MAX) {
-                let (this, log, process) = (Arc::clone(self), Arc::clone(&log), self.new_process());
-                let (next, deadline) = (Arc::clone(&next), Arc::clone(&deadline));
-                readers.spawn(async move {
-                    let (mut unread, mut corrupt) = (Vec::new(), 0);
-                    let numbers = std::iter::repeat_with(|| next.fetch_add(1, Ordering::Relaxed));
-                    for number in numbers.take_while(|number| *number < this.keys) {
-                        match this.read_until(&deadline, &log, process, number).await {
-                            Some(is_intact) => {
-                                corrupt += u64::from(!is_intact);
-                                let mut deadline = lock(&deadline);
-                                *deadline = (*deadline).max(Instant::now() + idle_timeout);
-                            }
-                            None => unread.push(this.workload.key(number).to_string()),
+    pub async fn through_cluster(self: &Arc<Self>, deadline: Instant, idle_timeout: Duration) -> FinalReads {
+        let log = Arc::new(HistoryLog::new(self.clock, true));
+        let (next, deadline) = (Arc::new(AtomicU64::new(0)), Arc::new(Mutex::new(deadline)));
+        let mut readers = JoinSet::new();
+        for _ in 0..self.keys.min(CONCURRENT_MAX) {
+            let (this, log, process) = (Arc::clone(self), Arc::clone(&log), self.new_process());
+            let (next, deadline) = (Arc::clone(&next), Arc::clone(&deadline));
+            readers.spawn(async move {
+                let (mut unread, mut corrupt) = (Vec::new(), 0);
+                let numbers = std::iter::repeat_with(|| next.fetch_add(1, Ordering::Relaxed));
+                for number in numbers.take_while(|number| *number < this.keys) {
+                    match this.read_until(&deadline, &log, process, number).await {
+                        Some(is_intact) => {
+                            corrupt += u64::from(!is_intact);
+                            let mut deadline = lock(&deadline);
+                            *deadline = (*deadline).max(Instant::now() + idle_timeout);
                         }
+                        None => unread.push(this.workload.key(number).to_string()),
                     }
-                    (unread, corrupt)
-                });
-            }
-            let (unread, corrupt): (Vec<_>, Vec<u64>) = readers.join_all().await.into_iter().unzip();
-            let mut unread = unread.concat();
-            unread.sort_unstable();
-            FinalReads {
-                events: log.take(),
-                unread,
-                integrity_errors: corrupt.into_iter().sum(),
-            }
-        })
+                }
+                (unread, corrupt)
+            });
+        }
+        let (unread, corrupt): (Vec<_>, Vec<u64>) = readers.join_all().await.into_iter().unzip();
+        let mut unread = unread.concat();
+        unread.sort_unstable();
+        FinalReads {
+            events: log.take(),
+            unread,
+            integrity_errors: corrupt.into_iter().sum(),
+        }
     }
 
     /// Reads one key until it is answered. Returns whether its value was intact, or `None` if the deadline has passed.
@@ -152,42 +145,40 @@ impl ReadBack {
     /// After [`ReadBack::through_cluster`]: reads the keys again, at each of the `nodes` that returns the `value` of this `key`. That value
     /// must have been written after the load. The history gets only reads with an answer. Also returns the nodes that were not read in
     /// full.
-    pub fn at_nodes<'a>(
-        self: &'a Arc<Self>,
+    pub async fn at_nodes(
+        self: &Arc<Self>,
         nodes: Vec<NodeReader>,
-        (key, value): (&'a str, &'a str),
-    ) -> BoxFuture<'a, (FinalReads, Vec<(String, Unread)>)> {
-        Box::pin(async move {
-            let answers = Arc::new(std::mem::take(&mut *lock(&self.answers)));
-            let mut readers = JoinSet::new();
-            for node in nodes {
-                let (this, answers) = (Arc::clone(self), Arc::clone(&answers));
-                let (key, value) = (key.to_owned(), value.to_owned());
-                readers.spawn(async move {
-                    let (reads, unread) = match node.client_that_shows(&key, &value).await {
-                        Ok(client) => this.at_node(node.name.as_str().into(), client, answers).await,
-                        Err(unread) => (Vec::new(), Some(unread)),
-                    };
-                    (reads, unread.map(|unread| (node.name, unread)))
-                });
-            }
-            let (reads, unread): (Vec<_>, Vec<_>) = readers.join_all().await.into_iter().unzip();
-            let reads: Vec<Read> = reads.into_iter().flatten().collect();
-            let mut unread: Vec<_> = unread.into_iter().flatten().collect();
-            unread.sort_unstable();
-            let integrity_errors = reads.iter().filter(|read| !read.is_intact).count() as u64;
-            let mut events: Vec<Event> = reads
-                .into_iter()
-                .flat_map(|read| [read.invocation, read.end])
-                .collect();
-            events.sort_by_key(|event| event.time);
-            let reads = FinalReads {
-                events,
-                unread: Vec::new(),
-                integrity_errors,
-            };
-            (reads, unread)
-        })
+        (key, value): (&str, &str),
+    ) -> (FinalReads, Vec<(String, Unread)>) {
+        let answers = Arc::new(std::mem::take(&mut *lock(&self.answers)));
+        let mut readers = JoinSet::new();
+        for node in nodes {
+            let (this, answers) = (Arc::clone(self), Arc::clone(&answers));
+            let (key, value) = (key.to_owned(), value.to_owned());
+            readers.spawn(async move {
+                let (reads, unread) = match node.client_that_shows(&key, &value).await {
+                    Ok(client) => this.at_node(node.name.as_str().into(), client, answers).await,
+                    Err(unread) => (Vec::new(), Some(unread)),
+                };
+                (reads, unread.map(|unread| (node.name, unread)))
+            });
+        }
+        let (reads, unread): (Vec<_>, Vec<_>) = readers.join_all().await.into_iter().unzip();
+        let reads: Vec<Read> = reads.into_iter().flatten().collect();
+        let mut unread: Vec<_> = unread.into_iter().flatten().collect();
+        unread.sort_unstable();
+        let integrity_errors = reads.iter().filter(|read| !read.is_intact).count() as u64;
+        let mut events: Vec<Event> = reads
+            .into_iter()
+            .flat_map(|read| [read.invocation, read.end])
+            .collect();
+        events.sort_by_key(|event| event.time);
+        let reads = FinalReads {
+            events,
+            unread: Vec::new(),
+            integrity_errors,
+        };
+        (reads, unread)
     }
 
     async fn at_node(

@@ -17,6 +17,7 @@ mod task;
 use std::future::Future;
 use std::io;
 use std::num::NonZeroU64;
+use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -25,7 +26,6 @@ use serde::{Deserialize, Deserializer, Serialize};
 use thiserror::Error;
 use tokio::sync::oneshot;
 
-use crate::BoxFuture;
 use crate::client::Client;
 use crate::clock::{LENGTH_MAX, RunClock};
 use crate::preload::PreloadError;
@@ -269,79 +269,42 @@ pub async fn run(
     mut progress: impl FnMut(&Progress) + Send,
     stop: impl Future<Output = ()> + Send,
 ) -> Result<RunData, LoadError> {
-    let measured = measure(
+    let load = LimitedLoad {
         config,
-        client,
-        clock,
-        outputs,
-        None,
-        &mut progress,
-        Box::pin(stop),
-    )
-    .await?;
+        operations_max: None,
+    };
+    // Boxed, because the future holds the whole driver.
+    let measured = Box::pin(measure(load, client, clock, outputs, None, &mut progress, stop)).await?;
     Ok(set_verdict(measured))
+}
+
+/// A load that may be limited to a number of operations.
+#[derive(Debug)]
+pub struct LimitedLoad {
+    /// The configuration of the run.
+    pub config: LoadConfig,
+    /// The plan ends when this many operations were planned after the warm-up, unless its duration is over first: see [`duration_for`].
+    pub operations_max: Option<NonZeroU64>,
 }
 
 /// Like [`run()`], but without a verdict, for callers that add data before they call [`set_verdict`].
 ///
 /// `sampler` begins with the load, and then shows whether the generator was the limit ([`check_generator`]).
 /// Without one, this function measures the CPU time itself and checks the generator.
-pub fn measure<'a>(
-    config: LoadConfig,
-    client: Client,
-    clock: RunClock,
-    outputs: Outputs,
-    sampler: Option<&'a Sampler>,
-    progress: &'a mut OnProgress<'a>,
-    stop: BoxFuture<'a, ()>,
-) -> BoxFuture<'a, Result<RunData, LoadError>> {
-    measure_up_to((config, None), client, clock, outputs, sampler, progress, stop)
-}
-
-/// Like [`measure`]. With a number of operations, the plan ends when so many were planned after the warm-up, unless its duration is
-/// over first: see [`duration_for`].
-pub fn measure_up_to<'a>(
-    load: (LoadConfig, Option<NonZeroU64>),
-    client: Client,
-    clock: RunClock,
-    outputs: Outputs,
-    sampler: Option<&'a Sampler>,
-    progress: &'a mut OnProgress<'a>,
-    stop: BoxFuture<'a, ()>,
-) -> BoxFuture<'a, Result<RunData, LoadError>> {
-    Box::pin(execute(load, client, clock, outputs, sampler, progress, stop))
-}
-
-/// Like [`run()`], with groups as the clients of a closed loop without a warm-up. The workload has their shared keys, and all their
-/// operations in its mix.
-pub fn run_groups<'a>(
-    (config, groups): (LoadConfig, GroupLoad),
-    client: Client,
-    clock: RunClock,
-    outputs: Outputs,
-    progress: &'a mut OnProgress<'a>,
-    mut stop: BoxFuture<'a, ()>,
-) -> BoxFuture<'a, Result<RunData, LoadError>> {
-    Box::pin(async move {
-        let workload = checked_workload(&config, &client)?;
-        let driver = Driver::start(config, workload, client, clock, outputs, &mut stop).await?;
-        let data = driver.with_groups(groups).drive(progress, &mut stop).await?;
-        Ok(set_verdict(data))
-    })
-}
-
-/// Receives the progress of a run.
-pub type OnProgress<'a> = dyn FnMut(&Progress) + Send + 'a;
-
-async fn execute(
-    (config, operations): (LoadConfig, Option<NonZeroU64>),
+pub async fn measure(
+    load: LimitedLoad,
     client: Client,
     clock: RunClock,
     outputs: Outputs,
     sampler: Option<&Sampler>,
     progress: &mut OnProgress<'_>,
-    mut stop: BoxFuture<'_, ()>,
+    stop: impl Future<Output = ()> + Send,
 ) -> Result<RunData, LoadError> {
+    let LimitedLoad {
+        config,
+        operations_max,
+    } = load;
+    let mut stop = pin!(stop);
     let workload = checked_workload(&config, &client)?;
     let usage = match (sampler, config.client_cores) {
         (None, Some(_)) => cpu_usage(&client, clock).await,
@@ -349,7 +312,7 @@ async fn execute(
         _ => None,
     };
     let mut driver = Driver::start(config, workload, client, clock, outputs, &mut stop).await?;
-    driver.operations_max = operations.map(NonZeroU64::get);
+    driver.operations_max = operations_max.map(NonZeroU64::get);
     if let Some(sampler) = sampler.or(usage.as_ref()) {
         // Exclude the preload.
         sampler.restart();
@@ -360,6 +323,26 @@ async fn execute(
         None => data,
     })
 }
+
+/// Like [`run()`], with groups as the clients of a closed loop without a warm-up. The workload has their shared keys, and all their
+/// operations in its mix.
+pub async fn run_groups(
+    (config, groups): (LoadConfig, GroupLoad),
+    client: Client,
+    clock: RunClock,
+    outputs: Outputs,
+    progress: &mut OnProgress<'_>,
+    stop: impl Future<Output = ()> + Send,
+) -> Result<RunData, LoadError> {
+    let mut stop = pin!(stop);
+    let workload = checked_workload(&config, &client)?;
+    let driver = Driver::start(config, workload, client, clock, outputs, &mut stop).await?;
+    let data = driver.with_groups(groups).drive(progress, &mut stop).await?;
+    Ok(set_verdict(data))
+}
+
+/// Receives the progress of a run.
+pub type OnProgress<'a> = dyn FnMut(&Progress) + Send + 'a;
 
 /// Checks that this client can run the configuration, and returns its workload.
 fn checked_workload(config: &LoadConfig, client: &Client) -> Result<Arc<Workload>, LoadError> {
@@ -392,12 +375,10 @@ async fn cpu_usage(client: &Client, clock: RunClock) -> Option<Sampler> {
 }
 
 /// A `stop` for [`run()`] that is triggered through a channel. If the sender is dropped, the run continues to its end.
-pub fn stop_signal(stop: oneshot::Receiver<()>) -> BoxFuture<'static, ()> {
-    Box::pin(async move {
-        if stop.await.is_err() {
-            std::future::pending::<()>().await;
-        }
-    })
+pub async fn stop_signal(stop: oneshot::Receiver<()>) {
+    if stop.await.is_err() {
+        std::future::pending::<()>().await;
+    }
 }
 
 /// Rejects a configuration with which no run can start.

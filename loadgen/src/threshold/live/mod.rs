@@ -18,7 +18,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use engine::clock::nanos;
-use engine::histograms::count_matching;
 use hdrhistogram::Histogram;
 use reports::record::{Counts, Interval, Measure, Nanos, OutcomeKind, ThresholdResult};
 use reports::statistics::{EssRatio, Trials, Z_95, group_sequential_z, two_sided_z};
@@ -102,7 +101,7 @@ impl LiveThreshold {
         if let Some((values, infinite)) = slice.latencies.get(&self.series) {
             let (comparison, limit) = (self.threshold.comparison, self.threshold.limit.value());
             let holds = |value| comparison.holds(value, limit);
-            let within = count_matching(values, &holds) + if holds(f64::INFINITY) { *infinite } else { 0 };
+            let within = count_matching(values, holds) + if holds(f64::INFINITY) { *infinite } else { 0 };
             let all = values.len() + infinite;
             self.record(all - within, all);
         } else if self.series.metric == Metric::Errors {
@@ -154,6 +153,13 @@ impl LiveThreshold {
             self.trials.ess_ratio()
         }
     }
+}
+
+/// The number of values for which `matches` holds.
+fn count_matching(values: &Histogram<u64>, matches: impl Fn(f64) -> bool) -> u64 {
+    let steps = values.iter_recorded();
+    let matching = steps.filter(|step| matches(step.value_iterated_to() as f64));
+    matching.map(|step| step.count_since_last_iteration()).sum()
 }
 
 impl LiveEvidence {
