@@ -12,7 +12,7 @@ from typing import Any
 
 from programs import VALUE_BYTES, Failed, Finished, run
 
-# The same settings as loadgen uses.
+# The headers that loadgen sends.
 HEADERS = ["content-type: application/grpc", "te: trailers", "grpc-timeout: 2000000u"]
 # A connection on which nothing happens for this many seconds is given up.
 TIMEOUT = 30
