@@ -6,7 +6,6 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use engine::histograms;
 use hdrhistogram::Histogram;
 use reports::record::{Nanos, Operation, OutcomeKind};
 
@@ -21,13 +20,13 @@ const SLACK_MAX: Nanos = 10_000_000;
 /// Identifies a series of measurements.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Series {
-    /// Of what.
+    /// The metric.
     pub metric: Metric,
-    /// `None` for all operations.
+    /// The operation; `None` for all operations.
     pub operation: Option<Operation>,
-    /// `None` for the default of the metric.
+    /// The outcome; `None` for the default of the metric.
     pub outcome: Option<OutcomeKind>,
-    /// `None` for all endpoints.
+    /// The endpoint; `None` for all endpoints.
     pub endpoint: Option<String>,
 }
 
@@ -87,7 +86,7 @@ pub struct Slice {
     /// Counts, and the number of operations that they refer to. For `scheduled`, the number of infinite latencies, and of
     /// all.
     pub tallies: Tallies,
-    /// The part of them that completed after the measured time.
+    /// The part of `tallies` that completed after the measured time.
     pub late: Tallies,
 }
 
@@ -108,12 +107,13 @@ impl Slice {
     /// Adds latencies and a number of infinite ones.
     pub(super) fn add(&mut self, series: Series, values: &Histogram<u64>, infinite: u64) {
         let (into, beyond) = self.latencies.entry(series).or_insert_with(|| (growing(), 0));
-        histograms::add(into, values).expect("a histogram that grows takes every value of another");
+        into.add(values)
+            .expect("a histogram that grows takes every value of another");
         *beyond += infinite;
     }
 
-    /// Whether it belongs to a window. The clocks of several generators differ slightly, so it may begin shortly before
-    /// the window.
+    /// Whether the interval belongs to a window. The clocks of several generators differ slightly, so it may begin shortly before the
+    /// window.
     pub(super) fn begins_in(&self, within: TimeWindow) -> bool {
         let slack = (self.stretch.length() / 10).min(SLACK_MAX);
         (within.start..within.end).contains(&self.stretch.start.saturating_add(slack))
@@ -254,7 +254,7 @@ impl Measurements {
     }
 
     /// Effective sample size of a share, estimated from the variation between intervals, because errors come in bursts.
-    fn share_worth(&self, series: &Series) -> f64 {
+    fn ess_ratio_of_share(&self, series: &Series) -> f64 {
         if let Some(known) = self.independence.get(series) {
             return known.mean;
         }
@@ -300,10 +300,10 @@ impl Evidence for Measurements {
             return Err(missing(&series));
         }
         let found = slices.iter().filter_map(|slice| slice.latencies.get(&series));
-        let mut histogram = growing();
+        let mut histogram = growing::<u64>();
         let mut infinite = 0;
         for (part, beyond) in found {
-            histograms::add(&mut histogram, part).map_err(|error| {
+            histogram.add(part).map_err(|error| {
                 Missing(format!("the histograms of `{series}` cannot be merged: {error}"))
             })?;
             infinite += beyond;
@@ -347,7 +347,7 @@ impl Evidence for Measurements {
             of,
             achieved,
             time,
-            effective_of: of as f64 * self.share_worth(&series),
+            effective_of: of as f64 * self.ess_ratio_of_share(&series),
         })
     }
 

@@ -30,7 +30,6 @@ use stores::target::{NodeStatus, Target, encode};
 use stores::wire::CallError;
 use thiserror::Error;
 
-use crate::BoxFuture;
 use crate::workload::mix_bits;
 use attempt::AttemptError;
 use backoff::Backoff;
@@ -38,7 +37,7 @@ use endpoint::{Endpoint, ProbeError};
 use retry_loop::RetryLoop;
 use shards::SlotMap;
 
-pub(crate) use direct::{AttemptOutcome, FailedAttempt, FirstAttempt};
+pub(crate) use direct::{AttemptOutcome, AttemptSpec, FailedAttempt, FirstAttempt};
 pub use hosts::security::client::{Security, SecurityFiles};
 pub(crate) use retry_loop::{OnRefusal, is_rejected_swap};
 pub use stores::call::{Call, Reads};
@@ -143,7 +142,7 @@ pub struct Client {
 
 #[derive(Debug)]
 struct Shared {
-    /// For tasks in the background.
+    /// A weak reference to this value, for background tasks.
     this: Weak<Shared>,
     options: ClientOptions,
     endpoints: RwLock<Vec<Arc<Endpoint>>>,
@@ -253,7 +252,7 @@ impl Client {
             .collect()
     }
 
-    /// The error of a single read at endpoint number `number`, if there is one within `limit`. It is not counted.
+    /// The error of a single read at endpoint number `number`, if there is one within `limit`. The read is not counted.
     #[doc(hidden)]
     pub async fn read_error(&self, number: usize, limit: Duration) -> Option<CallError> {
         let (endpoint, read) = (self.shared.endpoint(number), Call::Get { key: "k".into() });
@@ -345,11 +344,8 @@ impl Client {
         if let Some(result) = self.execute_in_process(call) {
             return result;
         }
-        self.retry_loop(call, deadline).await
-    }
-
-    fn retry_loop<'a>(&'a self, call: &'a Call, deadline: Instant) -> BoxFuture<'a, OperationResult> {
-        Box::pin(RetryLoop::new(&self.shared, call, deadline).run())
+        // Boxed, because the future is large and would be part of every caller's future.
+        Box::pin(RetryLoop::new(&self.shared, call, deadline).run()).await
     }
 }
 
@@ -428,7 +424,8 @@ impl Shared {
         endpoint: &Endpoint,
         call: &Call,
         body: &[u8],
-        (began, at): (Instant, Instant),
+        began: Instant,
+        at: Instant,
     ) -> Result<OperationResult, AttemptError> {
         let reply = self.target.answer(call, body).map_err(AttemptError::Malformed)?;
         endpoint.answered(reply.node, at);
@@ -468,8 +465,8 @@ impl Shared {
         Some(endpoints.len() - 1)
     }
 
-    /// What to do about the leader that an error of endpoint `index` names, if it is certainly not among the endpoints.
-    /// Errors are grouped by this text, so only the leader may vary in it.
+    /// Advice about the leader that an error of endpoint `index` names, if that leader is certainly not among the endpoints. Errors are
+    /// grouped by this text, so only the leader may vary in the text.
     fn unnamed_leader(&self, index: usize, error: &AttemptError) -> Option<String> {
         let AttemptError::Wire(CallError::Status(status)) = error else {
             return None;

@@ -1,7 +1,7 @@
 //! The reads after a load: each key through the cluster, and then at each node.
 //!
-//! A node's own data may lag, so it is only asked once it shows a write that followed the load. It then has to return what the cluster has
-//! returned. If it does not, the history gets its read, and is no longer linearizable.
+//! A node's own data may lag, so a node is only read once it returns a write that followed the load. The node must then return what the
+//! cluster has returned. Otherwise its read is added to the history, which is then not linearizable.
 
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -13,7 +13,6 @@ use tokio::task::JoinSet;
 use tokio::time::sleep;
 
 use super::{EventTemplate, FinalReads, HistoryLog};
-use crate::BoxFuture;
 use crate::client::{Call, Client};
 use crate::clock::RunClock;
 use crate::workload::Workload;
@@ -26,7 +25,7 @@ const READ_TIMEOUT: Duration = Duration::from_secs(1);
 const READ_PAUSE: Duration = Duration::from_millis(50);
 /// Time for a node to show the last write, and again to return what the cluster has returned.
 const CATCH_UP_TIME: Duration = Duration::from_secs(2);
-/// A node gets no more reads after so many keys for which it has returned something else, or nothing.
+/// A node gets no more reads after this many keys for which it has returned a different value, or nothing.
 const DIFFERENCES_MAX: usize = 16;
 
 /// The reads of the keys of one run.
@@ -37,32 +36,34 @@ pub struct ReadBack {
     keys: u64,
     clock: RunClock,
     next_process: AtomicU64,
-    /// The number of each key that the cluster has answered for, and the end of that read.
+    /// The number of each key that the cluster has answered for, and the completion event of that read.
     answers: Mutex<Vec<(u64, Event)>>,
 }
 
 /// One node, and how to read from it alone.
 #[derive(Debug)]
 pub struct NodeReader {
-    /// Its name in the history.
+    /// The node's name in the history.
     pub name: String,
-    /// Clients with this node as their only endpoint, the one with the strongest reads first. The first that it serves is used.
+    /// Clients with this node as their only endpoint, the one with the strongest reads first. The first client that the node serves is
+    /// used.
     pub clients: Vec<Client>,
 }
 
 /// Why a node was not read in full.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Unread {
-    /// It answered no read, as the followers of some stores do.
+    /// The node answered no read, as the followers of some stores do.
     NoReads,
-    /// It answered, but did not show the last write in time.
+    /// The node answered, but did not show the last write in time.
     Behind,
-    /// So many keys were not compared.
+    /// This many keys were not compared.
     Keys(usize),
 }
 
 impl ReadBack {
-    /// For the first so many `keys` of a workload. Process identifiers start at `first_process`, which must be beyond those of the load.
+    /// Prepares to read the first `keys` keys of a workload. Process identifiers start at `first_process`, which must be beyond the
+    /// identifiers of the load.
     pub fn new(
         client: Client,
         workload: Arc<Workload>,
@@ -80,45 +81,39 @@ impl ReadBack {
         })
     }
 
-    /// Reads each key until it is answered, or until the `deadline`. That is never less than `patience` after an answer, so the time grows
-    /// with the keys.
-    pub fn through_cluster(
-        self: &Arc<Self>,
-        deadline: Instant,
-        patience: Duration,
-    ) -> BoxFuture<'_, FinalReads> {
-        Box::pin(async move {
-            let log = Arc::new(HistoryLog::new(self.clock, true));
-            let (next, deadline) = (Arc::new(AtomicU64::new(0)), Arc::new(Mutex::new(deadline)));
-            let mut readers = JoinSet::new();
-            for _ in 0..self.keys.min(CONCURRENT_MAX) {
-                let (this, log, process) = (Arc::clone(self), Arc::clone(&log), self.new_process());
-                let (next, deadline) = (Arc::clone(&next), Arc::clone(&deadline));
-                readers.spawn(async move {
-                    let (mut unread, mut corrupt) = (Vec::new(), 0);
-                    let numbers = std::iter::repeat_with(|| next.fetch_add(1, Ordering::Relaxed));
-                    for number in numbers.take_while(|number| *number < this.keys) {
-                        match this.read_until(&deadline, &log, process, number).await {
-                            Some(is_intact) => {
-                                corrupt += u64::from(!is_intact);
-                                let mut deadline = lock(&deadline);
-                                *deadline = (*deadline).max(Instant::now() + patience);
-                            }
-                            None => unread.push(this.workload.key(number).to_string()),
+    /// Reads each key until it is answered, or until the `deadline`. Each answer extends the deadline to at least `idle_timeout` from then,
+    /// so the time limit grows with the number of keys.
+    pub async fn through_cluster(self: &Arc<Self>, deadline: Instant, idle_timeout: Duration) -> FinalReads {
+        let log = Arc::new(HistoryLog::new(self.clock, true));
+        let (next, deadline) = (Arc::new(AtomicU64::new(0)), Arc::new(Mutex::new(deadline)));
+        let mut readers = JoinSet::new();
+        for _ in 0..self.keys.min(CONCURRENT_MAX) {
+            let (this, log, process) = (Arc::clone(self), Arc::clone(&log), self.new_process());
+            let (next, deadline) = (Arc::clone(&next), Arc::clone(&deadline));
+            readers.spawn(async move {
+                let (mut unread, mut corrupt) = (Vec::new(), 0);
+                let numbers = std::iter::repeat_with(|| next.fetch_add(1, Ordering::Relaxed));
+                for number in numbers.take_while(|number| *number < this.keys) {
+                    match this.read_until(&deadline, &log, process, number).await {
+                        Some(is_intact) => {
+                            corrupt += u64::from(!is_intact);
+                            let mut deadline = lock(&deadline);
+                            *deadline = (*deadline).max(Instant::now() + idle_timeout);
                         }
+                        None => unread.push(this.workload.key(number).to_string()),
                     }
-                    (unread, corrupt)
-                });
-            }
-            let (unread, corrupt): (Vec<_>, Vec<u64>) = readers.join_all().await.into_iter().unzip();
-            let mut unread = unread.concat();
-            unread.sort_unstable();
-            FinalReads {
-                events: log.take(),
-                unread,
-                integrity_errors: corrupt.into_iter().sum(),
-            }
-        })
+                }
+                (unread, corrupt)
+            });
+        }
+        let (unread, corrupt): (Vec<_>, Vec<u64>) = readers.join_all().await.into_iter().unzip();
+        let mut unread = unread.concat();
+        unread.sort_unstable();
+        FinalReads {
+            events: log.take(),
+            unread,
+            integrity_errors: corrupt.into_iter().sum(),
+        }
     }
 
     /// Reads one key until it is answered. Returns whether its value was intact, or `None` if the deadline has passed.
@@ -147,44 +142,43 @@ impl ReadBack {
         }
     }
 
-    /// After [`ReadBack::through_cluster`]: reads the keys again, at each of the `nodes` that returns the `value` of this `key`. That must
-    /// have been written after the load. The history gets only reads with an answer. Also returns the nodes that were not read in full.
-    pub fn at_nodes<'a>(
-        self: &'a Arc<Self>,
+    /// After [`ReadBack::through_cluster`]: reads the keys again, at each of the `nodes` that returns the `value` of this `key`. That value
+    /// must have been written after the load. The history gets only reads with an answer. Also returns the nodes that were not read in
+    /// full.
+    pub async fn at_nodes(
+        self: &Arc<Self>,
         nodes: Vec<NodeReader>,
-        (key, value): (&'a str, &'a str),
-    ) -> BoxFuture<'a, (FinalReads, Vec<(String, Unread)>)> {
-        Box::pin(async move {
-            let answers = Arc::new(std::mem::take(&mut *lock(&self.answers)));
-            let mut readers = JoinSet::new();
-            for node in nodes {
-                let (this, answers) = (Arc::clone(self), Arc::clone(&answers));
-                let (key, value) = (key.to_owned(), value.to_owned());
-                readers.spawn(async move {
-                    let (reads, unread) = match node.client_that_shows(&key, &value).await {
-                        Ok(client) => this.at_node(node.name.as_str().into(), client, answers).await,
-                        Err(unread) => (Vec::new(), Some(unread)),
-                    };
-                    (reads, unread.map(|unread| (node.name, unread)))
-                });
-            }
-            let (reads, unread): (Vec<_>, Vec<_>) = readers.join_all().await.into_iter().unzip();
-            let reads: Vec<Read> = reads.into_iter().flatten().collect();
-            let mut unread: Vec<_> = unread.into_iter().flatten().collect();
-            unread.sort_unstable();
-            let integrity_errors = reads.iter().filter(|read| !read.is_intact).count() as u64;
-            let mut events: Vec<Event> = reads
-                .into_iter()
-                .flat_map(|read| [read.invocation, read.end])
-                .collect();
-            events.sort_by_key(|event| event.time);
-            let reads = FinalReads {
-                events,
-                unread: Vec::new(),
-                integrity_errors,
-            };
-            (reads, unread)
-        })
+        (key, value): (&str, &str),
+    ) -> (FinalReads, Vec<(String, Unread)>) {
+        let answers = Arc::new(std::mem::take(&mut *lock(&self.answers)));
+        let mut readers = JoinSet::new();
+        for node in nodes {
+            let (this, answers) = (Arc::clone(self), Arc::clone(&answers));
+            let (key, value) = (key.to_owned(), value.to_owned());
+            readers.spawn(async move {
+                let (reads, unread) = match node.client_that_shows(&key, &value).await {
+                    Ok(client) => this.at_node(node.name.as_str().into(), client, answers).await,
+                    Err(unread) => (Vec::new(), Some(unread)),
+                };
+                (reads, unread.map(|unread| (node.name, unread)))
+            });
+        }
+        let (reads, unread): (Vec<_>, Vec<_>) = readers.join_all().await.into_iter().unzip();
+        let reads: Vec<Read> = reads.into_iter().flatten().collect();
+        let mut unread: Vec<_> = unread.into_iter().flatten().collect();
+        unread.sort_unstable();
+        let integrity_errors = reads.iter().filter(|read| !read.is_intact).count() as u64;
+        let mut events: Vec<Event> = reads
+            .into_iter()
+            .flat_map(|read| [read.invocation, read.end])
+            .collect();
+        events.sort_by_key(|event| event.time);
+        let reads = FinalReads {
+            events,
+            unread: Vec::new(),
+            integrity_errors,
+        };
+        (reads, unread)
     }
 
     async fn at_node(
@@ -212,7 +206,7 @@ impl ReadBack {
                             differences.fetch_add(1, Ordering::Relaxed);
                             unanswered += 1;
                         }
-                        // The index of an absent key may be that of the moment, by which nodes need not agree.
+                        // For an absent key, a node may return its current index, on which nodes need not agree.
                         Ok(Some(read)) if read.end.value == expected.value => {
                             reads.extend((read.end.index == expected.index).then_some(read));
                         }
@@ -232,8 +226,8 @@ impl ReadBack {
         (reads, (unread > 0).then_some(Unread::Keys(unread)))
     }
 
-    /// Reads a key at a node until that returns the `expected` value. Another value is only returned if it stays, and if the cluster still
-    /// has the expected one afterwards: a write of unknown outcome may take effect at any time.
+    /// Reads a key at a node until the node returns the `expected` value. Another value is only returned if it persists, and if the cluster
+    /// still has the expected one afterwards: a write of unknown outcome may take effect at any time.
     async fn compare(
         &self,
         node: &Client,
@@ -383,11 +377,15 @@ mod tests {
     #[tokio::test]
     async fn the_time_grows_with_the_keys() {
         let (_, client) = store([1, 2], "", Duration::from_millis(5));
-        for (patience, is_complete) in [(Duration::ZERO, false), (Duration::from_secs(60), true)] {
+        for (idle_timeout, is_complete) in [(Duration::ZERO, false), (Duration::from_secs(60), true)] {
             let reads = ReadBack::new(client.clone(), workload(), 100, RunClock::start(), 0);
             let deadline = Instant::now() + Duration::from_millis(400);
             assert_eq!(
-                reads.through_cluster(deadline, patience).await.unread.is_empty(),
+                reads
+                    .through_cluster(deadline, idle_timeout)
+                    .await
+                    .unread
+                    .is_empty(),
                 is_complete
             );
         }

@@ -18,7 +18,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use engine::clock::nanos;
-use engine::histograms::count_matching;
 use hdrhistogram::Histogram;
 use reports::record::{Counts, Interval, Measure, Nanos, OutcomeKind, ThresholdResult};
 use reports::statistics::{EssRatio, Trials, Z_95, group_sequential_z, two_sided_z};
@@ -27,7 +26,7 @@ use super::evaluate::{broken, due_window, has_interval};
 use super::evidence::{Query, TimeWindow};
 use super::expression::{Metric, Threshold};
 use super::measurements::{Measurements, Series, Slice};
-use super::recorded::{Ends, add_histogram, count, count_outcomes, known};
+use super::recorded::{OutcomeCounts, add_histogram, count, count_outcomes, known};
 use crate::recorder::Tag;
 
 /// Number of checks that the correction assumes from the start.
@@ -56,7 +55,7 @@ pub(crate) struct LiveEvidence {
     counts: Counts,
     /// The part of `counts` after the plan.
     late: Counts,
-    ends: Ends,
+    ends: OutcomeCounts,
     /// Start of the latest interval with histograms.
     latest: Nanos,
     /// Number of leading intervals that are final or merged.
@@ -72,9 +71,9 @@ pub(crate) struct LiveEvidence {
 struct LiveThreshold {
     threshold: Threshold,
     series: Series,
-    /// How its values compare with the limit in each interval, for the effective sample size.
+    /// How the threshold's values compare with the limit in each interval, for the effective sample size.
     trials: Trials,
-    /// Number of bad intervals since the last other one.
+    /// Number of consecutive bad intervals so far.
     bad_intervals: u32,
     /// Number of checks so far.
     checks: u64,
@@ -98,11 +97,11 @@ impl LiveThreshold {
     }
 
     /// Counts the values beyond the limit, or the errors.
-    fn add(&mut self, slice: &Slice, ends: &Ends) {
+    fn add(&mut self, slice: &Slice, ends: &OutcomeCounts) {
         if let Some((values, infinite)) = slice.latencies.get(&self.series) {
             let (comparison, limit) = (self.threshold.comparison, self.threshold.limit.value());
             let holds = |value| comparison.holds(value, limit);
-            let within = count_matching(values, &holds) + if holds(f64::INFINITY) { *infinite } else { 0 };
+            let within = count_matching(values, holds) + if holds(f64::INFINITY) { *infinite } else { 0 };
             let all = values.len() + infinite;
             self.record(all - within, all);
         } else if self.series.metric == Metric::Errors {
@@ -156,6 +155,13 @@ impl LiveThreshold {
     }
 }
 
+/// The number of values for which `matches` holds.
+fn count_matching(values: &Histogram<u64>, matches: impl Fn(f64) -> bool) -> u64 {
+    let steps = values.iter_recorded();
+    let matching = steps.filter(|step| matches(step.value_iterated_to() as f64));
+    matching.map(|step| step.count_since_last_iteration()).sum()
+}
+
 impl LiveEvidence {
     /// `plan` lists the phases with start and end, relative to the start of the load. The measured time begins after
     /// `warmup`.
@@ -183,7 +189,7 @@ impl LiveEvidence {
             warmup,
             counts: Counts::default(),
             late: Counts::default(),
-            ends: Ends::new(),
+            ends: OutcomeCounts::new(),
             latest: 0,
             merged: 0,
             changed: false,
@@ -224,7 +230,7 @@ impl LiveEvidence {
         }
         let index = self.slice_at(slice);
         let wanted = |series: &Series| self.wanted.contains(series);
-        let mut ends = Ends::new();
+        let mut ends = OutcomeCounts::new();
         for (tag, histogram) in tagged {
             add_histogram(&mut self.evidence.whole, *tag, histogram, &wanted);
             add_histogram(&mut self.evidence.slices[index], *tag, histogram, &wanted);
