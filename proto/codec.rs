@@ -1,4 +1,4 @@
-//! How messages become bytes: as prost does it, with buffers of the size of most messages.
+//! The gRPC codec: prost's encoding, with buffers sized for typical messages.
 
 use std::marker::PhantomData;
 
@@ -6,9 +6,9 @@ use prost::Message;
 use tonic::codec::{BufferSettings, Codec};
 use tonic_prost::{ProstCodec, ProstDecoder, ProstEncoder};
 
-/// A buffer at first; it grows where a message needs more. The library's 8 KiB, twice a call, cost more than the messages.
+/// Initial size of a buffer, which grows for larger messages. tonic's 8 KiB, allocated twice per call, cost more than the messages.
 const BUFFER_BYTES: usize = 1 << 10;
-/// A stream passes on what it has encoded when it is so much, as in the library's own codec.
+/// A stream yields its encoded bytes once they reach this size, as in tonic's own codec.
 const YIELD_BYTES: usize = 32 << 10;
 
 /// The codec of every service in this crate.

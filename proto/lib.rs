@@ -1,4 +1,4 @@
-//! The wire of Whitewater, generated from the `.proto` files in this folder.
+//! The wire formats of Whitewater, generated from the `.proto` files in this folder.
 //!
 //! [`raft`] is what clients see (`kv.proto`, `admin.proto`, `membership.proto`, `maintenance.proto`, `state.proto`), [`peer`] what
 //! the nodes of one cluster say to each other (`peer.proto`), [`storage`] what they write into their logs (`storage.proto`),
@@ -8,22 +8,22 @@
 //!
 //! Compatibility: every service, field and public Rust item of a release stays; `.github/UPGRADING.md` lists the exceptions.
 
-// Generated code answers to its generator, not to the lints of this house.
+// Generated code is exempt from the lints of this workspace.
 #![allow(missing_docs, unreachable_pub, clippy::all)]
 
 mod codec;
 
-/// What clients see: `raft.KeyValueService`.
+/// The client API: `raft.KeyValueService`.
 pub mod raft {
     tonic::include_proto!("raft");
 }
 
-/// What nodes say to each other: `raft.peer.PeerService`.
+/// The protocol between nodes: `raft.peer.PeerService`.
 pub mod peer {
     tonic::include_proto!("raft.peer");
 }
 
-/// What nodes keep in their logs.
+/// The formats of log entries and snapshots.
 pub mod storage {
     tonic::include_proto!("raft.storage");
 }
@@ -51,11 +51,11 @@ pub mod metadata {
     pub const UNKNOWN: &str = "unknown";
     /// Identifier of the node believed to lead, for example `node2`.
     pub const LEADER_ID: &str = "raft-leader-id";
-    /// Address of that node as the answering node knows it, for example `localhost:50052`.
+    /// Address of the leader as the answering node knows it, for example `localhost:50052`.
     pub const LEADER_ADDRESS: &str = "raft-leader-address";
-    /// Term in which the answering node is.
+    /// Current term of the answering node.
     pub const TERM: &str = "raft-term";
-    /// Why an operation was refused, where a program should tell: one of the following.
+    /// The machine-readable reason why an operation was refused: one of the following values.
     pub const REASON: &str = "raft-reason";
     /// Value of [`REASON`]: the session is unknown, closed, or was evicted.
     pub const SESSION_EXPIRED: &str = "session-expired";

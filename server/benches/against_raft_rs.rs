@@ -1,18 +1,18 @@
 //! Our core against the `raft` crate, TiKV's, on the same work: entries of 256 bytes, 1 and 64 at a time, proposed to the
 //! leader of three nodes in one thread, in memory, with a network and disks that answer at once.
 //!
-//! * `commit_on_leader`: until the leader has applied them. The followers hear of it with what they are sent next (theirs
-//!   with `skip_bcast_commit`, ours always).
+//! * `commit_on_leader`: until the leader has applied them. The followers learn of the commit with the next message (theirs with
+//!   `skip_bcast_commit`, ours always).
 //! * `commit_on_all`: until all three have applied them. The followers are told at once, each side's way: theirs sends
 //!   empty appends, ours a heartbeat.
 //! * `read_index`: a read round of the leader.
 //!
-//! Same rules for both: pre-vote and check-quorum on, appends of 256 KiB at most, 64 of them under way, payloads that are
-//! cloned without a copy, and a node with messages takes all of them before it is asked what to do. Theirs goes the way
-//! its documentation says: `step` what came in, then handle each `Ready` (send, apply, append, hard state, the rest of the
-//! messages, `advance`, the `LightReady`), with its `MemStorage` and a logger that drops everything. A batch goes in as one
-//! `MsgPropose`, which spares it an append per entry. What is not the same: our core keeps its log itself, so handing
-//! entries to the disk costs nothing here, where theirs has them copied to the storage; that is how each is used.
+//! Same rules for both: pre-vote and check-quorum on, appends of 256 KiB at most, 64 of them in flight, payloads that are cloned
+//! without a copy, and a node with messages takes all of them before it is asked what to do. `raft` is driven as its documentation
+//! says: `step` what came in, then handle each `Ready` (send, apply, append, hard state, the rest of the messages, `advance`, the
+//! `LightReady`), with its `MemStorage` and a logger that drops everything. A batch goes in as one `MsgPropose`, which spares it an
+//! append per entry. What is not the same: our core keeps its log itself, so handing entries to the disk costs nothing here, where
+//! theirs has them copied to the storage; that is how each is used.
 //!
 //! `cargo bench -p server-benches --bench against_raft_rs`
 //!
@@ -31,7 +31,7 @@ use raft::{Config, RawNode, StateRole};
 use support::trio::{PAYLOAD, Trio, Work};
 use support::{Cluster, measure};
 
-/// Three nodes of the other side, numbered from 1; the first leads.
+/// Three nodes of the `raft` crate, numbered from 1; the first leads.
 struct Theirs {
     work: Work,
     nodes: [RawNode<MemStorage>; 3],
@@ -98,7 +98,7 @@ impl Theirs {
         self.settle();
     }
 
-    /// Something happened to the first one: lets every message arrive and every disk finish.
+    /// After an event on the first node, delivers all messages and completes all disk writes.
     fn settle(&mut self) {
         self.turn(0);
         while let Some(to) = self.inboxes.iter().position(|inbox| !inbox.is_empty()) {

@@ -1,5 +1,5 @@
-//! What the state machine costs: puts of committed entries, values of 256 bytes, and gets, on keys drawn at random out of
-//! 1,000 and out of 1,000,000 that are all there.
+//! What the state machine costs: puts of committed entries, values of 256 bytes, and gets, on keys drawn at random out of 1,000 and out
+//! of 1,000,000 existing keys.
 //!
 //! `cargo bench -p server-benches --bench apply`
 //!
@@ -17,13 +17,13 @@ use proto::storage::{Command, Put, command::Kind};
 use server::kv::{Store, Versioned};
 use server::raft::Entry;
 
-// The server's.
+// The allocator of the `server` program.
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 const VALUE: &[u8] = &[0x5a; 256];
 
-/// So many operations are prepared at a time, outside of what is measured.
+/// How many operations are prepared at a time, outside the measurement.
 const PREPARED: u64 = 1000;
 
 struct Load {
@@ -46,7 +46,7 @@ impl Load {
         }
     }
 
-    /// A key at random, the same sequence every time: the steps of SplitMix64.
+    /// A random key from SplitMix64, in the same sequence on every run.
     fn key(&mut self) -> String {
         self.drawn = self.drawn.wrapping_add(0x9e37_79b9_7f4a_7c15);
         let mut drawn = self.drawn;
@@ -91,7 +91,7 @@ impl Load {
         begin.elapsed()
     }
 
-    /// Carries out so many operations, prepared some at a time.
+    /// Runs `count` operations, prepared in batches.
     fn carry_out(&mut self, mut count: u64, some: impl Fn(&mut Load, u64) -> Duration) -> Duration {
         let mut spent = Duration::ZERO;
         while count > 0 {

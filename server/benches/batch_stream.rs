@@ -51,7 +51,7 @@ impl Sender {
         }
     }
 
-    /// Puts so many values and returns when all are acknowledged.
+    /// Puts `count` values and returns when all are acknowledged.
     async fn put(&mut self, count: u64) {
         let (mut sent, mut done) = (0, 0);
         while done < count {
@@ -73,7 +73,7 @@ impl Sender {
     }
 }
 
-/// How long it takes to put so many values.
+/// How long it takes to put this many values.
 async fn measure(senders: &mut Vec<Sender>, puts: u64) -> Duration {
     let began = Instant::now();
     let share = puts.div_ceil(STREAMS);
@@ -121,7 +121,7 @@ criterion_group!(benches, puts);
 #[global_allocator]
 static ALLOCATOR: MiMalloc = MiMalloc;
 
-/// The nodes are this program again.
+/// The nodes run this same executable.
 fn server_program() -> PathBuf {
     env::current_exe().unwrap()
 }

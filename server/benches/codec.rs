@@ -1,4 +1,4 @@
-//! What the wire costs: encoding and decoding a frame between nodes with 64 entries of 256 bytes, and a client's write.
+//! The cost of the wire format: encoding and decoding a frame between nodes with 64 entries of 256 bytes, and a client's write.
 //!
 //! `cargo bench -p server-benches --bench codec`
 //!
@@ -14,7 +14,7 @@ use prost::{DecodeError, Message};
 use proto::peer::{AppendRequest, Entry, Frame, message::Kind};
 use proto::raft::PutRequest;
 
-// The server's.
+// The allocator of the `server` program.
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
@@ -50,7 +50,7 @@ fn put_request() -> PutRequest {
     }
 }
 
-/// Out of line, like its counterpart, so that a profiler can tell it from what surrounds it.
+/// Not inlined, like `decode`, so that a profiler can measure it separately.
 #[inline(never)]
 fn encode<M: Message>(message: &M, buffer: &mut BytesMut) -> usize {
     buffer.clear();

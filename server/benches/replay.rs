@@ -34,7 +34,7 @@ use server::wal::{Wal, WalOptions};
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 const ENTRIES: u64 = 200_000;
-/// In test mode, where it only has to work.
+/// The number of entries in test mode, which measures nothing.
 const ENTRIES_TESTED: u64 = 2_000;
 const ENTRIES_PER_FRAME: u64 = 64;
 const KEYS: u64 = 100_000;
@@ -85,7 +85,7 @@ fn write(dir: &Path, entries: u64) {
     }
 }
 
-/// The time of so many rounds of `work`, without that of dropping what it returns.
+/// The duration of `rounds` calls of `work`, without the time to drop their results.
 fn timed<T>(rounds: u64, mut work: impl FnMut() -> T) -> Duration {
     let mut spent = Duration::ZERO;
     for _ in 0..rounds {

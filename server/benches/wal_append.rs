@@ -1,8 +1,8 @@
 //! What an append costs: encoding alone, and with a real write and `fdatasync`.
 //!
-//! Appends go the way they go in a node: handed to the log's thread, written, synced, reported back, with the next
-//! segment prepared in the background. One writer waits for each group, so the time is that of one group, and nothing
-//! gathers meanwhile. The disk is the one under `target/tmp`; a memory file system there would measure nothing.
+//! Appends take the same path as in a node: handed to the log's thread, written, synced, reported back, with the next segment prepared
+//! in the background. One writer waits for each group, so each measurement covers one group, and no requests accumulate meanwhile. The
+//! disk is the one under `target/tmp`; a memory file system there would measure nothing.
 //!
 //! `cargo bench -p server-benches --bench wal_append`
 //!
@@ -27,7 +27,7 @@ use server::wal::{Wal, WalOptions, WalThread};
 
 const ENTRY_BYTES: usize = 256;
 
-/// A run of requests that never ends, each with `batch` entries.
+/// An endless sequence of requests, each with `batch` entries.
 struct Requests {
     batch: u64,
     seq: u64,

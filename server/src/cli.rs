@@ -117,7 +117,7 @@ pub(crate) fn node_on(machine: Machine, args: Args) -> ExitCode {
     let log = tracing_subscriber::fmt()
         .with_max_level(args.log)
         .with_writer(io::stderr)
-        // Printing them panics if standard error is closed or full.
+        // Printing the logger's own errors panics if standard error is closed or full.
         .log_internal_errors(false)
         .with_target(false);
     match args.log_format {

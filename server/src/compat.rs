@@ -1,4 +1,4 @@
-//! The names of earlier releases. Each module here is re-exported by the one whose name it has.
+//! The names of earlier releases. Each module here is re-exported by the public module of the same name.
 
 use crate::raft::{Core, NodeId};
 
@@ -12,7 +12,7 @@ pub(crate) mod root {
 
 #[cfg(feature = "faults")]
 pub(crate) mod faults {
-    // No alias, through which variants could not be imported. A re-export cannot be deprecated.
+    // A re-export, although that cannot be deprecated: variants cannot be imported through a type alias.
     #[doc(hidden)]
     pub use crate::faults::DamageKind as Rot;
 

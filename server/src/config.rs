@@ -110,8 +110,8 @@ pub struct Args {
     #[arg(help_heading = "Storage", hide_short_help = true)]
     pub snapshot_rate: u64,
 
-    /// Maximum number of open connections, including those of peers. Further ones are closed at once. The limit on open
-    /// files (`ulimit -n`) can lower this.
+    /// Maximum number of open connections, including connections from peers. Further ones are closed at once. The limit on open files
+    /// (`ulimit -n`) can lower this.
     #[arg(long, value_name = "N", default_value_t = 8192, value_parser = clap::builder::RangedU64ValueParser::<usize>::new().range(16..))]
     #[arg(help_heading = "Network", hide_short_help = true)]
     pub max_connections: usize,

@@ -23,9 +23,9 @@ pub(crate) struct Counters {
 /// Kinds of client operations.
 #[derive(Debug, Clone, Copy)]
 pub enum Operation {
-    /// It changes nothing.
+    /// An operation that changes nothing.
     Read,
-    /// It goes through the log.
+    /// An operation that goes through the log.
     Write,
 }
 

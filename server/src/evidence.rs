@@ -1,4 +1,4 @@
-//! Two small files in a data directory, by which a node defends its committed entries across restarts.
+//! Two small files in a data directory, by which a node protects its committed entries across restarts.
 //!
 //! * `committed` holds the commit index, which Raft itself forgets at a restart. Without it, a leader that lacks
 //!   acknowledged writes could make a restarted node cut them off, as if they had never been committed.
@@ -69,7 +69,7 @@ impl CommitWriter {
         Ok(CommitWriter { queue, queued: None })
     }
 
-    /// Writes this soon. Never blocks: while the disk is busy, it is left to a later call.
+    /// Writes the commit index in the background. Never blocks: while the disk is busy, the write is left to a later call.
     pub(crate) fn record(&mut self, committed: Committed) {
         if self.queued != Some(committed) && self.queue.try_send(committed).is_ok() {
             self.queued = Some(committed);
@@ -117,7 +117,7 @@ pub(crate) fn write_quarantine(disk: &dyn Disk, data_dir: &Path, why: &str) -> R
 /// Removes both files from a directory whose data is gone: they must not be applied to the next log.
 pub(crate) fn discard(data_dir: &Path) {
     for name in [COMMITTED_FILE, QUARANTINE_FILE] {
-        // They are usually missing.
+        // The files are usually missing.
         let _ = fs::remove_file(data_dir.join(name));
     }
 }

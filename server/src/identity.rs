@@ -87,7 +87,7 @@ pub enum IdentityError {
     Damaged {
         /// The file.
         path: PathBuf,
-        /// Its content.
+        /// The content of the file.
         found: String,
     },
     /// A later release wrote the file.
@@ -98,7 +98,7 @@ pub enum IdentityError {
     Version {
         /// The file.
         path: PathBuf,
-        /// Its format.
+        /// The format of the file.
         found: String,
     },
 }
@@ -183,8 +183,8 @@ impl Identity {
         self.incarnations.drain(..too_many);
     }
 
-    /// Renews the current incarnation. Earlier copies of the directory lack the new one. `random` is used only if the
-    /// number has no renewals left.
+    /// Renews the current incarnation. Earlier copies of the directory lack the new one. `random` is used only if the incarnation has
+    /// no renewals left.
     pub fn renew_incarnation(&mut self, random: u64) {
         match self.incarnations.last_mut() {
             Some(last) if is_same_start(*last, *last + 1) => *last += 1,
@@ -252,7 +252,7 @@ impl Identity {
         text
     }
 
-    /// `None` if there is no file, or a damaged one: its content can be learned again.
+    /// Reads an identity file. `None` if there is no file, or a damaged one: its content can be learned again.
     fn read(disk: &dyn Disk, path: &Path) -> Result<Option<Identity>, IdentityError> {
         let Some(text) = read(disk, path)? else {
             return Ok(None);
@@ -478,7 +478,7 @@ mod tests {
         let mut identity = Identity::new(1);
         identity.start_incarnation(5, "");
         let copy = identity.clone();
-        // More than one number has room for.
+        // More renewals than fit into `RENEWAL_BITS`.
         let renewals: Vec<u64> = (0..2 << RENEWAL_BITS)
             .map(|_| {
                 identity.renew_incarnation(6);

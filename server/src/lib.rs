@@ -20,7 +20,7 @@
 //!   [`tls`]: its certificates, reloaded while it runs. `ctl_support`: what `server ctl`, in the package `ctl`, needs of a node's code.
 //! * [`identity`]: the IDs of a data directory: of its store, of its cluster, and of the peers it has met.
 //! * `evidence`: the commit index and a quarantine, across restarts. `problems`: what a node reports as wrong.
-//! * `restore`: makes a new cluster from a backup, or from the remains of a lost one.
+//! * `restore`: makes a new cluster from a backup, or from the data directories of a lost cluster.
 //! * [`clock`]: the clock of the protocol. `faults`: a disk and a clock that fail on command, for test suites; the
 //!   `server` program has no way to use them.
 //! * [`mutants`]: planted bugs that measure what a test suite can find; absent without the feature of that name.

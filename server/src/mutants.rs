@@ -491,7 +491,7 @@ pub(crate) mod bug {
     /// Any planted bug: a [`Mutant`], or a held-out one.
     #[derive(Debug, Clone, Copy, PartialEq, Eq)]
     pub struct Bug {
-        /// Its bit in a set. The held-out bugs come after the others.
+        /// The bug's bit in a set. The held-out bugs come after the others.
         place: usize,
     }
 

@@ -1,6 +1,6 @@
 //! The problems that a node knows of, for `server ctl status` and the metrics.
 //!
-//! Whatever finds a problem sets it here, and clears it when it has ended. They travel in the metadata of the response to
+//! Whatever finds a problem sets it here, and clears it when it has ended. Problems travel in the metadata of the response to
 //! `GetClusterStatus`, see `kv.proto`.
 
 use std::collections::BTreeMap;
@@ -15,7 +15,7 @@ use crate::raft::NodeId;
 const REPORTED_MAX: usize = 8;
 const TEXT_BYTES_MAX: usize = 600;
 
-/// What a problem is about. Each subject has at most one.
+/// What a problem is about. Each subject has at most one problem.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Subject {
     /// This node is quarantined.
@@ -35,7 +35,7 @@ pub(crate) enum Subject {
 pub(crate) struct Problems(Mutex<BTreeMap<Subject, Problem>>);
 
 impl Problems {
-    /// Sets or clears the problem of a subject. Returns the one before.
+    /// Sets or clears the problem of a subject. Returns the previous problem.
     pub(crate) fn set(&self, subject: Subject, problem: Option<Problem>) -> Option<Problem> {
         match problem {
             Some(problem) => self.lock().insert(subject, problem),

@@ -1,4 +1,4 @@
-//! Random numbers that need no reproduction.
+//! Random numbers that need not be reproducible.
 
 /// A number that differs at every start.
 pub(crate) fn random() -> u64 {

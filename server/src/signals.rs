@@ -18,8 +18,8 @@ use tokio::time::sleep;
 /// wait longer before they kill.
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(9);
 
-/// Handles signals from now on, on a separate thread because the disk can block the node's. The returned future
-/// completes when the node should stop.
+/// Handles signals from now on, on a separate thread because the disk can block the node's thread. The returned future completes when
+/// the node should stop.
 pub(crate) fn listen() -> io::Result<impl Future<Output = ()>> {
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_all()

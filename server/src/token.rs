@@ -16,9 +16,9 @@ pub(crate) struct Token(String);
 /// Why a token was refused.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum BadToken {
-    /// The call has none.
+    /// The call has no token.
     Missing,
-    /// The call has another one.
+    /// The call has a different token.
     Wrong,
 }
 

@@ -70,7 +70,7 @@ fn step(store: &mut Store, line: &str) -> String {
             };
             apply(store, Some(Kind::Put(put)), Some(stamp(by)))
         }
-        // Its reply holds the value that is there.
+        // The reply to this swap holds the current value.
         ["swap", key, by] => {
             let swap = CompareAndSwap {
                 key: key.into(),

@@ -1,4 +1,4 @@
-//! The disk that fails on command, held against what a disk may do.
+//! The fault-injecting disk, checked against what a real disk may do.
 //!
 //! After a power cut every synced byte is there, and every other one is old or, with a torn write, old or new by whole
 //! sectors; of the names, the later changes are gone. And a log on such a disk keeps what it acknowledged.
@@ -65,7 +65,7 @@ fn in_memory() -> (MemDisk, Faults, Arc<dyn Disk>) {
     (memory, faults, disk)
 }
 
-/// Something done to one file.
+/// An operation on one file.
 #[derive(Debug, Clone)]
 enum Act {
     Write { at: usize, len: usize, byte: u8 },
@@ -80,7 +80,7 @@ fn acts() -> impl Strategy<Value = Vec<Act>> {
     prop::collection::vec(act, 0..12)
 }
 
-/// Does everything to a file and to a model of it: what it holds, and what of it is synced.
+/// Applies the operations to a file and to a model of it. Returns the model's current and synced content.
 fn act(file: &dyn DiskFile, acts: &[Act]) -> (Vec<u8>, Vec<u8>) {
     let (mut live, mut durable) = (Vec::new(), Vec::new());
     for act in acts {
@@ -91,7 +91,7 @@ fn act(file: &dyn DiskFile, acts: &[Act]) -> (Vec<u8>, Vec<u8>) {
                 live[at..at + len].fill(byte);
             }
             Act::Allocate(len) => {
-                // What the log does: files only grow.
+                // As in the log, files only grow.
                 let len = len.max(live.len());
                 file.allocate(len as u64).unwrap();
                 live.resize(len, 0);
@@ -150,7 +150,7 @@ proptest! {
     }
 }
 
-/// Something done to the names of a directory.
+/// An operation on the names in a directory.
 #[derive(Debug, Clone, Copy)]
 enum NameAct {
     Create(u8),
@@ -221,7 +221,7 @@ fn a_log_keeps_what_it_acknowledged_whenever_the_power_fails() {
         let handle = WalThread::start(wal, move |outcome| {
             let _ = report.send(outcome.unwrap());
         });
-        // Some have nothing to write, and so nothing to sync.
+        // Some requests have nothing to write, and so nothing to sync.
         let last = ios
             .iter()
             .rposition(|io| io.hard_state.is_some() || !io.entries.is_empty());
@@ -234,7 +234,7 @@ fn a_log_keeps_what_it_acknowledged_whenever_the_power_fails() {
         after.iter().for_each(|io| handle.submit(io.clone()));
         wait_for_a_held_sync(&faults);
         let loss = cut(&faults, rng.chance(50).then(|| rng.next()));
-        // Its thread waits for ever for a power that does not come back.
+        // The log's thread blocks for ever after the power cut, so it cannot be joined.
         mem::forget(handle);
         let acknowledged = reports.try_iter().last().unwrap_or(enough).max(enough) as usize;
         let (_, recovered, info) = open(&MemDisk::of(disk.state()), &options).unwrap();
@@ -412,7 +412,7 @@ fn damage_is_where_the_answer_says_and_the_log_notices() {
 
 #[test]
 fn the_server_program_has_no_way_to_any_of_this() {
-    // Built with everything that these tests need, faults included.
+    // The program is built with all features that these tests need, faults included.
     let server = |flags: &[&str]| {
         let output = std::process::Command::new(env!("CARGO_BIN_EXE_server"))
             .args(flags)

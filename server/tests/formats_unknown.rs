@@ -1,4 +1,4 @@
-//! What another release wrote is called that, never damage, and is left as it is.
+//! Data written by another release is reported as such, never as damage, and is left unchanged.
 use crate::common;
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -35,7 +35,7 @@ fn change_segment(data: &mut [u8], copies: &[usize], at: usize, bytes: &[u8]) {
     }
 }
 
-/// The same for the header of the frame that takes these bytes.
+/// Like `change_segment`, for the header of the frame in `frame`.
 fn change_frame(frame: &mut [u8], at: usize, bytes: &[u8]) {
     put(frame, at, bytes);
     let crc = crc32c::crc32c(&frame[8..112]);
@@ -44,7 +44,7 @@ fn change_frame(frame: &mut [u8], at: usize, bytes: &[u8]) {
     frame.copy_within(..112, copy);
 }
 
-/// Opens the log after a change of segment 2 and expects that it is refused with this, and left alone.
+/// Opens the log after a change of segment 2 and expects that it is refused with the error `expected`, and left unchanged.
 fn refused(change: impl FnOnce(&mut Vec<u8>), expected: &str) {
     let mut state = log();
     state.damage(&segment(2), change);
@@ -66,7 +66,7 @@ fn refused(change: impl FnOnce(&mut Vec<u8>), expected: &str) {
     assert!(disk.state().contents() == state.contents(), "nothing is changed");
 }
 
-/// Where the second frame of segment 2 stands.
+/// The byte range of the second frame of segment 2.
 fn second_frame() -> std::ops::Range<usize> {
     let frames = frames(&log(), 2, 1024);
     frames[1].0..frames[2].0
@@ -95,7 +95,7 @@ fn a_frame_of_another_format_or_with_flags_of_another_release_is_refused() {
         |data| change_frame(&mut data[frame.clone()], 0, b"WWF3"),
         "a frame of format 3",
     );
-    // Its header may be longer, and then the checksum is another one.
+    // The header of another format may be longer, so that its checksum does not match.
     refused(
         |data| {
             put(data, frame.start, b"WWF3....");
@@ -138,7 +138,7 @@ fn a_record_of_another_release_is_refused() {
     );
 }
 
-/// The hard case: the bit stands where a version does, and outside some of the checksums.
+/// The hard case: the bit is in a version field, and outside some of the checksums.
 #[test]
 fn a_flipped_bit_in_a_version_is_damage_that_the_copy_makes_up_for() {
     let frame = second_frame();
@@ -221,7 +221,7 @@ fn a_snapshot_of_another_release_is_refused_and_left_where_it_is() {
     }
 }
 
-/// The snapshots are read first. What is wrong with them is dealt with only if the log is of this version, too.
+/// The snapshots are read first. Their damage is handled only if the log is of this version, too.
 #[tokio::test]
 async fn a_node_changes_nothing_in_the_directory_of_another_release() {
     let temporary = tempfile::tempdir().unwrap();

@@ -1,7 +1,7 @@
 //! Version 2 of everything on disk, as a released program wrote it: `formats/v2/README.md` says how.
 //!
-//! A test that fails here says that directories of that release are not read any more, or that something else is written
-//! under the same number. Neither is mended by changing what is stored.
+//! A test that fails here says that directories of that release are not read any more, or that something else is written under the same
+//! version. Changing the stored files fixes neither.
 use crate::common;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File};
@@ -148,7 +148,7 @@ fn a_stored_directory_knows_its_cluster_its_starts_and_where_members_have_moved(
     assert_eq!(identity, expected);
 }
 
-/// It is asked for something that it refuses once it has read all files, and before it calls anybody.
+/// The node gets flags that it refuses after it has read all files, and before it dials any peer.
 #[tokio::test]
 async fn the_program_takes_the_stored_directory_for_that_of_a_node_of_three() {
     let (_temporary, data_dir) = copy("v2/node3");
@@ -161,7 +161,7 @@ async fn the_program_takes_the_stored_directory_for_that_of_a_node_of_three() {
     assert!(peers.contains("node1 a75355cd414a1688"), "{peers}");
 }
 
-/// How long a record is without what follows its head, by kind: the table in `wal/record.rs`, written down a second time.
+/// The length of the fixed part of a record, by kind: the table in `wal/record.rs`, written down a second time.
 const HEADS: [usize; 9] = [0, 18, 9, 21, 21, 17, 17, 1, 79];
 
 /// The kinds of the records in a segment, read by nothing but that table.
@@ -227,7 +227,7 @@ fn every_record() -> Vec<u8> {
         .iter()
         .for_each(|io| commit(&mut wal, io).unwrap());
     drop(wal);
-    // A snapshot that the log does not reach, which then is lost, and everything comes back.
+    // Open with a snapshot beyond the end of the log, then without it, and then mark the log as recovered.
     drop(open(end(2, 5)));
     let mut wal = open(Position::default()).0;
     let back = Io {

@@ -1,4 +1,4 @@
-//! Tests of the server from outside: its files. Those of its processes are in `cluster`.
+//! Tests of the server from outside: its files. The tests of its processes are in `cluster`.
 //!
 //! One program: to build one for each file takes three times as long.
 

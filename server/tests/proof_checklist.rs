@@ -1,4 +1,4 @@
-//! `server/CHECKLIST.md` held against the tree: every line is there once, with tests that exist or a reason why not.
+//! `server/CHECKLIST.md` checked against the source tree: every line is there once, with tests that exist or a reason why not.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -26,7 +26,7 @@ fn lines(text: &str) -> Vec<(usize, String)> {
     found
 }
 
-/// What stands between backquotes and names a test or a script.
+/// The names of tests and scripts in backquotes in a line.
 fn proofs(line: &str) -> Vec<&str> {
     let quoted = line.split('`').skip(1).step_by(2);
     quoted

@@ -167,7 +167,7 @@ fn whoever_reads_a_snapshot_in_pieces_notices_every_flipped_byte_of_it() {
             .write_all_at(&[byte ^ 1], at as u64)
             .unwrap();
         let reader = snapshots.reader(&newest).unwrap();
-        // From anywhere, as a transfer does that goes on where an earlier one ended.
+        // Start in the middle, as a resumed transfer does.
         let outcome = (newest.bytes / 2..newest.bytes)
             .step_by(100)
             .try_for_each(|from| reader.read(from, 100).map(drop));
@@ -189,7 +189,7 @@ fn a_snapshot_that_was_cut_short_or_grew_is_noticed() {
     }
 }
 
-/// Power cuts of every moment in `images`: the newest snapshot is always one of these.
+/// Cuts the power at every state in `images`: the newest snapshot must always be one of `allowed`.
 fn cuts(images: Vec<DiskState>, allowed: &[Option<u64>], seed: u64) {
     let mut rng = Rng::new(testkit::seed_or(seed));
     let mut seen = vec![false; allowed.len()];

@@ -77,8 +77,8 @@ fn run(ios: &[Io], options: &WalOptions, rng: &mut Rng) -> Vec<(DiskState, usize
     with_acknowledged(&disk, &acked_from)
 }
 
-/// The same with the log's thread, which prepares segments ahead while it writes. The interleaving is not determined by
-/// the seed, the verdict is.
+/// Like `run`, with the log's thread, which prepares segments ahead while it writes. The interleaving is not determined by the seed,
+/// the verdict is.
 fn run_threaded(ios: &[Io], options: &WalOptions) -> Vec<(DiskState, usize)> {
     let disk = MemDisk::default();
     disk.record_images();
@@ -131,7 +131,7 @@ fn every_power_cut(align_bytes: u32, segment_bytes: u64, payload_max: u64, seed:
         }
     }
     println!("{tried} images, {torn} without anything unacknowledged");
-    // The seed decides how many; with any of them both outcomes are well covered.
+    // The counts depend on the seed; every seed covers both outcomes well.
     assert!(tried > 300 && torn > 50 && tried - torn > 20, "{tried}, {torn}");
 }
 
@@ -161,7 +161,7 @@ fn a_power_cut_during_recovery_loses_nothing_and_recovery_goes_on_after_it() {
         let disk = MemDisk::of(crashed);
         disk.record_images();
         let (mut wal, recovered, _) = open(&disk, &options).unwrap();
-        // What recovery has returned once must never go back: others may have been told.
+        // Entries that a recovery has returned must never be lost: the node may have acknowledged them since.
         let held = (acked..=ios.len())
             .find(|n| model(&ios[..*n]) == recovered)
             .unwrap();

@@ -1,4 +1,4 @@
-//! What a node knows of its own losses: it survives further damage, crashes on the way, and a log without its beginning.
+//! A node's record of its own data loss survives further damage, crashes during recovery, and compaction of the log.
 use std::sync::Arc;
 
 use crate::wal_support::{
@@ -35,7 +35,7 @@ fn open_behind(disk: &MemDisk, snapshot: Position) -> Result<Opened, WalError> {
     Wal::open(Arc::new(disk.clone()), &dir(), options(), snapshot)
 }
 
-/// The segments that there are.
+/// The numbers of the existing segments.
 fn numbers(state: &DiskState) -> Vec<u64> {
     (1..100)
         .filter(|number| state.contents().contains_key(&segment(*number)))
@@ -99,7 +99,7 @@ fn the_only_frame_of_a_log_without_its_beginning_is_never_taken_for_torn() {
     assert_eq!(cut.state().contents(), image.contents(), "nothing is changed");
 }
 
-/// Opens `damaged` and every power cut of every state that this passes through.
+/// Opens `damaged`, and again after power cuts at every state that opening passes through.
 fn comes_to_the_same_after_every_power_cut(damaged: DiskState, snapshot: Position, whole: &Recovered) {
     let mut rng = Rng::new(testkit::seed_or(21));
     let disk = MemDisk::of(damaged);

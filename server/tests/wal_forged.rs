@@ -1,4 +1,4 @@
-//! Frames that this writer would not write, and what opening a log makes of them.
+//! Frames that this writer would not write, and how opening a log treats them.
 use crate::wal_support::{
     DiskState, MemDisk, append, commit, damaged, end, model, open, segment, small, written,
 };
@@ -28,7 +28,7 @@ impl Forge {
         }
     }
 
-    /// Adds a frame; returns where it stands.
+    /// Adds a frame; returns its offset.
     fn add(&mut self, io: &Io, lsn: u64, durable_lsn: u64, end: Position) -> usize {
         let mut frame = FrameBuffer::default();
         frame.push(io);

@@ -1,5 +1,4 @@
-//! Logs that nobody wrote: opening them ends with a log or an error, never with a panic, and what was opened once is
-//! opened again the same.
+//! Logs of random bytes: opening them returns a log or an error and never panics, and opening a log again gives the same result.
 use crate::wal_support::{DiskState, MemDisk, append, open, segment, small, written};
 use proptest::prelude::*;
 use server::wal::frame::HEADER_BYTES;
@@ -20,7 +19,7 @@ fn opens_the_same_twice(image: DiskState) -> Result<(), TestCaseError> {
     Ok(())
 }
 
-/// Checksums are no defence against whoever can compute them.
+/// A log with arbitrary records and header bytes, but correct checksums.
 fn forged(records: &[u8], header_bytes: &[u8], at: usize) -> DiskState {
     let mut image = a_log();
     image.damage(&segment(1), |data| {

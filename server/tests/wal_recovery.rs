@@ -176,7 +176,7 @@ fn a_damaged_length_is_damage_and_not_the_end_of_the_file() {
             model(&ios),
             "by the copy"
         );
-        // Without the copy nobody can tell how much was promised.
+        // Without the copy of the header, it is unknown how much was acknowledged.
         let copy_at = at + header.extent_bytes(512) - 112;
         image.damage(&segment(1), |data| data[copy_at + 36] ^= 1);
         assert_eq!(damaged(image.clone(), &options).frame, 3);
@@ -307,7 +307,7 @@ fn a_frame_that_became_zeros_is_damage_if_anything_follows_it() {
     let options = small(512, 2 << 10);
     let ios: Vec<Io> = (1..=7).map(|seq| append(seq, &[5; 600])).collect();
     let state = written(&ios, &options);
-    // Every frame but the last, which nothing vouches for.
+    // Every frame but the last, which no later frame confirms.
     for seq in 1..7 {
         let (at, header) = frames(&state, seq, 512)[0];
         let mut image = state.clone();
@@ -381,7 +381,7 @@ fn a_missing_segment_is_damage() {
         let mut image = state.clone();
         image.lose(&segment(number));
         let damage = damaged(image, &options);
-        // Without the first one the log looks as if it had been shortened, but no snapshot allows that.
+        // Without the first segment the log looks as if it had been shortened, but no snapshot allows that.
         assert_eq!(damage.path, if number == 1 { dir() } else { segment(number) });
         assert_eq!(damage.index_first, number);
     }
@@ -452,7 +452,7 @@ fn a_prepared_segment_waits_until_the_current_one_is_full() {
     let both = frames(&disk.state(), 1, 512);
     assert_eq!(both.len(), 2, "the current segment goes on");
 
-    // The same with a torn frame at the end of the current one.
+    // Again, with a torn frame at the end of the current segment.
     let mut torn = disk.state();
     let (at, _) = both[1];
     torn.damage(&segment(1), |data| data[at..at + 1024].fill(0));

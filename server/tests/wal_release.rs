@@ -1,4 +1,4 @@
-//! Logs whose beginning a snapshot has taken the place of.
+//! Logs whose beginning was replaced by a snapshot.
 use std::path::Path;
 use std::sync::Arc;
 
@@ -84,7 +84,7 @@ fn a_disk_that_is_full_before_the_first_frame_of_a_segment_leaves_the_last_frame
     assert_eq!(reopen(&disk).unwrap().1.entries.len(), 1);
 }
 
-/// What comes of it if the last frame goes as well: term and vote are gone with it.
+/// If the last frame is removed as well, term and vote are lost with it.
 #[cfg(feature = "mutants")]
 #[test]
 fn a_log_without_its_last_frame_is_not_believed_to_be_whole() {
@@ -117,7 +117,7 @@ fn a_log_that_begins_behind_every_snapshot_is_not_believed_to_be_whole() {
     let (mut wal, ..) = open(&disk, &options).unwrap();
     wal.release(9).unwrap();
     drop(wal);
-    // The snapshot is lost: the node has nothing, but it knows what it promised.
+    // The snapshot is lost: the node has nothing, but it knows what it acknowledged.
     let (_, recovered, info) = open(&disk, &options).unwrap();
     assert_eq!(
         (recovered.base, recovered.entries.len()),
@@ -195,7 +195,7 @@ fn configurations_resets_and_trust_are_read_back() {
     );
 }
 
-/// Releases and resets at every moment of a power cut: what is found is the log before or after.
+/// A power cut at any moment of a release or a reset leaves the log as it was before or after.
 #[test]
 fn a_power_cut_while_segments_are_released_leaves_the_log_whole() {
     let mut rng = Rng::new(testkit::seed_or(15));
@@ -255,7 +255,7 @@ fn options() -> WalOptions {
     small(512, 4 << 10)
 }
 
-/// A log of so many entries of which a snapshot holds the first six.
+/// A log of this many entries of which a snapshot holds the first six.
 fn without_beginning(entries: u64) -> MemDisk {
     let ios: Vec<Io> = (1..=entries)
         .map(|seq| append(seq, &vec![seq as u8; seq as usize * 211 % 900]))

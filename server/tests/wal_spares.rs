@@ -93,7 +93,7 @@ fn the_number_of_spares_is_bounded_and_none_outlasts_the_log() {
     assert!(segments > 25, "{segments}");
     log.handle.release(last);
     log.append(2);
-    // One more may have been taken for the next segment, and not be renamed yet.
+    // One more spare may have been taken for the next segment, and not be renamed yet.
     assert!(spares(&log.disk).len() <= 16 + 1);
     log.handle.shutdown();
     assert_eq!(spares(&log.disk), BTreeSet::new());

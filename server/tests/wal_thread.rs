@@ -27,7 +27,7 @@ fn next(reports: &Reports) -> Result<IoSeq, WalError> {
     reports.recv_timeout(DEADLINE).expect("a report in time")
 }
 
-/// The next segment is prepared meanwhile; its syncs are none of these tests' business.
+/// The next segment is prepared meanwhile; these tests ignore its syncs.
 fn is_first_segment(path: &str) -> bool {
     path.contains("-000000000001.")
 }
@@ -138,8 +138,8 @@ fn a_failed_sync_poisons_the_log_and_is_reported_once() {
     handle.shutdown();
     assert!(reports.recv().is_err(), "nothing is reported after the failure");
 
-    // The system's cache still shows the frame that the disk never got. Believing it would lose it at the next power
-    // cut, with everything built upon it.
+    // The system's cache still shows the frame that the disk never got. A log that trusted the cache would lose that frame, and all
+    // later ones, at the next power cut.
     let shown = &disk.state().contents()[&segment(1)];
     assert!(server::wal::frame::FrameHeader::parse(&shown[512 + 1024..]).is_some());
     let (mut wal, recovered, _) = open(&disk, &options).unwrap();
@@ -177,7 +177,7 @@ fn a_poisoned_log_refuses_everything_even_if_the_disk_has_recovered() {
     }
 }
 
-/// Waits for something that other threads bring about.
+/// Polls until other threads make a condition true.
 fn until(what: &str, mut holds: impl FnMut() -> bool) {
     testkit::eventually(what, || holds().then_some(()).ok_or("not yet"));
 }
@@ -209,7 +209,7 @@ fn a_full_disk_is_announced_early_survived_and_left_when_there_is_space() {
     assert_eq!(open(&disk, &options).unwrap().1, model(&ios));
 }
 
-/// Whoever loses power half way has a beginning of it, and is not trusted before it has the whole.
+/// After a power cut midway, the log has a prefix of the request, and stays suspect until it has all of it.
 #[test]
 fn a_huge_request_is_written_in_groups_that_fit_into_ordinary_segments() {
     let mut options = small(512, 16 << 10);

@@ -34,7 +34,7 @@ fn parse<C: Parser>() -> Result<C, clap::Error> {
     C::from_arg_matches_mut(&mut matches).map_err(|error| error.format(&mut command))
 }
 
-/// An error about an argument with a secret becomes that of the masked argument: a parser may quote any piece of its text.
+/// Replaces an error about an argument with a secret by the error for the masked argument: a parser may quote any piece of its input.
 fn without_secrets(error: clap::Error, command: &mut Command) -> clap::Error {
     let is_quoted = |argument: &str| {
         error
@@ -65,7 +65,7 @@ fn show(error: &clap::Error) -> ExitCode {
     }
     let text = error.to_string();
     if streams::brief(&text) == text {
-        // With its colours.
+        // clap prints the error with colours.
         let _ = error.print();
     } else {
         streams::say(text.trim_end());

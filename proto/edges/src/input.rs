@@ -4,15 +4,15 @@ use std::fs;
 use std::io::{self, BufRead, Read};
 use std::path::Path;
 
-/// The largest document. The timeline of a run of days is smaller.
+/// Size limit of a document. The timeline of a run of several days is smaller.
 const DOCUMENT_BYTES_MAX: u64 = 4 << 30;
 
-/// The longest line. One with the largest values of a store is shorter.
+/// Size limit of a line. A line with the largest values of a store is shorter.
 const LINE_BYTES_MAX: u64 = 256 << 20;
 
 /// Reads a whole regular file.
 pub fn read_document(path: &Path) -> io::Result<Vec<u8>> {
-    // Before it is opened, because that waits for the writer of a pipe.
+    // Check the type first: opening a pipe would wait for its writer.
     let metadata = fs::metadata(path)?;
     if !metadata.is_file() {
         return Err(io::Error::new(
@@ -26,7 +26,7 @@ pub fn read_document(path: &Path) -> io::Result<Vec<u8>> {
     fs::read(path)
 }
 
-/// Replaces `line` by the next one, with its end. Returns its length, which is 0 at the end of the input.
+/// Replaces `line` by the next line, including its line ending. Returns the length, which is 0 at the end of the input.
 pub fn read_line(input: &mut impl BufRead, line: &mut Vec<u8>) -> io::Result<usize> {
     line.clear();
     let bytes = input.take(LINE_BYTES_MAX + 1).read_until(b'\n', line)?;

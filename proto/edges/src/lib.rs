@@ -1,4 +1,4 @@
-//! Internal: the edges of all four programs, each in one piece of code. Its items may change in any version; `reports` re-exports the
+//! Internal: the input and output code that all four programs share. Its items may change in any version; `reports` re-exports the
 //! supported ones.
 //!
 //! | in | out |

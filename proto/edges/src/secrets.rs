@@ -1,9 +1,9 @@
-//! Finds passwords and tokens in any text, and keeps those of the command line out of errors.
+//! Finds passwords and tokens in any text, and keeps the secrets in the command line out of errors.
 
-/// What stands for a secret wherever one would be shown.
+/// The placeholder that is shown instead of a secret.
 pub const MASK: &str = "***";
 
-/// After these, a word alone before the `@` is a secret, not a user.
+/// In URLs with these schemes, a word alone before the `@` is a secret, not a user.
 const TOKEN_SCHEMES: [&str; 7] = ["raft", "nats", "tls", "redis", "rediss", "valkey", "valkeys"];
 
 /// An argument of unknown meaning, with [`MASK`] in place of what looks like a secret.
@@ -17,7 +17,7 @@ pub fn mask_argument(argument: &str) -> String {
 pub(crate) fn mask_error(mut error: String) -> String {
     for argument in std::env::args_os().skip(1) {
         let argument = argument.to_string_lossy();
-        // With their delimiters, so that a password which is an ordinary word changes no other text.
+        // Secrets are matched with their delimiters, so that a password which is an ordinary word changes no other text.
         let named = named_secrets(&argument)
             .into_iter()
             .map(|secret| ("=", secret, ""));
@@ -34,7 +34,7 @@ pub(crate) fn mask_error(mut error: String) -> String {
     error
 }
 
-/// The password in `user:password@host`, with or without a scheme. People do not encode it, so it ends at the last `@`.
+/// The password in `user:password@host`, with or without a scheme. People do not percent-encode it, so it ends at the last `@`.
 fn secret_of_login(text: &str) -> Option<&str> {
     let (before, host) = text.rsplit_once('@')?;
     let (scheme, login) = before.split_once("://").unwrap_or(("", before));
@@ -46,7 +46,7 @@ fn secret_of_login(text: &str) -> Option<&str> {
             .all(|unit| "nuµmsh".contains(unit));
     let is_other =
         is_quantity || host.starts_with("sha256:") || login.ends_with(".yaml") || login.ends_with(".yml");
-    // A parser that knows the store has been here before.
+    // A text with a mask was already handled by a parser that knows the store.
     if is_other || text.contains(&format!("{MASK}@")) {
         return None;
     }
@@ -64,7 +64,7 @@ pub fn named_secrets(text: &str) -> Vec<&str> {
     named.map(|(_, after)| secret_value(after)).collect()
 }
 
-/// `secrets` are slices of `text`, and may overlap.
+/// Masks `secrets`, which are slices of `text`, and may overlap.
 pub fn replaced(text: &str, mut secrets: Vec<&str>) -> String {
     secrets.retain(|secret| !secret.is_empty());
     secrets.sort_by_key(|secret| secret.as_ptr());
@@ -97,7 +97,7 @@ pub fn is_secret(name: &str) -> bool {
     name.ends_with("password") || others.contains(&name.as_str())
 }
 
-/// A secret value ends only where another parameter begins.
+/// The secret value at the start of `text`. It ends only where another parameter begins.
 pub fn secret_value(text: &str) -> &str {
     let mut ends = text.match_indices('&').map(|(at, _)| at);
     let end = ends.find(|at| begins_with_parameter(&text[at + 1..]));

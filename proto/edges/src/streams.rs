@@ -20,10 +20,10 @@ const ENVIRONMENT: u8 = 5;
 
 /// The most characters in a line of a message, which may quote a value of any length.
 const LINE_CHARS_MAX: usize = 2000;
-/// Of a longer message, only the first lines and the last one are shown.
+/// Size limit of a message. Above it, only the first lines and the last line are shown.
 const MESSAGE_BYTES_MAX: usize = 32 << 10;
 
-/// How long to wait for room in a stream that does not block.
+/// How long to wait for room in a non-blocking stream.
 const RETRY_DELAY: Duration = Duration::from_millis(2);
 
 /// The first failure of standard output.
@@ -43,7 +43,7 @@ pub fn say(message: impl Display) {
     say_whole(brief(&message.to_string()));
 }
 
-/// The same for a document that a program reads, which must not be shortened.
+/// Like [`say()`], for a document that a program reads, which must not be shortened.
 pub fn say_whole(document: impl Display) {
     let text = for_terminal(&format!("{document}\n"), Colours::Escaped);
     let _ = Blocking(io::stderr().lock()).write_all(text.as_bytes());
@@ -57,7 +57,7 @@ pub(crate) fn brief(message: &str) -> String {
             Colours::Escaped,
         )
     };
-    // Other messages may have a command that is to be copied.
+    // Only errors are masked: other messages may contain a command for the user to copy.
     let masked = message
         .starts_with("error")
         .then(|| mask_error(message.to_owned()));
@@ -81,7 +81,7 @@ pub fn print(text: impl AsRef<str>) {
     remember(write(for_terminal(text.as_ref(), Colours::Escaped).as_bytes()));
 }
 
-/// The same for a text that may have our own colours.
+/// Like [`print()`], for a text that may have our own colours.
 pub fn print_coloured(text: impl AsRef<str>) {
     remember(write(for_terminal(text.as_ref(), Colours::Kept).as_bytes()));
 }

@@ -39,9 +39,9 @@ pub fn printable_lines(text: &str) -> String {
 /// Whether the control sequences for colours stay in a text.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Colours {
-    /// They are ours: the text between them has been through [`printable`].
+    /// The sequences are our own: the text between them has been through [`printable`].
     Kept,
-    /// They are shown like any other control sequence.
+    /// The sequences are shown like any other control sequence.
     Escaped,
 }
 
@@ -76,7 +76,7 @@ fn is_colour(text: &str) -> bool {
     })
 }
 
-/// Such as `::error::text` on GitHub. An IPv6 address has `::` only once.
+/// Whether the text is a GitHub workflow command, such as `::error::text`. An IPv6 address has `::` only once.
 fn is_workflow_command(text: &str) -> bool {
     let line = text.lines().next().unwrap_or_default();
     line.strip_prefix("::")

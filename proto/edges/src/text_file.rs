@@ -67,7 +67,7 @@ fn invalid_text(error: &FromUtf8Error) -> io::Error {
 /// a file that ends within a character still does.
 pub struct Utf8Reader<R> {
     input: R,
-    /// `None` before the first read.
+    /// The detected encoding; `None` before the first read.
     encoding: Option<Encoding>,
     /// UTF-16 that is not converted yet: less than a character.
     partial: Vec<u8>,
@@ -253,7 +253,7 @@ mod tests {
             }
         }
         assert_eq!(all_of(reader(&b"a\rb\r\n\r\r\nc\n\r"[..])), b"a\nb\n\n\nc\n\n");
-        // More than a piece.
+        // Longer than `PIECE_BYTES`.
         let long = TEXT.repeat(2000);
         for bytes in encodings(&long) {
             assert!(all_of(reader(&bytes[..])) == long.as_bytes(), "{:?}", &bytes[..4]);

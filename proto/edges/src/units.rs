@@ -4,9 +4,9 @@
 
 use std::time::Duration;
 
-/// What errors call a duration.
+/// How errors describe the syntax of a duration.
 pub const DURATION_FORM: &str = "a duration such as 30s, 500ms or 2m";
-/// What errors call a rate of bytes.
+/// How errors describe the syntax of a byte rate.
 pub const BYTE_RATE_FORM: &str = "bytes a second such as 64KB/s or 1MB/s";
 const BYTES_FORM: &str = "a number of bytes such as 256, 4KiB or 1MiB";
 
@@ -121,7 +121,7 @@ pub fn count(text: &str) -> Result<u64, String> {
     count_in_parts(text, 1).map_err(|reason| format!("`{text}` {reason}"))
 }
 
-/// Parses a count as an exact number of its `parts`: `2.5` is 2500 thousandths. An error is a reason, to follow the text.
+/// Parses a count exactly, in units of 1/`parts`: `2.5` is 2500 thousandths. An error is a phrase to print after the quoted text.
 pub fn count_in_parts(text: &str, parts: u64) -> Result<u64, &'static str> {
     let (number, unit) = Decimal::split(text).ok_or(NO_NUMBER)?;
     let factor = match unit {
@@ -133,7 +133,7 @@ pub fn count_in_parts(text: &str, parts: u64) -> Result<u64, &'static str> {
     number.exact(factor * u128::from(parts))
 }
 
-/// The error for a text that does not have a form, such as [`DURATION_FORM`].
+/// The error for a text that does not have the expected form, such as [`DURATION_FORM`].
 pub fn not_in_form(text: &str, form: &str) -> String {
     if !text.is_empty() && text.chars().all(|c| c.is_ascii_digit() || c == '.') {
         return format!("`{text}` has no unit, expected {form}");
@@ -179,7 +179,7 @@ impl Decimal {
 mod tests {
     use super::*;
 
-    /// `refused` has a part of each error.
+    /// Checks a parser. `read` pairs inputs with their values, and `refused` pairs inputs with a part of their error.
     #[track_caller]
     fn check(parse: impl Fn(&str) -> Result<u64, String>, read: &[(&str, u64)], refused: &[(&str, &str)]) {
         for (text, value) in read {

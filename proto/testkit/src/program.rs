@@ -22,7 +22,7 @@ impl Program {
     pub fn new(main: fn(&[&str])) -> Program {
         if env::var_os(MARKER).is_some() {
             let arguments: Vec<String> = env::args().skip_while(|word| word != "--").skip(1).collect();
-            // On another thread, because that of the test may be inside an asynchronous runtime.
+            // On another thread, because the test's thread may be inside an asynchronous runtime.
             let ended =
                 thread::spawn(move || main(&arguments.iter().map(String::as_str).collect::<Vec<_>>())).join();
             process::exit(i32::from(ended.is_err()));
@@ -45,7 +45,7 @@ impl Program {
         }
     }
 
-    /// The command that starts it with these arguments.
+    /// The command that starts the program with these arguments.
     pub fn command(&self, arguments: &[&str]) -> Command {
         let mut command = Command::new(&self.words[0]);
         command.args(&self.words[1..]).args(arguments).env(MARKER, "1");

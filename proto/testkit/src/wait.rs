@@ -4,7 +4,7 @@ use std::fmt::Debug;
 use std::thread;
 use std::time::{Duration, Instant};
 
-/// Nothing that a test waits for takes so long, however busy the machine is.
+/// Timeout of a wait. Nothing that a test waits for takes so long, however busy the machine is.
 const LIMIT: Duration = Duration::from_secs(60);
 const PAUSE: Duration = Duration::from_millis(20);
 

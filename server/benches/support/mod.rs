@@ -1,4 +1,4 @@
-//! What the benches of clusters in memory share: the cluster of our own cores, and the clock around its work.
+//! What the benches of clusters in memory share: the cluster of our own cores, and the measurement of its work.
 
 pub(crate) mod trio;
 
@@ -10,7 +10,7 @@ use criterion::Bencher;
 pub(crate) trait Cluster {
     /// How many entries one unit of the work appends.
     fn entries(&self) -> u64;
-    /// One unit of the work. Kept out of line, so that a profiler can tell it from what surrounds it.
+    /// One unit of the work. Not inlined, so that a profiler can measure it separately.
     fn work(&mut self);
     /// Panics unless all of the work so far was done.
     fn check(&mut self);

@@ -8,23 +8,23 @@ use server::raft::{Config, Core, Message, NodeId, Output, Recovered, RoleKind};
 
 use super::Cluster;
 
-/// What every proposal carries. Cloning it copies nothing.
+/// The payload of every proposal. Cloning it copies nothing.
 pub(crate) const PAYLOAD: Bytes = Bytes::from_static(&[0x5a; 256]);
 
 /// What a unit of the work is.
 #[derive(Clone, Copy)]
 pub(crate) enum Work {
-    /// So many commands, proposed in one turn, until the leader has applied them. The followers hear of the commit with
-    /// whatever they are sent next.
+    /// This many commands, proposed in one turn, until the leader has applied them. The followers learn of the commit with the next
+    /// message.
     Propose(u64),
-    /// The same until all three have applied them: a heartbeat tells the followers of the commit.
+    /// Like `Propose`, until all three nodes have applied the commands: a heartbeat tells the followers of the commit.
     ProposeToAll(u64),
     /// A read round asked for on this node, until it is confirmed.
     Read(usize),
 }
 
 impl Work {
-    /// How many entries it appends.
+    /// How many entries one unit appends.
     pub(crate) fn entries(self) -> u64 {
         match self {
             Work::Propose(batch) | Work::ProposeToAll(batch) => batch,
@@ -91,8 +91,7 @@ impl Trio {
         self.settle(0);
     }
 
-    /// Something happened to one of them: lets every message arrive and every disk finish. Who has messages takes all of
-    /// them before its turn.
+    /// After an event on node `at`, delivers all messages and completes all disk writes. A node receives all its messages before its turn.
     fn settle(&mut self, at: usize) {
         self.turn(at);
         while let Some(to) = self.inboxes.iter().position(|inbox| !inbox.is_empty()) {

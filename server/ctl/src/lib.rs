@@ -1,7 +1,7 @@
 //! Internal: `server ctl`, which inspects and changes a running cluster and finds the leader by itself. Everything here may
 //! change with any release.
 //!
-//! It is apart from `server` so that a release build need not optimise it. The public modules are what the two share.
+//! This package is separate from `server` so that a release build need not optimise it. The public modules are what the two share.
 //!
 //! Exit codes: 0 done, 1 the cluster refused or timed out, or `status` found a problem, 2 bad flags, 5 no node was
 //! reachable, or a backup could not be written.
@@ -38,7 +38,7 @@ use support::Files;
 /// An index in the log.
 type Index = u64;
 
-/// Delay between the attempts of `status`. With `--wait`, a member may lack what was committed since the previous one.
+/// Delay between the attempts of `status`. With `--wait`, a member may lack what was committed since the previous attempt.
 const STATUS_RETRY_DELAY: Duration = Duration::from_millis(500);
 /// Writes may fail for this long before `status` reports it: disks stall, and a leader with a full disk transfers
 /// leadership.
@@ -128,7 +128,7 @@ enum Member {
     Add {
         /// Name of the node.
         node: String,
-        /// Address at which peers and clients reach it.
+        /// Address at which peers and clients reach the node.
         address: PeerAddress,
         #[command(flatten)]
         only: Precondition,
@@ -140,12 +140,12 @@ enum Member {
         #[command(flatten)]
         only: Precondition,
     },
-    /// Change the address of a node, if the node responds there. A node that restarts at a new address reports it by
-    /// itself; use this for addresses that it does not know, such as those of proxies.
+    /// Change the address of a node, if the node responds there. A node that restarts at a new address reports it by itself; use this
+    /// for addresses that it does not know, such as proxy addresses.
     Update {
         /// Name of the node.
         node: String,
-        /// Address at which peers and clients reach it.
+        /// Address at which peers and clients reach the node.
         address: PeerAddress,
         /// Change the address without a response: the node is down, or the address does not work from here.
         #[arg(long)]

@@ -9,7 +9,7 @@ pub enum Severity {
     Contradiction,
     /// The cluster may not survive the restart of a node. `status --wait` fails.
     Unready,
-    /// `status` only shows it.
+    /// `status` only shows the problem.
     Warning,
 }
 
@@ -34,9 +34,9 @@ impl Severity {
 /// A problem of a node.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Problem {
-    /// What it means for the cluster.
+    /// What the problem means for the cluster.
     pub severity: Severity,
-    /// Continues the name of the node.
+    /// The description, a phrase to print after the name of the node.
     pub text: String,
 }
 

@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 
 use super::health::{Health, NodeStatuses};
 
-/// A table of all nodes, followed by their problems and those of the cluster.
+/// A table of all nodes, followed by their problems and the cluster's problems.
 pub(super) fn status(health: &Health) -> String {
     let titles = [
         "NODE", "ADDRESS", "ROLE", "MEMBER", "TERM", "LEADER", "COMMIT", "APPLIED", "LOG", "SNAPSHOT",

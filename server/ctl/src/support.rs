@@ -31,7 +31,7 @@ pub trait Files {
 /// What a backup holds.
 #[derive(Debug)]
 pub struct BackupContents {
-    /// Index of the last entry that it includes.
+    /// Index of the last entry that the backup includes.
     pub last_index: u64,
     /// Term of that entry.
     pub last_term: u64,

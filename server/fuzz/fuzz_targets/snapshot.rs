@@ -1,5 +1,5 @@
-//! Whatever stands in the file of a snapshot, it is read as what was written or set aside. The first byte says where the
-//! input goes: over a real snapshot from some place on, or in its stead; the checksums would keep anything else out.
+//! A snapshot file with arbitrary content is either read as it was written, or set aside. The first byte of the input says whether the
+//! rest overwrites a real snapshot from some offset on, or replaces it; the checksums would reject any other input.
 #![no_main]
 #![allow(dead_code)]
 
@@ -19,7 +19,7 @@ use wal_support::{DiskState, MemDisk};
 
 const DIR: &str = "/snapshots";
 
-/// A disk with one snapshot on it, the name of its file, and the digest of what is in there.
+/// A disk with one snapshot on it, the name of its file, and the digest of its state.
 fn real() -> &'static (DiskState, PathBuf, u64) {
     static REAL: OnceLock<(DiskState, PathBuf, u64)> = OnceLock::new();
     REAL.get_or_init(|| {
@@ -60,7 +60,7 @@ fuzz_target!(|data: &[u8]| {
     let (_, found) = SnapshotDir::open(Arc::new(disk), Path::new(DIR)).expect("the disk works");
     assert_eq!(found.newest.is_some(), found.damaged.is_empty());
     if let Some((_, store)) = found.newest {
-        // Nothing but the very bytes that were written passes, or another whole snapshot.
+        // Only the original bytes are accepted, or another valid snapshot.
         assert!(*place == 255 || store.digest() == *digest);
     }
 });

@@ -1,5 +1,5 @@
-//! Whatever stands in the files of a log, opening it ends with a log or an error. The first byte says where the input
-//! goes: over a real log from some place on, or in its stead.
+//! Opening a log with arbitrary content returns a log or an error. The first byte of the input says whether the rest overwrites a real
+//! log from some offset on, or replaces it.
 #![no_main]
 #![allow(dead_code)]
 

@@ -1,4 +1,4 @@
-//! Whatever a peer sends becomes checked messages or a refusal.
+//! Arbitrary bytes from a peer decode to validated messages or to an error.
 #![no_main]
 
 use libfuzzer_sys::fuzz_target;

@@ -89,7 +89,7 @@ pub trait DiskLock: Send {}
 /// Why a lock was not taken.
 #[derive(Debug, thiserror::Error)]
 pub enum LockError {
-    /// Another process holds it.
+    /// Another process holds the lock.
     #[error("held by {holder}")]
     Held {
         /// The holder's note in the lock file, if there is one.

@@ -6,8 +6,7 @@ use std::path::Path;
 
 use super::{Disk, DiskFile, DiskLock, LockError, OsDisk, OsFile, OsLock};
 
-/// The disk of this machine without any way to write to it: files are opened for reading only, so it also reads what is
-/// mounted that way.
+/// The disk of this machine without any way to write to it: files are opened for reading only, so it also reads read-only mounts.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct ReadOnlyDisk;
 
@@ -44,7 +43,8 @@ impl Disk for ReadOnlyDisk {
         refused()
     }
 
-    /// Leaves no note of who has the lock. A lock whose file is missing is taken by nobody: whoever takes it makes the file.
+    /// Does not record the holder in the lock file. If the file is missing, nobody holds the lock, because a writer creates the file to
+    /// lock it.
     fn lock(&self, path: &Path) -> Result<Box<dyn DiskLock>, LockError> {
         match File::open(path) {
             Ok(file) => Ok(Box::new(OsLock::take(file)?)),

@@ -189,7 +189,7 @@ impl Disk for FaultyDisk {
 struct FaultyFile {
     open: Arc<OpenFile>,
     shared: Arc<Shared>,
-    /// Its last sync has failed, and nothing was written since.
+    /// The last sync of the file has failed, and nothing was written since.
     has_failed: AtomicBool,
 }
 

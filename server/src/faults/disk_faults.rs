@@ -92,7 +92,7 @@ impl ActiveFaults {
         (state.trouble, counts)
     }
 
-    /// Must be called before a sync of `bytes`. After an error they must be dropped, and counted with
+    /// Must be called before a sync of `bytes`. After an error these bytes must be dropped, and counted with
     /// [`ActiveFaults::record_dropped`].
     pub(super) fn before_sync(&self, bytes: u64) -> io::Result<()> {
         let mut state = self.lock();

@@ -1,4 +1,4 @@
-//! The files of a real disk, and what a power cut makes of them.
+//! The files of a real disk, and the effect of a power cut on them.
 
 use std::io;
 use std::path::Path;

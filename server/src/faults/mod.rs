@@ -11,10 +11,9 @@
 //!
 //! # The disk
 //!
-//! It wraps the real disk ([`crate::disk`]) for the log and the snapshots. Until a file is synced it remembers the data
-//! that each write replaced, and until a directory is synced the files that its names referred to. So it can revert
-//! everything that a power cut may lose. It is never safer than a real disk, and never does anything that POSIX rules
-//! out:
+//! The faulty disk wraps the real disk ([`crate::disk`]) for the log and the snapshots. Until a file is synced it remembers the data
+//! that each write replaced, and until a directory is synced the files that its names referred to. So it can revert everything that a
+//! power cut may lose. It is never safer than a real disk, and never does anything that POSIX rules out:
 //!
 //! * **power cut**: all unsynced data is lost or, with torn writes, some unsynced sectors and the latest changes of
 //!   names. If a sync follows soon, the power fails between a write and its sync.
@@ -34,7 +33,7 @@
 //!
 //! # The clock
 //!
-//! See [`crate::clock`] for its uses. It starts without faults.
+//! See [`crate::clock`] for its uses. The clock starts without faults.
 
 mod clock;
 mod control;
@@ -83,9 +82,9 @@ pub enum Command {
     Disk(DiskFaults),
     /// Adjusts the clock.
     Clock {
-        /// Milliseconds to add to its time; negative for back.
+        /// Milliseconds to add to the clock's time; negative for back.
         by_ms: i64,
-        /// Its speed relative to the machine's clock: 0.1 is 10 % faster, -0.5 is half as fast.
+        /// The clock's speed relative to the machine's clock: 0.1 is 10 % faster, -0.5 is half as fast.
         drift: f64,
     },
     /// Removes all clock faults.

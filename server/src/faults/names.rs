@@ -1,4 +1,4 @@
-//! The names of files, and what a power cut would undo of them.
+//! The names of files, and the changes to them that a power cut would undo.
 
 use std::collections::BTreeMap;
 use std::mem;

@@ -6,7 +6,7 @@ use rand_chacha::ChaCha8Rng;
 /// What survives a power cut. By default nothing does.
 #[derive(Default)]
 pub struct Survival<'a> {
-    /// Of torn writes: the probability that a sector survives, and what decides it.
+    /// With torn writes: the probability that a sector survives, and the random number generator.
     torn: Option<(f64, &'a mut ChaCha8Rng)>,
 }
 

@@ -41,7 +41,7 @@ pub struct Unsynced {
 struct ReplacedSectors {
     write: u64,
     sectors: Range<u64>,
-    /// Their data. Zeros at its end may be missing.
+    /// The previous data of the sectors. Trailing zeros may be missing.
     old: Vec<u8>,
 }
 
@@ -67,7 +67,7 @@ impl Unsynced {
         }
     }
 
-    /// Records a write to these [`whole_sectors`], and their data before. Zeros at its end may be left out.
+    /// Records a write to these [`whole_sectors`], and their previous data, whose trailing zeros may be left out.
     pub fn record_write(&mut self, sectors: Range<u64>, old: Vec<u8>) {
         let write = self.next_write;
         self.replaced.push_back(ReplacedSectors { write, sectors, old });

@@ -76,7 +76,7 @@ impl AdminHandler {
         }
     }
 
-    /// The message of a caller who may send it, and the time at which the node gives up on the call.
+    /// Authorises a call. Returns its message, and the time at which the node gives up on it.
     fn admit<T>(&self, request: Request<T>) -> Result<(T, Option<Instant>), Status> {
         self.access.check(&request)?;
         let deadline = deadline::of(request.metadata());

@@ -115,7 +115,7 @@ impl Stream {
         }
         // Everything that was submitted has its result by now, so an operation without one was not executed.
         if let Some(Err(status)) = end {
-            // A disconnected client does not receive it.
+            // A disconnected client does not receive the status.
             let _ = responses.send(Err(status)).await;
         }
     }

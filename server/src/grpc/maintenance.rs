@@ -174,7 +174,7 @@ impl Source {
                 .await
                 .map_err(failure_status)?
             {
-                // It was started before this backup; take another one.
+                // That snapshot was started before this backup; take another one.
                 AdminDone::Snapshot { last, .. } if last.index < index => {}
                 AdminDone::Snapshot { .. } => break,
                 other => return Err(unexpected(&other)),

@@ -1,5 +1,5 @@
-//! The gRPC services for clients: they validate requests, pass them to the node, and translate its results and errors
-//! into the terms of the `.proto` files. What a node reports about itself is in these terms already. Stateless.
+//! The gRPC services for clients: they validate requests, pass them to the node, and translate its results and errors into the types of
+//! the `.proto` files. What a node reports about itself has these types already. Stateless.
 
 mod admin;
 mod batch;

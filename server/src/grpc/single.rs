@@ -20,9 +20,9 @@ const SHOWN_CHARS_MAX: usize = 100;
 
 /// A request that takes one read or one write of the node.
 pub trait UnaryRequest: Message + Default {
-    /// Its response.
+    /// The type of the response.
     type Response: Message;
-    /// How it is counted.
+    /// The kind of operation, for the metrics.
     const OPERATION: Operation;
 
     /// The request to the node, and the key if the response may have to name it. An error if the request is invalid.
@@ -39,7 +39,7 @@ pub trait UnaryRequest: Message + Default {
 /// A call that waits for the node. If it is dropped, it counts as unknown.
 pub(crate) struct PendingCall {
     guard: RequestGuard,
-    /// Empty unless the response may have to name it.
+    /// The key; empty unless the response may have to name it.
     key: String,
     is_write: bool,
 }

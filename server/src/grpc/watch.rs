@@ -154,7 +154,7 @@ impl Watch {
             let message = self.more().await;
             let ends = message.is_err();
             let empty = message.as_ref().is_ok_and(|message| message.events.is_empty());
-            // No message only because other keys have changed.
+            // Send no message if only other keys have changed.
             if empty && Instant::now() < progress_at {
                 continue;
             }

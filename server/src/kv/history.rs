@@ -6,9 +6,9 @@ use bytes::Bytes;
 
 use crate::raft::Index;
 
-/// Most events kept,
+/// Most events kept.
 const EVENTS_MAX: usize = 64 << 10;
-/// and most bytes of events.
+/// Most bytes of events kept.
 const EVENT_BYTES_MAX: usize = 16 << 20;
 /// Most digests kept.
 const DIGESTS_MAX: usize = 64 << 10;

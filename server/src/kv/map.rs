@@ -113,7 +113,7 @@ impl Map {
         overlay.is_empty()
     }
 
-    /// Both maps, unless the first one is frozen.
+    /// The main map and the overlay, unless the main map is frozen.
     #[allow(clippy::type_complexity)]
     fn both_unless_frozen(
         &mut self,

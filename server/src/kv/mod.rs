@@ -6,11 +6,11 @@
 //!
 //! # Limits
 //!
-//! [`DELETION_ENTRIES`], `FORGOTTEN_PER_ENTRY`, [`SESSIONS_MAX`], [`SEQUENCES_AHEAD_MAX`] and [`REPLY_BYTES_MAX`] are part of the
-//! meaning of the log: with another value, a node derives another state from the same entries. A release must not change them,
-//! since two releases may run in one cluster. A new value would need a log entry of its own that announces it, written once all
-//! members understand it and valid from there on, and snapshots would have to record it. The history in
-//! `tests/formats/v2/meanings.txt` reaches every limit and must always give the same digests.
+//! [`DELETION_ENTRIES`], `TOMBSTONES_PURGED_PER_ENTRY`, [`SESSIONS_MAX`], [`SEQUENCES_AHEAD_MAX`] and [`REPLY_BYTES_MAX`] are part of
+//! the meaning of the log: with another value, a node derives another state from the same entries. A release must not change them,
+//! since two releases may run in one cluster. A new value would need a log entry of its own that announces it, written once all members
+//! understand it and valid from there on, and snapshots would have to record it. The history in `tests/formats/v2/meanings.txt` reaches
+//! every limit and must always give the same digests.
 
 mod history;
 mod map;
@@ -99,7 +99,7 @@ pub enum Reply {
     SequenceTooFar,
 }
 
-/// The outcome of a command, or that of the first attempt if this one is a retry.
+/// The outcome of a command. A retry gets the outcome of the first attempt.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Applied {
     /// The entry that executed the command.

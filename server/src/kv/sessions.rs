@@ -31,7 +31,7 @@ pub(super) struct Sessions {
 /// An open session.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Session {
-    /// Index of the last entry that used it.
+    /// Index of the last entry that used the session.
     pub(crate) used_at: Index,
     /// The client has acknowledged the replies up to this sequence number.
     pub(crate) acknowledged: u64,
@@ -40,7 +40,7 @@ pub struct Session {
 }
 
 impl Session {
-    /// Bytes of the values in its replies.
+    /// Bytes of the values in the session's replies.
     fn reply_bytes(&self) -> usize {
         let bytes = |(_, reply): &(Index, Reply)| match reply {
             Reply::NotSwapped(version) => version.value.as_ref().map_or(0, |value| value.len()),
@@ -53,11 +53,11 @@ impl Session {
 /// How to handle a command with a session stamp.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Verdict {
-    /// New: execute it and remember the reply.
+    /// A new command: execute it and remember the reply.
     New,
     /// A retry: return this reply, from this entry.
     Done(Index, Reply),
-    /// Do not execute it: return this reply.
+    /// Do not execute the command: return this reply.
     Refused(Reply),
 }
 

@@ -1,4 +1,4 @@
-//! Whether one state can have come from another. A snapshot has no log that could be compared.
+//! Detects whether two states come from diverged logs. A snapshot has no log that could be compared.
 
 use super::{DELETION_ENTRIES, Store};
 use crate::raft::Index;
@@ -17,7 +17,7 @@ impl Store {
             while later_keys.next_if(|(other, _)| *other < key).is_some() {}
             let is_explained = match later_keys.next_if(|(other, _)| *other == key) {
                 Some((_, now)) => now.index > earlier.applied || now == version,
-                // Its tombstone may be purged.
+                // The key's tombstone may have been purged.
                 None => {
                     let deleted = version
                         .value

@@ -20,10 +20,10 @@ impl PendingRequest for Reply {
 pub(crate) enum Admin {
     Change {
         change: MemberChange,
-        /// Only if this is the index of the newest configuration.
+        /// Make the change only if this is the index of the newest configuration.
         expected: Option<Index>,
     },
-    /// To the given node, or to the best candidate.
+    /// Transfers leadership to the given node, or to the best candidate.
     Transfer {
         name: Option<String>,
     },

@@ -350,7 +350,7 @@ impl Bootstrap for InitialMembers<'_> {
     fn cluster_id(&self) -> u64 {
         match self.members.cluster_id() {
             0 => random().max(1),
-            // A snapshot of the first release lacks it.
+            // A snapshot of the first release lacks the cluster ID.
             known => known,
         }
     }

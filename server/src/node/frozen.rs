@@ -14,7 +14,7 @@ pub(crate) struct FrozenState {
     pub(crate) meta: SnapshotMeta,
 }
 
-/// The copy that is in use, and who waits for one.
+/// The frozen copy that is in use, and the backups that wait for a copy.
 #[derive(Default)]
 pub(super) struct FrozenCopies {
     pub(super) waiting: Vec<oneshot::Sender<Arc<FrozenState>>>,
@@ -22,7 +22,7 @@ pub(super) struct FrozenCopies {
 }
 
 impl Driver {
-    /// Takes back a copy that is no longer used, and serves those who wait, once a current one can be had.
+    /// Thaws a copy that is no longer used, and answers the waiting backups once a current copy is available.
     pub(super) fn lend_frozen_state(&mut self) {
         let copies = &mut self.frozen_copies;
         let in_use = copies.lent.as_ref().and_then(Weak::upgrade);

@@ -11,8 +11,9 @@ use crate::identity::format_id;
 use crate::raft::{NodeId, Position, Term};
 use crate::transport::{DataLoss, leader_of};
 
-/// An older copy trusts its leader once the peer that has recognised the copy follows it too, or after this long. The leader
-/// may be another older copy, elected with this one's vote, and would send it "everything" before it is recognised itself.
+/// A node that runs on an older copy of its data trusts its leader once the witness (the peer that detected the copy) follows the same
+/// leader, or after this timeout. The leader may run on an older copy too, elected with this node's vote, and would complete the
+/// recovery with incomplete data before it is detected itself.
 const WITNESS_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The state last reported to the transport and the log.
@@ -22,7 +23,7 @@ pub(super) struct IdentityState {
     recovering: bool,
     /// How far this node's log may lack entries, as last logged.
     suspect: Option<Position>,
-    /// The leader of the peer that has recognised this node as an older copy, until that is this node's leader too.
+    /// The leader that the witness follows, until this node follows it too. See [`WITNESS_TIMEOUT`].
     leader_of_witness: Option<watch::Receiver<Option<(NodeId, Term)>>>,
 }
 
@@ -92,7 +93,7 @@ impl Driver {
         }
     }
 
-    /// Ends that delay once the witness follows the same leader.
+    /// Ends the delay of the recovery once the witness follows the same leader.
     pub(super) fn check_witness(&mut self) {
         let core = self.replica.core();
         let own = core.leader().map(|leader| (leader, core.term()));
@@ -102,7 +103,7 @@ impl Driver {
         }
     }
 
-    /// Handles the refusal of this process as the second one of its node: the first one gets data that this one lacks.
+    /// Handles a peer's refusal of this process as a duplicate of its node: the other process receives data that this one lacks.
     pub(super) fn on_refused(&mut self, by: &str) {
         self.forget_promises(&format!(
             "{by} refuses this process while another one of the same name runs"

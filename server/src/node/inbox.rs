@@ -10,8 +10,7 @@ use crate::raft::IoSeq;
 use crate::transport::LinkEvent;
 use crate::wal::WalError;
 
-/// Events of each kind that one turn takes, at most, before anything is sent or written. Of requests, operations are
-/// counted.
+/// Events of each kind that one turn takes, at most, before anything is sent or written. A request counts by its number of operations.
 const TURN_EVENTS_MAX: usize = 1024;
 
 /// The queues of the node's task.
@@ -50,7 +49,7 @@ impl Inbox {
     pub(super) async fn wait(&mut self, ticks: &mut Ticks, turn_by: Option<Instant>) -> bool {
         tokio::select! {
             biased;
-            // First, so that other events cannot delay the protocol's timers. At most one tick is due in
+            // Ticks come first, so that other events cannot delay the protocol's timers. At most one tick is due in
             // [`TICK`](crate::clock::TICK).
             () = ticks.next() => return true,
             event = self.durable.recv() => {
@@ -59,7 +58,7 @@ impl Inbox {
             event = self.control.recv() => self.first_control = event,
             _ = self.links.recv_many(&mut self.links_taken, TURN_EVENTS_MAX) => {}
             () = tokio::time::sleep_until(turn_by.unwrap_or_else(Instant::now)), if turn_by.is_some() => {}
-            // Only one: `take_requests` takes the rest and counts their operations.
+            // Only one request: `take_requests` takes the rest and counts their operations.
             _ = self.requests.recv_many(&mut self.requests_taken, 1) => {}
         }
         false

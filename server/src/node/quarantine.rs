@@ -34,13 +34,13 @@ impl Driver {
         self.admit(peer, found.map(|found| found.to_string()))
     }
 
-    /// The same for the offer of a snapshot that ends at `last`.
+    /// Like [`Self::admit_request`], for the offer of a snapshot that ends at `last`.
     pub(super) fn admit_offer(&mut self, peer: NodeId, term: Term, last: Position) -> Result<(), Status> {
         let found = self.replica.core().contradiction_at(term, last);
         self.admit(peer, found.map(|found| found.to_string()))
     }
 
-    /// The same for the state in a snapshot, before it replaces the one on disk.
+    /// Like [`Self::admit_request`], for the state in a snapshot, before it replaces the one on disk.
     pub(super) fn admit_state(&mut self, peer: NodeId, state: &Store) -> Result<(), Status> {
         let found = self.replica.store().divergence(state).map(|index| {
             let last = state.applied();

@@ -126,7 +126,7 @@ pub(crate) enum Responder {
     Batch {
         id: u64,
         results: mpsc::UnboundedSender<(u64, Result<Answer<ResultValue>, Failure>)>,
-        /// If the caller can give up a single request: it does so by dropping the other end.
+        /// Set if the caller can cancel a single request, which it does by dropping the `Arc`.
         interest: Option<Weak<()>>,
     },
 }
@@ -166,9 +166,9 @@ pub(crate) struct Answer<T> {
 /// The result of a write or a read.
 #[derive(Debug, Clone)]
 pub enum ResultValue {
-    /// Of a write.
+    /// The result of a write.
     Applied(Applied),
-    /// Of a read.
+    /// The result of a read.
     Found(Found),
 }
 
@@ -213,9 +213,9 @@ pub struct Found {
 /// What a [`Query`] has found.
 #[derive(Debug, Clone)]
 pub enum Read {
-    /// For one key.
+    /// The value of one key.
     Key(Versioned),
-    /// For a range.
+    /// A page of a range.
     Range(Scanned),
 }
 
@@ -251,7 +251,7 @@ pub enum Failure {
     Interrupted,
     /// The deadline has passed. The outcome is unknown if execution had begun.
     DeadlineExceeded {
-        /// Whether it had.
+        /// Whether execution had begun.
         begun: bool,
     },
     /// Not executed: the state of the cluster does not allow it.

@@ -13,9 +13,9 @@ const CHANGES_MAX: usize = 4096;
 /// The state of a node from some moment on.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct RoleChange {
-    /// Consecutive, from 1.
+    /// The number of the change: consecutive, from 1.
     pub(crate) sequence: u64,
-    /// On the machine's monotonic clock.
+    /// The time of the change, on the machine's monotonic clock.
     pub(crate) time_ns: u64,
     pub(crate) term: Term,
     pub(crate) role: RoleKind,

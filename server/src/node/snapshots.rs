@@ -137,7 +137,7 @@ impl Driver {
                 bytes: stored.bytes,
             }));
         }
-        // The leader may have sent a later one meanwhile.
+        // The leader may have sent a later snapshot meanwhile.
         if self.replica.newest_snapshot() == stored.meta.last {
             self.snapshots.newest = Some(stored);
         }

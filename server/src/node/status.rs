@@ -1,4 +1,4 @@
-//! What a node reports about itself, in the terms of the `.proto` files.
+//! What a node reports about itself, as messages of the `.proto` files.
 
 use proto::raft::{
     ClusterMember, DumpStateResponse, DumpedMember, GetClusterStatusResponse, GetMembershipResponse,
@@ -63,7 +63,7 @@ impl Driver {
         }
     }
 
-    /// One for each address of another node.
+    /// A status for each address of another node.
     fn peers(&self) -> Vec<PeerStatus> {
         let (core, members) = (self.replica.core(), &self.parts.members);
         let configuration = core.configuration().map(|(_, known)| &**known);

@@ -11,7 +11,7 @@ use crate::clock::{Clock, TICK, next_tick};
 /// A timer for the ticks. The first one is due at once.
 pub(super) struct Ticks {
     clock: Arc<dyn Clock>,
-    /// When the next tick is due, on that clock.
+    /// When the next tick is due, on `clock`.
     due: Duration,
     sleep: Pin<Box<Sleep>>,
 }

@@ -18,7 +18,7 @@ pub enum Change {
     AddLearner {
         /// Name of the node.
         name: Arc<str>,
-        /// Where other nodes reach it.
+        /// Where other nodes reach the node.
         address: Arc<str>,
     },
     /// Makes a learner a voter, if it has caught up.
@@ -29,7 +29,7 @@ pub enum Change {
     Move {
         /// The member.
         node: NodeId,
-        /// Its new address.
+        /// The member's new address.
         address: Arc<str>,
     },
 }
@@ -58,7 +58,7 @@ pub enum ChangeRefused {
     AlreadyAVoter,
     /// A node with this name was removed earlier.
     WasRemoved,
-    /// The name has the same id as that of another member.
+    /// The name has the same id as another member's name.
     SameNumber,
     /// The node is the only voter.
     LastVoter,
@@ -68,7 +68,7 @@ pub enum ChangeRefused {
     SameAddress,
     /// The learner lacks this many entries.
     Behind(u64),
-    /// The new voters would have no majority without these, which do not respond or have not caught up.
+    /// The new voters would have no majority without these nodes, which do not respond or have not caught up.
     NoMajority(Vec<Arc<str>>),
 }
 

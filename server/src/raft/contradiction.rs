@@ -10,7 +10,7 @@ use super::core::Core;
 use super::message::Message;
 use super::types::{Position, Term};
 
-/// How the log of a leader differs from that of this node. The text continues the name of the leader.
+/// How the log of a leader differs from this node's log. The text is a phrase to print after the name of the leader.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum Contradiction {
     /// No log can contain both entries.
@@ -29,7 +29,7 @@ pub(crate) enum Contradiction {
 pub(crate) struct Committed {
     /// A committed entry.
     pub(crate) last: Position,
-    /// It was committed in this term or before. Leaders of earlier terms may lack it.
+    /// The entry was committed in this term or before. Leaders of earlier terms may lack it.
     pub(crate) known_in: Term,
 }
 
@@ -42,7 +42,7 @@ impl Core {
         if append.term < self.term() {
             return None;
         }
-        // Later entries cannot contradict anything: their terms are not below that of `prev`.
+        // Later entries cannot contradict anything: their terms are not below the term of `prev`.
         let last = self.log.last().index;
         let mut overlap = append.entries.iter().take_while(|entry| entry.index <= last);
         self.contradiction_at(append.term, append.prev).or_else(|| {
@@ -59,8 +59,8 @@ impl Core {
         })
     }
 
-    /// Whether it contradicts a committed entry that the leader of `term` has an entry at `found`. Terms never decrease along
-    /// a log, so that also shows for compacted entries, and for those after the commit index.
+    /// The contradiction with a committed entry, if any, given that the leader of `term` has an entry at `found`. Terms never decrease
+    /// along a log, so the check also works for compacted entries and for entries after the commit index.
     pub(crate) fn contradiction_at(&self, term: Term, found: Position) -> Option<Contradiction> {
         let index = found.index.clamp(self.log.base().index, self.log.commit());
         let committed = Position {

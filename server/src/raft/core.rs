@@ -34,8 +34,7 @@ pub(super) enum Role {
 #[derive(Debug)]
 #[cfg_attr(test, derive(Clone, Hash))]
 pub(super) struct Leadership {
-    /// The peers it replicates to: the other members or, before the log has a configuration, all peers connected during this
-    /// term.
+    /// The peers the leader replicates to: the other members or, before the log has a configuration, all peers connected during this term.
     pub(super) progress: BTreeMap<NodeId, Progress>,
     /// Index of the first entry of this term. Reads must not see an older state.
     pub(super) term_start_index: Index,
@@ -453,8 +452,8 @@ impl Core {
         self.outbox.push((when, to, message));
     }
 
-    /// The largest value that a quorum has reached. The quorum is that of the newest configuration or, before there is one, a
-    /// majority of [`Config::voters`].
+    /// The largest value that a quorum has reached. The quorum comes from the newest configuration or, before there is one, a majority
+    /// of [`Config::voters`].
     pub(super) fn quorum_reached(&self, reached: impl Fn(NodeId) -> u64) -> u64 {
         if let Some((_, configuration)) = self.log.configuration() {
             return reached_by_quorum(configuration, reached);

@@ -33,8 +33,9 @@ impl Core {
         }
     }
 
-    /// Whether this node has no vote by its own log, and yet may keep the others from electing a leader: a candidate with another
-    /// configuration may need its vote, and cannot get it. Then it has to lead itself until its log is committed (§4.2.2 of the thesis).
+    /// Whether this node is not a voter according to its own log, and yet may keep the others from electing a leader: a candidate with
+    /// another configuration may need its vote, and cannot get it. Then it has to lead itself until its log is committed (§4.2.2 of the
+    /// thesis).
     fn may_block_elections(&self) -> bool {
         let is_still_member = self.log.configuration().is_some_and(|(index, configuration)| {
             configuration.members.contains_key(&self.config.id) || index > self.log.commit()
@@ -42,7 +43,7 @@ impl Core {
         self.is_ahead_of_candidate && is_still_member
     }
 
-    /// Whether this node may start an election. Candidates are compared by the end of their logs, so it must be on disk. A node
+    /// Whether this node may start an election. Candidates are compared by the end of their logs, so the log must be on disk. A node
     /// with a stalled disk would be a bad leader, and one that has lost acknowledged entries must recover first.
     pub(super) fn may_campaign(&self) -> bool {
         (self.is_voter() || self.may_block_elections())

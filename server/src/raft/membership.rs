@@ -12,15 +12,15 @@ use super::types::NodeId;
 /// One member of the cluster.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
 pub struct Member {
-    /// Its name, from which the [`NodeId`] is derived.
+    /// The member's name, from which the [`NodeId`] is derived.
     pub name: Arc<str>,
-    /// Where other nodes reach it, unless their own settings say otherwise.
+    /// Where other nodes reach the member, unless their own settings say otherwise.
     pub address: Arc<str>,
     /// Votes in the new (incoming) configuration, or in the only one.
     pub voter: bool,
     /// Votes in the old (outgoing) configuration while the change is joint.
     pub outgoing_voter: bool,
-    /// Id of its store, for nodes that have not connected to it yet; 0 if unknown.
+    /// Id of the member's store, for nodes that have not connected to it yet; 0 if unknown.
     pub store_id: u64,
     /// The address was changed while the cluster was running, so it overrides the other nodes' settings.
     pub moved: bool,

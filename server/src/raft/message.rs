@@ -104,8 +104,8 @@ pub struct AppendResponse {
 pub enum AppendResult {
     /// All entries up to this index match the leader's log and are on the responder's disk.
     Matched(Index),
-    /// The entry at `rejected` (the `prev` of the request) does not match. `hint` is the last position at or before it whose term
-    /// is not later than that of the request.
+    /// The entry at `rejected` (the `prev` of the request) does not match. `hint` is the last position at or before it whose term is
+    /// not later than the request's term.
     Rejected {
         /// Index of `prev` in the request.
         rejected: Index,

@@ -12,8 +12,8 @@
 //!   That includes rejections.
 //! * **One ordered disk queue** carries votes, truncations and appends, numbered without gaps. "Durable up to n" is cumulative,
 //!   so a completion can be late but never out of order.
-//! * **A node counts its own vote and its own entries** only when they are durable, like those of any other node. This also holds
-//!   in a cluster of one.
+//! * **A node counts its own vote and its own entries** only when they are durable, as for any other node. This also holds in a cluster
+//!   of one.
 //! * **A leader commits** only through an entry of its own term (§5.4.2 of the paper), so it appends an empty one first.
 //! * **Reads** wait until a majority has confirmed the leader after the read arrived, and until the state machine has reached the
 //!   commit index of that moment. Followers ask the leader for that index. A lease replaces the majority, if clocks can be

@@ -27,8 +27,8 @@ pub(super) struct Progress {
     caught_up_at: Option<Index>,
     /// Heartbeats answered while appends are in flight and none is acknowledged.
     heartbeats_without_ack: u32,
-    /// After this many, the appends in flight count as lost. Doubles with each loss: on a narrow link the appends may only be
-    /// slow, and retransmissions would block everything else.
+    /// After this many heartbeats without an acknowledgement, the appends in flight count as lost. Doubles with each loss: on a narrow
+    /// link the appends may only be slow, and retransmissions would block everything else.
     retransmit_heartbeats: u32,
     /// Whether the next heartbeat response counts. One counts per heartbeat interval, however many read rounds there are.
     heartbeat_due: bool,

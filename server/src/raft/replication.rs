@@ -30,7 +30,7 @@ impl Core {
         if heard == 0 && !mutant!(M28) {
             return self.become_follower(self.hard_state.term, None);
         }
-        // Its heartbeats would otherwise prevent the election of a leader whose disk works.
+        // This node's heartbeats would otherwise prevent the election of a leader whose disk works.
         if self.disk_is_stalled() && !mutant!(M29) {
             return self.step_down();
         }
@@ -274,7 +274,7 @@ impl Core {
         self.after_commit();
     }
 
-    /// The last index that as many members have on disk as make a majority of the voters. Only a planted bug asks.
+    /// The commit index if the acknowledgements of learners counted towards a majority of the voters. Only a planted bug uses it.
     fn matched_with_learners(&self) -> u64 {
         let Some((_, configuration)) = self.log.configuration().filter(|(_, known)| !known.joint) else {
             return 0;

@@ -34,7 +34,7 @@ impl Core {
         if is_news {
             self.log.reset(snapshot);
         } else {
-            // The log already has all of it and keeps any later entries.
+            // The log already has all entries of the snapshot and keeps any later entries.
             self.log.commit_to(last.index);
         }
         // A snapshot does not carry the leader's commit index.

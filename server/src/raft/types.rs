@@ -63,7 +63,7 @@ pub enum EntryKind {
 /// One log entry. A clone shares the payload.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
 pub struct Entry {
-    /// Term in which it was proposed.
+    /// Term in which the entry was proposed.
     pub term: Term,
     /// Index of the entry.
     pub index: Index,

@@ -9,7 +9,7 @@ pub enum Violation {
     /// A second node claims to lead the same term.
     #[error("node {from} claims to lead term {term}, which node {leader} leads")]
     TwoLeaders {
-        /// The node that claims it.
+        /// The node that claims to lead.
         from: NodeId,
         /// The disputed term.
         term: Term,

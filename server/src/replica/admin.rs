@@ -42,7 +42,7 @@ pub enum AdminOutcome {
     OtherLeader(NodeId),
     /// The target did not take over in time; this node still leads.
     StillLeads,
-    /// This node cannot tell whether it took or will take effect.
+    /// This node cannot tell whether the request took or will take effect.
     Unknown,
     /// Unknown, because this node has stopped.
     Stopped,

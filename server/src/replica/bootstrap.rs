@@ -81,7 +81,7 @@ impl<W: RequestIds> Replica<W> {
                 || self.may_propose_cluster_id())
     }
 
-    /// Proposes a cluster id, once this leader knows that no earlier one has done so.
+    /// Proposes a cluster id, once this leader knows that no earlier leader has done so.
     pub(super) fn propose_cluster_id(&mut self, bootstrap: &impl Bootstrap) {
         let core = &self.core;
         let is_first = self.store.cluster_id() == 0 && core.has_committed_in_its_term();

@@ -14,28 +14,28 @@ const RETRY_DELAY: Duration = Duration::from_secs(5);
 /// Most requests that may wait for a snapshot; further ones are refused.
 const SNAPSHOT_REQUESTS_MAX: usize = 64;
 
-/// Automatic limits: a snapshot is taken after this many entries,
+/// Automatic limit: a snapshot is taken after this many entries, on the same condition as for [`AUTOMATIC_BYTES`].
 const AUTOMATIC_ENTRIES: u64 = 100_000;
-/// or after this many bytes of entries, but only once these are as large as the snapshot would be. So no snapshot is larger
-/// than the log that it replaces (§5.1.2 of Ongaro's thesis).
+/// Automatic limit: a snapshot is taken after this many bytes of entries, but only once these are as large as the snapshot would be. So
+/// no snapshot is larger than the log that it replaces (§5.1.2 of Ongaro's thesis).
 const AUTOMATIC_BYTES: u64 = 256 << 20;
-/// The memory of an entry besides its payload. Automatic limits count it, or small entries could take many times the data's.
+/// The memory of an entry besides its payload. Automatic limits count it, or small entries could take many times the memory of the data.
 const ENTRY_OVERHEAD_BYTES: u64 = 96;
 
 /// When to take a snapshot, and how much of the log to keep. A limit of 0 for `entries` or `bytes` is automatic: it grows with
 /// the data.
 #[derive(Debug, Clone, Copy)]
 pub struct SnapshotLimits {
-    /// Take a snapshot after this many entries,
+    /// Take a snapshot after this many entries.
     pub entries: u64,
-    /// or after this many bytes of entries.
+    /// Also take a snapshot after this many bytes of entries.
     pub bytes: u64,
     /// Entries to keep in the log before a snapshot, for followers that lag slightly. They may take at most a quarter of `bytes`.
     pub trailing: u64,
 }
 
 impl SnapshotLimits {
-    /// `bytes` for data of `state_bytes`.
+    /// The effective limit of bytes for a state of `state_bytes`.
     fn bytes_for(&self, state_bytes: u64) -> u64 {
         match self.bytes {
             0 => AUTOMATIC_BYTES.max(state_bytes),
@@ -62,14 +62,14 @@ pub enum SnapshotResult {
     Written(Position),
     /// The newest snapshot is intact and already up to date.
     UpToDate,
-    /// The disk could not write it.
+    /// The disk could not write the snapshot.
     Failed,
 }
 
 /// A snapshot that is being sent to a peer.
 #[derive(Debug)]
 struct Sending {
-    /// The term that this node led when it started.
+    /// The term that this node led when the transfer started.
     term: Term,
     /// Last index of the snapshot.
     last: Index,
@@ -152,7 +152,7 @@ impl<A> SnapshotPolicy<A> {
         std::mem::take(&mut self.requests)
     }
 
-    /// Whether to take a snapshot now that everything up to `applied` is applied. It would take `state_bytes`.
+    /// Whether to take a snapshot now that everything up to `applied` is applied. The snapshot would take `state_bytes`.
     fn is_due(&self, applied: Index, state_bytes: u64, now: Duration) -> bool {
         if self.is_taking || applied == 0 {
             return false;
@@ -180,7 +180,7 @@ impl<W: RequestIds> Replica<W> {
         if self.store.applied() == 0 {
             return Err((who, AdminRefused::NothingApplied));
         }
-        // Make room by dropping abandoned requests, except those of the snapshot in progress.
+        // Make room by dropping abandoned requests, except those that the snapshot in progress will answer.
         if snapshots.requests.len() >= SNAPSHOT_REQUESTS_MAX {
             let in_progress = snapshots.requests_served;
             let mut place = 0;
@@ -244,7 +244,7 @@ impl<W: RequestIds> Replica<W> {
         self.core.snapshot_arrives(from, term, last)
     }
 
-    /// A complete snapshot from the leader of `term` is on disk. If its state replaces that of this node, returns the old state.
+    /// A complete snapshot from the leader of `term` is on disk. If its state replaces this node's state, returns the old state.
     pub fn install_snapshot(
         &mut self,
         from: NodeId,
@@ -254,8 +254,8 @@ impl<W: RequestIds> Replica<W> {
     ) -> Result<Option<Store>, Violation> {
         let last = meta.last;
         let is_installed = self.core.install(from, term, meta)?;
-        // Even if it was not installed, because the log had caught up or the sender's term has passed, its content is committed
-        // and its file has replaced the previous snapshot.
+        // Even if the snapshot was not installed, because the log had caught up or the sender's term has passed, its content is
+        // committed and its file has replaced the previous snapshot.
         if is_installed || last.index > self.snapshots.newest.index {
             self.snapshots.set_newest(last);
         }
@@ -382,7 +382,7 @@ mod tests {
     use super::*;
 
     const NOW: Duration = Duration::from_secs(7);
-    /// A size of the state, which limits that were set do not depend on.
+    /// A state size that must not affect explicit limits.
     const LARGE: u64 = 1 << 40;
 
     #[test]

@@ -29,11 +29,11 @@ pub struct Clocks {
 /// What a peer reports in the handshake of a new connection.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct PeerInfo {
-    /// Id of its store.
+    /// Id of the peer's store.
     pub store_id: u64,
-    /// Its minimum election timeout: see [`Core::set_min_election_timeout`].
+    /// The peer's minimum election timeout: see [`Core::set_min_election_timeout`].
     pub min_election_timeout_ms: u64,
-    /// Whether its release stores the cluster id in snapshots.
+    /// Whether the peer's release stores the cluster id in snapshots.
     pub stores_cluster_id: bool,
 }
 

@@ -11,11 +11,11 @@ use crate::raft::{Entry, Index, Position, ReadToken, Term};
 /// Outcome of a write that was appended to the log.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Fate {
-    /// It was applied.
+    /// The write was applied.
     Applied(Applied),
-    /// It had no effect: another leader replaced the entry.
+    /// The write had no effect: another leader replaced the entry.
     Replaced,
-    /// This node cannot tell whether it was or will be applied.
+    /// This node cannot tell whether the write was or will be applied.
     Unknown,
 }
 

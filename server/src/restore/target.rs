@@ -16,7 +16,7 @@ use crate::snapshot::{self, SnapshotDir};
 
 /// Marks a directory whose restore has not finished. It is locked while the restore runs.
 pub(crate) const UNFINISHED_FILE: &str = "restore.unfinished";
-/// The same file afterwards. It shows that the directory must have a snapshot.
+/// The name of the marker file after the restore. It shows that the directory must have a snapshot.
 pub(crate) const RESTORED_FILE: &str = "restored";
 
 /// A directory that this process restores into. Dropping it before it is finished removes what this process has made.
@@ -24,7 +24,7 @@ pub(super) struct Target<'a> {
     dir: &'a Path,
     /// The directories that did not exist before, innermost first.
     created: Vec<PathBuf>,
-    /// Whether a failure removes the mark. That of an earlier, interrupted restore stays.
+    /// Whether a failure removes the marker file. The marker of an earlier, interrupted restore stays.
     owns_mark: bool,
     lock: Option<Box<dyn DiskLock>>,
 }
@@ -139,14 +139,14 @@ fn check_unused(dir: &Path) -> Result<bool, RestoreError> {
     };
     let is_remnant = |name: &String| match name.as_str() {
         UNFINISHED_FILE => true,
-        // A node that refused to start has left it.
+        // A node that refused to start has left the lock file.
         "wal" => holds_only("wal", &|name| name == "lock"),
         "snapshots" => holds_only("snapshots", &|name| {
             name == snapshot::UNFINISHED || is_marked && snapshot::is_snapshot(name)
         }),
         _ => false,
     };
-    // Version 0.1.0 made no mark.
+    // Version 0.1.0 wrote no marker file.
     let is_unfinished = is_marked || dir.join("snapshots").join(snapshot::UNFINISHED).exists();
     if is_unfinished && top.iter().all(is_remnant) {
         Ok(false)

@@ -76,7 +76,7 @@ pub(super) fn incoming(
             let connection = stream
                 .set_nodelay(!mutant!(P6))
                 .map(|()| Connection::new(stream, permit));
-            // The client has closed it already.
+            // The client has closed the connection already.
             let Ok(connection) = connection else { continue };
             return Some((Ok(connection), (listener, room, warned)));
         }

@@ -33,7 +33,7 @@ impl Service<Request<Body>> for Dispatch {
     type Future = Pin<Box<dyn Future<Output = Result<Response<Body>, Infallible>> + Send>>;
 
     fn poll_ready(&mut self, _: &mut Context<'_>) -> Poll<Result<(), Infallible>> {
-        // Both are always ready.
+        // The key-value service and the router are always ready.
         Poll::Ready(Ok(()))
     }
 

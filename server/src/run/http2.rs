@@ -1,5 +1,5 @@
-//! The task of one connection, directly on the HTTP/2 library. It takes all calls that have arrived, passes those for one key
-//! to the node as one batch, and writes all their results that are ready. Only other calls get a task of their own.
+//! The task of one connection, directly on the HTTP/2 library. It takes all calls that have arrived, passes the single-key calls to the
+//! node as one batch, and writes all their results that are ready. Only other calls get a task of their own.
 
 use std::future::poll_fn;
 use std::pin::pin;
@@ -22,9 +22,9 @@ use super::unary::{Call, UnaryCalls, only_message};
 const STREAMS_PER_CONNECTION_MAX: u32 = 1024;
 /// HTTP/2 flow control windows: of one request, and of a whole connection.
 const WINDOWS: (u32, u32) = (1 << 20, 8 << 20);
-/// Limit of HTTP/2 stream resets on one connection before the node closes it: of those that the node sent for protocol
-/// errors, and of those that a client sent before the node saw the request. After a pause of the process the latter can
-/// be all open streams.
+/// Limit of HTTP/2 stream resets on one connection before the node closes it. It applies to resets that the node sent for protocol
+/// errors, and to resets that a client sent before the node saw the request. After a pause of the process the latter can be all open
+/// streams.
 const RESETS_MAX: usize = 1024;
 /// Limit of the headers of a request.
 const HEADER_BYTES_MAX: u32 = 16 << 10;
@@ -84,7 +84,7 @@ where
 /// The calls of one connection.
 struct Calls<P> {
     service: Dispatch,
-    /// tonic's requests carry it, and services learn from it who calls.
+    /// The connection info, which is attached to tonic's requests so that services can identify the caller.
     peer: P,
     unary: UnaryCalls,
     activity: Activity,

@@ -8,7 +8,7 @@ use tokio::time::{sleep, timeout};
 
 /// A connection on which no request and no data has arrived in a period of this length gets a ping.
 const PERIOD: Duration = Duration::from_secs(30);
-/// Timeout of the response. On a slow link it queues behind all log entries that the peer has sent.
+/// Timeout of the response to a ping. On a slow link it queues behind all log entries that the peer has sent.
 const PING_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Whether something has arrived on a connection in the current period.

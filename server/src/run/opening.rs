@@ -159,7 +159,7 @@ pub(super) fn open_members(
     (tls, token): (Option<ClientTls>, Option<Token>),
 ) -> Result<(Core, Arc<Members>), NodeError> {
     let mut core = Core::new(core_config(args), std::mem::take(&mut opened.recovered));
-    // With a planted bug there is no quarantine, which this is for.
+    // The saved commit index only serves the quarantine, which is off while a bug is planted.
     if let Some(committed) = evidence::read_committed(&home.dir).filter(|_| !is_any_planted()) {
         core.restore_commit(committed);
     }
@@ -177,7 +177,7 @@ pub(super) fn open_members(
     .map_err(members_unknown)?;
     let has_data = core.last().index > 0;
     let known = &opened.identity;
-    // A cluster of one writes its configuration before its ID, so an ID alone is that of a larger cluster.
+    // A cluster of one writes its configuration before its ID, so an ID alone indicates a larger cluster.
     let has_others = members.knew_others()
         || !known.last_met.is_empty()
         || configuration.is_none() && known.cluster_id != 0;
@@ -336,7 +336,7 @@ mod tests {
             .as_ref()
             .map(|first| (EntryKind::Configuration, first.encode()));
         let set_id = Bytes::from(set_cluster_id_command(7).encode_to_vec());
-        // The second one proves that the first is committed.
+        // The second command proves that the first is committed.
         let commands = [set_id.clone(), set_id].map(|payload| (EntryKind::Command, payload));
         let entries = first.into_iter().chain(commands).zip(1..);
         let entries: Vec<Entry> = entries
@@ -419,7 +419,7 @@ mod tests {
 
     #[test]
     fn whatever_is_left_of_a_directory_tells_a_single_node_from_a_member() {
-        // The first has never met the third node of its cluster.
+        // In the first case, the node has never met the third node of its cluster.
         for (members, met) in [("", "node2"), ("node1 node2 node3", "node2"), ("node1", "")] {
             let whole = tempfile::tempdir().unwrap();
             write_data_dir(whole.path(), members, met);

@@ -1,4 +1,4 @@
-//! Refuses a data directory that was to hold data and has none: starting it as an empty node would hide the loss.
+//! Refuses a data directory that should hold data but has none: starting it as an empty node would hide the loss.
 
 use std::io;
 use std::path::Path;

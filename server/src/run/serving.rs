@@ -1,5 +1,5 @@
-//! Serves all services on one port until the node stops or its log fails. All streams end with the node, so the
-//! transport has to cut only those of clients that do not read.
+//! Serves all services on one port until the node stops or its log fails. All streams end with the node, so the transport has to cut
+//! only the streams of clients that do not read.
 
 use std::future::Future;
 use std::sync::Arc;
@@ -28,7 +28,7 @@ const CONNECTIONS_TIMEOUT: Duration = Duration::from_secs(2);
 /// How long a stopping node waits for the disk to take the rest of its log. None of that was acknowledged.
 const LOG_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// The parts of a node that meet when it serves.
+/// The parts that a node needs to serve.
 pub(super) struct Serving {
     pub(super) tls: Option<ServerTls>,
     pub(super) listener: TcpListener,

@@ -52,14 +52,14 @@ impl HttpBody for RequestBody {
     }
 }
 
-/// The next data of a request. The client may send as much again.
+/// The next data of a request. Releases as much flow control capacity to the client.
 pub(super) fn poll_data(
     body: &mut RecvStream,
     cx: &mut Context<'_>,
 ) -> Poll<Option<Result<Bytes, h2::Error>>> {
     let next = ready!(body.poll_data(cx));
     if let Some(Ok(data)) = &next {
-        // It fails only for a stream that has ended.
+        // Releasing capacity fails only for a stream that has ended.
         let _ = body.flow_control().release_capacity(data.len());
     }
     Poll::Ready(next)
@@ -135,8 +135,8 @@ async fn send(response: Response<Body>, mut reply: SendResponse<Bytes>) -> Resul
     }
 }
 
-/// Waits until the earlier data has left and flow control allows more. Reserves one byte only: what a waiting stream has
-/// reserved, the others of its connection lack.
+/// Waits until the earlier data has left and flow control allows more. Reserves one byte only: capacity that a waiting stream reserves
+/// is unavailable to the other streams of its connection.
 async fn wait_for_window(stream: &mut SendStream<Bytes>) -> Result<(), h2::Error> {
     stream.reserve_capacity(1);
     while stream.capacity() == 0 {

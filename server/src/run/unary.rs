@@ -54,7 +54,7 @@ impl Call {
 /// A call that waits for the node.
 struct Waiting {
     call: PendingCall,
-    /// [`respond`] for its type of request.
+    /// [`respond`] for this call's type of request.
     respond: fn(&KeyValueHandler, PendingCall, NodeResult) -> Result<Bytes, Status>,
     reply: SendResponse<Bytes>,
     deadline: Option<Instant>,

@@ -36,7 +36,7 @@ impl SnapshotDir {
             let path = self.dir.join(name);
             let failed = SnapshotError::disk("open", &path);
             let file = match self.disk.open(&path) {
-                // A newer snapshot has just replaced it.
+                // A newer snapshot has just replaced the file.
                 Err(error) if error.kind() == io::ErrorKind::NotFound => continue,
                 opened => opened.map_err(&failed)?,
             };

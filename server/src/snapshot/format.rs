@@ -111,7 +111,7 @@ pub(crate) fn encode<E>(
         }
     }
     for (session_id, session) in &state.sessions {
-        // Messages that follow each other are read as one.
+        // Protobuf merges concatenated messages into one.
         let (keys, sessions) = (Vec::new(), vec![session_to_wire(*session_id, session)]);
         chunk.extend(SnapshotChunk { keys, sessions }.encode_to_vec());
         if chunk.len() - CHUNK_HEADER_BYTES >= CHUNK_BYTES {
@@ -217,13 +217,13 @@ fn session_to_wire(session_id: u64, session: &Session) -> SnapshotSession {
 /// A snapshot that was read.
 #[derive(Debug)]
 pub struct Loaded {
-    /// Its last entry and configuration.
+    /// The snapshot's last entry and configuration.
     pub meta: SnapshotMeta,
-    /// Its state.
+    /// The state in the snapshot.
     pub store: Store,
-    /// Checksum that identifies its bytes.
+    /// Checksum that identifies the snapshot's bytes.
     pub id: u64,
-    /// Its length.
+    /// The length of the snapshot.
     pub bytes: u64,
 }
 

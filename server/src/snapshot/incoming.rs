@@ -153,7 +153,7 @@ impl Incoming {
         verified
     }
 
-    /// The second half, with what [`Incoming::load`] has found.
+    /// The second half of [`Incoming::finish`], with what [`Incoming::load`] has found.
     pub(crate) fn put_in_place(self, meta: SnapshotMeta) -> Result<Stored, IncomingError> {
         Ok(self.dir.put_in_place(&self.path, meta, (self.id, self.total))?)
     }

@@ -61,7 +61,7 @@ pub enum SnapshotError {
     Bad {
         /// The file.
         path: PathBuf,
-        /// What is wrong with it.
+        /// What is wrong with the file.
         source: BadSnapshot,
     },
 }
@@ -87,11 +87,11 @@ pub struct SnapshotDir {
 /// A snapshot on disk.
 #[derive(Debug, Clone)]
 pub struct Stored {
-    /// Its last entry and configuration.
+    /// The snapshot's last entry and configuration.
     pub meta: SnapshotMeta,
-    /// Checksum that identifies its bytes.
+    /// Checksum that identifies the snapshot's bytes.
     pub id: u64,
-    /// Its length.
+    /// The length of the file.
     pub bytes: u64,
     path: PathBuf,
     /// Set when a read finds the file damaged or missing.

@@ -34,7 +34,7 @@ pub struct TlsArgs {
     #[arg(long, value_name = "FILE", requires = "tls_cert", help_heading = "Security")]
     pub tls_key: Option<PathBuf>,
 
-    /// Certificate authority (PEM) that signed the certificates of the nodes, and those of clients.
+    /// Certificate authority (PEM) that signed the certificates of nodes and clients.
     #[arg(long, value_name = "FILE", requires = "tls_cert", help_heading = "Security")]
     pub tls_ca: Option<PathBuf>,
 

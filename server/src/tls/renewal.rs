@@ -1,8 +1,8 @@
 //! Certificates that are renewed while the node runs.
 //!
-//! Promises: every new connection, taken or made, uses what the files held a moment ago. Files that make no TLS, because they
-//! are half written or do not belong together, change nothing, and neither does a certificate that its authority does not vouch
-//! for, if the present one has that. One for another name is used, with a warning. Connections that are open stay as they are.
+//! Guarantees: every new connection, accepted or dialled, uses the recent content of the files. Files that are half written or do not
+//! match each other are ignored. So is a certificate that its authority does not verify, as long as the current certificate verifies. A
+//! certificate for another name is used, with a warning. Open connections are not affected.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -27,18 +27,18 @@ use super::{CertificateReporter, ClientTls, TlsArgs, is_made_out_to, read, valid
 /// How often the files are read again. They are small, and comparing them costs less than one handshake.
 const READ_EVERY: Duration = Duration::from_secs(1);
 
-/// What a node shows to whoever connects, and whose certificates it takes: as its files say by now.
+/// The server-side TLS configuration of a node, up to date with its files.
 #[derive(Clone)]
 pub(crate) struct ServerTls(watch::Receiver<Arc<ServerConfig>>);
 
 impl ServerTls {
-    /// For one new connection.
+    /// The acceptor for one new connection.
     pub(crate) fn acceptor(&self) -> TlsAcceptor {
         TlsAcceptor::from(Arc::clone(&self.0.borrow()))
     }
 }
 
-/// Where the files are, and whether clients must show a certificate.
+/// The paths of the TLS files, and whether clients must present a certificate.
 struct Files {
     cert: PathBuf,
     key: PathBuf,
@@ -46,7 +46,7 @@ struct Files {
     client_auth: bool,
 }
 
-/// What is in them.
+/// The contents of the TLS files.
 #[derive(Clone, PartialEq)]
 struct Pems {
     cert: Vec<u8>,
@@ -54,7 +54,7 @@ struct Pems {
     ca: Vec<u8>,
 }
 
-/// What they stand for.
+/// The parsed TLS files, and the configuration built from them.
 struct Credentials {
     pems: Pems,
     chain: Vec<CertificateDer<'static>>,
@@ -65,16 +65,16 @@ struct Credentials {
     server: Arc<ServerConfig>,
 }
 
-/// What was found and not taken.
+/// File contents that were rejected, or the error from reading them.
 struct Refused {
     found: Result<Pems, String>,
     logged: bool,
 }
 
-/// Keeps what new connections use as the files say.
+/// Reloads the TLS files, and publishes the configuration for new connections.
 pub(crate) struct Renewal {
     files: Files,
-    /// The name of this node and the host at which it knows itself to be reached.
+    /// The name of this node and, if known, the host at which others reach it.
     subjects: Vec<String>,
     in_force: Credentials,
     refused: Option<Refused>,
@@ -83,7 +83,7 @@ pub(crate) struct Renewal {
 }
 
 impl Renewal {
-    /// Reads the files for the first time, for a node that goes by these names. `None` without TLS; the reason if they make none.
+    /// Reads the files for the first time, for a node with these names. `None` without TLS; an error if the files are unusable.
     pub(crate) fn begin(args: &TlsArgs, subjects: Vec<String>) -> Result<Option<Renewal>, String> {
         let (Some(cert), Some(key), Some(ca)) = (&args.tls_cert, &args.tls_key, &args.tls_ca) else {
             return Ok(None);
@@ -113,8 +113,8 @@ impl Renewal {
         ClientTls(self.client.subscribe())
     }
 
-    /// Reads the files again every now and then, and at once on SIGHUP, for as long as the node runs. Reports on the
-    /// certificate in force from the start.
+    /// Reloads the files periodically, and at once on SIGHUP, for as long as the node runs. Reports on the certificate in force from
+    /// the start.
     pub(crate) async fn run(self, reporter: CertificateReporter) {
         if let Err(error) = self.keep_reading(reporter).await {
             tracing::error!(
@@ -175,7 +175,7 @@ impl Renewal {
         }
     }
 
-    /// What was read, unless it takes from this node what it has: a certificate that holds before its own authority.
+    /// Rejects new credentials that their own authority does not verify, unless the current ones fail that check too.
     fn acceptable(&self, next: Credentials) -> Result<Credentials, String> {
         match next.check() {
             Err(why) if self.in_force.check().is_ok() => Err(format!(
@@ -187,8 +187,8 @@ impl Renewal {
         }
     }
 
-    /// Says once what is wrong, unless asked again; and not at the first sight, when the files may be about to be replaced one
-    /// after the other.
+    /// Logs why the files are rejected: once, and whenever a reload was `asked` for. A periodic reload logs only when it finds the same
+    /// content a second time, because the files may be in the middle of being replaced one by one.
     fn refuse(&mut self, found: Result<Pems, String>, why: &str, asked: bool) {
         let known = self.refused.take().filter(|known| known.found == found);
         let log = asked || known.as_ref().is_some_and(|known| !known.logged);
@@ -257,13 +257,13 @@ impl Credentials {
             .identity(Identity::from_pem(&self.pems.cert, &self.pems.key))
     }
 
-    /// Whether the certificate is made out to one of these.
+    /// Whether the certificate is valid for one of these subjects.
     fn is_for_any(&self, subjects: &[String]) -> bool {
         let own = self.chain.first();
         own.is_some_and(|own| subjects.iter().any(|subject| is_made_out_to(own, subject)))
     }
 
-    /// Whether those who trust the same authority take the certificate now.
+    /// Checks that peers that trust the same authority accept the certificate now.
     fn check(&self) -> Result<(), rustls::Error> {
         let (own, intermediates) = self
             .chain
@@ -271,7 +271,7 @@ impl Credentials {
             .ok_or(rustls::Error::NoCertificatesPresented)?;
         let algorithms = self.server.crypto_provider().signature_verification_algorithms;
         let now = UnixTime::now();
-        // To the nodes that it calls it is a client.
+        // This node is a TLS client of the nodes that it dials.
         self.clients.verify_client_cert(own, intermediates, now)?;
         let own = ParsedCertificate::try_from(own)?;
         verify_server_cert_signed_by_trust_anchor(&own, &self.roots, intermediates, now, algorithms.all)
@@ -295,7 +295,7 @@ mod tests {
 
     use super::*;
 
-    /// Issues a certificate, and writes it as `saved` says. Returns the flags for it, and its text.
+    /// Issues a certificate, and writes its PEM text as transformed by `saved`. Returns the flags for it, and its text.
     fn issue(dir: &Path, saved: fn(&str) -> String) -> (TlsArgs, String) {
         let key = rcgen::KeyPair::generate().unwrap();
         let params = rcgen::CertificateParams::new(["localhost".to_owned()]).unwrap();

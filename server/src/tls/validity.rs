@@ -23,7 +23,7 @@ pub(super) fn expiry<C: AsRef<[u8]>>(chain: &[C], authorities: &[C]) -> Option<S
     let chain: Vec<Fields<'_>> = chain.iter().filter_map(|der| fields(der.as_ref())).collect();
     let issuer = chain.last()?.issuer;
     let authorities = authorities.iter().filter_map(|der| fields(der.as_ref()));
-    // An authority may be there before and after its renewal.
+    // The list may have an authority twice, from before and after its renewal.
     let signers = authorities.filter(|authority| authority.subject == issuer);
     let authority = signers.map(|authority| authority.not_after).max();
     chain.iter().map(|fields| fields.not_after).chain(authority).min()
@@ -133,7 +133,7 @@ mod tests {
             assert_eq!(expiry(&[&whole[..at]], &[]), None);
             let mut damaged = whole.clone();
             damaged[at] ^= 0x81;
-            // It must not panic.
+            // Parsing must not panic.
             expiry(&[damaged], &[]);
         }
     }

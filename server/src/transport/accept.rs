@@ -147,11 +147,11 @@ impl PeerEndpoint {
                 "handshake without store_id",
             )));
         }
-        // Before the claimed store is trusted.
+        // Check the certificate before trusting the claimed store ID.
         self.access.check_certificate(caller, &hello.node_id)?;
         let known = processes::identify(members, peer).await;
         let Some(id) = known.map_err(|error| self.rejection(&error))? else {
-            // It may be the node at an address that has not responded yet, or a joining node that asks who is here.
+            // The caller may be the node at an address that has not responded yet, or a joining node that asks who is here.
             if members.expects_unknown_names() || hello.voters == 0 || hello.node_id == members.own_name {
                 return Err(Rejection::Temporary(None));
             }

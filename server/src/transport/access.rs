@@ -25,9 +25,9 @@ pub(super) struct Access {
 
 /// A caller that has passed authentication.
 pub(super) struct Caller {
-    /// Its IP address, for the log.
+    /// The caller's IP address, for the log.
     pub(super) from: String,
-    /// The TLS certificates it presented.
+    /// The TLS certificates that the caller presented.
     certificates: Option<Arc<Vec<CertificateDer<'static>>>>,
 }
 

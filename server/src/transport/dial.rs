@@ -29,8 +29,8 @@ const RETRY_DELAYS: (Duration, Duration) = (Duration::from_millis(20), Duration:
 /// Idle time before a ping, and the timeout of its response, on the control connection. After that the link is closed.
 /// Heartbeats are far more frequent.
 const KEEP_ALIVE_CONTROL: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(2));
-/// The same for the connection of log entries. There a ping queues behind all entries sent before it, which can take
-/// long on a slow link; the control connection detects dead peers.
+/// Like [`KEEP_ALIVE_CONTROL`], for the connection of log entries. There a ping queues behind all entries sent before it, which can
+/// take long on a slow link; the control connection detects dead peers.
 const KEEP_ALIVE_APPEND: (Duration, Duration) = (Duration::from_secs(30), Duration::from_secs(30));
 
 /// Why a link could not be opened, or was closed.
@@ -346,14 +346,14 @@ async fn open_stream(
         store_id: welcome.store_id,
         incarnation: welcome.incarnation,
         cluster_id: welcome.cluster_id,
-        // The peer has checked this incarnation of its own.
+        // The peer has checked that its data directory contains the incarnation that this node stated.
         remembers: includes_incarnations(welcome.protocol_version).then_some(stated_incarnation),
         recovering: welcome.recovering,
         moved_to: &welcome.moved_to,
         address,
     };
     if !welcome.accepted {
-        // It reveals its store only once it has identified this node.
+        // The peer reveals its store only once it has identified this node.
         members.meet(slot, peer)?;
         return Err(not_accepted(members, &welcome));
     }

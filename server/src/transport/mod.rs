@@ -106,7 +106,7 @@ pub(crate) enum LinkEvent {
         last: Position,
         wanted: oneshot::Sender<Result<(), Status>>,
     },
-    /// A snapshot is complete, and has not replaced the stored one yet. The reply returns its state if it may.
+    /// A snapshot is complete, and has not replaced the stored one yet. The reply returns the state if the snapshot is admitted.
     SnapshotLoaded {
         peer: NodeId,
         store: Box<Store>,

@@ -16,7 +16,7 @@ use super::members::{Members, MembersError, PeerIdentity, Process};
 use crate::raft::NodeId;
 use crate::tls;
 
-/// Timeout of that answer, well within that of a handshake.
+/// Timeout of the linked process's answer, well below the timeout of a handshake.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Identifies a peer by its handshake. See [`Members::identify`].
@@ -116,7 +116,7 @@ mod tests {
         }
     }
 
-    /// The same with its data.
+    /// The next process of `node2`, with its data.
     fn restarted() -> PeerIdentity<'static> {
         PeerIdentity {
             store_id: 2,
@@ -146,7 +146,7 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn a_process_that_does_not_answer_keeps_its_place_until_its_link_ends() {
         let dir = tempfile::tempdir().unwrap();
-        // It accepts connections and never responds.
+        // This listener accepts connections and never responds.
         let silent = TcpListener::bind("127.0.0.1:0").unwrap();
         let (members, first) = node1(dir.path(), silent.local_addr().unwrap());
         for second in [emptied(), restarted()] {

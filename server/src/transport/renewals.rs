@@ -22,7 +22,7 @@ use crate::tls::{self, ClientTls};
 /// Time between two renewals. Each rewrites one small file on this node and on every connected peer.
 pub(super) const RENEWAL_INTERVAL: Duration = Duration::from_secs(60);
 
-/// Timeout of a report. The next one contains the same.
+/// Timeout of a report. The next report repeats the information.
 const REPORT_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Delay after a failed report.
@@ -88,7 +88,7 @@ async fn report(peer: NodeId, address: &str, members: &Members) -> Result<(), St
     let name = members.name_and_address(peer).0;
     let hello = Hello {
         earlier_incarnation: *members.renewals().borrow(),
-        // The peer knows it, and could take it for news.
+        // The peer already knows the address, and could mistake it for a new move.
         moved_to: String::new(),
         ..hello(members, Some(name), StreamClass::Unspecified)
     };

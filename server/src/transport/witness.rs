@@ -12,7 +12,7 @@ use super::members::Members;
 use crate::raft::{NodeId, Term};
 use crate::tls;
 
-/// Delay between two questions.
+/// Delay between two queries.
 const INTERVAL: Duration = Duration::from_millis(50);
 
 /// The leader that a peer follows, and its term, kept up to date for `duration`. `None` while the peer knows no leader, or

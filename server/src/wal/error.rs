@@ -47,7 +47,7 @@ pub enum WalError {
     Version {
         /// The file.
         path: PathBuf,
-        /// Its format.
+        /// The format of the file.
         found: u32,
         /// The format of this program.
         supported: u32,

@@ -69,7 +69,7 @@ const BUFFER_KEPT_BYTES: usize = 8 << 20;
 pub struct FrameHeader {
     /// The segment that contains the frame.
     pub segment: u64,
-    /// Its number.
+    /// The number of the frame.
     pub lsn: Lsn,
     /// Every frame up to this one was synced when this one was written.
     pub durable_lsn: Lsn,
@@ -193,7 +193,7 @@ pub(super) fn unknown(bytes: &[u8]) -> Option<String> {
     }
 }
 
-/// The same for arbitrary positions, which may contain payloads: requires a correct checksum and the right segment.
+/// Like [`unknown`], for arbitrary positions, which may contain payloads: requires a correct checksum and the right segment.
 pub(super) fn unknown_in(segment: u64, bytes: &[u8]) -> Option<String> {
     let header = bytes.get(..HEADER_BYTES)?;
     unknown(header).filter(|_| is_intact(header) && u64_at(header, 8) == segment)

@@ -64,7 +64,7 @@ impl WalOptions {
 #[derive(Debug, Clone, Copy)]
 pub(super) struct HeldSegment {
     pub(super) number: u64,
-    /// The highest index ever written to it.
+    /// The highest index ever written to the segment.
     pub(super) index_max: Index,
 }
 
@@ -204,8 +204,8 @@ impl Wal {
         Ok((wal, recovered, info))
     }
 
-    /// Continues the log from the newest snapshot, and empties it if it does not contain the end of that. If it starts
-    /// after the snapshot, a later snapshot is lost, and with it entries that this node acknowledged.
+    /// Continues the log from the newest snapshot, and empties the log if it does not contain the snapshot's last entry. If the log
+    /// starts after the snapshot, a later snapshot is lost, and with it entries that this node acknowledged.
     fn continue_after(
         &mut self,
         snapshot: Position,

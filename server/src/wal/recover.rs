@@ -71,7 +71,7 @@ pub(super) struct Scan {
 pub(super) struct Rebuild {
     /// The segment with the first damaged frame.
     pub(super) number: u64,
-    /// Bytes at its start that are intact.
+    /// Bytes at the start of that segment that are intact.
     pub(super) keep_bytes: usize,
     /// The segments from there on.
     pub(super) damaged: Vec<PathBuf>,
@@ -83,7 +83,7 @@ pub(super) struct Rebuild {
 pub(super) struct Bounds {
     /// The newest frame.
     pub(super) lsn: Lsn,
-    /// Term and vote after it.
+    /// Term and vote after the newest frame.
     pub(super) hard_state: HardState,
     /// The highest end of the log at any time since the damage.
     pub(super) end: Position,

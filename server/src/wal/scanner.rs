@@ -192,7 +192,7 @@ impl<'a> Scanner<'a> {
         };
         let rest = data.get(at..).unwrap_or_default();
         let first = FrameHeader::parse(rest);
-        // An empty segment after such a one was prepared for the abandoned log.
+        // An empty segment after an abandoned segment was prepared for the abandoned log.
         let skipped = self
             .scan
             .open
@@ -247,7 +247,7 @@ impl<'a> Scanner<'a> {
             // The number is unknown, but after removed segments the first frame has a checkpoint.
             None => record::is_checkpoint(&rest[HEADER_BYTES..]),
             Some((_, prev_crc)) if header.prev_crc != prev_crc => false,
-            // The numbers continue after those of an abandoned log.
+            // The frame numbers continue after the last frame of an abandoned log.
             Some((lsn, _)) if header.lsn > lsn => record::is_checkpoint(&rest[HEADER_BYTES..]),
             Some((lsn, _)) => header.lsn == lsn,
         };
@@ -489,7 +489,7 @@ impl<'a> Scanner<'a> {
                 let rest = &data[at..];
                 let chained = |header: &FrameHeader| {
                     header.segment == *number
-                        // The numbers skip those of an abandoned log.
+                        // The frame numbers skip the frames of an abandoned log.
                         && expected.is_none_or(|(lsn, crc)| header.lsn >= lsn && header.prev_crc == crc)
                         && header.extent_bytes(align) <= rest.len()
                 };

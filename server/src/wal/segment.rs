@@ -45,7 +45,7 @@ pub(super) struct Segment {
 
 /// Why a segment header was rejected.
 pub(super) enum BadHeader {
-    /// It is not the header of a segment with this number.
+    /// The bytes are not the header of a segment with this number.
     Damaged(&'static str),
     Version(u32),
     WrongNode(String),

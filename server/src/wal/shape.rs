@@ -10,7 +10,7 @@ pub enum Violation {
     TermBack {
         /// The term so far.
         from: Term,
-        /// The new one.
+        /// The new term.
         to: Term,
     },
     /// A second vote in one term, or a withdrawn vote.
@@ -18,9 +18,9 @@ pub enum Violation {
     VoteChanged {
         /// The term.
         term: Term,
-        /// Who had the vote.
+        /// The candidate that had the vote.
         from: NodeId,
-        /// Who would have it.
+        /// The candidate that would get the vote.
         to: Option<NodeId>,
     },
     /// A truncation outside the log.
@@ -34,7 +34,7 @@ pub enum Violation {
     /// An entry that does not follow the last one.
     #[error("entry {found} cannot follow the log's end {end}")]
     Gap {
-        /// Its index.
+        /// The index of the entry.
         found: Index,
         /// The last index of the log.
         end: Index,
@@ -42,9 +42,9 @@ pub enum Violation {
     /// An entry with an earlier term than the one before it.
     #[error("entry {index} of term {term} cannot follow an entry of term {end}")]
     EntryTermBack {
-        /// Its index.
+        /// The index of the entry.
         index: Index,
-        /// Its term.
+        /// The term of the entry.
         term: Term,
         /// The term of the log's end.
         end: Term,
@@ -52,9 +52,9 @@ pub enum Violation {
     /// An entry with a later term than the hard state, which must be written first.
     #[error("entry {index} is of term {term}, but the current term on disk is {current}")]
     EntryTermAhead {
-        /// Its index.
+        /// The index of the entry.
         index: Index,
-        /// Its term.
+        /// The term of the entry.
         term: Term,
         /// The term of the last hard state.
         current: Term,

@@ -67,7 +67,7 @@ impl Spares {
         spares.iter().for_each(|spare| self.remove(spare));
     }
 
-    /// If this fails, the next start removes the file.
+    /// Removes a spare. If this fails, the next start removes the file.
     fn remove(&self, spare: &Path) {
         let _ = self.disk.remove(spare);
     }

@@ -25,7 +25,7 @@ pub struct WalStatsSnapshot {
     pub syncs: u64,
     /// Number of syncs that took no longer than each of [`WalStats::SYNC_BOUNDS`].
     pub syncs_within: [u64; WalStats::SYNC_BOUNDS.len()],
-    /// Bytes written by them, padding included.
+    /// Bytes written by group commits, padding included.
     pub bytes: u64,
     /// Total duration of these syncs, in nanoseconds.
     pub sync_ns_total: u64,

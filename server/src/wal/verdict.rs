@@ -31,9 +31,9 @@ pub(super) enum Finding {
     StrayBytes,
     /// The first sector is not empty, but has no valid header.
     BadHeader,
-    /// Its header, but some sectors of its payload were never written.
+    /// The frame's header, but some sectors of its payload were never written.
     Torn(FrameHeader),
-    /// Its header and all sectors of its payload, with a wrong checksum.
+    /// The frame's header and all sectors of its payload, with a wrong checksum.
     Damaged(FrameHeader),
     /// The header of another frame.
     WrongFrame(FrameHeader),

@@ -1,5 +1,5 @@
-//! What clients can ask beyond single reads and writes: sessions, scans and reads of less freshness, and what it
-//! is told at the limits. Watches and batches are in `client_streams.rs`.
+//! Client calls beyond single reads and writes: sessions, scans, reads with weaker consistency, and the errors at the limits. Watches
+//! and batches are in `client_streams.rs`.
 use crate::common;
 use crate::common::calls::{self, batch_put, open_session, put, serving_node};
 use crate::common::{Cluster, client, eventually, leads, outcome, timed};
@@ -43,7 +43,7 @@ async fn a_write_retried_on_the_next_leader_happens_once() {
         .unwrap()
         .into_inner();
     assert!(done.swapped);
-    // The answer is lost with the leader, somebody else changes the key, and the client asks again.
+    // The response is lost with the leader, another client changes the key, and the first client retries.
     cluster.kill(first);
     let next = eventually("another leader", async || {
         let next = cluster.leader().await;
@@ -108,7 +108,7 @@ async fn sessions_that_are_unknown_closed_or_too_far_ahead_are_refused_by_name()
         (far.code(), outcome(&far)),
         (Code::ResourceExhausted, Some(metadata::NOT_EXECUTED))
     );
-    // A stamp that was used for something else.
+    // A stamp that was used for another command.
     let delete = DeleteRequest {
         key: "k".into(),
         session: Some(Stamp {
@@ -230,7 +230,7 @@ async fn followers_serve_linearizable_reads_and_stale_ones_are_labelled() {
             );
         }
     }
-    // Cut off from everybody, a follower still tells what it has, and says what that is worth.
+    // An isolated follower still serves stale reads, and marks them as stale.
     let follower = (leader + 1) % 3;
     cluster.kill(leader);
     cluster.kill((leader + 2) % 3);
@@ -286,7 +286,7 @@ async fn a_follower_that_does_not_wait_as_long_leaves_its_leader_without_leases(
     let mut cluster = Cluster::start_with(3, lease).await;
     let leader = cluster.leader().await;
     let odd = (leader + 1) % 3;
-    // Answered by whoever leads, unless that is the odd one itself, which may trust the others.
+    // Reads from the leader. If that is `odd`, whose lease may rely on the other nodes, it first has to transfer leadership.
     let read = async |cluster: &Cluster| {
         let leader = cluster.leader().await;
         if leader == odd {
@@ -393,7 +393,7 @@ async fn thousands_of_tiny_calls_on_one_connection_outlive_a_node_that_does_not_
             })
         })
         .collect();
-    // They have been sent, as far as the connection takes them, when another task gets its turn.
+    // Yield, so that the calls are sent as far as the connection accepts them.
     tokio::task::yield_now().await;
     node.signal(Signal::SIGCONT);
     for call in calls {
@@ -444,7 +444,7 @@ async fn a_session_full_of_large_replies_does_not_spoil_the_snapshot() {
     let mut calls = client(port);
     let read = calls.get(timed(calls::get("k"))).await.unwrap();
     assert_eq!(read.get_ref().value, large);
-    // A retry has its reply still; what was refused goes through once the client has said what it has.
+    // A retry still gets its reply. A refused command succeeds once the client has acknowledged its replies.
     assert!(
         !calls
             .compare_and_swap(swap(1, 0))

@@ -1,5 +1,4 @@
-//! A call for one key is answered the same whether its request arrives whole, which is the short way through the node, or in
-//! pieces, which is the long one.
+//! A single-key call gets the same response whether its request arrives whole (the fast path) or in pieces (the regular path).
 use crate::common::calls::{self, put, serving_node};
 use crate::process::cluster_that_hangs;
 use bytes::Bytes;
@@ -11,7 +10,7 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 use tonic::codegen::http::{HeaderMap, Request};
 
-/// What a client gets to see.
+/// A response, as the client sees it.
 #[derive(Debug, PartialEq)]
 struct Answer {
     status: String,
@@ -36,7 +35,7 @@ async fn call_within(timeout: &str, http: &mut SendRequest<Bytes>, name: &str, p
     for (n, piece) in pieces.iter().enumerate() {
         let is_last = n + 1 == pieces.len();
         sending.send_data(Bytes::copy_from_slice(piece), is_last).unwrap();
-        // The next one goes when this one has been sent.
+        // Let this piece be sent before the next one.
         tokio::task::yield_now().await;
     }
     let (head, mut body) = response.await.unwrap().into_parts();
@@ -134,7 +133,7 @@ async fn what_is_no_grpc_is_not_carried_out() {
     let (mut http, connection) = h2::client::handshake(stream).await.unwrap();
     tokio::spawn(connection);
     let put = put("k", "v").encode_to_vec();
-    // What a page of any site may have its reader's browser send.
+    // The content types that any web page can make a browser send.
     for content_type in [
         Some("text/plain"),
         Some("application/x-www-form-urlencoded"),
@@ -160,7 +159,7 @@ async fn what_is_no_grpc_is_not_carried_out() {
     assert!(!GetResponse::decode(&found.data[5..]).unwrap().found);
 }
 
-/// What a node that was paused finds when it goes on: many calls whose callers have given up, and one that still waits.
+/// A node that resumes after a pause finds many cancelled calls, and one that still waits.
 #[tokio::test]
 async fn calls_that_were_given_up_do_not_cost_the_others_their_connection() {
     const DATA: u8 = 0;
@@ -179,7 +178,7 @@ async fn calls_that_were_given_up_do_not_cost_the_others_their_connection() {
         (":path", "/raft.KeyValueService/GetClusterStatus"),
         ("content-type", "application/grpc"),
     ];
-    // Each field by itself, neither shortened nor remembered.
+    // HPACK literals, without Huffman coding or indexing.
     let literal = |(name, value): (&str, &str)| {
         let (name, value) = (name.as_bytes(), value.as_bytes());
         [&[0, name.len() as u8], name, &[value.len() as u8], value].concat()

@@ -54,7 +54,7 @@ async fn a_watch_tells_every_change_once_in_order_and_goes_on_where_it_broke_off
     }
     assert_eq!(seen, written);
     assert!(indexes.is_sorted_by(|one, other| one < other), "{indexes:?}");
-    // From now on.
+    // A watch of the changes from now on.
     let mut late = client.watch(follow(0)).await.unwrap().into_inner();
     client.put(timed(put("a9", "new"))).await.unwrap();
     assert_eq!(next(&mut late).await.events[0].key, "a9");
@@ -169,7 +169,7 @@ async fn a_batch_carries_thousands_of_operations_and_any_bytes() {
         (by_id(3).done, by_id(3).value.as_deref()),
         (false, Some(&[0xff, 7][..]))
     );
-    // A value that is no text is not handed out as if it were.
+    // A value that is not UTF-8 is not returned as text.
     let get = calls::get("k300");
     let refused = client.get(timed(get)).await.unwrap_err();
     assert_eq!(
@@ -314,7 +314,7 @@ async fn a_watch_on_a_node_that_was_given_a_snapshot_ends_where_the_changes_are_
     })
     .await;
     cluster.launch(behind);
-    // It may begin before the snapshot has come, and then ends when it has.
+    // The watch may start before the snapshot arrives, and then ends when it does.
     let ended = eventually("the watch to end", async || {
         let mut watch = match cluster.client(behind).watch(all(seen.index + 1)).await {
             Ok(watch) => watch.into_inner(),

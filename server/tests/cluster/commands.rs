@@ -48,7 +48,7 @@ async fn every_command_and_flag_copes() {
     }
     .check();
 
-    // What went through a pipe can be restored.
+    // A backup that went through a pipe can be restored.
     let piped = server(&ctl("backup", "-"));
     assert!(
         String::from_utf8(piped.stderr)
@@ -64,7 +64,7 @@ async fn every_command_and_flag_copes() {
     ));
     assert!(restored.status.success(), "{}", said(&restored));
 
-    // Half a backup is no success.
+    // A partly delivered backup is a failure.
     let (reader, writer) = std::io::pipe().unwrap();
     drop(reader);
     let mut cut = Command::new(server_program());
@@ -98,7 +98,7 @@ fn a_node_runs_although_its_log_cannot_be_written() {
     let status = server(&format!(
         "ctl status --wait --timeout 40s --endpoint 127.0.0.1:{port}"
     ));
-    // This closes its standard input.
+    // This closes the node's standard input.
     assert!(node.wait().unwrap().success());
     assert!(status.status.success(), "{}", said(&status));
 }

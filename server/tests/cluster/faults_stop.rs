@@ -19,7 +19,7 @@ use testkit::Program;
 use tokio::task::JoinHandle;
 use tonic::{Response, Status};
 
-/// The process that the tests stop; its argument is the data directory. Its disk does as it is told on standard input.
+/// The process that the tests stop; its argument is the data directory. It takes commands for disk faults from standard input.
 fn node_on_a_faulty_disk(arguments: &[&str]) {
     let flags = [
         "server",
@@ -55,7 +55,7 @@ impl Node {
         Node { child, output }
     }
 
-    /// Waits until the node has said something, and returns what came behind it.
+    /// Waits until the node has printed `text`, and returns what follows.
     async fn says(&self, text: &str) -> String {
         eventually(text, async || {
             let output = fs::read_to_string(&self.output).unwrap();
@@ -89,7 +89,7 @@ impl Node {
 
 impl Drop for Node {
     fn drop(&mut self) {
-        // It may be gone already; otherwise it must not survive the test.
+        // The process may be gone already; otherwise it must not survive the test.
         let _ = self.child.kill();
         let _ = self.child.wait();
     }

@@ -1,5 +1,4 @@
-//! Backups of running clusters, and new clusters out of them or out of what is left of a lost one, with the program that people
-//! use for it.
+//! Backups of running clusters, and restores from backups or from the directories of a lost cluster, through the `server` program.
 use std::collections::BTreeMap;
 use std::fs;
 use std::path::Path;
@@ -29,7 +28,7 @@ fn server(dir: &Path, line: &str) -> Command {
     command
 }
 
-/// Runs it, expects this exit code, and returns what it said.
+/// Runs `server`, expects this exit code, and returns the output.
 async fn ends_with(code: i32, dir: &Path, line: &str) -> String {
     let output = server(dir, line).output().await.unwrap();
     assert_eq!(output.status.code(), Some(code), "{line}: {}", said(&output));
@@ -69,7 +68,7 @@ async fn keys(client: &mut Client) -> BTreeMap<String, (String, u64)> {
     }
 }
 
-/// Adds a new node with a vote to the cluster of the node at `port`.
+/// Adds a new voter to the cluster of the node at `port`.
 async fn grow(dir: &TempDir, port: u16, name: &str) -> (Node, u16) {
     let peers = format!("localhost:{port}");
     let flags = format!("--port 0 --join --peers {peers}");
@@ -88,7 +87,7 @@ async fn grow(dir: &TempDir, port: u16, name: &str) -> (Node, u16) {
     (node, own)
 }
 
-/// Waits until these nodes have applied the same, and compares all their keys.
+/// Waits until these nodes have applied the same index, and compares all their keys.
 async fn agree(ports: &[u16]) {
     eventually("equal applied indexes on all nodes", async || {
         let mut views = Vec::new();
@@ -183,7 +182,7 @@ async fn a_backup_under_load_while_the_leader_dies_becomes_a_cluster_with_all_th
     let gone = restored.get(timed(gone)).await.unwrap().into_inner();
     assert_eq!((gone.found, gone.index), (false, deleted));
 
-    // Who has seen everything up to the backup misses nothing of what comes next.
+    // A watch that starts right after the backup's last index misses no change.
     let summary: Value = serde_json::from_slice(&output.stdout).unwrap();
     let request = WatchRequest {
         prefix: String::new(),
@@ -270,7 +269,7 @@ async fn a_damaged_log_is_used_up_to_the_damage_and_the_loss_is_named() {
         client(port).put(timed(request)).await.unwrap();
     }
     node.kill();
-    // Every write was waited for, so each stands on a page of its own.
+    // The writes were sequential, so each is on a page of its own.
     let segment = dir.path().join("node1/wal/wal-000000000001.seg");
     let mut data = fs::read(&segment).unwrap();
     data[20 * 4096..21 * 4096].fill(0xff);
@@ -295,7 +294,7 @@ async fn a_damaged_log_is_used_up_to_the_damage_and_the_loss_is_named() {
     assert!((10..20).contains(&found.len()), "{found:?}");
 }
 
-/// A node that sends backups as slowly as it can be told to, with so many values of so many bytes.
+/// A node with the lowest rate limit for backups, and `values` values of `bytes` bytes.
 async fn slow_node(dir: &TempDir, values: usize, bytes: usize) -> (Node, u16) {
     let flags = "--port 0 --single-node --snapshot-rate 65536";
     let mut node = Node::start("node1", &dir.path().join("node1"), flags);
@@ -323,7 +322,7 @@ async fn a_transfer_may_take_longer_than_the_timeout() {
 #[tokio::test]
 async fn a_transfer_that_breaks_off_leaves_nothing_behind() {
     let dir = tempfile::tempdir().unwrap();
-    // This takes longer than the whole test.
+    // This backup takes longer than the whole test.
     let (mut node, port) = slow_node(&dir, 20, 1_000_000).await;
     let out = dir.path().join("out");
     fs::create_dir(&out).unwrap();
@@ -375,7 +374,7 @@ async fn damaged_bytes_become_neither_a_backup_nor_a_cluster() {
         assert!(!dir.path().join("data").exists());
     }
 
-    // The node's own copy is corrupted: it notices, and takes another one.
+    // The node's snapshot is corrupted: the node notices, and takes another one.
     let snapshots = dir.path().join("node1/snapshots");
     flip(&snapshots.join(&names(&snapshots)[0]), good.len() / 2);
     ends_with(0, dir.path(), &format!("{ctl} again.snap")).await;

@@ -154,13 +154,13 @@ async fn a_node_that_a_leader_contradicts_says_so_and_keeps_its_log_until_an_ope
             .ok_or(found)
     })
     .await;
-    // It does not depend on the commit index, which a power failure may take.
+    // The quarantine does not depend on the saved commit index, which a power failure may lose.
     fs::remove_file(cluster.data_dir(2).join("committed")).unwrap();
     cluster.launch(2);
     reports(&cluster, "node3", "is quarantined: the leader").await;
     cluster.kill_all();
 
-    // One way out: the data of the third node.
+    // One remedy: keep the data of the third node.
     let dir = tempfile::tempdir().unwrap();
     let (code, text) = restore(&cluster, &[0, 1, 2], dir.path(), "");
     assert!(
@@ -171,7 +171,7 @@ async fn a_node_that_a_leader_contradicts_says_so_and_keeps_its_log_until_an_ope
     assert!(code == Some(0) && text.contains("quarantined"), "{text}");
     has_all_writes(&dir).await;
 
-    // The other: that of the leader.
+    // The other remedy: keep the data of the leader.
     fs::remove_dir_all(cluster.data_dir(2)).unwrap();
     cluster.launch(0);
     cluster.launch(1);
@@ -190,7 +190,7 @@ async fn the_snapshot_of_a_leader_that_lacks_acknowledged_writes_is_refused() {
     cluster.kill(2);
     cluster.launch(0);
     cluster.launch(1);
-    // Neither its terms nor its length tell this log from a continuation.
+    // Neither terms nor length distinguish the new log from a continuation of the third node's log.
     eventually(
         "logs that begin after the end of the third one, in a later term",
         async || {

@@ -1,4 +1,4 @@
-//! Changing a running cluster, with the program that people use for it.
+//! Changing a running cluster with `server ctl`.
 use crate::common;
 use std::path::Path;
 use std::process::Output;
@@ -20,8 +20,8 @@ fn ctl(cluster: &Cluster, line: &str) -> Output {
     ))
 }
 
-/// What is asked for happens. On a busy machine a leader may be deposed half way: then nobody can say whether it has, and it is
-/// asked for again unless it has.
+/// Runs a `ctl` command until it has taken effect. On a busy machine the leader may be deposed midway, so that the outcome is unknown.
+/// The command is then retried, unless the member list shows its effect.
 fn done(cluster: &Cluster, line: &str) -> Value {
     let deadline = std::time::Instant::now() + WAIT_LIMIT;
     loop {
@@ -42,7 +42,7 @@ fn done(cluster: &Cluster, line: &str) -> Value {
     }
 }
 
-/// Whether a list of members shows that what a command asks for has happened.
+/// Whether a member list shows the effect of a command.
 fn is_so(list: &Value, line: &str) -> bool {
     match *line.split_whitespace().collect::<Vec<_>>() {
         ["member", "add", name, ..] => member(list, name).is_some(),
@@ -66,7 +66,7 @@ fn refused(cluster: &Cluster, line: &str) -> String {
     said(&output)
 }
 
-/// A node that waits to be taken in.
+/// A node that waits to be added to the cluster.
 async fn joining(cluster: &Cluster, name: &str, dir: &Path) -> (Node, u16) {
     let peers = (0..3).map(|at| cluster.address(at)).collect::<Vec<_>>().join(",");
     let flags = format!("--port 0 --join --peers {peers}");
@@ -147,7 +147,7 @@ async fn a_node_joins_by_snapshot_learns_votes_leads_and_is_removed_for_good() {
         ),
         (Some("node4"), 3)
     );
-    // It survives restarts of everybody.
+    // The membership survives a restart of all nodes.
     cluster.kill_all();
     (0..3).for_each(|at| cluster.launch(at));
     cluster.leader().await;
@@ -170,8 +170,7 @@ async fn a_stopping_leader_hands_over_and_a_snapshot_shortens_the_log() {
     let taken = nodes.iter().find(|found| found["node_id"] == node).unwrap();
     assert!(taken["log_start_index"].as_u64().unwrap() >= snapshot["last_index"].as_u64().unwrap() - 5);
 
-    // Whoever campaigns because it has waited for an election timeout asks first whether it would be elected; only who was
-    // asked to take over does not.
+    // A node that campaigns after an election timeout runs a pre-vote first; only the target of a transfer does not.
     let mut followers = Vec::new();
     for at in (0..3).filter(|at| *at != first) {
         let mut states = StateServiceClient::new(common::channel(cluster.ports[at]));
@@ -382,7 +381,7 @@ async fn status_does_not_take_the_leader_of_another_cluster_for_that_of_the_node
     let dir = tempfile::tempdir().unwrap();
     let mut cluster = Cluster::start(3).await;
     cluster.leader().await;
-    // Its own mate is not there, and a node of the cluster is on its list by mistake.
+    // This node's real peer is down, and its `--peers` names a node of the cluster by mistake.
     let peers = format!("localhost:1,{}", cluster.address(0));
     let flags = format!("--port 0 --peers {peers}");
     let mut lost = Node::start("lost", &dir.path().join("lost"), &flags);
@@ -471,7 +470,7 @@ fn mistakes_on_the_command_line_are_told_from_refusals() {
     assert_eq!(code, Some(2), "{text}");
 }
 
-/// Has a fourth node take the place of the third, and lead.
+/// Replaces the third node with a fourth one, which becomes the leader.
 async fn replace_third(cluster: &mut Cluster, dir: &Path) -> Node {
     let (fourth, port) = joining(cluster, "node4", dir).await;
     done(cluster, &format!("member add node4 localhost:{port}"));
@@ -548,7 +547,7 @@ async fn the_last_member_of_a_cluster_does_not_start_with_nodes_that_never_belon
         .refuses_with(2)
         .await;
     assert!(said.contains("belongs to a cluster of one"), "{said}");
-    // The flags that it has always had are no reason to stop.
+    // The node still starts with its original flags.
     for peers in [other.clone(), format!("{name}={other}")] {
         let mut node = Node::start(&cluster.name(leader), &dir, &flags(&peers));
         node.port().await;

@@ -1,4 +1,4 @@
-//! What a node tells those who watch over it: metrics and logs.
+//! The metrics and logs of a node.
 use crate::common;
 use std::collections::BTreeMap;
 
@@ -75,7 +75,7 @@ fn parse(page: &str) -> BTreeMap<String, f64> {
     samples
 }
 
-/// The buckets of a histogram on a page, in the order in which they stand there: upper bound and how many did not exceed it.
+/// The buckets of a histogram, in the order of the page: upper bound and cumulative count.
 fn buckets(page: &str, family: &str) -> Vec<(f64, f64)> {
     let bucket = |line: &str| {
         let rest = line.strip_prefix(family)?.strip_prefix("_bucket{le=\"")?;
@@ -85,7 +85,7 @@ fn buckets(page: &str, family: &str) -> Vec<(f64, f64)> {
     page.lines().filter_map(bucket).collect()
 }
 
-/// Where a node listens, and where for those who watch over it.
+/// The client port and the metrics port of a node.
 pub(crate) async fn ports(node: &Node) -> (u16, u16) {
     eventually("both ports", async || {
         let output = node.output();
@@ -103,14 +103,14 @@ pub(crate) async fn ports(node: &Node) -> (u16, u16) {
     .await
 }
 
-/// How many operations ended so, by what the page says.
+/// The counts of an operation in the metrics, by outcome: ok, not executed, unknown.
 async fn requests(metrics: u16, operation: &str) -> [f64; 3] {
     let page = parse(&scrape(metrics).await);
     ["ok", "not_executed", "unknown"]
         .map(|outcome| page[&format!("kv_requests_total{{operation=\"{operation}\",outcome=\"{outcome}\"}}")])
 }
 
-/// Waits until what a leader writes of its own accord has been applied.
+/// Waits until the entries that a new leader writes by itself are applied.
 async fn comes_to_rest(port: u16) {
     let mut client = client(port);
     let mut admin = AdminServiceClient::new(common::channel(port));
@@ -155,7 +155,7 @@ async fn metrics_can_be_scraped_and_grow_with_what_happens() {
     );
     assert_eq!(grown("kv_requests_total{operation=\"read\",outcome=\"ok\"}"), 1.0);
     assert_eq!(grown("raft_applied_index"), 10.0);
-    // One at a time, so each had to be durable before the next.
+    // The writes were sequential, so each had to be durable before the next.
     assert!(
         grown("wal_fsync_duration_seconds_count") >= 10.0 && grown("wal_fsync_duration_seconds_sum") > 0.0
     );
@@ -225,7 +225,7 @@ async fn what_was_refused_is_counted_as_refused_wherever_it_came_from() {
     ];
     asking.send(BatchRequest { operations }).await.unwrap();
     results(&mut answers, 5).await;
-    // Bytes that are no text were read, but not handed out.
+    // A value that is not UTF-8 is read, but not returned.
     client.get(timed(get("k"))).await.unwrap_err();
 
     let grown = |now: [f64; 3], before: [f64; 3]| [0, 1, 2].map(|at| now[at] - before[at]);

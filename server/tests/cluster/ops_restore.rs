@@ -43,7 +43,7 @@ fn restore(dir: &TempDir, flags: &str) {
     assert!(output.status.success(), "{}", said(&output));
 }
 
-/// Expects that `node1` exits with 6 and changes nothing. Returns what it said.
+/// Expects that `node1` exits with 6 and changes nothing. Returns its log.
 async fn refused(dir: &TempDir) -> String {
     let data_dir = dir.path().join("node1");
     let before = contents(&data_dir);

@@ -1,4 +1,4 @@
-//! How a node ends on request: nobody who waits is left without an answer, and no open stream is cut.
+//! Graceful shutdown: every pending request gets a response, and no open stream is cut.
 use crate::common;
 use std::fs::File;
 use std::os::unix::fs::OpenOptionsExt as _;
@@ -21,7 +21,7 @@ use tonic_health::pb::HealthCheckRequest;
 use tonic_health::pb::health_check_response::ServingStatus;
 use tonic_health::pb::health_client::HealthClient;
 
-/// Runs `server ctl` on one node of a cluster, beside everything else.
+/// Runs `server ctl` on one node of a cluster, in the background.
 fn ctl(cluster: &Cluster, at: usize, line: &str) -> tokio::task::JoinHandle<Output> {
     let running = tokio::process::Command::new(env!("CARGO_BIN_EXE_server"))
         .args(["ctl", "--timeout", "30s", "--endpoint", &cluster.address(at)])
@@ -35,7 +35,7 @@ fn ctl(cluster: &Cluster, at: usize, line: &str) -> tokio::task::JoinHandle<Outp
     tokio::spawn(async { running.wait_with_output().await.unwrap() })
 }
 
-/// A leader in whose cluster nobody else does anything any more.
+/// A cluster whose followers no longer respond, and its leader.
 async fn leader_of_silence() -> (Cluster, usize) {
     let mut cluster = Cluster::start_with(3, "--election-timeout 4s").await;
     let leader = cluster.leader().await;
@@ -74,7 +74,7 @@ async fn a_change_that_a_stopping_leader_leaves_in_its_log_may_have_happened() {
     assert_eq!(cluster.node(leader).exit().await.code(), Some(0));
 }
 
-/// How a stream ended, whatever came before.
+/// Drains a stream, and returns its final status.
 async fn end<T>(mut stream: Streaming<T>) -> Result<(), Status> {
     while stream.message().await?.is_some() {}
     Ok(())
@@ -100,7 +100,7 @@ async fn a_node_that_stops_ends_every_stream_that_is_open_on_it() {
 
     node.signal(Signal::SIGTERM);
     assert_eq!(node.exit().await.code(), Some(0));
-    // A stream that the transport had cut would say so, without a word of the node about what happened.
+    // A stream that the transport had cut would end with a transport error, without an outcome from the node.
     assert!(end(roles).await.is_ok());
     for (what, ended) in [("watch", end(watch).await), ("batch", end(batch).await)] {
         let status = ended.unwrap_err();
@@ -153,7 +153,7 @@ async fn a_signal_to_read_files_again_does_not_end_a_node_that_has_none() {
     assert_eq!(node.exit().await.code(), Some(0));
 }
 
-/// A node that does not get beyond reading its certificate, as on a disk that hangs. Dropping the file would let it go on.
+/// A node that blocks while reading its certificate, as on a disk that hangs. Dropping the file would unblock it.
 async fn held_up_node(dir: &Path, name: &str, further: &str) -> (Node, File) {
     let pipe = dir.join(format!("{name}.pem"));
     mkfifo(&pipe, Mode::S_IRWXU).unwrap();

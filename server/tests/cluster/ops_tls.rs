@@ -1,4 +1,4 @@
-//! TLS: between nodes always both ways, towards clients as the flags say.
+//! TLS: always mutual between nodes, and for clients as the flags say.
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -130,7 +130,7 @@ async fn nodes_replicate_over_tls_and_take_nothing_that_does_not_come_over_it() 
             "the client does not know this authority"
         );
     }
-    // The program that manages a cluster.
+    // `server ctl` as the client.
     let ctl = |tls: &str| {
         let output = server(&format!("ctl --endpoint {} status {tls}", cluster.address(0)));
         (output.status.code(), said(&output))
@@ -216,7 +216,7 @@ async fn files_that_make_no_tls_are_refused_before_anything_is_touched() {
     }
 }
 
-/// What a node says to somebody who calls it as `name`: to a stream and to a snapshot.
+/// The responses of a node to a caller that claims to be `name`: for a stream and for a snapshot offer.
 async fn claims(port: u16, tls: ClientTlsConfig, name: &str, store_id: u64) -> [Result<(), Status>; 2] {
     let hello = hello(name, store_id);
     let mut client = PeerServiceClient::new(channel(port, Some(tls)));
@@ -227,7 +227,7 @@ async fn claims(port: u16, tls: ClientTlsConfig, name: &str, store_id: u64) -> [
     let exchanged = client.exchange(timed(tokio_stream::iter([frame]))).await;
     let offer = SnapshotOffer {
         hello: Some(hello),
-        // Of a term that no node is in any more: whoever gets so far is told that.
+        // An outdated term: a caller that passes authentication is refused for that reason.
         term: 0,
         last_term: 0,
         last_index: 1,
@@ -311,7 +311,7 @@ async fn new_connections_in_all_directions_use_renewed_certificates() {
     put_somewhere(&cluster, &former).await;
     cluster.kill(2);
 
-    // Nothing that was signed before is good for anything after this.
+    // This invalidates all certificates that were signed before.
     for name in ["node.pem", "node.key", "ca.pem"] {
         fs::copy(next.file(name), ours.file(name)).unwrap();
     }
@@ -326,7 +326,7 @@ async fn new_connections_in_all_directions_use_renewed_certificates() {
     for _ in 0..50 {
         put_somewhere(&cluster, &renewed).await;
     }
-    // The third knows nothing else than the new ones. It is dialled, dials, and is sent a snapshot.
+    // The third node knows only the new certificates. It is dialled, dials, and is sent a snapshot.
     cluster.launch(2);
     cluster.node(2).log_contains("snapshot installed").await;
     cluster.node(2).log_contains("link up").await;
@@ -374,7 +374,7 @@ async fn changed_files_that_make_no_tls_leave_the_former_certificates_in_force()
     assert!(log.contains("the former ones stay in force"), "{log}");
     assert!(!log.contains("the certificates have changed"), "{log}");
 
-    // Complete files that belong together are taken, whatever was there before.
+    // Complete, matching files are loaded, whatever was there before.
     copy(ours.file("other.pem"), "node.pem");
     copy(ours.file("other.key"), "node.key");
     node.log_contains("the certificates have changed").await;

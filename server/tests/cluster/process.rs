@@ -3,8 +3,8 @@
 //! * forming from addresses alone, the five calls, and the refusal of a follower with its hint;
 //! * every acknowledged write outlives the kill of each node in turn, and of all three at once, under load;
 //! * never two leaders in one term, equal digests at equal indexes;
-//! * an orderly stop answers what is under way and keeps what was acknowledged;
-//! * deadlines, and clients that vanish with a write under way.
+//! * an orderly stop answers pending requests and keeps what was acknowledged;
+//! * deadlines, and clients that vanish with a write in flight.
 //!
 //! Single processes and their refusals are in `process_alone.rs`, generic clients in `process_generic.rs`.
 
@@ -166,7 +166,7 @@ impl Load {
         }
     }
 
-    /// Waits for so many more acknowledged writes.
+    /// Waits for this many more acknowledged writes.
     async fn progress(&self, writes: u64) {
         let goal = self.acknowledged.load(Ordering::Relaxed) + writes;
         eventually("acknowledged writes", async || {
@@ -232,7 +232,7 @@ async fn no_acknowledged_write_is_lost_when_nodes_are_killed() {
     let observer = observe(&cluster, stop.clone());
     load.progress(50).await;
 
-    // Each node in turn, beginning with the leader; whoever leads after that is met as well.
+    // Kill each node in turn, starting with the leader, and then the node that leads afterwards.
     for victim in [first, (first + 1) % 3, (first + 2) % 3] {
         cluster.kill(victim);
         load.progress(30).await;
@@ -245,7 +245,7 @@ async fn no_acknowledged_write_is_lost_when_nodes_are_killed() {
     load.progress(30).await;
     cluster.launch(leader);
 
-    // All at once, in the middle of the load.
+    // Kill all nodes at once, in the middle of the load.
     load.progress(30).await;
     (0..3).for_each(|at| cluster.node(at).signal(Signal::SIGKILL));
     (0..3).for_each(|at| cluster.kill(at));
@@ -302,7 +302,7 @@ async fn nothing_is_acknowledged_that_only_the_leader_has() {
 async fn an_orderly_stop_keeps_and_answers_everything() {
     let mut cluster = Cluster::start(3).await;
     let leader = cluster.leader().await;
-    // Many writes under way when the signal comes: each must get an answer that says what became of it.
+    // Many writes are in flight when the signal arrives: each must get a response with its outcome.
     let client = cluster.client(leader);
     let put = |number: usize| {
         let mut client = client.clone();
@@ -319,8 +319,8 @@ async fn an_orderly_stop_keeps_and_answers_everything() {
     for answer in under_way {
         match answer.await.unwrap() {
             Ok(number) => kept.push((format!("key {number}"), "v".repeat(1000))),
-            // `Cancelled`, and whatever has a transport error as its source, come from this side: the request was still
-            // in its own queue, or on its way, when the node said goodbye, so the node has never seen it.
+            // `Cancelled` and transport errors come from the client: the request was still queued or in flight when the node closed the
+            // connection, so the node never saw it.
             Err(status) => assert!(
                 outcome(&status).is_some()
                     || matches!(status.code(), Code::Unavailable | Code::Cancelled)
@@ -392,7 +392,7 @@ async fn a_deadline_ends_the_wait_for_a_write_that_cannot_be_committed() {
         let mut request = tonic::Request::new(calls::put("k", "v"));
         request.set_timeout(Duration::from_millis(200));
         let status = cluster.client(leader).put(request).await.unwrap_err();
-        // On a busy machine the client's own clock may be the first.
+        // On a busy machine the client's own timeout may fire first.
         (status.code() != Code::Cancelled)
             .then_some(status)
             .ok_or("it gave up")
@@ -403,7 +403,7 @@ async fn a_deadline_ends_the_wait_for_a_write_that_cannot_be_committed() {
         (Code::DeadlineExceeded, Some(metadata::UNKNOWN)),
         "nobody can know what becomes of it: {status:?}"
     );
-    // The node is none the worse for it.
+    // The node is unharmed.
     assert!(
         leads(&cluster.status(leader).await.unwrap()),
         "the deadline came before the leader stepped down"

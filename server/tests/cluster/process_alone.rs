@@ -1,8 +1,8 @@
-//! Single processes and small misconfigured clusters: what a node refuses, how it says so, and with which exit code.
+//! Single processes and small misconfigured clusters: what a node refuses, with which message, and with which exit code.
 //!
 //! * wrong flags, a busy port, somebody else's data directory, one that is in use, a damaged log;
-//! * peers that are missing, that count differently, that are the node itself;
-//! * `--port 0`, and standard input as a leash.
+//! * peers that are missing, that count the voters differently, that are the node itself;
+//! * `--port 0`, and exiting when standard input closes.
 
 use crate::common;
 use std::fs;
@@ -87,7 +87,7 @@ async fn two_processes_do_not_share_a_data_directory() {
     let dir = tempdir().unwrap();
     let (node, port) = lone_node(&dir).await;
     let second = Node::start("node1", &dir.path().join("node1"), "--port 0 --single-node");
-    // Both write into the same log file; the second began where the first had stopped.
+    // Both processes write into the same log file; the second began where the first had stopped.
     let said = { second }.refuses_with(5).await;
     assert!(
         said.contains("is in use by process") && said.contains("--data-dir"),
@@ -183,7 +183,7 @@ async fn missing_peers_are_waited_for() {
 async fn nodes_that_count_differently_refuse_each_other() {
     let dir = tempdir().unwrap();
     let nobody = ports::take(2);
-    // The second node knows the first one's port; the first names two where nobody listens.
+    // The second node knows the first one's port; the first names two ports where nobody listens.
     let one = format!("--port 0 --peers localhost:{},localhost:{}", nobody[0], nobody[1]);
     let mut one = Node::start("node1", &dir.path().join("node1"), &one);
     let port = one.port().await;
@@ -200,7 +200,7 @@ async fn nodes_that_count_differently_refuse_each_other() {
     assert!(two.ended().is_none() && one.ended().is_none());
 }
 
-/// Says hello to a node as a peer would and then `message`, and returns how that ended.
+/// Sends a peer's handshake and then `message` to a node, and returns the final status of the stream.
 async fn greet(port: u16, hello: Option<Hello>, message: Option<Heartbeat>) -> Status {
     let kind = message.map(|heartbeat| proto::peer::Message {
         kind: Some(Kind::Heartbeat(heartbeat)),
@@ -319,7 +319,7 @@ async fn a_node_survives_what_strangers_say_to_it() {
 #[tokio::test]
 async fn a_node_that_is_its_own_peer_says_so() {
     let dir = tempdir().unwrap();
-    // Under an address that no comparison of strings can see through: a forwarder in front of the node.
+    // The node's own address, hidden from string comparison by a proxy.
     let forwarder = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
     let line = format!(
         "--port 0 --peers localhost:{}",

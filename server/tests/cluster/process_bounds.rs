@@ -1,4 +1,4 @@
-//! What many connections and large values cost a node: no more than it was told.
+//! Many connections and large values keep a node within its configured limits.
 use std::net::TcpStream;
 
 use crate::common::{Client, Node, calls, client, eventually, timed};

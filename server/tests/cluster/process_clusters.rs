@@ -87,7 +87,7 @@ async fn a_node_that_ran_alone_is_not_made_a_member_by_its_flags() {
     }
 }
 
-/// The harm that the refusal above prevents: acknowledged writes are gone, or stand on one node alone.
+/// The harm that the refusal above prevents: acknowledged writes are gone, or exist on only one node.
 #[cfg(feature = "mutants")]
 #[tokio::test]
 async fn a_node_that_is_not_refused_takes_entries_of_another_cluster() {
@@ -102,7 +102,7 @@ async fn a_node_that_is_not_refused_takes_entries_of_another_cluster() {
     alone.kill();
     let member = |at: usize| member(at, &free, dir.path(), "--mutant M50");
     let _majority = [member(1), member(2)];
-    // More than the lone node has, which may keep its own where both clusters have an entry.
+    // More entries than the single node has, because it may keep its own entry at an index where both clusters have one.
     for number in 0..20 {
         put_to_leader(&free[1..], &format!("new{number}")).await;
     }
@@ -149,7 +149,7 @@ async fn an_emptied_member_that_joins_gets_its_data_back_and_needs_the_flag_only
     cluster.converge().await;
     cluster.kill(emptied);
     cluster.launch(emptied);
-    // Without its vote there would be no majority.
+    // Without the vote of the emptied node there would be no majority.
     cluster.kill((emptied + 1) % 3);
     cluster.everybody().put("new", "1").await;
 }
@@ -193,11 +193,11 @@ async fn a_member_that_comes_back_elsewhere_is_found_there() {
     let name = cluster.name(moves);
     let mut moved = Node::start(&name, &cluster.data_dir(moves), &line);
     has(port, "meanwhile").await;
-    // Without it there would be no majority.
+    // Without the moved node there would be no majority.
     cluster.kill(other);
     put(cluster.ports[leader], "with the moved one").await;
     moved.kill();
-    // The others remember it, also after a restart with the flags that they had.
+    // The other nodes remember the new address, even after a restart with their old flags.
     cluster.kill(leader);
     cluster.launch(leader);
     let _moved = Node::start(&name, &cluster.data_dir(moves), &line);

@@ -84,7 +84,7 @@ macro_rules! reflection {
 reflection!(v1);
 reflection!(v1alpha);
 
-/// Speaks in messages whose shape became known at run time.
+/// A codec for messages whose type is known only at run time.
 struct Dynamic(MessageDescriptor);
 
 impl Codec for Dynamic {
@@ -216,7 +216,7 @@ async fn every_node_is_healthy_once_a_leader_is_known() {
     cluster.leader().await;
     for port in &cluster.ports {
         assert_eq!(health(*port, "").await.unwrap(), ServingStatus::Serving);
-        // Reported by a task of its own, right after the leader became known.
+        // A separate task reports the health, right after the leader became known.
         eventually("the service to be healthy", async || {
             match health(*port, SERVICE).await {
                 Ok(ServingStatus::Serving) => Ok(()),
@@ -241,7 +241,7 @@ async fn who_watches_a_service_that_is_not_here_is_told_and_not_cut_off() {
     let mut changes = changes.unwrap().into_inner();
     let first = changes.message().await.unwrap().unwrap();
     assert_eq!(first.status(), ServingStatus::ServiceUnknown);
-    // It stays open for as long as the node does.
+    // The stream stays open while the node runs.
     assert!(changes.message().now_or_never().is_none());
 }
 
@@ -255,8 +255,8 @@ async fn a_node_without_a_leader_runs_but_does_not_serve() {
     assert_eq!(health(port, SERVICE).await.unwrap(), ServingStatus::NotServing);
 }
 
-/// Frames of a few bytes use up an allowance that the HTTP/2 library keeps for each connection; a peer that exceeds it
-/// is cut off. The receive window is chosen so that no honest client gets there.
+/// Frames of a few bytes use up a budget that the HTTP/2 library keeps for each connection; a peer that exceeds it is cut off. The
+/// receive window is chosen so that no well-behaved client gets there.
 #[tokio::test]
 async fn thousands_of_tiny_calls_on_one_connection_all_succeed() {
     let dir = tempdir().unwrap();

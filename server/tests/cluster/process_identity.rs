@@ -9,10 +9,10 @@ use nix::sys::signal::Signal;
 use proto::raft::GetClusterStatusRequest;
 use tempfile::tempdir;
 
-/// What a second store of a name that is in use is told.
+/// The error for a second store with a name that is in use.
 const OTHER_STORE: &str = "another store uses the name node2";
 
-/// What is said of a second process with a copy of a directory.
+/// The error for a second process with a copy of a directory.
 const TWO_PROCESSES: &str = "two processes call themselves node2";
 
 /// Starts another process under the name of `node2` of this cluster, on a port of its own.
@@ -22,7 +22,7 @@ fn second_node2(cluster: &Cluster, data_dir: &Path) -> Node {
     Node::start("node2", data_dir, &line)
 }
 
-/// Only the first two nodes have `foo`, and the second forgets it in some way while the first is away.
+/// Only the first two nodes have `foo`, and the second loses it through `forget` while the first is down.
 async fn forgetful_second(forget: impl FnOnce(&mut Cluster)) -> Cluster {
     let mut cluster = Cluster::start(3).await;
     cluster.all_have_met().await;
@@ -40,13 +40,12 @@ async fn forgetful_second(forget: impl FnOnce(&mut Cluster)) -> Cluster {
     cluster
 }
 
-/// There is no majority of nodes that remember: nobody leads and nobody answers, for many times the span in which two nodes that trust
-/// each other elect a leader.
+/// Without a majority that has its data, no node leads or serves requests. Checks that for many times the duration of a normal election.
 async fn nobody_pretends_to_know(cluster: &Cluster) {
     let watched = Instant::now();
     while watched.elapsed() < Duration::from_secs(2) {
         for at in [1, 2] {
-            // The first call after a restart may still go to the process before.
+            // The first call after a restart may still go to the previous process.
             let status = eventually("an answer", async || cluster.status(at).await).await;
             assert_eq!(status.leader_id, "");
             let request = calls::get("foo");
@@ -56,7 +55,8 @@ async fn nobody_pretends_to_know(cluster: &Cluster) {
     }
 }
 
-/// The node that remembers is back, and everybody gets everything. The forgetful one votes again: with the third it goes on alone.
+/// Restarts the node that has the data, and checks that all nodes catch up. The second node then votes again, and forms a majority with
+/// the third.
 async fn everything_comes_back(mut cluster: Cluster) {
     cluster.launch(0);
     let mut everybody = cluster.everybody();
@@ -99,7 +99,7 @@ async fn a_node_on_an_older_copy_of_its_data_does_not_vote_until_it_has_everythi
     cluster.launch(2);
     cluster.node(1).log_contains("it is an older copy").await;
     nobody_pretends_to_know(&cluster).await;
-    // A restart does not make it forget that it has forgotten.
+    // The node still knows of its data loss after a restart.
     cluster.kill(1);
     cluster.launch(1);
     nobody_pretends_to_know(&cluster).await;
@@ -134,7 +134,7 @@ async fn a_second_process_with_a_name_that_is_taken_is_refused() {
         let log = cluster.node(at).log();
         assert_eq!(log.matches(OTHER_STORE).count(), 1, "said once: {log}");
     }
-    // Nor does it get the place of the first one while that is restarted.
+    // Nor does the second process replace the first one while that is restarted.
     cluster.kill(1);
     cluster.launch(1);
     cluster.everybody().put("k", "w").await;
@@ -154,7 +154,7 @@ async fn two_processes_with_copies_of_one_directory_are_reported() {
     let mut second = second_node2(&cluster, &copy);
     second.log_contains(TWO_PROCESSES).await;
     drop(second);
-    // As the advice has it.
+    // Restart the node, as the error message advises.
     cluster.kill(1);
     cluster.launch(1);
     cluster.everybody().put("k", "w").await;
@@ -245,7 +245,7 @@ async fn a_refused_copy_does_not_try_a_node_that_comes_back() {
     let address = format!("localhost:{}", second.port().await);
     second.log_contains(TWO_PROCESSES).await;
     cluster.launch(2);
-    // Many times the span in which a node dials another one again.
+    // Watch for many times the delay between two connection attempts.
     let watched = Instant::now();
     while watched.elapsed() < Duration::from_secs(2) {
         cluster.all_have_met().await;

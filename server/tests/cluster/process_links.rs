@@ -1,4 +1,4 @@
-//! Real nodes behind links that are worse than a loopback: narrow, and far away.
+//! Real nodes behind links with low bandwidth or high latency.
 
 use std::time::Duration;
 
@@ -9,7 +9,7 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::task::JoinSet;
 
-/// A stretch of cable: what comes in is passed on after a while, and no faster than so much each second.
+/// A proxy that adds latency and limits bandwidth.
 #[derive(Clone, Copy)]
 struct Cable {
     bytes_per_second: u32,
@@ -17,7 +17,7 @@ struct Cable {
 }
 
 impl Cable {
-    /// Passes everything on from one end to the other until either is gone.
+    /// Forwards data in one direction until either side closes.
     async fn carry(self, mut from: impl AsyncReadExt + Unpin, mut to: impl AsyncWriteExt + Unpin) {
         let mut buffer = vec![0; (self.bytes_per_second / 20).min(64 << 10) as usize];
         let (queue, mut waiting) = tokio::sync::mpsc::unbounded_channel();
@@ -41,7 +41,7 @@ impl Cable {
         tokio::join!(read, write);
     }
 
-    /// Lays this cable in front of a port; returns the port of its other end.
+    /// Starts this proxy in front of a port; returns the proxy's own port.
     async fn lay(self, cables: &mut JoinSet<()>, port: u16) -> u16 {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let entrance = listener.local_addr().unwrap().port();
@@ -62,7 +62,7 @@ impl Cable {
     }
 }
 
-/// Two nodes that reach each other through such cables only. The cables go when the set is dropped.
+/// Two nodes that reach each other only through such proxies. The proxies stop when the set is dropped.
 async fn two_nodes(cable: Cable, flags: &str) -> (TempDir, [Node; 2], [u16; 2], JoinSet<()>) {
     let dir = tempdir().unwrap();
     let mut cables = JoinSet::new();

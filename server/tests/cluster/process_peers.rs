@@ -1,5 +1,5 @@
-//! Who is taken for a node: strangers learn nothing of use, nodes with a token take only those who bring it, and whoever
-//! breaks the protocol is disconnected without harm to the node.
+//! Authentication of peers: unknown callers learn nothing useful, nodes with a token accept only peers that send it, and a peer that
+//! violates the protocol is disconnected without harm to the node.
 
 use crate::common;
 use std::fs;
@@ -24,7 +24,7 @@ fn with_token<T>(message: T, token: Option<&str>) -> Request<T> {
     request
 }
 
-/// Opens a stream to a node as a peer would, says hello and then `messages`, and leaves it open.
+/// Opens a stream to a node as a peer would, sends the handshake and then `messages`, and leaves it open.
 async fn exchange(
     port: u16,
     hello: Hello,
@@ -65,7 +65,7 @@ async fn offer(port: u16, token: Option<&str>) -> Status {
     offered.map_or_else(|status| status, |_| Status::ok("it was taken"))
 }
 
-/// How a stream ends.
+/// The final status of a stream.
 async fn end(mut answers: Streaming<Frame>) -> Status {
     loop {
         match tokio::time::timeout(common::WAIT_LIMIT, answers.message())
@@ -79,7 +79,7 @@ async fn end(mut answers: Streaming<Frame>) -> Status {
     }
 }
 
-/// The number of the store in a data directory.
+/// The store ID in a data directory.
 fn store_in(data_dir: &Path) -> u64 {
     let text = fs::read_to_string(data_dir.join("identity")).unwrap();
     u64::from_str_radix(text.split(' ').next().unwrap(), 16).unwrap()

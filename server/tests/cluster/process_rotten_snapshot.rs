@@ -14,7 +14,7 @@ async fn take_snapshot(cluster: &Cluster, at: usize) -> u64 {
     taken.unwrap().into_inner().last_index
 }
 
-/// The snapshots of a node whose names begin so.
+/// The snapshots of a node whose names start with `begin`.
 fn snapshots(data_dir: &Path, begin: &str) -> Vec<PathBuf> {
     let items = fs::read_dir(data_dir.join("snapshots")).unwrap();
     let paths = items.map(|item| item.unwrap().path());
@@ -35,7 +35,7 @@ fn damage(data_dir: &Path) -> (PathBuf, Vec<u8>) {
     (path, intact)
 }
 
-/// A cluster whose third node is down and needs a snapshot, which is damaged on both others. Says who is away.
+/// A cluster whose third node is down and needs a snapshot, which is damaged on both others. Also returns the node that is down.
 async fn in_need_of_a_damaged_snapshot(flags: &str) -> (Cluster, usize) {
     let mut cluster = Cluster::start_with(3, &format!("--snapshot-trailing 0 {flags}")).await;
     let away = (cluster.leader().await + 1) % 3;
@@ -46,7 +46,7 @@ async fn in_need_of_a_damaged_snapshot(flags: &str) -> (Cluster, usize) {
     // Whichever of the two leads when the third comes back has nothing but a damaged snapshot.
     let others = [(away + 1) % 3, (away + 2) % 3];
     eventually("snapshots in place of both logs", async || {
-        // The leader keeps its log for a follower that it has not missed yet, so perhaps one is not enough.
+        // The leader keeps its log for a follower that it still takes for alive, so one snapshot may not be enough.
         cluster.everybody().put("more", "1").await;
         for at in others {
             take_snapshot(&cluster, at).await;

@@ -4,8 +4,8 @@
 //! refuse to start (exit codes 2, 5 and 6) or join. Whatever it does, every key must read right through every node that
 //! answers, writes go on, and a node that joined has the digest of the others.
 //!
-//! A node that refused gets its directory back from a copy, which is safe because it has said nothing since. One that
-//! joined keeps what it has made of the damage: putting its past back would be a fault of another kind.
+//! A node that refused gets its directory back from a copy, which is safe because it has sent no message since. One that joined keeps
+//! its directory: restoring an older copy would be a fault of another kind.
 //!
 //! `WHITEWATER_ROUNDS` says how many further flips, `WHITEWATER_SEED` repeats the choices.
 
@@ -55,7 +55,7 @@ fn kind(path: &Path) -> String {
     name.chars().filter(|c| !c.is_ascii_digit()).collect()
 }
 
-/// A byte of a file: in its head, near the end of what was written, anywhere in between, or in the zeros behind.
+/// A random offset in a file: in its header, near the end of the data, anywhere in between, or in the trailing zeros.
 fn position(random: &mut Rng, bytes: &[u8]) -> usize {
     let written = bytes.iter().rposition(|byte| *byte != 0).map_or(1, |at| at + 1);
     let at = match random.below(8) {
@@ -73,7 +73,7 @@ enum Did {
     Joined,
 }
 
-/// What became of the node that was started.
+/// Whether the started node joined the cluster or refused to run.
 async fn outcome(cluster: &mut Cluster, at: usize) -> Did {
     eventually("the damaged node to make up its mind", async || {
         if let Some(status) = cluster.node(at).ended() {
@@ -146,7 +146,7 @@ async fn flip_and_check(
     let copies = tempfile::tempdir().unwrap();
     copy_dir(&dir, copies.path());
     let files = files(&dir);
-    // The kind of which the fewest were flipped: there are many segments and one identity.
+    // Choose the kind of file with the fewest flips so far: there are many segments, but only one identity.
     let fewest = files
         .iter()
         .map(|path| kinds.get(&kind(path)).copied().unwrap_or(0))

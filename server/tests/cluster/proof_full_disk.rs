@@ -24,7 +24,7 @@ fn inside(node: &Node, dir: &TempDir) -> PathBuf {
     ))
 }
 
-/// Fills a file system, but for so many bytes.
+/// Fills a file system, except for `leave_bytes`.
 fn fill(disk: &std::path::Path, leave_bytes: u64) {
     let mut file = File::create(disk.join("filler")).unwrap();
     let piece = vec![1; 1 << 20];

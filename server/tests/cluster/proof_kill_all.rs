@@ -1,8 +1,8 @@
 //! Every acknowledged write outlives the loss of all processes at once, again and again.
 //!
-//! Each round: closed loops write over their keys with values that occur once; at a random moment all three nodes get
-//! `kill -9` together; they come back, and every key must hold what was last acknowledged, or a later write that nobody
-//! answered; all nodes have the same digest at the same applied index. Snapshots are so frequent that kills hit them too.
+//! Each round: closed-loop writers overwrite their keys with unique values; at a random moment all three nodes get `kill -9` together;
+//! they come back, and every key must hold what was last acknowledged, or a later write with an unknown outcome; all nodes have the
+//! same digest at the same applied index. Snapshots are so frequent that kills hit them too.
 //!
 //! `WHITEWATER_ROUNDS` says how often, `WHITEWATER_SEED` repeats the choices of a run (not the moments, which are real).
 
@@ -40,7 +40,7 @@ async fn no_acknowledged_write_is_lost_when_all_nodes_are_killed_at_once() {
     }
 }
 
-/// Reads everything on one node, or wherever the lead has gone since.
+/// Reads all keys through node `leader`, even if it no longer leads, and checks their values.
 async fn check(cluster: &Cluster, leader: usize, known: &[BTreeMap<String, Known>]) -> usize {
     let mut node = cluster.client(leader);
     let mut count = 0;

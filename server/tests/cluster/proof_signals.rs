@@ -1,6 +1,5 @@
-//! Nodes that are stopped in the middle of what they do (SIGSTOP) and go on as if nothing had happened: to the others they
-//! were dead, to themselves no time has passed. What SIGTERM and SIGINT do is shown in `process.rs` and
-//! `process_alone.rs`; that two stopped followers stop everything, in `process.rs` too.
+//! Nodes that are paused with SIGSTOP and then resumed: their peers took them for dead, while they noticed nothing. SIGTERM and SIGINT
+//! are tested in `process.rs` and `process_alone.rs`; `process.rs` also shows that two paused followers stop all progress.
 
 use crate::common;
 use crate::common::{Cluster, eventually};
@@ -29,7 +28,7 @@ async fn a_leader_that_was_stopped_answers_nothing_stale_when_it_goes_on() {
     let term = cluster.status(old).await.unwrap().header.unwrap().term;
 
     cluster.node(old).signal(Signal::SIGSTOP);
-    // Asked while it is paused, so that it finds the questions before it hears what has happened meanwhile.
+    // Send reads while the old leader is paused, so that it finds them before it learns of its successor.
     let reads: Vec<_> = (0..20)
         .map(|_| {
             let mut node = common::client(cluster.ports[old]);
@@ -49,7 +48,7 @@ async fn a_leader_that_was_stopped_answers_nothing_stale_when_it_goes_on() {
             );
         }
     }
-    // It follows again, and everybody agrees on the present.
+    // The old leader becomes a follower, and all nodes agree on the current state.
     cluster.leader().await;
     let status = cluster.status(old).await.unwrap();
     assert!(

@@ -1,4 +1,4 @@
-//! Requests as tests put them together, and what comes back on a batch.
+//! Builders of requests for tests, and the results of batches.
 
 use proto::peer::{Hello, StreamClass};
 use proto::raft::{
@@ -9,7 +9,7 @@ use tonic::Streaming;
 
 use super::{Client, Node, client, eventually, leads, lone_node, timed};
 
-/// How a node of the present protocol greets another on its control stream.
+/// The handshake of the current protocol version on a control stream.
 pub(crate) fn hello(name: &str, store_id: u64) -> Hello {
     Hello {
         protocol_version: 3,

@@ -49,7 +49,7 @@ impl Node {
         Node::start_by(Command::new(crate::server_program()), name, data_dir, flags)
     }
 
-    /// The same with a file system of `bytes` bytes at `data_dir`, which is there already. It ends with the node.
+    /// Like `start`, with a tmpfs of `bytes` bytes mounted at the existing `data_dir`. The mount ends with the node.
     pub(crate) fn start_on_small_disk(name: &str, data_dir: &Path, flags: &str, bytes: u64) -> Node {
         let mut command = Command::new("unshare");
         command
@@ -93,7 +93,7 @@ impl Node {
         String::from_utf8_lossy(&bytes[self.log_from.min(bytes.len())..]).into_owned()
     }
 
-    /// What it has written to standard output.
+    /// What this process has written to standard output.
     pub(crate) fn output(&self) -> String {
         fs::read_to_string(&self.listening).unwrap()
     }
@@ -132,14 +132,14 @@ impl Node {
         .await
     }
 
-    /// Waits for the process to end with `code`, and returns what it said.
+    /// Waits for the process to end with `code`, and returns its log.
     pub(crate) async fn refuses_with(&mut self, code: i32) -> String {
         let status = self.exit().await;
         assert_eq!(status.code(), Some(code), "{}", self.log());
         self.log()
     }
 
-    /// The port it says it listens on.
+    /// The port that the node reports to listen on.
     pub(crate) async fn port(&mut self) -> u16 {
         eventually("the line with the port", async || {
             let output = self.output();
@@ -155,7 +155,7 @@ impl Node {
 
 impl Drop for Node {
     fn drop(&mut self) {
-        // It may be gone already; otherwise it must not survive the test.
+        // The process may be gone already; otherwise it must not survive the test.
         let _ = self.child.kill();
         let _ = self.child.wait();
         if std::thread::panicking() {
@@ -175,7 +175,7 @@ pub(crate) struct Cluster {
     pub(crate) ports: Vec<u16>,
     clients: Vec<Client>,
     flags: String,
-    // Last: the directory goes when the processes are gone.
+    // The last field, so that the directory is removed after the processes are killed.
     dir: TempDir,
 }
 
@@ -210,7 +210,7 @@ impl Cluster {
         self.launch_with(at, &flags);
     }
 
-    /// The same with other flags than those of the cluster.
+    /// Like `launch`, with `further` instead of the cluster's flags.
     pub(crate) fn launch_with(&mut self, at: usize, further: &str) {
         let peers = self.ports.iter().enumerate().filter(|(other, _)| *other != at);
         let peers: Vec<String> = peers.map(|(_, port)| format!("localhost:{port}")).collect();
@@ -254,7 +254,7 @@ impl Cluster {
         format!("localhost:{}", self.ports[at])
     }
 
-    /// A connection to one node, shared by everybody who asks for it.
+    /// A connection to one node, shared by all callers.
     pub(crate) fn client(&self, at: usize) -> Client {
         self.clients[at].clone()
     }
@@ -341,7 +341,7 @@ impl Cluster {
     }
 }
 
-/// A client of the whole cluster: asks on until somebody answers.
+/// A client of the whole cluster: tries the nodes in turn until one answers.
 #[derive(Clone)]
 pub(crate) struct Everybody {
     clients: Vec<Client>,
@@ -349,7 +349,7 @@ pub(crate) struct Everybody {
 }
 
 impl Everybody {
-    /// One write, no second attempt once it may have happened. `None` if nobody can say whether it did.
+    /// Writes a key, and retries only while the write was certainly not executed. `None` if the outcome is unknown.
     pub(crate) async fn put_once(&mut self, key: &str, value: &str) -> Option<u64> {
         let deadline = Deadline::start();
         loop {
@@ -367,7 +367,7 @@ impl Everybody {
         }
     }
 
-    /// Writes until it is acknowledged.
+    /// Retries a write until it is acknowledged.
     pub(crate) async fn put(&mut self, key: &str, value: &str) -> u64 {
         loop {
             if let Some(index) = self.put_once(key, value).await {
@@ -376,7 +376,7 @@ impl Everybody {
         }
     }
 
-    /// Reads until somebody answers.
+    /// Retries a read until a node answers.
     pub(crate) async fn get(&mut self, key: &str) -> Option<String> {
         let deadline = Deadline::start();
         loop {
@@ -411,7 +411,7 @@ pub(crate) fn client(port: u16) -> Client {
     Client::new(channel(port))
 }
 
-/// A request that does not wait for ever.
+/// A request with a timeout.
 pub(crate) fn timed<T>(message: T) -> Request<T> {
     let mut request = Request::new(message);
     request.set_timeout(REQUEST_TIMEOUT);
@@ -423,7 +423,7 @@ pub(crate) fn outcome(status: &Status) -> Option<&str> {
     status.metadata().get(metadata::OUTCOME)?.to_str().ok()
 }
 
-/// Every file below a directory but the lock, which notes who tried last.
+/// Every file below a directory but the lock, which records the last process that took it.
 pub(crate) fn contents(dir: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
     let mut found = BTreeMap::new();
     for item in fs::read_dir(dir).unwrap() {
@@ -465,7 +465,7 @@ pub(crate) fn leads(status: &GetClusterStatusResponse) -> bool {
     status.role() == Role::Leader
 }
 
-/// Asks again and again until the answer is `Ok`, and then returns it. Panics at the deadline with the last `Err`.
+/// Polls until the result is `Ok`, and then returns it. Panics at the deadline with the last `Err`.
 pub(crate) async fn eventually<T, E: std::fmt::Debug>(
     what: &str,
     mut ask: impl AsyncFnMut() -> Result<T, E>,

@@ -90,7 +90,7 @@ fn write(into: &mut Vec<u8>, at: usize, bytes: &[u8]) {
 }
 
 impl DiskState {
-    /// How many unsynced sectors differ from what is durable: the bits of a power cut.
+    /// How many unsynced sectors differ from their durable content. A power cut keeps or loses each of them.
     pub(crate) fn sectors_at_risk(&self) -> usize {
         self.files.iter().map(|file| at_risk(file).len()).sum()
     }
@@ -137,7 +137,7 @@ impl DiskState {
             .collect()
     }
 
-    /// Changes the content of a file behind everybody's back.
+    /// Changes the content of a file silently.
     pub(crate) fn damage(&mut self, path: &Path, change: impl FnOnce(&mut Vec<u8>)) {
         let file = &mut self.files[self.names[path]];
         change(&mut file.live);
@@ -145,7 +145,7 @@ impl DiskState {
         file.unsynced.clear();
     }
 
-    /// Takes a file away.
+    /// Removes a file silently.
     pub(crate) fn lose(&mut self, path: &Path) {
         self.names.remove(path);
         self.durable_names.remove(path);
@@ -181,7 +181,7 @@ pub(crate) struct Faults {
     pub(crate) allocate_in: Option<(u64, i32)>,
 }
 
-/// Told the path under which the file was created or opened; says whether this sync is to fail.
+/// Gets the path under which the file was created or opened; returns whether this sync must fail.
 type Hook = Box<dyn FnMut(&str) -> bool + Send>;
 
 #[derive(Default)]

@@ -15,16 +15,16 @@ const LINKS_MAX: usize = 40;
 /// Where an output goes.
 #[derive(Debug, Clone)]
 pub struct Destination {
-    /// After all links.
+    /// The path, with all symbolic links resolved.
     pub(super) path: PathBuf,
     kind: Kind,
-    /// Set by [`Destination::open`], unless it is a file.
+    /// The open stream. Set by [`Destination::open`], unless the destination is a regular file.
     stream: Option<Arc<File>>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Kind {
-    /// A regular one, which need not exist.
+    /// A regular file, which need not exist.
     File,
     Stdout,
     Stderr,
@@ -72,28 +72,28 @@ impl Destination {
         Ok(destination)
     }
 
-    /// Whether it is a regular file, which can be written more than once.
+    /// Whether the destination is a regular file, which can be written more than once.
     pub fn is_file(&self) -> bool {
         self.kind == Kind::File
     }
 
-    /// Whether it is standard output.
+    /// Whether the destination is standard output.
     pub fn is_stdout(&self) -> bool {
         self.kind == Kind::Stdout
     }
 
-    /// Whether it was opened, and is a terminal.
+    /// Whether the destination was opened, and is a terminal.
     pub fn is_terminal(&self) -> bool {
         self.stream.as_deref().is_some_and(File::is_terminal)
     }
 
-    /// The size of the regular file that is there, if any.
+    /// The size of the existing regular file, if any.
     pub fn existing_bytes(&self) -> Option<u64> {
         let existing = fs::metadata(&self.path).ok();
         existing.filter(|_| self.is_file()).map(|file| file.len())
     }
 
-    /// Adds to the end.
+    /// Appends to the destination.
     pub fn append(&self, content: &[u8]) -> io::Result<()> {
         match self.stream()? {
             Some(stream) => streams::ignore_closed_pipe(Blocking(&*stream).write_all(content)),
@@ -105,12 +105,12 @@ impl Destination {
         }
     }
 
-    /// `None` for a file.
+    /// The stream to write to, opened if necessary; `None` for a regular file.
     pub(super) fn stream(&self) -> io::Result<Option<Arc<File>>> {
         let stream = match self.kind {
             _ if self.stream.is_some() => return Ok(self.stream.clone()),
             Kind::File => return Ok(None),
-            // Opening them again would fail for a socket, and would not share the position in a file.
+            // Reopening a standard stream would fail for a socket, and would not share the position in a file.
             Kind::Stdout => {
                 streams::reserve_for_file();
                 io::stdout().as_fd().try_clone_to_owned()?.into()
@@ -122,7 +122,7 @@ impl Destination {
     }
 }
 
-/// `None` for a link to follow.
+/// The kind of destination at `path`; `None` for a link that must be followed.
 fn kind_of(path: &Path) -> io::Result<Option<Kind>> {
     let is_directory = || {
         io::Error::new(

@@ -1,4 +1,4 @@
-//! An output that is written as it is made.
+//! An output that is written incrementally.
 
 use std::fs::{self, File};
 use std::io::{self, Write};
@@ -19,7 +19,7 @@ pub struct OutputFile(Sink);
 
 #[derive(Debug)]
 enum Sink {
-    /// With the path to replace.
+    /// A temporary file, and the path that it will replace.
     Replacing(Unfinished, PathBuf),
     Direct(Arc<File>),
 }
@@ -30,7 +30,7 @@ impl OutputFile {
         Destination::of(path)?.create()
     }
 
-    /// The file that an unfinished one was to replace. A process that is killed leaves such a file behind.
+    /// The path that the temporary file `unfinished` was to replace. A killed process leaves its temporary file behind.
     #[doc(hidden)]
     pub fn replaced_by(unfinished: &Path) -> Option<PathBuf> {
         Unfinished::target_of(unfinished)
@@ -66,7 +66,7 @@ impl Write for OutputFile {
 }
 
 impl Destination {
-    /// Begins to write it.
+    /// Opens the destination for writing.
     pub fn create(&self) -> io::Result<OutputFile> {
         if let Some(stream) = self.stream()? {
             return Ok(OutputFile(Sink::Direct(stream)));
@@ -87,7 +87,7 @@ impl Destination {
         Ok(OutputFile(Sink::Replacing(unfinished, self.path.clone())))
     }
 
-    /// Writes all of it.
+    /// Writes the whole content of the destination.
     pub fn write(&self, content: &[u8]) -> io::Result<()> {
         let mut file = self.create()?;
         file.write_all(content)?;

@@ -8,8 +8,8 @@ use super::Destination;
 use super::unfinished::{PRIVATE, Unfinished};
 use crate::streams::Blocking;
 
-/// A temporary file that only its owner may read, so that the content can be checked before it goes to its destination. It is beside
-/// that, or for a stream in `$TMPDIR`. Dropping it removes the file.
+/// A temporary file that only its owner may read, so that the content can be checked before it goes to its destination. The file is
+/// beside the destination, or in `$TMPDIR` for a stream. Dropping this value removes the file.
 #[derive(Debug)]
 pub struct StagedFile {
     unfinished: Unfinished,
@@ -43,7 +43,7 @@ impl StagedFile {
     }
 
     /// Delivers the content. Unless `may_replace`, an existing file is an error of the kind [`io::ErrorKind::AlreadyExists`]. The
-    /// reader of a pipe has to take all of it.
+    /// reader of a pipe has to read the whole content.
     pub fn deliver(self, may_replace: bool) -> io::Result<()> {
         let StagedFile {
             unfinished,
@@ -56,7 +56,7 @@ impl StagedFile {
                 unfinished.name_new(&destination.path)
             };
         };
-        // Removed first, because the process may be killed while it waits for the reader.
+        // The temporary file is removed first, because the process may be killed while it waits for the reader.
         let mut content: File = unfinished.file.try_clone()?;
         drop(unfinished);
         content.rewind()?;

@@ -12,12 +12,12 @@ pub(super) const SHARED: u32 = 0o666;
 /// Permissions of a file that only its owner may read.
 pub(super) const PRIVATE: u32 = 0o600;
 
-/// Of a longer name, the hidden one has only the start: a name has at most 255 bytes.
+/// The name of the hidden file includes at most this much of the target's name, because a file name has at most 255 bytes.
 const NAME_BYTES_MAX: usize = 230;
-/// How many names are tried. Processes in different containers may have the same number, and killed ones leave files behind.
+/// How many names are tried. Processes in different containers may have the same PID, and killed ones leave files behind.
 const NAMES_MAX: u32 = 1000;
 
-/// Dropping it removes the file, unless it was renamed.
+/// A hidden temporary file. It is removed on drop, unless it was renamed.
 #[derive(Debug)]
 pub(super) struct Unfinished {
     pub(super) file: File,
@@ -26,7 +26,7 @@ pub(super) struct Unfinished {
 }
 
 impl Unfinished {
-    /// Creates it in the directory of `target`.
+    /// Creates the file in the directory of `target`.
     pub(super) fn beside(target: &Path, mode: u32) -> io::Result<Unfinished> {
         let name = target.file_name().unwrap_or_default().as_bytes();
         for number in (std::process::id()..).take(NAMES_MAX as usize) {
@@ -63,12 +63,12 @@ impl Unfinished {
         Some(path.with_file_name(name))
     }
 
-    /// Puts it in the place of `target`, durably.
+    /// Replaces `target` with this file, durably.
     pub(super) fn replace(mut self, target: &Path) -> io::Result<()> {
         self.file.sync_all()?;
         match fs::rename(&self.path, target) {
             Ok(()) => self.is_renamed = true,
-            // A file that is mounted into a container, or that of another user in /tmp, can only be overwritten.
+            // A file that is mounted into a container, or another user's file in /tmp, can only be overwritten.
             Err(error)
                 if matches!(
                     error.kind(),
@@ -84,7 +84,7 @@ impl Unfinished {
         sync_directory(directory_of(target))
     }
 
-    /// The same, but fails with [`ErrorKind::AlreadyExists`] instead of replacing a file.
+    /// Like [`Unfinished::replace`], but fails with [`ErrorKind::AlreadyExists`] instead of replacing a file.
     pub(super) fn name_new(self, target: &Path) -> io::Result<()> {
         self.file.sync_all()?;
         match fs::hard_link(&self.path, target) {
@@ -104,7 +104,7 @@ impl Drop for Unfinished {
     }
 }
 
-/// Whether a directory takes no new file. One that is there may still be writable.
+/// Whether the error means that the directory allows no new files. An existing file may still be writable.
 pub(super) fn is_refused_by_directory(error: &io::Error) -> bool {
     matches!(
         error.kind(),

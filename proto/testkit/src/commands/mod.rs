@@ -1,7 +1,7 @@
 //! Tries every command and flag of a program with broken streams, special files, endless input, ambiguous units and passwords.
 //!
-//! They are found in its `--help`, and the name of a value says what it is: `FILE`, `DIR`, `DURATION`, `BYTES`. So a new flag is covered
-//! by itself, and a new command fails the test until it has an example.
+//! Commands and flags are found in the program's `--help`, and the name of a value says what it is: `FILE`, `DIR`, `DURATION`, `BYTES`.
+//! So a new flag is covered automatically, and a new command fails the test until it has an example.
 
 mod tree;
 mod trial;
@@ -20,15 +20,15 @@ use trial::{Ended, Trial};
 const USAGE: Option<i32> = Some(2);
 const ENVIRONMENT: Option<i32> = Some(5);
 const ERROR_BYTES_MAX: usize = 10_000;
-/// Nothing can be created below a regular file, not even by root.
+/// A path that cannot exist: nothing can be created below a regular file, not even by root.
 const IMPOSSIBLE: &str = "../plain/below";
-/// Parsers split its password.
+/// A login whose password has a comma, at which parsers of lists split it.
 const LOGIN: &str = "app:SeCrEt,SeCrEt@127.0.0.1:0";
 
 /// A program, and how to call its commands.
 #[derive(Debug)]
 pub struct Commands<'a> {
-    /// Its path.
+    /// The path of the program.
     pub program: &'a str,
     /// Each run gets a new directory in this one, so examples name its files as `../NAME`.
     pub folder: &'a Path,
@@ -43,7 +43,7 @@ pub struct Commands<'a> {
 }
 
 impl Commands<'_> {
-    /// Panics with everything that is wrong.
+    /// Runs all checks, and panics with a list of the failures.
     pub fn check(&self) {
         let nodes = tree::walk(self.program, Vec::new());
         let check = Check {
@@ -119,7 +119,7 @@ impl Check<'_> {
         Ok(())
     }
 
-    /// The exit code stays, unless a success has lost its results.
+    /// Checks that broken streams do not change the exit code, unless a successful command has lost its output.
     fn broken_streams(&self, words: &[String]) -> io::Result<()> {
         let usual = self.run(words)?;
         self.expect(
@@ -281,7 +281,7 @@ impl Check<'_> {
             .stdout(fs::File::create(&copy)?)
             .spawn()?;
         let ended = trial.run([Kept, Kept])?;
-        // The reader still waits for a writer if the program was none.
+        // If the program never opened the pipe, the reader still waits for a writer.
         drop(fs::File::options().read(true).write(true).open(&pipe)?);
         reader.wait()?;
         let is_right = fs::metadata(&pipe)?.file_type().is_fifo() && ends(&fs::read(copy)?) == ends(&content);
@@ -309,7 +309,7 @@ impl Check<'_> {
         Ok(())
     }
 
-    /// The words of the example for this very command, not for one below it.
+    /// The words of the example for exactly this command, not for a subcommand.
     fn example(&self, node: &Node, examples: &[&str]) -> Option<Vec<String>> {
         let mut examples = examples
             .iter()
@@ -356,7 +356,7 @@ fn lines(content: &[u8]) -> Option<usize> {
     str::from_utf8(content).ok().map(|text| text.lines().count())
 }
 
-/// Such as `export --output`, or only the command for its last argument.
+/// The name of a value, such as `export --output`, or only the command for its last argument.
 fn name_of(node: &Node, value: &Value) -> String {
     let words: Vec<String> = node.words.iter().chain(&value.flag).cloned().collect();
     words.join(" ")

@@ -5,7 +5,7 @@ use std::process::Command;
 /// A command, or the program itself.
 #[derive(Debug)]
 pub(super) struct Node {
-    /// Such as `ctl member add`.
+    /// The words of the command, such as `ctl member add`.
     pub(super) words: Vec<String>,
     pub(super) is_leaf: bool,
     pub(super) values: Vec<Value>,
@@ -14,13 +14,13 @@ pub(super) struct Node {
 /// A flag that takes a value, or the last argument.
 #[derive(Debug)]
 pub(super) struct Value {
-    /// `None` for the last argument.
+    /// The flag; `None` for the last argument.
     pub(super) flag: Option<String>,
-    /// Such as `FILE`.
+    /// The name of the value, such as `FILE`.
     pub(super) name: String,
 }
 
-/// The command with these words, and all below it.
+/// The command with these words, and all its subcommands.
 pub(super) fn walk(program: &str, words: Vec<String>) -> Vec<Node> {
     let output = Command::new(program).args(&words).arg("--help").output();
     let help = String::from_utf8(output.expect("the program starts").stdout).expect("the help is text");

@@ -6,10 +6,10 @@ use std::path::PathBuf;
 use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
-/// No example takes so long, however busy the machine is.
+/// Timeout of a run. No example takes so long, however busy the machine is.
 const TIME_MAX: Duration = Duration::from_secs(60);
 const POLL_INTERVAL: Duration = Duration::from_millis(2);
-/// More than any file that a flag names may have.
+/// Size of the input, above the limit of any file that a flag names.
 const INPUT_MIB: usize = 64;
 
 /// What a standard stream of the program is.
@@ -30,13 +30,13 @@ pub(super) struct Trial {
 
 #[derive(Debug)]
 pub(super) struct Ended {
-    /// `None` after a signal, or if it did not end in time.
+    /// The exit code; `None` after a signal or a timeout.
     pub(super) code: Option<i32>,
     pub(super) stdout: Vec<u8>,
     pub(super) stderr: String,
-    /// Whether it has read all the zeros on its standard input.
+    /// Whether the program has read all the zeros on its standard input.
     pub(super) has_read_all: bool,
-    /// How many files are in its directory.
+    /// How many files are in the directory of the run.
     pub(super) files: usize,
 }
 

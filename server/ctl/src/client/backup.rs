@@ -50,7 +50,7 @@ pub(crate) struct Backup {
 
 /// Why a node provided no backup.
 enum Failed {
-    /// Another node may provide it, or this one later.
+    /// Another node may provide the backup, or this node on a retry.
     Temporary(String),
     /// Retrying cannot help.
     Permanent(CtlError),
@@ -65,7 +65,7 @@ impl From<CtlError> for Failed {
 impl Client {
     /// Fetches a backup from the first node that provides one, and writes the file.
     pub(crate) async fn backup(&self, args: &BackupArgs, files: &dyn Files) -> Result<Backup, CtlError> {
-        // Before signals are caught, because this may wait for the reader of a pipe.
+        // Open before signals are caught, because opening may wait for the reader of a pipe.
         let destination = args.open()?;
         let signals = [
             SignalKind::interrupt(),

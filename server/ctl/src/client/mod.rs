@@ -43,7 +43,7 @@ pub(super) enum CtlError {
         hint: &'static str,
         purpose: Purpose,
     },
-    /// A node does not respond at the address that it was to get.
+    /// A node does not respond at its intended new address.
     #[error("nothing was changed: {0}")]
     WrongAddress(String),
     #[error("none of the nodes can be reached: {0}")]

@@ -5,7 +5,7 @@ use proto::raft::{GetClusterStatusResponse, Role};
 use super::{Cluster, NodeProblems, NodeStatuses, follows, name};
 use crate::problems::Severity;
 
-/// The reason for exit code 1, if nodes of the cluster at `asked` contradict each other.
+/// The reason for exit code 1, if nodes of the cluster at the addresses `asked` contradict each other.
 pub(super) fn contradiction(
     asked: &[String],
     answers: &NodeStatuses,
@@ -32,8 +32,8 @@ pub(super) fn contradiction(
     ))
 }
 
-/// The addresses of leaders whose log seems to end before the commit index of a follower. Under load that only means that
-/// the leader answered first, so they have to be asked again.
+/// The addresses of leaders whose log seems to end before the commit index of a follower. Under load that only means that the leader
+/// answered first, so these leaders have to be asked again.
 pub(crate) fn overtaken_leaders(answers: &NodeStatuses) -> Vec<String> {
     let is_overtaken = |leader: &GetClusterStatusResponse| {
         let mut nodes = answers.values().flatten();

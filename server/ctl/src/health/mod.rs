@@ -23,7 +23,7 @@ pub(super) type NodeStatuses = BTreeMap<String, Result<GetClusterStatusResponse,
 /// The problems that the node at each address reports with its status.
 pub(super) type NodeProblems = BTreeMap<String, Vec<Problem>>;
 
-/// A process, because two clusters may have nodes of the same name.
+/// Identifies a process by name and incarnation, because two clusters may have nodes of the same name.
 type Process<'a> = (&'a str, u64);
 
 /// The leader of the cluster to which all nodes at the addresses `asked` belong, or the reason why there is none.
@@ -99,7 +99,7 @@ pub(super) fn deduplicated(asked: &[String], mut answers: NodeStatuses) -> NodeS
 struct Cluster<'a> {
     leader: &'a GetClusterStatusResponse,
     answers: &'a NodeStatuses,
-    /// The peers in its list, with their status if they responded.
+    /// The peers in the leader's list, with their status if they responded.
     members: Vec<(&'a PeerStatus, Option<&'a GetClusterStatusResponse>)>,
 }
 
@@ -165,8 +165,7 @@ impl<'a> Cluster<'a> {
         ))
     }
 
-    /// The number of voters that follow the leader and meet a condition, and that of all voters, unless the former are a
-    /// majority.
+    /// The number of voters that follow the leader and meet a condition, and the number of all voters; `None` if the former are a majority.
     fn minority(&self, condition: impl Fn(&GetClusterStatusResponse) -> bool) -> Option<(usize, usize)> {
         // During a joint configuration, both majorities are needed.
         let votes = [
@@ -377,7 +376,7 @@ mod tests {
             assert!(why.contains("ask each cluster by itself"), "{asked}: {why}");
         }
         assert_eq!(find_leader("b1 b2 b3", &both).unwrap(), "node1");
-        // Its only peer is down, and its list contains a node of the other cluster.
+        // This node's only peer is down, and its list contains a node of the other cluster.
         let lost = "lost@c1 follows nobody in 2 and knows mate@c2 @a3";
         let why = find_leader("c1", &[A[0], A[1], A[2], lost, "c2"]).unwrap_err();
         assert!(

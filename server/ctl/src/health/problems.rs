@@ -16,15 +16,15 @@ pub(crate) struct Health {
     pub(crate) leader: Option<String>,
     /// The reason for exit code 1.
     pub(crate) problem: Option<String>,
-    /// Whether that is a contradiction between nodes.
+    /// Whether `problem` is a contradiction between nodes.
     pub(crate) is_contradiction: bool,
 }
 
 impl Health {
     /// Judges the cluster of the nodes at `asked`. With `committed`, every member must be ready.
     ///
-    /// Under load, every member lacks the latest entries. It is ready if it has those that were committed at the previous
-    /// call: `committed` keeps their index, and starts with the greatest one.
+    /// Under load, every member lacks the latest entries. A member is ready if it has the entries that were committed at the previous
+    /// call: `committed` keeps their index, and starts with the largest possible index.
     pub(crate) fn new(
         asked: &[String],
         (nodes, reported): (NodeStatuses, NodeProblems),
@@ -45,7 +45,7 @@ impl Health {
         }
     }
 
-    /// The problems of the node at an address. The text continues its name.
+    /// The problems of the node at an address. The text is a phrase to print after the node's name.
     pub(crate) fn node_problem(&self, address: &str) -> Option<String> {
         let node = self.nodes.get(address)?.as_ref().ok()?;
         let lost = match node.suspect_index {
@@ -123,7 +123,7 @@ impl Cluster<'_> {
         unready.collect()
     }
 
-    /// The links between voters that are down. Those between followers are needed once the leader stops.
+    /// The broken links between voters. Links between followers are needed once the leader stops.
     fn missing_links(&self) -> Vec<String> {
         let members = self
             .members
@@ -155,7 +155,7 @@ impl Cluster<'_> {
         missing
     }
 
-    /// What members report that a restart would turn into an outage.
+    /// The problems reported by members that a restart would turn into an outage.
     fn unready_reports(&self, reported: &NodeProblems) -> Vec<String> {
         let mut unready = Vec::new();
         for (address, problems) in reported {
@@ -182,12 +182,12 @@ mod tests {
     use super::super::tests::{A, answers};
     use super::*;
 
-    /// The problem of the cluster `A`, in which everybody has 9 entries, after a change.
+    /// The problem of the cluster `A`, in which every node has 9 entries, after a change.
     fn problem_after(change: impl Fn(&mut NodeStatuses), committed: Option<&mut Index>) -> Option<String> {
         judge(change, NodeProblems::new(), committed)
     }
 
-    /// The same with problems that the nodes report.
+    /// Like `problem_after`, with problems that the nodes report.
     fn judge(
         change: impl Fn(&mut NodeStatuses),
         reported: NodeProblems,

@@ -60,7 +60,7 @@ fn tombstones_are_purged_at_the_same_entry_on_every_replica() {
         assert_eq!((store.get("a").index, store.keys()), (4, 3));
         assert_eq!(store.bytes, "abagainc".len() as u64);
     }
-    // The second has a frozen copy while it purges; the third was just restored.
+    // The second store has a frozen copy while it purges; the third was just restored.
     for store in [&mut plain, &mut store, &mut restored] {
         idle(store, DELETION_ENTRIES + 4);
         assert_eq!(store.get("a"), Versioned::default());

@@ -212,7 +212,7 @@ impl Log {
         );
         self.configurations.extend(configuration_in(&entry));
         self.entries.push(entry);
-        // Its memory serves the next entry.
+        // Free one compacted entry, so that the next entry can reuse its memory.
         self.compacted.pop();
     }
 

@@ -532,7 +532,7 @@ impl Cluster {
         Ok(position)
     }
 
-    /// The same, if the node has heard from all of them and the core accepts it.
+    /// Like `begin_configuration`, if the node has heard from all voters and the core accepts the change.
     pub(super) fn try_begin_configuration(&mut self, number: u64, voters: u64) -> bool {
         let met = self.node(number).core.met().len() as u64;
         met + 1 == voters && self.change(number, first_configuration(voters)).is_ok()

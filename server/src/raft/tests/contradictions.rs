@@ -1,4 +1,4 @@
-//! A node recognises a leader that lacks its committed entries, wherever the logs part.
+//! A node recognises a leader that lacks its committed entries, wherever the logs diverge.
 
 use bytes::Bytes;
 
@@ -37,7 +37,7 @@ fn restarted() -> Core {
     Core::new(Config::new(id(3), 3, 1), recovered)
 }
 
-/// The same, knowing that entry 13 is committed.
+/// Like `restarted`, but the node knows that entry 13 is committed.
 fn node() -> Core {
     let mut core = restarted();
     core.restore_commit(Committed {

@@ -128,7 +128,7 @@ fn a_snapshot_completes_the_recovery() {
     );
 }
 
-/// The same loss with an empty disk, so that the lost amount is unknown.
+/// The node loses its whole disk, so the lost amount is unknown.
 #[test]
 fn a_node_that_lost_its_state_does_not_vote_until_it_has_recovered() {
     let mut cluster = Cluster::led(3, 4);

@@ -27,7 +27,7 @@ fn a_cluster_of_one_elects_itself_when_its_vote_is_on_disk() {
     assert_eq!(cluster.hard_state_on_disk(1).vote, Some(id(1)));
 }
 
-/// Otherwise a restart could make it lead the same term again with different entries.
+/// Otherwise a restart could make the node lead the same term again with different entries.
 #[test]
 fn a_candidate_leads_only_when_its_own_vote_is_on_disk() {
     let mut cluster = Cluster::new(3, 1);

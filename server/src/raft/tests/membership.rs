@@ -23,7 +23,7 @@ fn voters(cluster: &Cluster, number: u64) -> Vec<u64> {
         .collect()
 }
 
-/// The same with node 4, which started with an empty disk, as a learner.
+/// Like `three`, with node 4, which started with an empty disk, as a learner.
 fn four_with_a_learner() -> Cluster {
     let mut cluster = three();
     cluster.start_joining(4);
@@ -396,7 +396,7 @@ fn a_learner_that_does_not_respond_gets_no_vote_that_a_majority_needs() {
     assert_eq!(refused(&mut cluster, Change::Promote(id(2))), node_2_is_missing);
     cluster.rejoin(id(2));
     cluster.run(5);
-    // Its process is paused, and its connection stays open.
+    // The peer's process is paused, and its connection stays open.
     (0..31).for_each(|_| cluster.tick(id(1)));
     assert_eq!(refused(&mut cluster, Change::Promote(id(2))), node_2_is_missing);
     cluster.settle();

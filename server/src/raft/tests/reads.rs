@@ -17,7 +17,7 @@ fn three_with_leases() -> Cluster {
     cluster
 }
 
-/// The same, with a lease that started at 1000 ms.
+/// Like `three_with_leases`, with a lease that started at 1000 ms.
 fn three_with_a_lease() -> Cluster {
     let mut cluster = three_with_leases();
     cluster.node(1).core.set_clock(1000);
@@ -245,7 +245,7 @@ fn a_transfer_that_failed_ends_leases_for_the_rest_of_the_term() {
         cluster.node(1).core.lease_read().is_none(),
         "`TimeoutNow` may still arrive"
     );
-    // When it does, the election does not wait for a lease to end.
+    // When `TimeoutNow` arrives, the election does not wait for a lease to end.
     cluster.receive(late);
     cluster.settle();
     assert!(cluster.leads(2));

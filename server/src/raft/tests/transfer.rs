@@ -128,7 +128,7 @@ fn a_node_that_may_not_campaign_does_not_take_over() {
 fn a_leader_with_a_stalled_disk_steps_down() {
     let mut cluster = three();
     cluster.propose(1, "x");
-    // Otherwise its heartbeats would prevent an election.
+    // Otherwise the leader's heartbeats would prevent an election.
     for _ in 0..40 {
         cluster.tick(id(1));
         while !cluster.wire.is_empty() {

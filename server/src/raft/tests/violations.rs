@@ -124,7 +124,7 @@ fn entries_that_conflict_with_a_snapshot_are_reported() {
     let (term, base) = (cluster.node(2).core.term(), cluster.node(2).core.base());
     assert_eq!(base.index, 5);
     let earlier = Position { term: 0, index: 3 };
-    // The terms never decrease, but they are lower than that of the snapshot.
+    // The terms never decrease, but they are lower than the snapshot's term.
     let forged = append(term, earlier, &[0, 0, 0]);
     let Message::AppendRequest(forged) = forged else {
         unreachable!("`append` returns an append request")

@@ -41,7 +41,7 @@ pub(crate) struct Members {
     pub(crate) own_id: NodeId,
     pub(crate) incarnation: u64,
     pub(crate) store_id: u64,
-    /// The problems of this node, among them those with its peers.
+    /// The problems of this node, including problems with its peers.
     pub(crate) problems: Arc<Problems>,
     /// This node's minimum election timeout, as reported to peers; 0 without leases.
     pub(super) min_election_timeout_ms: u64,
@@ -80,8 +80,8 @@ struct KnownMembers {
     configured: Option<Configured>,
     /// This node's identity; saved on disk.
     identity: Identity,
-    /// The cluster ID of the first node that responded to this one. While this node has no data, it counts as its own,
-    /// because the cluster may have members that its flags do not list.
+    /// The cluster ID of the first node that responded to this one. While this node has no data, it treats this ID as its own, because
+    /// the cluster may have members that its flags do not list.
     joined_cluster: u64,
     /// This node had data before its cluster had an ID.
     predates_cluster_ids: bool,
@@ -102,19 +102,19 @@ struct Configured {
 
 struct Peer {
     name: String,
-    /// Its store ID, known from the first contact on; saved on disk.
+    /// The peer's store ID, known from the first contact on; saved on disk.
     store_id: Option<u64>,
-    /// The incarnation last accepted as this node.
+    /// The incarnation last accepted for this peer.
     incarnation: Option<u64>,
-    /// The incarnation by which it knows this node, if it has reported one.
+    /// The incarnation by which the peer knows this node, if it has reported one.
     knows_this_node_as: Option<u64>,
-    /// It knows another store by this node's name, so handshakes with it must say that this node is aware of the loss.
+    /// The peer knows another store by this node's name, so handshakes with it must say that this node is aware of the loss.
     knows_other_store: bool,
-    /// It has reported that it is recovering lost data and does not vote.
+    /// The peer has reported that it is recovering lost data and does not vote.
     recovering: bool,
-    /// Its new address, as it has reported.
+    /// The new address that the peer has reported.
     moved_to: Option<String>,
-    /// The last logged error about it, so that each is logged once.
+    /// The last logged error about the peer, so that each is logged once.
     last_error: String,
 }
 
@@ -269,7 +269,7 @@ impl Members {
         for (id, member) in members.filter(|(id, _)| **id != self.own_id) {
             let new = !known.names.contains_key(id);
             let named = (known.names.entry(*id)).or_insert_with(|| Peer::new(member.name.to_string(), None));
-            // Another node has met its store.
+            // The log has a store ID that another node learned from this member.
             let met = named.store_id.is_none() && member.store_id != 0;
             if met {
                 named.store_id = Some(member.store_id);
@@ -370,7 +370,7 @@ impl Members {
         }));
     }
 
-    /// Completes when all names and stores known now are on disk, or at least those of `peer` if there is no space. Other
+    /// Completes when all names and stores known now are on disk, or at least the name and store of `peer` if there is no space. Other
     /// changes are saved soon.
     pub(super) async fn names_saved(self: &Arc<Self>, peer: NodeId) -> Result<(), MembersError> {
         let version = self.lock().version;

@@ -22,15 +22,15 @@ pub(crate) struct PeerIdentity<'a> {
     pub(crate) name: &'a str,
     pub(crate) store_id: u64,
     pub(crate) incarnation: u64,
-    /// 0 while it is unknown.
+    /// The peer's cluster ID; 0 while it is unknown.
     pub(crate) cluster_id: u64,
-    /// An earlier incarnation that its data directory contains; `None` for a node of the first release.
+    /// An earlier incarnation that the peer's data directory contains; `None` for a node of the first release.
     pub(crate) remembers: Option<u64>,
-    /// It is recovering lost data and does not vote.
+    /// The peer is recovering lost data and does not vote.
     pub(crate) recovering: bool,
-    /// Its new address; empty if it has not moved.
+    /// The peer's new address; empty if it has not moved.
     pub(crate) moved_to: &'a str,
-    /// Where it runs, as far as this node knows.
+    /// Where the peer runs, as far as this node knows.
     pub(crate) address: &'a str,
 }
 
@@ -55,9 +55,9 @@ impl fmt::Display for Process {
 /// What a peer has lost.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum DataLoss {
-    /// Its name is known with another store, last met in this incarnation; 0 if that is unknown.
+    /// The peer's name is known with another store, last met in this incarnation; 0 if that is unknown.
     OtherStore(u64),
-    /// Data of this incarnation, which was met after those that it has.
+    /// The peer lacks the data of this incarnation, which is later than the incarnations in its directory.
     Incarnation(u64),
 }
 

@@ -31,7 +31,7 @@ const BYTES: u64 = 100;
 /// A node that receives snapshots: `node1`, which knows `node2` and `node3`.
 struct Node {
     address: String,
-    /// Its current term.
+    /// The node's current term.
     term: Arc<AtomicU64>,
     _tasks: [AbortOnDrop; 2],
     dir: TempDir,

@@ -1,4 +1,4 @@
-//! What the proofs share: writers that remember what they were told.
+//! Shared by the `proof_*` tests: writers that record the outcomes of their writes.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -14,12 +14,12 @@ use crate::common::{Client, Cluster, calls, client, eventually, timed};
 pub(crate) struct Known {
     /// Index and value of the last acknowledged write.
     acknowledged: (u64, String),
-    /// Values written since whose fate nobody told.
+    /// Values written since then with an unknown outcome.
     perhaps: Vec<String>,
 }
 
 impl Known {
-    /// One more write, with the index under which it was acknowledged.
+    /// Records a write, with its index if it was acknowledged.
     pub(crate) fn note(&mut self, value: &str, index: Option<u64>) {
         match index {
             Some(index) => {
@@ -30,7 +30,7 @@ impl Known {
         }
     }
 
-    /// Whether a read may say this: the last acknowledged write, or a later one that was never answered.
+    /// Whether a read may return this: the last acknowledged write, or a later one that was never answered.
     pub(crate) fn allows(&self, found: bool, index: u64, value: &str) -> bool {
         let (acknowledged, last) = &self.acknowledged;
         if index == *acknowledged {
@@ -53,7 +53,7 @@ pub(crate) async fn put(node: &mut Client, key: &str, value: &str) -> Result<u64
     Ok(node.put(request).await?.into_inner().index)
 }
 
-/// Closed loops, each with its own connections and its own keys.
+/// Closed-loop writers, each with its own connections and its own keys.
 pub(crate) struct Load {
     stop: Arc<AtomicBool>,
     acknowledged: Arc<AtomicU64>,
@@ -61,7 +61,7 @@ pub(crate) struct Load {
 }
 
 impl Load {
-    /// Goes on from what is `known`; `round` makes the values unique.
+    /// Starts the writers from the `known` state; `round` makes the values unique.
     pub(crate) fn start(
         cluster: &Cluster,
         round: usize,
@@ -90,7 +90,7 @@ impl Load {
         }
     }
 
-    /// Waits for so many acknowledged writes.
+    /// Waits for this many acknowledged writes.
     pub(crate) async fn reach(&self, writes: u64) {
         eventually("acknowledged writes", async || {
             let count = self.acknowledged.load(Ordering::Relaxed);

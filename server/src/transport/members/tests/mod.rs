@@ -213,7 +213,7 @@ fn a_copy_from_before_the_last_renewal_is_recognised() {
         remembers: Some(renewed - 1),
         ..process("node2", 6)
     };
-    // Its start was not saved, so it uses the last incarnation in the copy.
+    // The peer's start was not saved, so it uses the last incarnation in the copy.
     let on_a_full_disk = PeerIdentity {
         incarnation: renewed - 1,
         ..running
@@ -225,7 +225,7 @@ fn a_copy_from_before_the_last_renewal_is_recognised() {
             "{error}"
         );
     }
-    // It was renewed once more, and this node did not learn that.
+    // The peer's incarnation was renewed once more, and this node did not learn that.
     let restarted = PeerIdentity {
         remembers: Some(renewed + 1),
         ..process("node2", 6)
@@ -505,7 +505,7 @@ fn a_moved_node_is_dialled_at_its_new_address() {
     members.identify_at(2, moved).unwrap();
     assert_eq!(members.address_of(id).as_deref(), Some("localhost:22"));
     assert_eq!(members.moved(), [(id, "localhost:22".to_owned())]);
-    // It moves again, and its previous address is dropped.
+    // The peer moves again, and its previous address is dropped.
     let again = PeerIdentity {
         moved_to: "localhost:222",
         ..process("node2", 3)
@@ -534,7 +534,7 @@ fn a_refused_process_at_an_old_address_does_not_displace_the_node_that_has_moved
     assert!(matches!(error, MembersError::LostData { .. }), "{error}");
     assert_eq!(members.dialled(), [0, 1]);
     assert_eq!(members.address_of(id).as_deref(), Some("localhost:22"));
-    // It moves back.
+    // The peer moves back.
     members.identify_at(0, process("node2", 6)).unwrap();
     assert_eq!(members.dialled(), [0]);
     assert_eq!(members.address_of(id).as_deref(), Some("localhost:2"));
