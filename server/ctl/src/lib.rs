@@ -299,7 +299,9 @@ async fn check_health(
     let mut committed = wait.then_some(Index::MAX);
     loop {
         let found = client.health().await;
-        let found = found.map(|(nodes, leader)| Health::new(endpoints, nodes, leader, committed.as_mut()));
+        let found = found.map(|((nodes, reported), leader)| {
+            Health::new(endpoints, nodes, reported, leader, committed.as_mut())
+        });
         let retry_for = match &found {
             Ok(health) if health.problem.is_none() => Duration::ZERO,
             _ if wait => timeout,

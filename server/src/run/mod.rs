@@ -174,7 +174,7 @@ pub async fn run(
         commits: CommitWriter::start(&home.dir)
             .map_err(|error| NodeError::Members(format!("cannot start a thread: {error}")))?,
     };
-    let (core, members) = open_members(&args, &mut opened, home, (client_tls, token.clone()))?;
+    let (core, members) = open_members(&args, &mut opened, home, client_tls, token.clone())?;
     let Assembled {
         driver,
         node,

@@ -156,7 +156,8 @@ pub(super) fn open_members(
     args: &Args,
     opened: &mut Opened,
     home: DataDir,
-    (tls, token): (Option<ClientTls>, Option<Token>),
+    tls: Option<ClientTls>,
+    token: Option<Token>,
 ) -> Result<(Core, Arc<Members>), NodeError> {
     let mut core = Core::new(core_config(args), std::mem::take(&mut opened.recovered));
     // The saved commit index only serves the quarantine, which is off while a bug is planted.
@@ -414,7 +415,7 @@ mod tests {
             dir: dir.to_owned(),
         };
         let mut opened = open_state(&args, &home(), "localhost:1")?;
-        open_members(&args, &mut opened, home(), (None, None)).map(drop)
+        open_members(&args, &mut opened, home(), None, None).map(drop)
     }
 
     #[test]

@@ -155,7 +155,7 @@ impl Incoming {
 
     /// The second half of [`Incoming::finish`], with what [`Incoming::load`] has found.
     pub(crate) fn put_in_place(self, meta: SnapshotMeta) -> Result<Stored, IncomingError> {
-        Ok(self.dir.put_in_place(&self.path, meta, (self.id, self.total))?)
+        Ok(self.dir.put_in_place(&self.path, meta, self.id, self.total)?)
     }
 
     fn verify(&self) -> Result<Loaded, IncomingError> {

@@ -198,7 +198,7 @@ impl SnapshotDir {
         meta: SnapshotMeta,
     ) -> Result<Stored, SnapshotError> {
         let unfinished = self.dir.join(UNFINISHED);
-        let id_and_bytes = self
+        let (id, bytes) = self
             .write_unfinished(&unfinished, state, &meta)
             .inspect_err(|_| {
                 // Free the space now; otherwise the next start does it.
@@ -208,7 +208,7 @@ impl SnapshotDir {
             // Only now: a crash between the two renames loses no intact snapshot.
             self.set_aside(&damaged.path)?;
         }
-        self.put_in_place(&unfinished, meta, id_and_bytes)
+        self.put_in_place(&unfinished, meta, id, bytes)
     }
 
     fn write_unfinished(
@@ -237,7 +237,8 @@ impl SnapshotDir {
         &self,
         unfinished: &Path,
         meta: SnapshotMeta,
-        (id, bytes): (u64, u64),
+        id: u64,
+        bytes: u64,
     ) -> Result<Stored, SnapshotError> {
         let name = file_name(meta.last);
         let path = self.dir.join(&name);

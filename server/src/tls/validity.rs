@@ -40,9 +40,10 @@ fn fields(mut der: &[u8]) -> Option<Fields<'_>> {
     let issuer = sequence(signed)?;
     let validity = &mut sequence(signed)?;
     let _not_before = element(validity)?;
+    let (tag, not_after) = element(validity)?;
     Some(Fields {
         issuer,
-        not_after: time(element(validity)?)?,
+        not_after: time(tag, not_after)?,
         subject: sequence(signed)?,
     })
 }
@@ -70,7 +71,7 @@ fn element<'a>(der: &mut &'a [u8]) -> Option<(u8, &'a [u8])> {
     Some((tag, content))
 }
 
-fn time((tag, content): (u8, &[u8])) -> Option<SystemTime> {
+fn time(tag: u8, content: &[u8]) -> Option<SystemTime> {
     let century = match (tag, content.first()?) {
         (UTC_TIME, b'0'..=b'4') => "20",
         (UTC_TIME, _) => "19",

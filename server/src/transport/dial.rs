@@ -156,8 +156,7 @@ async fn dial_forever(slot: usize, members: Arc<Members>, events: mpsc::Sender<L
                 tracing::info!(%address, peer = members.name_and_address(peer).0, "link up");
                 was_accepted = true;
                 problems.link_up();
-                let Some(error) = run_link(peer, &problems, (control, append), &members, &events).await
-                else {
+                let Some(error) = run_link(peer, &problems, control, append, &members, &events).await else {
                     return;
                 };
                 problems.new_connection(None);
@@ -197,7 +196,8 @@ async fn dial_forever(slot: usize, members: Arc<Members>, events: mpsc::Sender<L
 async fn run_link(
     peer: NodeId,
     problems: &LinkProblems<'_>,
-    (control, append): (OpenStream, OpenStream),
+    control: OpenStream,
+    append: OpenStream,
     members: &Members,
     events: &mpsc::Sender<LinkEvent>,
 ) -> Option<LinkError> {

@@ -77,7 +77,7 @@ impl Client {
             return Err(CtlError::File("cannot listen for signals".to_owned()));
         };
         let done = async {
-            let (staged, backup) = self.fetch_from_any_node((args, &destination), files).await?;
+            let (staged, backup) = self.fetch_from_any_node(args, &destination, files).await?;
             args.deliver(staged, &destination).await.map(|()| backup)
         };
         let left = if destination.is_file() {
@@ -96,7 +96,8 @@ impl Client {
 
     async fn fetch_from_any_node(
         &self,
-        target: (&BackupArgs, &Destination),
+        args: &BackupArgs,
+        destination: &Destination,
         files: &dyn Files,
     ) -> Result<(StagedFile, Backup), CtlError> {
         let until = Instant::now() + self.timeout;
@@ -109,8 +110,14 @@ impl Client {
             let failed = match self.connect(address).await {
                 Ok(channel) => {
                     reached = true;
-                    self.fetch(MaintenanceServiceClient::new(channel), target, files, until)
-                        .await
+                    self.fetch(
+                        MaintenanceServiceClient::new(channel),
+                        args,
+                        destination,
+                        files,
+                        until,
+                    )
+                    .await
                 }
                 Err(why) => Err(Failed::Temporary(why)),
             };
@@ -132,7 +139,8 @@ impl Client {
     async fn fetch(
         &self,
         mut node: MaintenanceServiceClient<tonic::transport::Channel>,
-        (args, destination): (&BackupArgs, &Destination),
+        args: &BackupArgs,
+        destination: &Destination,
         files: &dyn Files,
         until: Instant,
     ) -> Result<(StagedFile, Backup), Failed> {

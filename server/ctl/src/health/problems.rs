@@ -27,7 +27,8 @@ impl Health {
     /// call: `committed` keeps their index, and starts with the largest possible index.
     pub(crate) fn new(
         asked: &[String],
-        (nodes, reported): (NodeStatuses, NodeProblems),
+        nodes: NodeStatuses,
+        reported: NodeProblems,
         leader: Result<String, String>,
         committed: Option<&mut Index>,
     ) -> Health {
@@ -202,7 +203,7 @@ mod tests {
         let asked = ["a1".to_owned()];
         let leader = leader(&asked, &answers);
         assert_eq!(leader.as_deref(), Ok("node1"));
-        Health::new(&asked, (answers, reported), leader, committed).problem
+        Health::new(&asked, answers, reported, leader, committed).problem
     }
 
     #[test]
