@@ -32,7 +32,7 @@ use support::trio::{PAYLOAD, Trio, Work};
 use support::{Cluster, measure};
 
 /// Three nodes of the `raft` crate, numbered from 1; the first leads.
-struct Theirs {
+struct RaftRsCluster {
     work: Work,
     nodes: [RawNode<MemStorage>; 3],
     inboxes: [Vec<Message>; 3],
@@ -41,8 +41,8 @@ struct Theirs {
     reads_confirmed: u64,
 }
 
-impl Theirs {
-    fn elected(work: Work) -> Theirs {
+impl RaftRsCluster {
+    fn elected(work: Work) -> RaftRsCluster {
         let logger = slog::Logger::root(slog::Discard, slog::o!());
         let node = |id| {
             let config = Config {
@@ -59,7 +59,7 @@ impl Theirs {
             let storage = MemStorage::new_with_conf_state((vec![1, 2, 3], vec![]));
             RawNode::new(&config, storage, &logger).expect("the configuration is sensible")
         };
-        let mut theirs = Theirs {
+        let mut theirs = RaftRsCluster {
             work,
             nodes: [node(1), node(2), node(3)],
             inboxes: Default::default(),
@@ -149,7 +149,7 @@ impl Theirs {
     }
 }
 
-impl Cluster for Theirs {
+impl Cluster for RaftRsCluster {
     fn entries(&self) -> u64 {
         self.work.entries()
     }
@@ -179,7 +179,9 @@ fn against(criterion: &mut Criterion, name: &str, work: Work) {
     let mut group = criterion.benchmark_group(format!("against_raft_rs/{name}"));
     group.throughput(Throughput::Elements(work.entries().max(1)));
     group.bench_function("ours", |bencher| measure(bencher, || Trio::elected(work)));
-    group.bench_function("raft_rs", |bencher| measure(bencher, || Theirs::elected(work)));
+    group.bench_function("raft_rs", |bencher| {
+        measure(bencher, || RaftRsCluster::elected(work))
+    });
     group.finish();
 }
 

@@ -67,36 +67,37 @@ fn in_memory() -> (MemDisk, Faults, Arc<dyn Disk>) {
 
 /// An operation on one file.
 #[derive(Debug, Clone)]
-enum Act {
+enum FileOp {
     Write { at: usize, len: usize, byte: u8 },
     Allocate(usize),
     Sync,
 }
 
-fn acts() -> impl Strategy<Value = Vec<Act>> {
+fn file_ops() -> impl Strategy<Value = Vec<FileOp>> {
     let write =
-        (0..3000_usize, 1..2000_usize, 0..4_u8).prop_map(|(at, len, byte)| Act::Write { at, len, byte });
-    let act = prop_oneof![5 => write, 1 => (1..6000_usize).prop_map(Act::Allocate), 2 => Just(Act::Sync)];
-    prop::collection::vec(act, 0..12)
+        (0..3000_usize, 1..2000_usize, 0..4_u8).prop_map(|(at, len, byte)| FileOp::Write { at, len, byte });
+    let op =
+        prop_oneof![5 => write, 1 => (1..6000_usize).prop_map(FileOp::Allocate), 2 => Just(FileOp::Sync)];
+    prop::collection::vec(op, 0..12)
 }
 
 /// Applies the operations to a file and to a model of it. Returns the model's current and synced content.
-fn act(file: &dyn DiskFile, acts: &[Act]) -> (Vec<u8>, Vec<u8>) {
+fn apply_ops(file: &dyn DiskFile, ops: &[FileOp]) -> (Vec<u8>, Vec<u8>) {
     let (mut live, mut durable) = (Vec::new(), Vec::new());
-    for act in acts {
-        match *act {
-            Act::Write { at, len, byte } => {
+    for op in ops {
+        match *op {
+            FileOp::Write { at, len, byte } => {
                 file.write_all_at(&vec![byte; len], at as u64).unwrap();
                 live.resize(live.len().max(at + len), 0);
                 live[at..at + len].fill(byte);
             }
-            Act::Allocate(len) => {
+            FileOp::Allocate(len) => {
                 // As in the log, files only grow.
                 let len = len.max(live.len());
                 file.allocate(len as u64).unwrap();
                 live.resize(len, 0);
             }
-            Act::Sync => {
+            FileOp::Sync => {
                 file.sync_data().unwrap();
                 durable.clone_from(&live);
             }
@@ -109,24 +110,24 @@ proptest! {
     #![proptest_config(testkit::properties(500))]
 
     #[test]
-    fn a_power_cut_leaves_of_a_file_exactly_what_was_synced(acts in acts()) {
+    fn a_power_cut_leaves_of_a_file_exactly_what_was_synced(ops in file_ops()) {
         let (memory, faults, disk) = in_memory();
         let path = dir().join("file");
         let file = disk.create(&path).unwrap();
         disk.sync_dir(&dir()).unwrap();
-        let (live, durable) = act(&*file, &acts);
+        let (live, durable) = apply_ops(&*file, &ops);
         prop_assert_eq!(memory.state().contents()[&path].clone(), live);
         cut(&faults, None);
         prop_assert_eq!(memory.state().contents()[&path].clone(), durable);
     }
 
     #[test]
-    fn a_torn_write_leaves_sectors_that_are_old_or_new(acts in acts(), seed in any::<u64>()) {
+    fn a_torn_write_leaves_sectors_that_are_old_or_new(ops in file_ops(), seed in any::<u64>()) {
         let (memory, faults, disk) = in_memory();
         let path = dir().join("file");
         let file = disk.create(&path).unwrap();
         disk.sync_dir(&dir()).unwrap();
-        let (live, mut durable) = act(&*file, &acts);
+        let (live, mut durable) = apply_ops(&*file, &ops);
         cut(&faults, Some(seed));
         let left = memory.state().contents()[&path].clone();
         prop_assert!(left.len() == live.len() || left.len() == durable.len(), "{}", left.len());
@@ -139,9 +140,9 @@ proptest! {
     }
 
     #[test]
-    fn of_the_names_the_later_changes_are_gone(acts in name_acts(), torn in any::<Option<u64>>()) {
+    fn of_the_names_the_later_changes_are_gone(ops in name_ops(), torn in any::<Option<u64>>()) {
         let (memory, faults, disk) = in_memory();
-        let states = change_names(&*disk, &acts);
+        let states = change_names(&*disk, &ops);
         prop_assert_eq!(&memory.state().contents(), states.last().unwrap());
         let loss = cut(&faults, torn);
         let kept = states.len() - 1 - loss.names as usize;
@@ -152,50 +153,50 @@ proptest! {
 
 /// An operation on the names in a directory.
 #[derive(Debug, Clone, Copy)]
-enum NameAct {
+enum NameOp {
     Create(u8),
     Rename(u8, u8),
     Remove(u8),
     Sync,
 }
 
-fn name_acts() -> impl Strategy<Value = Vec<NameAct>> {
+fn name_ops() -> impl Strategy<Value = Vec<NameOp>> {
     let name = || 0..4_u8;
-    let act = prop_oneof![
-        4 => name().prop_map(NameAct::Create),
-        3 => (name(), name()).prop_map(|(from, to)| NameAct::Rename(from, to)),
-        2 => name().prop_map(NameAct::Remove),
-        1 => Just(NameAct::Sync),
+    let op = prop_oneof![
+        4 => name().prop_map(NameOp::Create),
+        3 => (name(), name()).prop_map(|(from, to)| NameOp::Rename(from, to)),
+        2 => name().prop_map(NameOp::Remove),
+        1 => Just(NameOp::Sync),
     ];
-    prop::collection::vec(act, 0..12)
+    prop::collection::vec(op, 0..12)
 }
 
 type Contents = BTreeMap<PathBuf, Vec<u8>>;
 
 /// Every state of the directory since its last sync, that one first. Each file is synced and unlike all others.
-fn change_names(disk: &dyn Disk, acts: &[NameAct]) -> Vec<Contents> {
+fn change_names(disk: &dyn Disk, ops: &[NameOp]) -> Vec<Contents> {
     let path = |name: u8| dir().join(name.to_string());
     let mut states = vec![Contents::new()];
-    for (number, act) in acts.iter().enumerate() {
+    for (number, op) in ops.iter().enumerate() {
         let mut now = states.last().unwrap().clone();
-        match *act {
-            NameAct::Create(name) => {
+        match *op {
+            NameOp::Create(name) => {
                 let text = vec![number as u8 + 1; 700];
                 let file = disk.create(&path(name)).unwrap();
                 file.write_all_at(&text, 0).unwrap();
                 file.sync_data().unwrap();
                 now.insert(path(name), text);
             }
-            NameAct::Rename(from, to) if from != to && now.contains_key(&path(from)) => {
+            NameOp::Rename(from, to) if from != to && now.contains_key(&path(from)) => {
                 disk.rename(&path(from), &path(to)).unwrap();
                 let file = now.remove(&path(from)).unwrap();
                 now.insert(path(to), file);
             }
-            NameAct::Remove(name) if now.contains_key(&path(name)) => {
+            NameOp::Remove(name) if now.contains_key(&path(name)) => {
                 disk.remove(&path(name)).unwrap();
                 now.remove(&path(name));
             }
-            NameAct::Sync => {
+            NameOp::Sync => {
                 disk.sync_dir(&dir()).unwrap();
                 states.clear();
             }

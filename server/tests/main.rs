@@ -14,7 +14,6 @@ mod formats_v2;
 mod proof_checklist;
 mod snapshot_files;
 mod wal_crash;
-mod wal_distrust;
 mod wal_forged;
 mod wal_garbage;
 mod wal_recovery;
@@ -22,6 +21,7 @@ mod wal_release;
 mod wal_spares;
 #[allow(dead_code, reason = "shared with the tests in `cluster`")]
 mod wal_support;
+mod wal_suspect;
 mod wal_thread;
 
 /// The program that `common` starts nodes with.

@@ -12,10 +12,10 @@
 //! understand it and valid from there on, and snapshots would have to record it. The history in `tests/formats/v2/meanings.txt` reaches
 //! every limit and must always give the same digests.
 
+mod divergence;
 mod history;
 mod map;
 mod sessions;
-mod succession;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -78,7 +78,7 @@ impl Driver {
                 "from a later start than this data directory remembers: it is an older copy"
             }
         };
-        self.forget_promises(&format!(
+        self.mark_state_lost(&format!(
             "{by} knows this node {why}. Data that this node acknowledged since then is missing"
         ));
     }
@@ -105,12 +105,12 @@ impl Driver {
 
     /// Handles a peer's refusal of this process as a duplicate of its node: the other process receives data that this one lacks.
     pub(super) fn on_refused(&mut self, by: &str) {
-        self.forget_promises(&format!(
+        self.mark_state_lost(&format!(
             "{by} refuses this process while another one of the same name runs"
         ));
     }
 
-    fn forget_promises(&mut self, why: &str) {
+    fn mark_state_lost(&mut self, why: &str) {
         if self.replica.core().suspect() != Some(Position::UNKNOWN_LOSS) {
             tracing::warn!("{why}; this node does not vote until a leader has sent it everything");
             self.replica.forget_promises();

@@ -17,9 +17,9 @@ use crate::raft::{Config, Core, IoSeq, NodeId, Position, Recovered, SnapshotMeta
 use crate::replica::waiting::Fate;
 
 /// Requests are identified by names.
-struct TestWaiters;
+struct TestRequestIds;
 
-impl RequestIds for TestWaiters {
+impl RequestIds for TestRequestIds {
     type Write = &'static str;
     type Read = &'static str;
     type Admin = &'static str;
@@ -51,8 +51,8 @@ const LIMITS: SnapshotLimits = SnapshotLimits {
 };
 
 struct Node {
-    replica: Replica<TestWaiters>,
-    effects: Effects<TestWaiters>,
+    replica: Replica<TestRequestIds>,
+    effects: Effects<TestRequestIds>,
     /// Disk requests that are not complete.
     disk: VecDeque<IoSeq>,
     disk_hangs: bool,

@@ -113,7 +113,7 @@ impl<P: Clone + Send + Sync + 'static> Calls<P> {
 
     fn begin(&mut self, request: Request<RecvStream>, mut reply: SendResponse<Bytes>) {
         self.activity.record();
-        if !speaks_grpc(request.headers()) {
+        if !has_grpc_content_type(request.headers()) {
             let mut refusal = Response::new(());
             *refusal.status_mut() = StatusCode::UNSUPPORTED_MEDIA_TYPE;
             return drop(reply.send_response(refusal, true));
@@ -148,7 +148,7 @@ impl<P: Clone + Send + Sync + 'static> Calls<P> {
 
 /// Refuses all other content types: a web page can make a browser send forms or plain text to any address, but not
 /// gRPC.
-fn speaks_grpc(headers: &HeaderMap) -> bool {
+fn has_grpc_content_type(headers: &HeaderMap) -> bool {
     let content_type = headers.get(header::CONTENT_TYPE);
     content_type.is_some_and(|content_type| content_type.as_bytes().starts_with(b"application/grpc"))
 }

@@ -21,7 +21,7 @@ impl Activity {
     }
 
     /// Completes after a period in which nothing has arrived.
-    async fn ceased(&self) {
+    async fn until_idle(&self) {
         loop {
             sleep(PERIOD).await;
             if !self.0.swap(false, Relaxed) {
@@ -33,7 +33,7 @@ impl Activity {
     /// Completes when a ping was not answered.
     pub(super) async fn peer_is_gone(self, mut pings: h2::PingPong) {
         loop {
-            self.ceased().await;
+            self.until_idle().await;
             if !matches!(
                 timeout(PING_TIMEOUT, pings.ping(h2::Ping::opaque())).await,
                 Ok(Ok(_))

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use ctl::causes::causes;
 
 use super::NodeError;
-use super::remains::{check_nothing_is_lost, check_restore_finished};
+use super::missing_data::{check_nothing_is_lost, check_restore_finished};
 use crate::clock::TICK;
 use crate::config::{Args, PeerAddress};
 use crate::damage_report::{self, DamageReport};

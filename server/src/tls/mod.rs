@@ -5,7 +5,7 @@
 //! too. A running node reloads its files, see `renewal`.
 
 mod renewal;
-mod standing;
+mod status;
 mod validity;
 
 use std::path::{Path, PathBuf};
@@ -17,7 +17,7 @@ use tokio::sync::watch;
 use tonic::transport::{Certificate, ClientTlsConfig, Endpoint, Identity};
 
 pub(crate) use renewal::{Renewal, ServerTls};
-pub(crate) use standing::CertificateReporter;
+pub(crate) use status::CertificateReporter;
 
 /// The TLS flags of a node.
 #[derive(Debug, Clone, Default, clap::Args)]
@@ -86,7 +86,7 @@ pub(crate) fn endpoint(address: &str, tls: Option<&ClientTls>) -> Result<Endpoin
 }
 
 /// Whether a certificate is valid for a DNS name or an IP address. Its signature is verified elsewhere.
-pub(crate) fn is_made_out_to(certificate: &CertificateDer<'_>, subject: &str) -> bool {
+pub(crate) fn is_valid_for(certificate: &CertificateDer<'_>, subject: &str) -> bool {
     let parsed = ParsedCertificate::try_from(certificate);
     let subject = ServerName::try_from(subject);
     matches!((parsed, subject), (Ok(parsed), Ok(subject)) if verify_server_name(&parsed, &subject).is_ok())

@@ -22,10 +22,10 @@ use tokio::time::sleep;
 use tokio_rustls::TlsAcceptor;
 use tonic::transport::{Certificate, ClientTlsConfig, Identity};
 
-use super::{CertificateReporter, ClientTls, TlsArgs, is_made_out_to, read, validity};
+use super::{CertificateReporter, ClientTls, TlsArgs, is_valid_for, read, validity};
 
 /// How often the files are read again. They are small, and comparing them costs less than one handshake.
-const READ_EVERY: Duration = Duration::from_secs(1);
+const RELOAD_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The server-side TLS configuration of a node, up to date with its files.
 #[derive(Clone)]
@@ -116,24 +116,24 @@ impl Renewal {
     /// Reloads the files periodically, and at once on SIGHUP, for as long as the node runs. Reports on the certificate in force from
     /// the start.
     pub(crate) async fn run(self, reporter: CertificateReporter) {
-        if let Err(error) = self.keep_reading(reporter).await {
+        if let Err(error) = self.reload_forever(reporter).await {
             tracing::error!(
                 "changed certificates are not noticed any more: {error}; restart this node to use them"
             );
         }
     }
 
-    async fn keep_reading(mut self, mut reporter: CertificateReporter) -> io::Result<()> {
+    async fn reload_forever(mut self, mut reporter: CertificateReporter) -> io::Result<()> {
         let mut hangup = signal(SignalKind::hangup())?;
         self.report(&mut reporter);
         loop {
             let asked = tokio::select! {
                 _ = hangup.recv() => true,
-                () = sleep(READ_EVERY) => false,
+                () = sleep(RELOAD_INTERVAL) => false,
             };
             // The disk may hang, and must not hold up the node.
             let reading = spawn_blocking(move || {
-                self.read_again(asked);
+                self.reload(asked);
                 self.report(&mut reporter);
                 (self, reporter)
             });
@@ -147,7 +147,7 @@ impl Renewal {
         reporter.report(&file, self.in_force.expiry, refusal, SystemTime::now());
     }
 
-    fn read_again(&mut self, asked: bool) {
+    fn reload(&mut self, asked: bool) {
         let found = self.files.read();
         if found.as_ref().is_ok_and(|pems| *pems == self.in_force.pems) {
             self.refused = None;
@@ -260,7 +260,7 @@ impl Credentials {
     /// Whether the certificate is valid for one of these subjects.
     fn is_for_any(&self, subjects: &[String]) -> bool {
         let own = self.chain.first();
-        own.is_some_and(|own| subjects.iter().any(|subject| is_made_out_to(own, subject)))
+        own.is_some_and(|own| subjects.iter().any(|subject| is_valid_for(own, subject)))
     }
 
     /// Checks that peers that trust the same authority accept the certificate now.
@@ -334,7 +334,7 @@ mod tests {
             .finish();
         let mut errors = |changed: &str, text: &str, asked: bool| {
             fs::write(path(changed), text).unwrap();
-            renewal.read_again(asked);
+            renewal.reload(asked);
             fs::read_to_string(path("log")).unwrap().matches("ERROR").count()
         };
         tracing::subscriber::with_default(subscriber, || {

@@ -11,7 +11,7 @@ use tonic::transport::CertificateDer;
 use tonic::{Request, Status};
 
 use super::members::Members;
-use crate::tls::is_made_out_to;
+use crate::tls::is_valid_for;
 use crate::token::BadToken;
 
 /// Refusals remembered, so that each is logged once and strangers cannot flood the log.
@@ -83,7 +83,7 @@ impl Access {
         let mut valid = [name].into_iter().chain(hosts.names.iter().map(String::as_str));
         if presented
             .first()
-            .is_some_and(|presented| valid.any(|subject| is_made_out_to(presented, subject)))
+            .is_some_and(|presented| valid.any(|subject| is_valid_for(presented, subject)))
         {
             return Ok(());
         }
@@ -134,11 +134,11 @@ mod tests {
         let key = rcgen::KeyPair::generate().unwrap();
         let certificate = params.self_signed(&key).unwrap();
         for subject in ["node1", "NODE1", "db.example", "127.0.0.1", "::1"] {
-            assert!(is_made_out_to(certificate.der(), subject), "{subject}");
+            assert!(is_valid_for(certificate.der(), subject), "{subject}");
         }
         for subject in ["node2", "node", "example", "127.0.0.2", "", "no name at all"] {
-            assert!(!is_made_out_to(certificate.der(), subject), "{subject}");
+            assert!(!is_valid_for(certificate.der(), subject), "{subject}");
         }
-        assert!(!is_made_out_to(&CertificateDer::from(vec![1, 2, 3]), "node1"));
+        assert!(!is_valid_for(&CertificateDer::from(vec![1, 2, 3]), "node1"));
     }
 }

@@ -398,7 +398,7 @@ fn not_accepted(members: &Members, welcome: &Welcome) -> LinkError {
         return LinkError::DataLost(DataLoss::Incarnation(met));
     }
     if met != 0 {
-        members.is_known_to(&welcome.node_id, met);
+        members.record_known_incarnation(&welcome.node_id, met);
     }
     LinkError::NotIdentified
 }

@@ -131,10 +131,12 @@ async fn a_backup_under_load_while_the_leader_dies_becomes_a_cluster_with_all_th
     let deleted = clients.delete(timed(delete)).await.unwrap().into_inner().index;
 
     let acknowledged = Arc::new(AtomicU64::new(0));
-    let (mut everybody, count) = (cluster.everybody(), Arc::clone(&acknowledged));
+    let (mut cluster_client, count) = (cluster.cluster_client(), Arc::clone(&acknowledged));
     let load = tokio::spawn(async move {
         for number in 0.. {
-            everybody.put(&format!("load{number}"), &number.to_string()).await;
+            cluster_client
+                .put(&format!("load{number}"), &number.to_string())
+                .await;
             count.store(number + 1, SeqCst);
         }
     });
@@ -210,10 +212,12 @@ async fn a_backup_under_load_while_the_leader_dies_becomes_a_cluster_with_all_th
 async fn what_one_node_has_left_of_a_lost_majority_becomes_a_new_cluster() {
     let mut cluster = Cluster::start_with(3, "--snapshot-entries 40 --snapshot-trailing 0").await;
     let survivor = (cluster.leader().await + 1) % 3;
-    let mut everybody = cluster.everybody();
+    let mut cluster_client = cluster.cluster_client();
     let mut last = 0;
     for number in 0..100 {
-        last = everybody.put(&format!("k{number}"), &number.to_string()).await;
+        last = cluster_client
+            .put(&format!("k{number}"), &number.to_string())
+            .await;
     }
     eventually("the survivor to have it all, and a snapshot", async || {
         let status = cluster.status(survivor).await.unwrap();

@@ -46,9 +46,9 @@ fn term(status: proto::raft::GetClusterStatusResponse) -> u64 {
 }
 
 async fn fill(cluster: &Cluster, prefix: &str, count: usize) -> u64 {
-    let (mut everybody, mut index) = (cluster.everybody(), 0);
+    let (mut cluster_client, mut index) = (cluster.cluster_client(), 0);
     for number in 0..count {
-        index = everybody.put(&format!("{prefix}{number}"), "v").await;
+        index = cluster_client.put(&format!("{prefix}{number}"), "v").await;
     }
     index
 }

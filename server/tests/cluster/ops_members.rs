@@ -3,7 +3,7 @@ use crate::common;
 use std::path::Path;
 use std::process::Output;
 
-use crate::common::{Cluster, Everybody, Node, WAIT_LIMIT, eventually, ports, said, server, timed};
+use crate::common::{Cluster, ClusterClient, Node, WAIT_LIMIT, eventually, ports, said, server, timed};
 use nix::sys::signal::Signal;
 use proto::raft::admin_service_client::AdminServiceClient;
 use proto::raft::state_service_client::StateServiceClient;
@@ -36,14 +36,14 @@ fn done(cluster: &Cluster, line: &str) -> Value {
         );
         let list = ctl(cluster, "--json member list");
         let list = serde_json::from_slice(&list.stdout).unwrap_or(Value::Null);
-        if is_so(&list, line) {
+        if has_taken_effect(&list, line) {
             return list;
         }
     }
 }
 
 /// Whether a member list shows the effect of a command.
-fn is_so(list: &Value, line: &str) -> bool {
+fn has_taken_effect(list: &Value, line: &str) -> bool {
     match *line.split_whitespace().collect::<Vec<_>>() {
         ["member", "add", name, ..] => member(list, name).is_some(),
         ["member", "promote", name] => {
@@ -75,9 +75,11 @@ async fn joining(cluster: &Cluster, name: &str, dir: &Path) -> (Node, u16) {
     (node, port)
 }
 
-async fn fill(everybody: &mut Everybody, keys: u64) {
+async fn fill(cluster_client: &mut ClusterClient, keys: u64) {
     for number in 0..keys {
-        everybody.put(&format!("k{number}"), &number.to_string()).await;
+        cluster_client
+            .put(&format!("k{number}"), &number.to_string())
+            .await;
     }
 }
 
@@ -93,8 +95,8 @@ async fn a_node_joins_by_snapshot_learns_votes_leads_and_is_removed_for_good() {
     let dir = tempfile::tempdir().unwrap();
     let flags = "--election-timeout 1s --snapshot-entries 100 --snapshot-trailing 10";
     let mut cluster = Cluster::start_with(3, flags).await;
-    let mut everybody = cluster.everybody();
-    fill(&mut everybody, 300).await;
+    let mut cluster_client = cluster.cluster_client();
+    fill(&mut cluster_client, 300).await;
     let (mut fourth, port) = joining(&cluster, "node4", dir.path()).await;
     let early = refused(&cluster, "member promote node4");
     assert!(early.contains("no member has this name"), "{early}");
@@ -136,7 +138,7 @@ async fn a_node_joins_by_snapshot_learns_votes_leads_and_is_removed_for_good() {
     // The leader itself.
     done(&cluster, "member remove node4");
     let next = cluster.leader().await;
-    fill(&mut everybody, 20).await;
+    fill(&mut cluster_client, 20).await;
     assert!(refused(&cluster, &format!("member add node4 localhost:{port}")).contains("choose another name"));
     fourth.log_contains("was removed from this cluster").await;
     let list = done(&cluster, "member list");
@@ -160,8 +162,8 @@ async fn a_node_joins_by_snapshot_learns_votes_leads_and_is_removed_for_good() {
 async fn a_stopping_leader_hands_over_and_a_snapshot_shortens_the_log() {
     let mut cluster = Cluster::start_with(3, "--election-timeout 4s --snapshot-trailing 5").await;
     let first = cluster.leader().await;
-    let mut everybody = cluster.everybody();
-    fill(&mut everybody, 50).await;
+    let mut cluster_client = cluster.cluster_client();
+    fill(&mut cluster_client, 50).await;
     let snapshot = done(&cluster, "snapshot");
     assert!(snapshot["last_index"].as_u64().unwrap() > 50);
     let node = snapshot["node_id"].as_str().unwrap();
@@ -288,8 +290,8 @@ async fn changes_need_the_token_where_there_is_one() {
 async fn the_state_dump_tells_what_a_checker_needs() {
     let cluster = Cluster::start(3).await;
     let leader = cluster.leader().await;
-    let mut everybody = cluster.everybody();
-    fill(&mut everybody, 10).await;
+    let mut cluster_client = cluster.cluster_client();
+    fill(&mut cluster_client, 10).await;
     done(&cluster, "member list");
     cluster.converge().await;
     let index = cluster.status(leader).await.unwrap().applied_index;
@@ -326,14 +328,14 @@ async fn whoever_loses_the_office_or_its_receiver_stops_sending_its_snapshot() {
     // At this rate a snapshot takes longer than the whole test.
     let flags = "--snapshot-entries 20 --snapshot-trailing 0 --snapshot-rate 65536";
     let mut cluster = Cluster::start_with(3, flags).await;
-    let mut everybody = cluster.everybody();
-    everybody.put("k", "v").await;
+    let mut cluster_client = cluster.cluster_client();
+    cluster_client.put("k", "v").await;
     let leader = cluster.leader().await;
     let (behind, successor) = ((leader + 1) % 3, (leader + 2) % 3);
     cluster.kill(behind);
     let value = "v".repeat(200_000);
     for number in 0..60 {
-        everybody.put(&format!("k{number}"), &value).await;
+        cluster_client.put(&format!("k{number}"), &value).await;
     }
     cluster.launch(behind);
     cluster.node(leader).log_contains("sending a snapshot").await;
@@ -421,7 +423,7 @@ async fn status_does_not_take_the_leader_of_another_cluster_for_that_of_the_node
 async fn status_can_wait_until_every_member_is_up_and_has_all_data() {
     let mut cluster = Cluster::start(3).await;
     cluster.all_have_met().await;
-    fill(&mut cluster.everybody(), 20).await;
+    fill(&mut cluster.cluster_client(), 20).await;
     let lost = (cluster.leader().await + 1) % 3;
     let name = cluster.name(lost);
     let endpoints: Vec<String> = (0..3).map(|at| cluster.address(at)).collect();
@@ -493,7 +495,7 @@ async fn replace_third(cluster: &mut Cluster, dir: &Path) -> Node {
 async fn an_emptied_node_is_refilled_by_a_leader_that_its_flags_do_not_name() {
     let dir = tempfile::tempdir().unwrap();
     let mut cluster = Cluster::start_with(3, "--election-timeout 1s").await;
-    fill(&mut cluster.everybody(), 20).await;
+    fill(&mut cluster.cluster_client(), 20).await;
     let _fourth = replace_third(&mut cluster, dir.path()).await;
     cluster.kill(0);
     std::fs::remove_dir_all(cluster.data_dir(0)).unwrap();
@@ -515,7 +517,7 @@ async fn an_emptied_node_is_refilled_by_a_leader_that_its_flags_do_not_name() {
 async fn a_member_with_two_addresses_votes_once_and_one_of_three_may_be_down() {
     let mut cluster = Cluster::start(3).await;
     let leader = cluster.leader().await;
-    cluster.everybody().put("before", "1").await;
+    cluster.cluster_client().put("before", "1").await;
     let (moves, stops) = ((leader + 1) % 3, (leader + 2) % 3);
     cluster.kill(moves);
     let peers = format!("{},{}", cluster.address(leader), cluster.address(stops));
@@ -535,7 +537,7 @@ async fn a_member_with_two_addresses_votes_once_and_one_of_three_may_be_down() {
 async fn the_last_member_of_a_cluster_does_not_start_with_nodes_that_never_belonged_to_it() {
     let mut cluster = Cluster::start(2).await;
     let leader = cluster.leader().await;
-    cluster.everybody().put("old", "1").await;
+    cluster.cluster_client().put("old", "1").await;
     let name = cluster.name(1 - leader);
     done(&cluster, &format!("member remove {name}"));
     cluster.kill_all();

@@ -111,7 +111,7 @@ async fn requests(metrics: u16, operation: &str) -> [f64; 3] {
 }
 
 /// Waits until the entries that a new leader writes by itself are applied.
-async fn comes_to_rest(port: u16) {
+async fn until_idle(port: u16) {
     let mut client = client(port);
     let mut admin = AdminServiceClient::new(common::channel(port));
     eventually("the first configuration to be applied", async || {
@@ -136,7 +136,7 @@ async fn metrics_can_be_scraped_and_grow_with_what_happens() {
     let (port, metrics) = ports(&node).await;
     let mut client = client(port);
     until_it_leads(port).await;
-    comes_to_rest(port).await;
+    until_idle(port).await;
     let before = parse(&scrape(metrics).await);
     assert_eq!(before["raft_role{role=\"leader\"}"], 1.0);
     assert_eq!(before["raft_offices_taken_total"], 1.0);

@@ -36,7 +36,7 @@ fn ctl(cluster: &Cluster, at: usize, line: &str) -> tokio::task::JoinHandle<Outp
 }
 
 /// A cluster whose followers no longer respond, and its leader.
-async fn leader_of_silence() -> (Cluster, usize) {
+async fn leader_with_paused_followers() -> (Cluster, usize) {
     let mut cluster = Cluster::start_with(3, "--election-timeout 4s").await;
     let leader = cluster.leader().await;
     eventually("a configuration to be in force", async || {
@@ -53,7 +53,7 @@ async fn leader_of_silence() -> (Cluster, usize) {
 
 #[tokio::test]
 async fn a_change_that_a_stopping_leader_leaves_in_its_log_may_have_happened() {
-    let (mut cluster, leader) = leader_of_silence().await;
+    let (mut cluster, leader) = leader_with_paused_followers().await;
     let last = cluster.status(leader).await.unwrap().last_index;
     let adding = ctl(&cluster, leader, "member add node4 localhost:1");
     eventually("the change to reach the log", async || {
@@ -154,7 +154,7 @@ async fn a_signal_to_read_files_again_does_not_end_a_node_that_has_none() {
 }
 
 /// A node that blocks while reading its certificate, as on a disk that hangs. Dropping the file would unblock it.
-async fn held_up_node(dir: &Path, name: &str, further: &str) -> (Node, File) {
+async fn blocked_node(dir: &Path, name: &str, further: &str) -> (Node, File) {
     let pipe = dir.join(format!("{name}.pem"));
     mkfifo(&pipe, Mode::S_IRWXU).unwrap();
     let pipe = pipe.display().to_string();
@@ -171,8 +171,8 @@ async fn held_up_node(dir: &Path, name: &str, further: &str) -> (Node, File) {
 #[tokio::test]
 async fn a_node_that_is_held_up_before_it_serves_can_be_stopped() {
     let dir = tempfile::tempdir().unwrap();
-    let (mut once, _held) = held_up_node(dir.path(), "node1", "").await;
-    let (mut twice, _held_too) = held_up_node(dir.path(), "node2", "").await;
+    let (mut once, _held) = blocked_node(dir.path(), "node1", "").await;
+    let (mut twice, _held_too) = blocked_node(dir.path(), "node2", "").await;
     once.signal(Signal::SIGTERM);
     twice.signal(Signal::SIGINT);
     twice.log_contains("stopping").await;
@@ -186,8 +186,8 @@ async fn a_node_that_is_held_up_before_it_serves_can_be_stopped() {
 #[tokio::test]
 async fn a_node_that_waits_for_its_disk_without_a_limit_outlives_one_that_was_told_later() {
     let dir = tempfile::tempdir().unwrap();
-    let (mut without, _held) = held_up_node(dir.path(), "node1", "--mutant M54").await;
-    let (mut with, _held_too) = held_up_node(dir.path(), "node2", "").await;
+    let (mut without, _held) = blocked_node(dir.path(), "node1", "--mutant M54").await;
+    let (mut with, _held_too) = blocked_node(dir.path(), "node2", "").await;
     without.signal(Signal::SIGTERM);
     without.log_contains("stopping").await;
     with.signal(Signal::SIGTERM);

@@ -14,7 +14,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use crate::common::{Cluster, Everybody, calls, eventually, leads, outcome, timed};
+use crate::common::{Cluster, ClusterClient, calls, eventually, leads, outcome, timed};
 use nix::sys::signal::Signal;
 use proto::metadata;
 use proto::raft::{CompareAndSwapRequest, CompareAndSwapResponse, DeleteRequest, GetClusterStatusRequest};
@@ -138,8 +138,8 @@ impl Load {
         let stop = Arc::new(AtomicBool::new(false));
         let acknowledged = Arc::new(AtomicU64::new(0));
         let write = |writer: usize| {
-            let (mut everybody, stop, acknowledged) =
-                (cluster.everybody(), stop.clone(), acknowledged.clone());
+            let (mut cluster_client, stop, acknowledged) =
+                (cluster.cluster_client(), stop.clone(), acknowledged.clone());
             tokio::spawn(async move {
                 let mut kept = Vec::new();
                 for number in 0.. {
@@ -150,7 +150,7 @@ impl Load {
                         format!("{writer}/{number}"),
                         format!("value {number} of {writer}"),
                     );
-                    if everybody.put_once(&key, &value).await.is_some() {
+                    if cluster_client.put_once(&key, &value).await.is_some() {
                         kept.push((key, value));
                         acknowledged.fetch_add(1, Ordering::Relaxed);
                     }
@@ -213,10 +213,10 @@ fn observe(cluster: &Cluster, stop: Arc<AtomicBool>) -> tokio::task::JoinHandle<
     })
 }
 
-async fn read_back(everybody: &mut Everybody, kept: &[(String, String)]) {
+async fn read_back(cluster_client: &mut ClusterClient, kept: &[(String, String)]) {
     for (key, value) in kept {
         assert_eq!(
-            everybody.get(key).await.as_ref(),
+            cluster_client.get(key).await.as_ref(),
             Some(value),
             "{key} was acknowledged"
         );
@@ -260,7 +260,7 @@ async fn no_acknowledged_write_is_lost_when_nodes_are_killed() {
         "the kills must have deposed a leader: {leaders:?}"
     );
     assert!(kept.len() >= 230, "{} writes", kept.len());
-    read_back(&mut cluster.everybody(), &kept).await;
+    read_back(&mut cluster.cluster_client(), &kept).await;
     cluster.converge().await;
 }
 
@@ -268,8 +268,8 @@ async fn no_acknowledged_write_is_lost_when_nodes_are_killed() {
 async fn nothing_is_acknowledged_that_only_the_leader_has() {
     let mut cluster = Cluster::start(3).await;
     let leader = cluster.leader().await;
-    let mut everybody = cluster.everybody();
-    everybody.put("before", "1").await;
+    let mut cluster_client = cluster.cluster_client();
+    cluster_client.put("before", "1").await;
     let followers = [(leader + 1) % 3, (leader + 2) % 3];
     for follower in followers {
         cluster.node(follower).signal(Signal::SIGSTOP);
@@ -292,8 +292,8 @@ async fn nothing_is_acknowledged_that_only_the_leader_has() {
     for follower in followers {
         cluster.node(follower).signal(Signal::SIGCONT);
     }
-    assert_eq!(everybody.get("before").await.as_deref(), Some("1"));
-    everybody.put("after", "3").await;
+    assert_eq!(cluster_client.get("before").await.as_deref(), Some("1"));
+    cluster_client.put("after", "3").await;
     cluster.launch(leader);
     cluster.converge().await;
 }
@@ -333,7 +333,7 @@ async fn an_orderly_stop_keeps_and_answers_everything() {
     let status = cluster.node(leader).exit().await;
     assert_eq!(status.code(), Some(0), "{}", cluster.node(leader).log());
     cluster.nodes[leader] = None;
-    read_back(&mut cluster.everybody(), &kept).await;
+    read_back(&mut cluster.cluster_client(), &kept).await;
 
     cluster.launch(leader);
     for at in 0..3 {
@@ -342,7 +342,7 @@ async fn an_orderly_stop_keeps_and_answers_everything() {
         assert_eq!(cluster.node(at).exit().await.code(), Some(0));
     }
     (0..3).for_each(|at| cluster.launch(at));
-    read_back(&mut cluster.everybody(), &kept).await;
+    read_back(&mut cluster.cluster_client(), &kept).await;
     cluster.converge().await;
 }
 
@@ -350,7 +350,7 @@ async fn an_orderly_stop_keeps_and_answers_everything() {
 pub(crate) async fn cluster_that_hangs() -> (Cluster, usize) {
     let mut cluster = Cluster::start_with(2, "--election-timeout 2s").await;
     let leader = cluster.leader().await;
-    cluster.everybody().put("before", "1").await;
+    cluster.cluster_client().put("before", "1").await;
     cluster.kill(1 - leader);
     (cluster, leader)
 }
@@ -420,10 +420,10 @@ async fn a_client_that_vanishes_leaves_its_write_to_its_fate_and_the_node_unharm
     last_index_passes(&cluster, leader, last).await;
     abandoned.abort();
     cluster.launch(1 - leader);
-    let mut everybody = cluster.everybody();
-    everybody.put("after", "2").await;
-    assert_eq!(everybody.get("before").await.as_deref(), Some("1"));
+    let mut cluster_client = cluster.cluster_client();
+    cluster_client.put("after", "2").await;
+    assert_eq!(cluster_client.get("before").await.as_deref(), Some("1"));
     // The log holds the write before everything else, so it happened although nobody waits for it.
-    assert_eq!(everybody.get("left").await.as_deref(), Some("alone"));
+    assert_eq!(cluster_client.get("left").await.as_deref(), Some("alone"));
     cluster.converge().await;
 }

@@ -137,7 +137,7 @@ async fn a_member_whose_list_of_peers_is_lost_does_not_go_on_alone() {
 async fn an_emptied_member_that_joins_gets_its_data_back_and_needs_the_flag_only_once() {
     let mut cluster = Cluster::start(3).await;
     cluster.all_have_met().await;
-    cluster.everybody().put("old", "1").await;
+    cluster.cluster_client().put("old", "1").await;
     let emptied = (cluster.leader().await + 1) % 3;
     cluster.kill(emptied);
     fs::remove_dir_all(cluster.data_dir(emptied)).unwrap();
@@ -151,15 +151,15 @@ async fn an_emptied_member_that_joins_gets_its_data_back_and_needs_the_flag_only
     cluster.launch(emptied);
     // Without the vote of the emptied node there would be no majority.
     cluster.kill((emptied + 1) % 3);
-    cluster.everybody().put("new", "1").await;
+    cluster.cluster_client().put("new", "1").await;
 }
 
 #[tokio::test]
 async fn nodes_of_two_clusters_with_the_same_names_exchange_nothing() {
     let mut first = Cluster::start(3).await;
     let mut second = Cluster::start(3).await;
-    first.everybody().put("first", "1").await;
-    second.everybody().put("second", "1").await;
+    first.cluster_client().put("first", "1").await;
+    second.cluster_client().put("second", "1").await;
     first.converge().await;
     second.converge().await;
     // A wrong directory after a move of machines.
@@ -170,7 +170,7 @@ async fn nodes_of_two_clusters_with_the_same_names_exchange_nothing() {
     let mut stray = Node::start("node3", &first.data_dir(2), &line);
     stray.log_contains("they exchange nothing").await;
     second.node(0).log_contains("belongs to cluster").await;
-    second.everybody().put("more", "1").await;
+    second.cluster_client().put("more", "1").await;
     stray.kill();
     first.launch(2);
     first.converge().await;
@@ -182,11 +182,11 @@ async fn nodes_of_two_clusters_with_the_same_names_exchange_nothing() {
 async fn a_member_that_comes_back_elsewhere_is_found_there() {
     let mut cluster = Cluster::start(3).await;
     let leader = cluster.leader().await;
-    cluster.everybody().put("before", "1").await;
+    cluster.cluster_client().put("before", "1").await;
     cluster.converge().await;
     let (moves, other) = ((leader + 1) % 3, (leader + 2) % 3);
     cluster.kill(moves);
-    cluster.everybody().put("meanwhile", "1").await;
+    cluster.cluster_client().put("meanwhile", "1").await;
     let port = ports::take(1)[0];
     let peers = format!("{},{}", cluster.address(leader), cluster.address(other));
     let line = format!("--port {port} --peers {peers}");

@@ -23,11 +23,11 @@ fn second_node2(cluster: &Cluster, data_dir: &Path) -> Node {
 }
 
 /// Only the first two nodes have `foo`, and the second loses it through `forget` while the first is down.
-async fn forgetful_second(forget: impl FnOnce(&mut Cluster)) -> Cluster {
+async fn with_data_loss_on_node2(forget: impl FnOnce(&mut Cluster)) -> Cluster {
     let mut cluster = Cluster::start(3).await;
     cluster.all_have_met().await;
     cluster.kill(2);
-    cluster.everybody().put("foo", "bar").await;
+    cluster.cluster_client().put("foo", "bar").await;
     cluster.kill(0);
     cluster.kill(1);
     forget(&mut cluster);
@@ -41,7 +41,7 @@ async fn forgetful_second(forget: impl FnOnce(&mut Cluster)) -> Cluster {
 }
 
 /// Without a majority that has its data, no node leads or serves requests. Checks that for many times the duration of a normal election.
-async fn nobody_pretends_to_know(cluster: &Cluster) {
+async fn assert_unavailable(cluster: &Cluster) {
     let watched = Instant::now();
     while watched.elapsed() < Duration::from_secs(2) {
         for at in [1, 2] {
@@ -57,26 +57,26 @@ async fn nobody_pretends_to_know(cluster: &Cluster) {
 
 /// Restarts the node that has the data, and checks that all nodes catch up. The second node then votes again, and forms a majority with
 /// the third.
-async fn everything_comes_back(mut cluster: Cluster) {
+async fn assert_recovers(mut cluster: Cluster) {
     cluster.launch(0);
-    let mut everybody = cluster.everybody();
-    assert_eq!(everybody.get("foo").await.as_deref(), Some("bar"));
-    everybody.put("after", "1").await;
+    let mut cluster_client = cluster.cluster_client();
+    assert_eq!(cluster_client.get("foo").await.as_deref(), Some("bar"));
+    cluster_client.put("after", "1").await;
     cluster.converge().await;
     cluster.node(1).log_contains("this node has all its data").await;
     cluster.kill(0);
-    assert_eq!(everybody.get("foo").await.as_deref(), Some("bar"));
-    everybody.put("after", "2").await;
+    assert_eq!(cluster_client.get("foo").await.as_deref(), Some("bar"));
+    cluster_client.put("after", "2").await;
 }
 
 #[tokio::test]
 async fn an_emptied_node_does_not_vote_until_it_has_everything_back() {
-    let cluster = forgetful_second(|cluster| fs::remove_dir_all(cluster.data_dir(1)).unwrap()).await;
-    nobody_pretends_to_know(&cluster).await;
+    let cluster = with_data_loss_on_node2(|cluster| fs::remove_dir_all(cluster.data_dir(1)).unwrap()).await;
+    assert_unavailable(&cluster).await;
     let told = "node2 came back with another store";
     let log = cluster.nodes[2].as_ref().unwrap().log();
     assert_eq!(log.matches(told).count(), 1, "said once: {log}");
-    everything_comes_back(cluster).await;
+    assert_recovers(cluster).await;
 }
 
 #[tokio::test]
@@ -90,7 +90,7 @@ async fn a_node_on_an_older_copy_of_its_data_does_not_vote_until_it_has_everythi
     cluster.launch(1);
     cluster.all_have_met().await;
     cluster.kill(2);
-    cluster.everybody().put("foo", "bar").await;
+    cluster.cluster_client().put("foo", "bar").await;
     cluster.kill(0);
     cluster.kill(1);
     fs::remove_dir_all(cluster.data_dir(1)).unwrap();
@@ -98,12 +98,12 @@ async fn a_node_on_an_older_copy_of_its_data_does_not_vote_until_it_has_everythi
     cluster.launch(1);
     cluster.launch(2);
     cluster.node(1).log_contains("it is an older copy").await;
-    nobody_pretends_to_know(&cluster).await;
+    assert_unavailable(&cluster).await;
     // The node still knows of its data loss after a restart.
     cluster.kill(1);
     cluster.launch(1);
-    nobody_pretends_to_know(&cluster).await;
-    everything_comes_back(cluster).await;
+    assert_unavailable(&cluster).await;
+    assert_recovers(cluster).await;
 }
 
 #[tokio::test]
@@ -118,7 +118,7 @@ async fn a_second_process_with_a_name_that_is_taken_is_refused() {
         cluster.node(at).log_contains(OTHER_STORE).await;
     }
     assert!(second.ended().is_none());
-    cluster.everybody().put("k", "v").await;
+    cluster.cluster_client().put("k", "v").await;
     cluster.converge().await;
     let status = client(port)
         .get_cluster_status(timed(GetClusterStatusRequest {}))
@@ -137,7 +137,7 @@ async fn a_second_process_with_a_name_that_is_taken_is_refused() {
     // Nor does the second process replace the first one while that is restarted.
     cluster.kill(1);
     cluster.launch(1);
-    cluster.everybody().put("k", "w").await;
+    cluster.cluster_client().put("k", "w").await;
     cluster.converge().await;
 }
 
@@ -145,7 +145,7 @@ async fn a_second_process_with_a_name_that_is_taken_is_refused() {
 async fn two_processes_with_copies_of_one_directory_are_reported() {
     let mut cluster = Cluster::start(3).await;
     cluster.all_have_met().await;
-    cluster.everybody().put("k", "v").await;
+    cluster.cluster_client().put("k", "v").await;
     cluster.converge().await;
     let dir = tempdir().unwrap();
     let copy = copy_of_node2(&mut cluster, dir.path());
@@ -157,7 +157,7 @@ async fn two_processes_with_copies_of_one_directory_are_reported() {
     // Restart the node, as the error message advises.
     cluster.kill(1);
     cluster.launch(1);
-    cluster.everybody().put("k", "w").await;
+    cluster.cluster_client().put("k", "w").await;
     cluster.converge().await;
 }
 
@@ -165,7 +165,7 @@ async fn two_processes_with_copies_of_one_directory_are_reported() {
 async fn a_copy_made_while_the_node_runs_neither_replaces_it_nor_votes_later() {
     let mut cluster = Cluster::start(3).await;
     cluster.all_have_met().await;
-    cluster.everybody().put("before", "1").await;
+    cluster.cluster_client().put("before", "1").await;
     cluster.converge().await;
     let dir = tempdir().unwrap();
     let copy = dir.path().join("copy");
@@ -190,7 +190,7 @@ async fn a_copy_made_while_the_node_runs_neither_replaces_it_nor_votes_later() {
     .await;
     // The original still counts: without it there would be no majority.
     cluster.kill(2);
-    cluster.everybody().put("foo", "bar").await;
+    cluster.cluster_client().put("foo", "bar").await;
     cluster.kill(0);
     cluster.kill(1);
     second.kill();
@@ -198,8 +198,8 @@ async fn a_copy_made_while_the_node_runs_neither_replaces_it_nor_votes_later() {
     copy_dir(&copy, &cluster.data_dir(1));
     cluster.launch(1);
     cluster.launch(2);
-    nobody_pretends_to_know(&cluster).await;
-    everything_comes_back(cluster).await;
+    assert_unavailable(&cluster).await;
+    assert_recovers(cluster).await;
 }
 
 #[tokio::test]
@@ -228,7 +228,7 @@ async fn a_node_whose_place_a_copy_has_taken_has_all_its_links_again_once_the_co
     cluster.node(1).log_contains(TWO_PROCESSES).await;
     second.kill();
     cluster.all_have_met().await;
-    cluster.everybody().put("k", "v").await;
+    cluster.cluster_client().put("k", "v").await;
     cluster.converge().await;
 }
 

@@ -11,14 +11,14 @@ use tokio::task::JoinSet;
 
 /// A proxy that adds latency and limits bandwidth.
 #[derive(Clone, Copy)]
-struct Cable {
+struct SlowProxy {
     bytes_per_second: u32,
     delay: Duration,
 }
 
-impl Cable {
+impl SlowProxy {
     /// Forwards data in one direction until either side closes.
-    async fn carry(self, mut from: impl AsyncReadExt + Unpin, mut to: impl AsyncWriteExt + Unpin) {
+    async fn forward(self, mut from: impl AsyncReadExt + Unpin, mut to: impl AsyncWriteExt + Unpin) {
         let mut buffer = vec![0; (self.bytes_per_second / 20).min(64 << 10) as usize];
         let (queue, mut waiting) = tokio::sync::mpsc::unbounded_channel();
         let read = async move {
@@ -42,10 +42,10 @@ impl Cable {
     }
 
     /// Starts this proxy in front of a port; returns the proxy's own port.
-    async fn lay(self, cables: &mut JoinSet<()>, port: u16) -> u16 {
+    async fn start(self, proxies: &mut JoinSet<()>, port: u16) -> u16 {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let entrance = listener.local_addr().unwrap().port();
-        cables.spawn(async move {
+        proxies.spawn(async move {
             let mut connections = JoinSet::new();
             while let Ok((near, _)) = listener.accept().await {
                 let Ok(far) = TcpStream::connect(("127.0.0.1", port)).await else {
@@ -54,8 +54,8 @@ impl Cable {
                 near.set_nodelay(true).unwrap();
                 far.set_nodelay(true).unwrap();
                 let ((near_in, near_out), (far_in, far_out)) = (near.into_split(), far.into_split());
-                connections.spawn(self.carry(near_in, far_out));
-                connections.spawn(self.carry(far_in, near_out));
+                connections.spawn(self.forward(near_in, far_out));
+                connections.spawn(self.forward(far_in, near_out));
             }
         });
         entrance
@@ -63,13 +63,13 @@ impl Cable {
 }
 
 /// Two nodes that reach each other only through such proxies. The proxies stop when the set is dropped.
-async fn two_nodes(cable: Cable, flags: &str) -> (TempDir, [Node; 2], [u16; 2], JoinSet<()>) {
+async fn two_nodes(proxy: SlowProxy, flags: &str) -> (TempDir, [Node; 2], [u16; 2], JoinSet<()>) {
     let dir = tempdir().unwrap();
-    let mut cables = JoinSet::new();
+    let mut proxies = JoinSet::new();
     let ports: [u16; 2] = ports::take(2).try_into().unwrap();
     let mut nodes = Vec::new();
     for at in 0..2 {
-        let entrance = cable.lay(&mut cables, ports[1 - at]).await;
+        let entrance = proxy.start(&mut proxies, ports[1 - at]).await;
         let line = format!("--port {} --peers localhost:{entrance} {flags}", ports[at]);
         let name = format!("node{}", at + 1);
         nodes.push(Node::start(&name, &dir.path().join(&name), &line));
@@ -77,7 +77,7 @@ async fn two_nodes(cable: Cable, flags: &str) -> (TempDir, [Node; 2], [u16; 2], 
     let nodes = nodes
         .try_into()
         .unwrap_or_else(|_| unreachable!("two were started"));
-    (dir, nodes, ports, cables)
+    (dir, nodes, ports, proxies)
 }
 
 async fn leader(ports: [u16; 2]) -> usize {
@@ -98,11 +98,11 @@ async fn leader(ports: [u16; 2]) -> usize {
 
 #[tokio::test]
 async fn a_follower_behind_a_narrow_link_is_fed_without_breaking_it() {
-    let cable = Cable {
+    let proxy = SlowProxy {
         bytes_per_second: 32_000,
         delay: Duration::ZERO,
     };
-    let (_dir, nodes, ports, _cables) = two_nodes(cable, "").await;
+    let (_dir, nodes, ports, _proxies) = two_nodes(proxy, "").await;
     let leader = leader(ports).await;
     // Far more than the link carries in the three seconds after which a silent connection is given up.
     let mut writes = JoinSet::new();
@@ -126,11 +126,11 @@ async fn a_follower_behind_a_narrow_link_is_fed_without_breaking_it() {
 
 #[tokio::test]
 async fn nodes_with_a_round_trip_of_half_a_second_find_each_other() {
-    let cable = Cable {
+    let proxy = SlowProxy {
         bytes_per_second: 10_000_000,
         delay: Duration::from_millis(250),
     };
-    let (_dir, mut nodes, ports, _cables) = two_nodes(cable, "--election-timeout 3s").await;
+    let (_dir, mut nodes, ports, _proxies) = two_nodes(proxy, "--election-timeout 3s").await;
     for node in &mut nodes {
         node.log_contains("link up").await;
     }

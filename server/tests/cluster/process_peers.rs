@@ -148,7 +148,7 @@ async fn whoever_claims_the_leaders_term_is_shown_the_door_and_the_leader_stays(
     let node = cluster.node(leader);
     node.log_contains("protocol violation by a peer").await;
     assert!(node.ended().is_none(), "{}", node.log());
-    cluster.everybody().put("k", "w").await;
+    cluster.cluster_client().put("k", "w").await;
     let output = common::server(&format!("ctl --endpoint {} status", cluster.address(leader)));
     let said = common::said(&output);
     assert!(
@@ -162,7 +162,7 @@ async fn nodes_with_a_token_replicate_and_take_nobody_for_a_node_who_does_not_br
     let dir = tempdir().unwrap();
     let file = token_file(dir.path(), "open-sesame");
     let mut cluster = Cluster::start_with(3, &format!("--admin-token-file {}", file.display())).await;
-    cluster.everybody().put("k", "v").await;
+    cluster.cluster_client().put("k", "v").await;
     cluster.converge().await;
     cluster.all_have_met().await;
     let port = cluster.ports[0];

@@ -41,13 +41,13 @@ async fn in_need_of_a_damaged_snapshot(flags: &str) -> (Cluster, usize) {
     let away = (cluster.leader().await + 1) % 3;
     cluster.kill(away);
     for value in 0..20 {
-        cluster.everybody().put("key", &value.to_string()).await;
+        cluster.cluster_client().put("key", &value.to_string()).await;
     }
     // Whichever of the two leads when the third comes back has nothing but a damaged snapshot.
     let others = [(away + 1) % 3, (away + 2) % 3];
     eventually("snapshots in place of both logs", async || {
         // The leader keeps its log for a follower that it still takes for alive, so one snapshot may not be enough.
-        cluster.everybody().put("more", "1").await;
+        cluster.cluster_client().put("more", "1").await;
         for at in others {
             take_snapshot(&cluster, at).await;
         }
@@ -98,7 +98,7 @@ async fn a_damaged_snapshot_that_nobody_checks_is_sent_again_and_again() {
 #[tokio::test]
 async fn a_snapshot_that_is_asked_for_is_written_again_if_the_file_is_damaged() {
     let mut cluster = Cluster::start(1).await;
-    cluster.everybody().put("key", "value").await;
+    cluster.cluster_client().put("key", "value").await;
     let index = take_snapshot(&cluster, 0).await;
     let data_dir = cluster.data_dir(0);
     let (path, intact) = damage(&data_dir);
@@ -130,7 +130,7 @@ fn damage_reports(cluster: &mut Cluster) -> Vec<DamageReport> {
 async fn a_repair_is_reported_by_a_field_in_each_format_of_the_log() {
     for format in ["text", "json"] {
         let mut cluster = Cluster::start(1).await;
-        cluster.everybody().put("key", "value").await;
+        cluster.cluster_client().put("key", "value").await;
         assert_eq!(damage_reports(&mut cluster), []);
         cluster.kill(0);
         // The header of a segment has a second copy.
@@ -139,7 +139,7 @@ async fn a_repair_is_reported_by_a_field_in_each_format_of_the_log() {
         bytes[0] ^= 1;
         fs::write(&segment, bytes).unwrap();
         cluster.launch_with(0, &format!("--log-format {format}"));
-        cluster.everybody().put("key", "again").await;
+        cluster.cluster_client().put("key", "again").await;
         assert_eq!(damage_reports(&mut cluster), [DamageReport::Repaired], "{format}");
     }
 }

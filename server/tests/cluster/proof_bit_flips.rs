@@ -68,13 +68,13 @@ fn position(random: &mut Rng, bytes: &[u8]) -> usize {
 }
 
 #[derive(Debug, PartialEq)]
-enum Did {
+enum StartOutcome {
     Refused,
     Joined,
 }
 
 /// Whether the started node joined the cluster or refused to run.
-async fn outcome(cluster: &mut Cluster, at: usize) -> Did {
+async fn outcome(cluster: &mut Cluster, at: usize) -> StartOutcome {
     eventually("the damaged node to make up its mind", async || {
         if let Some(status) = cluster.node(at).ended() {
             let code = status.code();
@@ -83,10 +83,10 @@ async fn outcome(cluster: &mut Cluster, at: usize) -> Did {
                 "ended with {status}: {}",
                 cluster.node(at).log()
             );
-            return Ok(Did::Refused);
+            return Ok(StartOutcome::Refused);
         }
         match cluster.status(at).await {
-            Ok(status) if !status.leader_id.is_empty() => Ok(Did::Joined),
+            Ok(status) if !status.leader_id.is_empty() => Ok(StartOutcome::Joined),
             Ok(_) => Err("it knows no leader".to_owned()),
             Err(status) => Err(status.to_string()),
         }
@@ -115,10 +115,10 @@ async fn a_flipped_bit_never_changes_what_the_cluster_answers() {
     let mut expected = BTreeMap::new();
     let mut kinds: BTreeMap<String, usize> = BTreeMap::new();
     for round in 0..FLIPS + testkit::rounds(0) as usize {
-        let mut everybody = cluster.everybody();
+        let mut cluster_client = cluster.cluster_client();
         for number in 0..WRITES {
             let (key, value) = (format!("key {}", number % KEYS), format!("{round}/{number}"));
-            everybody.put(&key, &value).await;
+            cluster_client.put(&key, &value).await;
             expected.insert(key, value);
         }
         let victim = round % 3;
@@ -164,16 +164,19 @@ async fn flip_and_check(
     fs::write(path, bytes).unwrap();
 
     cluster.launch(victim);
-    let did = outcome(cluster, victim).await;
-    println!("bit {bit} of byte {at} of {}: {did:?}", path.display());
+    let started = outcome(cluster, victim).await;
+    println!("bit {bit} of byte {at} of {}: {started:?}", path.display());
     let others: Vec<usize> = (0..3).filter(|at| *at != victim).collect();
     check(cluster, &others, expected).await;
     for number in 0..10 {
-        let (key, value) = (format!("key {number}"), format!("after {did:?} {at}/{number}"));
-        cluster.everybody().put(&key, &value).await;
+        let (key, value) = (
+            format!("key {number}"),
+            format!("after {started:?} {at}/{number}"),
+        );
+        cluster.cluster_client().put(&key, &value).await;
         expected.insert(key, value);
     }
-    if did == Did::Refused {
+    if started == StartOutcome::Refused {
         fs::remove_dir_all(&dir).unwrap();
         copy_dir(copies.path(), &dir);
         cluster.launch(victim);

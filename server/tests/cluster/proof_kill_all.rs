@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 use std::time::Instant;
 
 use crate::common::{Cluster, eventually};
-use crate::proof_support::{Known, Load, read};
+use crate::proof_support::{KeyWrites, Load, read};
 use crate::wal_support::Rng;
 
 const WRITERS: usize = 32;
@@ -23,7 +23,7 @@ async fn no_acknowledged_write_is_lost_when_all_nodes_are_killed_at_once() {
     let flags = "--election-timeout 60ms --snapshot-entries 300 --snapshot-trailing 50";
     let mut cluster = Cluster::start_with(3, flags).await;
     cluster.leader().await;
-    let mut known: Vec<BTreeMap<String, Known>> = vec![BTreeMap::new(); WRITERS];
+    let mut known: Vec<BTreeMap<String, KeyWrites>> = vec![BTreeMap::new(); WRITERS];
     for round in 1..=rounds {
         let began = Instant::now();
         let load = Load::start(&cluster, round, known, KEYS);
@@ -41,7 +41,7 @@ async fn no_acknowledged_write_is_lost_when_all_nodes_are_killed_at_once() {
 }
 
 /// Reads all keys through node `leader`, even if it no longer leads, and checks their values.
-async fn check(cluster: &Cluster, leader: usize, known: &[BTreeMap<String, Known>]) -> usize {
+async fn check(cluster: &Cluster, leader: usize, known: &[BTreeMap<String, KeyWrites>]) -> usize {
     let mut node = cluster.client(leader);
     let mut count = 0;
     for (key, known) in known.iter().flatten() {
@@ -59,7 +59,7 @@ async fn check(cluster: &Cluster, leader: usize, known: &[BTreeMap<String, Known
 
 #[test]
 fn the_check_of_a_read_sees_what_it_should() {
-    let mut known = Known::default();
+    let mut known = KeyWrites::default();
     assert!(known.allows(false, 0, ""), "nobody wrote it");
     assert!(!known.allows(true, 3, "from nowhere"));
     known.note("a", Some(5));

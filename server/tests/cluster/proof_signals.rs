@@ -24,7 +24,7 @@ async fn another_leader(cluster: &Cluster, stopped: usize) -> usize {
 async fn a_leader_that_was_stopped_answers_nothing_stale_when_it_goes_on() {
     let mut cluster = Cluster::start(3).await;
     let old = cluster.leader().await;
-    cluster.everybody().put("k", "before").await;
+    cluster.cluster_client().put("k", "before").await;
     let term = cluster.status(old).await.unwrap().header.unwrap().term;
 
     cluster.node(old).signal(Signal::SIGSTOP);
@@ -55,7 +55,7 @@ async fn a_leader_that_was_stopped_answers_nothing_stale_when_it_goes_on() {
         status.header.unwrap().term > term,
         "the leader was deposed in between"
     );
-    cluster.everybody().put("k", "at last").await;
+    cluster.cluster_client().put("k", "at last").await;
     cluster.converge().await;
 }
 
@@ -65,9 +65,11 @@ async fn a_follower_that_was_stopped_holds_nobody_up_and_catches_up() {
     let leader = cluster.leader().await;
     let follower = (leader + 1) % 3;
     cluster.node(follower).signal(Signal::SIGSTOP);
-    let mut everybody = cluster.everybody();
+    let mut cluster_client = cluster.cluster_client();
     for number in 0..200 {
-        everybody.put(&format!("key {number}"), "written meanwhile").await;
+        cluster_client
+            .put(&format!("key {number}"), "written meanwhile")
+            .await;
     }
     cluster.node(follower).signal(Signal::SIGCONT);
     cluster.converge().await;

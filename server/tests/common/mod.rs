@@ -260,8 +260,8 @@ impl Cluster {
     }
 
     /// Connections to all nodes, for tasks that outlive the borrow of the cluster.
-    pub(crate) fn everybody(&self) -> Everybody {
-        Everybody {
+    pub(crate) fn cluster_client(&self) -> ClusterClient {
+        ClusterClient {
             clients: self.clients.clone(),
             leader: 0,
         }
@@ -343,12 +343,12 @@ impl Cluster {
 
 /// A client of the whole cluster: tries the nodes in turn until one answers.
 #[derive(Clone)]
-pub(crate) struct Everybody {
+pub(crate) struct ClusterClient {
     clients: Vec<Client>,
     leader: usize,
 }
 
-impl Everybody {
+impl ClusterClient {
     /// Writes a key, and retries only while the write was certainly not executed. `None` if the outcome is unknown.
     pub(crate) async fn put_once(&mut self, key: &str, value: &str) -> Option<u64> {
         let deadline = Deadline::start();

@@ -7,7 +7,7 @@ use proptest::prelude::*;
 use proto::storage::{CloseSession, CompareAndSwap, Delete, OpenSession, Put};
 
 mod deletions;
-mod gate;
+mod validation;
 
 fn entry(index: Index, kind: Kind) -> Entry {
     let payload = Command {

@@ -5,15 +5,15 @@
 mod checklist;
 mod cluster;
 mod contradictions;
-mod distrust;
 mod elections;
 mod membership;
 mod model;
-mod offices;
 mod paper;
 mod purity;
 mod random;
 mod reads;
+mod recovery;
+mod reelection;
 mod replication;
 mod script;
 mod snapshots;

@@ -66,7 +66,7 @@ fn copies_of_an_entry_of_an_earlier_term_commit_nothing() {
 
 /// Elects node 1 with the vote of node 2; its messages reach no node. Returns the new term.
 fn elect_by_hand(cluster: &mut Cluster) -> Term {
-    let term = stand_by_hand(cluster);
+    let term = campaign_by_hand(cluster);
     cluster.respond(2, 1, vote(term, false));
     assert!(cluster.leads(1));
     cluster.wire.clear();
@@ -74,7 +74,7 @@ fn elect_by_hand(cluster: &mut Cluster) -> Term {
 }
 
 /// Makes node 1 a candidate with its own vote on disk; its messages reach no node. Returns the new term.
-fn stand_by_hand(cluster: &mut Cluster) -> Term {
+fn campaign_by_hand(cluster: &mut Cluster) -> Term {
     while cluster.node(1).core.role() != RoleKind::PreCandidate {
         cluster.tick(id(1));
     }
@@ -219,7 +219,7 @@ fn an_answer_from_an_earlier_term_counts_for_nothing() {
 #[test]
 fn a_vote_from_an_earlier_term_does_not_count() {
     let mut cluster = Cluster::new(3, 2);
-    let (first, second) = (stand_by_hand(&mut cluster), stand_by_hand(&mut cluster));
+    let (first, second) = (campaign_by_hand(&mut cluster), campaign_by_hand(&mut cluster));
     assert!(first < second);
     cluster.respond(2, 1, vote(first, false));
     assert!(!cluster.leads(1), "a vote for an earlier term");

@@ -179,7 +179,7 @@ impl Members {
     }
 
     /// Records by which incarnation a peer knows this node. The next handshake with it confirms that incarnation.
-    pub(in crate::transport) fn is_known_to(&self, peer: &str, as_incarnation: u64) {
+    pub(in crate::transport) fn record_known_incarnation(&self, peer: &str, as_incarnation: u64) {
         if let Some(named) = self.lock().names.get_mut(&NodeId::of(peer)) {
             named.knows_this_node_as = Some(as_incarnation);
         }

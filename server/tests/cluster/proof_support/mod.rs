@@ -11,14 +11,14 @@ use crate::common::{Client, Cluster, calls, client, eventually, timed};
 
 /// What one writer knows about a key that nobody else writes.
 #[derive(Debug, Default, Clone)]
-pub(crate) struct Known {
+pub(crate) struct KeyWrites {
     /// Index and value of the last acknowledged write.
     acknowledged: (u64, String),
     /// Values written since then with an unknown outcome.
     perhaps: Vec<String>,
 }
 
-impl Known {
+impl KeyWrites {
     /// Records a write, with its index if it was acknowledged.
     pub(crate) fn note(&mut self, value: &str, index: Option<u64>) {
         match index {
@@ -57,7 +57,7 @@ pub(crate) async fn put(node: &mut Client, key: &str, value: &str) -> Result<u64
 pub(crate) struct Load {
     stop: Arc<AtomicBool>,
     acknowledged: Arc<AtomicU64>,
-    tasks: Vec<tokio::task::JoinHandle<BTreeMap<String, Known>>>,
+    tasks: Vec<tokio::task::JoinHandle<BTreeMap<String, KeyWrites>>>,
 }
 
 impl Load {
@@ -65,12 +65,12 @@ impl Load {
     pub(crate) fn start(
         cluster: &Cluster,
         round: usize,
-        known: Vec<BTreeMap<String, Known>>,
+        known: Vec<BTreeMap<String, KeyWrites>>,
         keys: usize,
     ) -> Load {
         let stop = Arc::new(AtomicBool::new(false));
         let acknowledged = Arc::new(AtomicU64::new(0));
-        let run = |(writer, known): (usize, BTreeMap<String, Known>)| {
+        let run = |(writer, known): (usize, BTreeMap<String, KeyWrites>)| {
             let clients: Vec<Client> = cluster.ports.iter().map(|port| client(*port)).collect();
             tokio::spawn(write(
                 clients,
@@ -99,7 +99,7 @@ impl Load {
         .await;
     }
 
-    pub(crate) async fn finish(self) -> Vec<BTreeMap<String, Known>> {
+    pub(crate) async fn finish(self) -> Vec<BTreeMap<String, KeyWrites>> {
         self.stop.store(true, Ordering::Relaxed);
         let mut known = Vec::new();
         for task in self.tasks {
@@ -114,10 +114,10 @@ async fn write(
     prefix: String,
     writer: usize,
     keys: usize,
-    mut known: BTreeMap<String, Known>,
+    mut known: BTreeMap<String, KeyWrites>,
     stop: Arc<AtomicBool>,
     acknowledged: Arc<AtomicU64>,
-) -> BTreeMap<String, Known> {
+) -> BTreeMap<String, KeyWrites> {
     let mut leader = 0;
     for number in 0.. {
         if stop.load(Ordering::Relaxed) {

@@ -372,7 +372,7 @@ fn a_node_checks_by_which_incarnation_peers_know_it() {
     let members = open_as(dir.path(), starts, &["node2=localhost:2"], None);
     assert_eq!(members.earlier_incarnation(Some("node2")), start(2));
     assert!(members.remembers(0) && members.remembers(start(1)));
-    members.is_known_to("node2", start(1));
+    members.record_known_incarnation("node2", start(1));
     assert_eq!(members.earlier_incarnation(Some("node2")), start(1));
     assert!(!members.remembers(start(4)), "an older copy");
     assert!(!members.knows_of_loss("node2", start(5)) && !members.is_recovering(Some("node2")));

@@ -13,7 +13,7 @@ const REPEAT_AFTER: Duration = Duration::from_secs(24 * 3600);
 
 /// The state of the certificate in force.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Standing {
+enum CertificateStatus {
     Valid,
     Expires(SystemTime),
     Expired(SystemTime),
@@ -25,7 +25,7 @@ pub(crate) struct CertificateReporter {
     problems: Arc<Problems>,
     counters: Arc<Counters>,
     /// The state that was last logged, and when.
-    logged: Option<(Standing, SystemTime)>,
+    logged: Option<(CertificateStatus, SystemTime)>,
 }
 
 impl CertificateReporter {
@@ -48,27 +48,28 @@ impl CertificateReporter {
         let seconds = expiry.and_then(|expiry| expiry.duration_since(SystemTime::UNIX_EPOCH).ok());
         let seconds = seconds.unwrap_or_default().as_secs();
         self.counters.certificate_expiry.store(seconds, Relaxed);
-        let standing = match expiry {
-            Some(expiry) if expiry < now => Standing::Expired(expiry),
-            _ if refusal.is_some() => Standing::Invalid,
-            Some(expiry) if expiry < now + WARN_BEFORE => Standing::Expires(expiry),
-            _ => Standing::Valid,
+        let status = match expiry {
+            Some(expiry) if expiry < now => CertificateStatus::Expired(expiry),
+            _ if refusal.is_some() => CertificateStatus::Invalid,
+            Some(expiry) if expiry < now + WARN_BEFORE => CertificateStatus::Expires(expiry),
+            _ => CertificateStatus::Valid,
         };
         let date = humantime::format_rfc3339_seconds;
-        let text = match standing {
-            Standing::Valid => None,
-            Standing::Expires(at) => Some(format!("or its authority expires at {}", date(at))),
-            Standing::Expired(at) => Some(format!("or its authority expired at {}", date(at))),
-            Standing::Invalid => refusal.map(|why| format!("is not verified by --tls-ca ({why})")),
+        let text = match status {
+            CertificateStatus::Valid => None,
+            CertificateStatus::Expires(at) => Some(format!("or its authority expires at {}", date(at))),
+            CertificateStatus::Expired(at) => Some(format!("or its authority expired at {}", date(at))),
+            CertificateStatus::Invalid => refusal.map(|why| format!("is not verified by --tls-ca ({why})")),
         };
         let text = text.map(|text| format!("has a problem with TLS: the certificate in {file} {text}"));
-        let is_logged = |(logged, at): (Standing, SystemTime)| logged == standing && now < at + REPEAT_AFTER;
+        let is_logged =
+            |(logged, at): (CertificateStatus, SystemTime)| logged == status && now < at + REPEAT_AFTER;
         if !self.logged.is_some_and(is_logged) {
-            self.logged = Some((standing, now));
+            self.logged = Some((status, now));
             let advice = "replace the files, they are read again by themselves";
-            match (&text, standing) {
+            match (&text, status) {
                 (None, _) => {}
-                (Some(text), Standing::Expires(_)) => tracing::warn!("this node {text}; {advice}"),
+                (Some(text), CertificateStatus::Expires(_)) => tracing::warn!("this node {text}; {advice}"),
                 (Some(text), _) => {
                     tracing::error!("this node {text}. Clients and other nodes may refuse it; {advice}");
                 }
