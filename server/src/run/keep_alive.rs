@@ -8,7 +8,7 @@ use tokio::time::{sleep, timeout};
 
 /// A connection on which no request and no data has arrived in a period of this length gets a ping.
 const PERIOD: Duration = Duration::from_secs(30);
-/// Timeout of the response. On a slow link it queues behind all log entries that the peer has sent.
+/// Timeout of the response to a ping. On a slow link it queues behind all log entries that the peer has sent.
 const PING_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Whether something has arrived on a connection in the current period.
@@ -21,7 +21,7 @@ impl Activity {
     }
 
     /// Completes after a period in which nothing has arrived.
-    async fn ceased(&self) {
+    async fn until_idle(&self) {
         loop {
             sleep(PERIOD).await;
             if !self.0.swap(false, Relaxed) {
@@ -33,7 +33,7 @@ impl Activity {
     /// Completes when a ping was not answered.
     pub(super) async fn peer_is_gone(self, mut pings: h2::PingPong) {
         loop {
-            self.ceased().await;
+            self.until_idle().await;
             if !matches!(
                 timeout(PING_TIMEOUT, pings.ping(h2::Ping::opaque())).await,
                 Ok(Ok(_))

@@ -23,7 +23,7 @@ pub(super) fn expiry<C: AsRef<[u8]>>(chain: &[C], authorities: &[C]) -> Option<S
     let chain: Vec<Fields<'_>> = chain.iter().filter_map(|der| fields(der.as_ref())).collect();
     let issuer = chain.last()?.issuer;
     let authorities = authorities.iter().filter_map(|der| fields(der.as_ref()));
-    // An authority may be there before and after its renewal.
+    // The list may have an authority twice, from before and after its renewal.
     let signers = authorities.filter(|authority| authority.subject == issuer);
     let authority = signers.map(|authority| authority.not_after).max();
     chain.iter().map(|fields| fields.not_after).chain(authority).min()
@@ -40,9 +40,10 @@ fn fields(mut der: &[u8]) -> Option<Fields<'_>> {
     let issuer = sequence(signed)?;
     let validity = &mut sequence(signed)?;
     let _not_before = element(validity)?;
+    let (tag, not_after) = element(validity)?;
     Some(Fields {
         issuer,
-        not_after: time(element(validity)?)?,
+        not_after: time(tag, not_after)?,
         subject: sequence(signed)?,
     })
 }
@@ -70,7 +71,7 @@ fn element<'a>(der: &mut &'a [u8]) -> Option<(u8, &'a [u8])> {
     Some((tag, content))
 }
 
-fn time((tag, content): (u8, &[u8])) -> Option<SystemTime> {
+fn time(tag: u8, content: &[u8]) -> Option<SystemTime> {
     let century = match (tag, content.first()?) {
         (UTC_TIME, b'0'..=b'4') => "20",
         (UTC_TIME, _) => "19",
@@ -133,7 +134,7 @@ mod tests {
             assert_eq!(expiry(&[&whole[..at]], &[]), None);
             let mut damaged = whole.clone();
             damaged[at] ^= 0x81;
-            // It must not panic.
+            // Parsing must not panic.
             expiry(&[damaged], &[]);
         }
     }

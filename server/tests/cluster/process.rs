@@ -3,8 +3,8 @@
 //! * forming from addresses alone, the five calls, and the refusal of a follower with its hint;
 //! * every acknowledged write outlives the kill of each node in turn, and of all three at once, under load;
 //! * never two leaders in one term, equal digests at equal indexes;
-//! * an orderly stop answers what is under way and keeps what was acknowledged;
-//! * deadlines, and clients that vanish with a write under way.
+//! * an orderly stop answers pending requests and keeps what was acknowledged;
+//! * deadlines, and clients that vanish with a write in flight.
 //!
 //! Single processes and their refusals are in `process_alone.rs`, generic clients in `process_generic.rs`.
 
@@ -14,7 +14,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use crate::common::{Cluster, Everybody, calls, eventually, leads, outcome, timed};
+use crate::common::{Cluster, ClusterClient, calls, eventually, leads, outcome, timed};
 use nix::sys::signal::Signal;
 use proto::metadata;
 use proto::raft::{CompareAndSwapRequest, CompareAndSwapResponse, DeleteRequest, GetClusterStatusRequest};
@@ -138,8 +138,8 @@ impl Load {
         let stop = Arc::new(AtomicBool::new(false));
         let acknowledged = Arc::new(AtomicU64::new(0));
         let write = |writer: usize| {
-            let (mut everybody, stop, acknowledged) =
-                (cluster.everybody(), stop.clone(), acknowledged.clone());
+            let (mut cluster_client, stop, acknowledged) =
+                (cluster.cluster_client(), stop.clone(), acknowledged.clone());
             tokio::spawn(async move {
                 let mut kept = Vec::new();
                 for number in 0.. {
@@ -150,7 +150,7 @@ impl Load {
                         format!("{writer}/{number}"),
                         format!("value {number} of {writer}"),
                     );
-                    if everybody.put_once(&key, &value).await.is_some() {
+                    if cluster_client.put_once(&key, &value).await.is_some() {
                         kept.push((key, value));
                         acknowledged.fetch_add(1, Ordering::Relaxed);
                     }
@@ -166,7 +166,7 @@ impl Load {
         }
     }
 
-    /// Waits for so many more acknowledged writes.
+    /// Waits for this many more acknowledged writes.
     async fn progress(&self, writes: u64) {
         let goal = self.acknowledged.load(Ordering::Relaxed) + writes;
         eventually("acknowledged writes", async || {
@@ -213,10 +213,10 @@ fn observe(cluster: &Cluster, stop: Arc<AtomicBool>) -> tokio::task::JoinHandle<
     })
 }
 
-async fn read_back(everybody: &mut Everybody, kept: &[(String, String)]) {
+async fn read_back(cluster_client: &mut ClusterClient, kept: &[(String, String)]) {
     for (key, value) in kept {
         assert_eq!(
-            everybody.get(key).await.as_ref(),
+            cluster_client.get(key).await.as_ref(),
             Some(value),
             "{key} was acknowledged"
         );
@@ -232,7 +232,7 @@ async fn no_acknowledged_write_is_lost_when_nodes_are_killed() {
     let observer = observe(&cluster, stop.clone());
     load.progress(50).await;
 
-    // Each node in turn, beginning with the leader; whoever leads after that is met as well.
+    // Kill each node in turn, starting with the leader, and then the node that leads afterwards.
     for victim in [first, (first + 1) % 3, (first + 2) % 3] {
         cluster.kill(victim);
         load.progress(30).await;
@@ -245,7 +245,7 @@ async fn no_acknowledged_write_is_lost_when_nodes_are_killed() {
     load.progress(30).await;
     cluster.launch(leader);
 
-    // All at once, in the middle of the load.
+    // Kill all nodes at once, in the middle of the load.
     load.progress(30).await;
     (0..3).for_each(|at| cluster.node(at).signal(Signal::SIGKILL));
     (0..3).for_each(|at| cluster.kill(at));
@@ -260,7 +260,7 @@ async fn no_acknowledged_write_is_lost_when_nodes_are_killed() {
         "the kills must have deposed a leader: {leaders:?}"
     );
     assert!(kept.len() >= 230, "{} writes", kept.len());
-    read_back(&mut cluster.everybody(), &kept).await;
+    read_back(&mut cluster.cluster_client(), &kept).await;
     cluster.converge().await;
 }
 
@@ -268,8 +268,8 @@ async fn no_acknowledged_write_is_lost_when_nodes_are_killed() {
 async fn nothing_is_acknowledged_that_only_the_leader_has() {
     let mut cluster = Cluster::start(3).await;
     let leader = cluster.leader().await;
-    let mut everybody = cluster.everybody();
-    everybody.put("before", "1").await;
+    let mut cluster_client = cluster.cluster_client();
+    cluster_client.put("before", "1").await;
     let followers = [(leader + 1) % 3, (leader + 2) % 3];
     for follower in followers {
         cluster.node(follower).signal(Signal::SIGSTOP);
@@ -292,8 +292,8 @@ async fn nothing_is_acknowledged_that_only_the_leader_has() {
     for follower in followers {
         cluster.node(follower).signal(Signal::SIGCONT);
     }
-    assert_eq!(everybody.get("before").await.as_deref(), Some("1"));
-    everybody.put("after", "3").await;
+    assert_eq!(cluster_client.get("before").await.as_deref(), Some("1"));
+    cluster_client.put("after", "3").await;
     cluster.launch(leader);
     cluster.converge().await;
 }
@@ -302,7 +302,7 @@ async fn nothing_is_acknowledged_that_only_the_leader_has() {
 async fn an_orderly_stop_keeps_and_answers_everything() {
     let mut cluster = Cluster::start(3).await;
     let leader = cluster.leader().await;
-    // Many writes under way when the signal comes: each must get an answer that says what became of it.
+    // Many writes are in flight when the signal arrives: each must get a response with its outcome.
     let client = cluster.client(leader);
     let put = |number: usize| {
         let mut client = client.clone();
@@ -319,8 +319,8 @@ async fn an_orderly_stop_keeps_and_answers_everything() {
     for answer in under_way {
         match answer.await.unwrap() {
             Ok(number) => kept.push((format!("key {number}"), "v".repeat(1000))),
-            // `Cancelled`, and whatever has a transport error as its source, come from this side: the request was still
-            // in its own queue, or on its way, when the node said goodbye, so the node has never seen it.
+            // `Cancelled` and transport errors come from the client: the request was still queued or in flight when the node closed the
+            // connection, so the node never saw it.
             Err(status) => assert!(
                 outcome(&status).is_some()
                     || matches!(status.code(), Code::Unavailable | Code::Cancelled)
@@ -333,7 +333,7 @@ async fn an_orderly_stop_keeps_and_answers_everything() {
     let status = cluster.node(leader).exit().await;
     assert_eq!(status.code(), Some(0), "{}", cluster.node(leader).log());
     cluster.nodes[leader] = None;
-    read_back(&mut cluster.everybody(), &kept).await;
+    read_back(&mut cluster.cluster_client(), &kept).await;
 
     cluster.launch(leader);
     for at in 0..3 {
@@ -342,7 +342,7 @@ async fn an_orderly_stop_keeps_and_answers_everything() {
         assert_eq!(cluster.node(at).exit().await.code(), Some(0));
     }
     (0..3).for_each(|at| cluster.launch(at));
-    read_back(&mut cluster.everybody(), &kept).await;
+    read_back(&mut cluster.cluster_client(), &kept).await;
     cluster.converge().await;
 }
 
@@ -350,7 +350,7 @@ async fn an_orderly_stop_keeps_and_answers_everything() {
 pub(crate) async fn cluster_that_hangs() -> (Cluster, usize) {
     let mut cluster = Cluster::start_with(2, "--election-timeout 2s").await;
     let leader = cluster.leader().await;
-    cluster.everybody().put("before", "1").await;
+    cluster.cluster_client().put("before", "1").await;
     cluster.kill(1 - leader);
     (cluster, leader)
 }
@@ -392,7 +392,7 @@ async fn a_deadline_ends_the_wait_for_a_write_that_cannot_be_committed() {
         let mut request = tonic::Request::new(calls::put("k", "v"));
         request.set_timeout(Duration::from_millis(200));
         let status = cluster.client(leader).put(request).await.unwrap_err();
-        // On a busy machine the client's own clock may be the first.
+        // On a busy machine the client's own timeout may fire first.
         (status.code() != Code::Cancelled)
             .then_some(status)
             .ok_or("it gave up")
@@ -403,7 +403,7 @@ async fn a_deadline_ends_the_wait_for_a_write_that_cannot_be_committed() {
         (Code::DeadlineExceeded, Some(metadata::UNKNOWN)),
         "nobody can know what becomes of it: {status:?}"
     );
-    // The node is none the worse for it.
+    // The node is unharmed.
     assert!(
         leads(&cluster.status(leader).await.unwrap()),
         "the deadline came before the leader stepped down"
@@ -420,10 +420,10 @@ async fn a_client_that_vanishes_leaves_its_write_to_its_fate_and_the_node_unharm
     last_index_passes(&cluster, leader, last).await;
     abandoned.abort();
     cluster.launch(1 - leader);
-    let mut everybody = cluster.everybody();
-    everybody.put("after", "2").await;
-    assert_eq!(everybody.get("before").await.as_deref(), Some("1"));
+    let mut cluster_client = cluster.cluster_client();
+    cluster_client.put("after", "2").await;
+    assert_eq!(cluster_client.get("before").await.as_deref(), Some("1"));
     // The log holds the write before everything else, so it happened although nobody waits for it.
-    assert_eq!(everybody.get("left").await.as_deref(), Some("alone"));
+    assert_eq!(cluster_client.get("left").await.as_deref(), Some("alone"));
     cluster.converge().await;
 }

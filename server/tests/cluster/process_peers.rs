@@ -1,5 +1,5 @@
-//! Who is taken for a node: strangers learn nothing of use, nodes with a token take only those who bring it, and whoever
-//! breaks the protocol is disconnected without harm to the node.
+//! Authentication of peers: unknown callers learn nothing useful, nodes with a token accept only peers that send it, and a peer that
+//! violates the protocol is disconnected without harm to the node.
 
 use crate::common;
 use std::fs;
@@ -24,7 +24,7 @@ fn with_token<T>(message: T, token: Option<&str>) -> Request<T> {
     request
 }
 
-/// Opens a stream to a node as a peer would, says hello and then `messages`, and leaves it open.
+/// Opens a stream to a node as a peer would, sends the handshake and then `messages`, and leaves it open.
 async fn exchange(
     port: u16,
     hello: Hello,
@@ -65,7 +65,7 @@ async fn offer(port: u16, token: Option<&str>) -> Status {
     offered.map_or_else(|status| status, |_| Status::ok("it was taken"))
 }
 
-/// How a stream ends.
+/// The final status of a stream.
 async fn end(mut answers: Streaming<Frame>) -> Status {
     loop {
         match tokio::time::timeout(common::WAIT_LIMIT, answers.message())
@@ -79,7 +79,7 @@ async fn end(mut answers: Streaming<Frame>) -> Status {
     }
 }
 
-/// The number of the store in a data directory.
+/// The store ID in a data directory.
 fn store_in(data_dir: &Path) -> u64 {
     let text = fs::read_to_string(data_dir.join("identity")).unwrap();
     u64::from_str_radix(text.split(' ').next().unwrap(), 16).unwrap()
@@ -148,7 +148,7 @@ async fn whoever_claims_the_leaders_term_is_shown_the_door_and_the_leader_stays(
     let node = cluster.node(leader);
     node.log_contains("protocol violation by a peer").await;
     assert!(node.ended().is_none(), "{}", node.log());
-    cluster.everybody().put("k", "w").await;
+    cluster.cluster_client().put("k", "w").await;
     let output = common::server(&format!("ctl --endpoint {} status", cluster.address(leader)));
     let said = common::said(&output);
     assert!(
@@ -162,7 +162,7 @@ async fn nodes_with_a_token_replicate_and_take_nobody_for_a_node_who_does_not_br
     let dir = tempdir().unwrap();
     let file = token_file(dir.path(), "open-sesame");
     let mut cluster = Cluster::start_with(3, &format!("--admin-token-file {}", file.display())).await;
-    cluster.everybody().put("k", "v").await;
+    cluster.cluster_client().put("k", "v").await;
     cluster.converge().await;
     cluster.all_have_met().await;
     let port = cluster.ports[0];

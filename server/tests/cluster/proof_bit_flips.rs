@@ -4,8 +4,8 @@
 //! refuse to start (exit codes 2, 5 and 6) or join. Whatever it does, every key must read right through every node that
 //! answers, writes go on, and a node that joined has the digest of the others.
 //!
-//! A node that refused gets its directory back from a copy, which is safe because it has said nothing since. One that
-//! joined keeps what it has made of the damage: putting its past back would be a fault of another kind.
+//! A node that refused gets its directory back from a copy, which is safe because it has sent no message since. One that joined keeps
+//! its directory: restoring an older copy would be a fault of another kind.
 //!
 //! `WHITEWATER_ROUNDS` says how many further flips, `WHITEWATER_SEED` repeats the choices.
 
@@ -55,7 +55,7 @@ fn kind(path: &Path) -> String {
     name.chars().filter(|c| !c.is_ascii_digit()).collect()
 }
 
-/// A byte of a file: in its head, near the end of what was written, anywhere in between, or in the zeros behind.
+/// A random offset in a file: in its header, near the end of the data, anywhere in between, or in the trailing zeros.
 fn position(random: &mut Rng, bytes: &[u8]) -> usize {
     let written = bytes.iter().rposition(|byte| *byte != 0).map_or(1, |at| at + 1);
     let at = match random.below(8) {
@@ -68,13 +68,13 @@ fn position(random: &mut Rng, bytes: &[u8]) -> usize {
 }
 
 #[derive(Debug, PartialEq)]
-enum Did {
+enum StartOutcome {
     Refused,
     Joined,
 }
 
-/// What became of the node that was started.
-async fn outcome(cluster: &mut Cluster, at: usize) -> Did {
+/// Whether the started node joined the cluster or refused to run.
+async fn outcome(cluster: &mut Cluster, at: usize) -> StartOutcome {
     eventually("the damaged node to make up its mind", async || {
         if let Some(status) = cluster.node(at).ended() {
             let code = status.code();
@@ -83,10 +83,10 @@ async fn outcome(cluster: &mut Cluster, at: usize) -> Did {
                 "ended with {status}: {}",
                 cluster.node(at).log()
             );
-            return Ok(Did::Refused);
+            return Ok(StartOutcome::Refused);
         }
         match cluster.status(at).await {
-            Ok(status) if !status.leader_id.is_empty() => Ok(Did::Joined),
+            Ok(status) if !status.leader_id.is_empty() => Ok(StartOutcome::Joined),
             Ok(_) => Err("it knows no leader".to_owned()),
             Err(status) => Err(status.to_string()),
         }
@@ -115,10 +115,10 @@ async fn a_flipped_bit_never_changes_what_the_cluster_answers() {
     let mut expected = BTreeMap::new();
     let mut kinds: BTreeMap<String, usize> = BTreeMap::new();
     for round in 0..FLIPS + testkit::rounds(0) as usize {
-        let mut everybody = cluster.everybody();
+        let mut cluster_client = cluster.cluster_client();
         for number in 0..WRITES {
             let (key, value) = (format!("key {}", number % KEYS), format!("{round}/{number}"));
-            everybody.put(&key, &value).await;
+            cluster_client.put(&key, &value).await;
             expected.insert(key, value);
         }
         let victim = round % 3;
@@ -146,7 +146,7 @@ async fn flip_and_check(
     let copies = tempfile::tempdir().unwrap();
     copy_dir(&dir, copies.path());
     let files = files(&dir);
-    // The kind of which the fewest were flipped: there are many segments and one identity.
+    // Choose the kind of file with the fewest flips so far: there are many segments, but only one identity.
     let fewest = files
         .iter()
         .map(|path| kinds.get(&kind(path)).copied().unwrap_or(0))
@@ -164,16 +164,19 @@ async fn flip_and_check(
     fs::write(path, bytes).unwrap();
 
     cluster.launch(victim);
-    let did = outcome(cluster, victim).await;
-    println!("bit {bit} of byte {at} of {}: {did:?}", path.display());
+    let started = outcome(cluster, victim).await;
+    println!("bit {bit} of byte {at} of {}: {started:?}", path.display());
     let others: Vec<usize> = (0..3).filter(|at| *at != victim).collect();
     check(cluster, &others, expected).await;
     for number in 0..10 {
-        let (key, value) = (format!("key {number}"), format!("after {did:?} {at}/{number}"));
-        cluster.everybody().put(&key, &value).await;
+        let (key, value) = (
+            format!("key {number}"),
+            format!("after {started:?} {at}/{number}"),
+        );
+        cluster.cluster_client().put(&key, &value).await;
         expected.insert(key, value);
     }
-    if did == Did::Refused {
+    if started == StartOutcome::Refused {
         fs::remove_dir_all(&dir).unwrap();
         copy_dir(copies.path(), &dir);
         cluster.launch(victim);

@@ -50,7 +50,7 @@ pub(crate) struct Backup {
 
 /// Why a node provided no backup.
 enum Failed {
-    /// Another node may provide it, or this one later.
+    /// Another node may provide the backup, or this node on a retry.
     Temporary(String),
     /// Retrying cannot help.
     Permanent(CtlError),
@@ -65,7 +65,7 @@ impl From<CtlError> for Failed {
 impl Client {
     /// Fetches a backup from the first node that provides one, and writes the file.
     pub(crate) async fn backup(&self, args: &BackupArgs, files: &dyn Files) -> Result<Backup, CtlError> {
-        // Before signals are caught, because this may wait for the reader of a pipe.
+        // Open before signals are caught, because opening may wait for the reader of a pipe.
         let destination = args.open()?;
         let signals = [
             SignalKind::interrupt(),
@@ -77,7 +77,7 @@ impl Client {
             return Err(CtlError::File("cannot listen for signals".to_owned()));
         };
         let done = async {
-            let (staged, backup) = self.fetch_from_any_node((args, &destination), files).await?;
+            let (staged, backup) = self.fetch_from_any_node(args, &destination, files).await?;
             args.deliver(staged, &destination).await.map(|()| backup)
         };
         let left = if destination.is_file() {
@@ -96,7 +96,8 @@ impl Client {
 
     async fn fetch_from_any_node(
         &self,
-        target: (&BackupArgs, &Destination),
+        args: &BackupArgs,
+        destination: &Destination,
         files: &dyn Files,
     ) -> Result<(StagedFile, Backup), CtlError> {
         let until = Instant::now() + self.timeout;
@@ -109,8 +110,14 @@ impl Client {
             let failed = match self.connect(address).await {
                 Ok(channel) => {
                     reached = true;
-                    self.fetch(MaintenanceServiceClient::new(channel), target, files, until)
-                        .await
+                    self.fetch(
+                        MaintenanceServiceClient::new(channel),
+                        args,
+                        destination,
+                        files,
+                        until,
+                    )
+                    .await
                 }
                 Err(why) => Err(Failed::Temporary(why)),
             };
@@ -132,7 +139,8 @@ impl Client {
     async fn fetch(
         &self,
         mut node: MaintenanceServiceClient<tonic::transport::Channel>,
-        (args, destination): (&BackupArgs, &Destination),
+        args: &BackupArgs,
+        destination: &Destination,
         files: &dyn Files,
         until: Instant,
     ) -> Result<(StagedFile, Backup), Failed> {

@@ -1,4 +1,4 @@
-//! What the proofs share: writers that remember what they were told.
+//! Shared by the `proof_*` tests: writers that record the outcomes of their writes.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -11,15 +11,15 @@ use crate::common::{Client, Cluster, calls, client, eventually, timed};
 
 /// What one writer knows about a key that nobody else writes.
 #[derive(Debug, Default, Clone)]
-pub(crate) struct Known {
+pub(crate) struct KeyWrites {
     /// Index and value of the last acknowledged write.
     acknowledged: (u64, String),
-    /// Values written since whose fate nobody told.
+    /// Values written since then with an unknown outcome.
     perhaps: Vec<String>,
 }
 
-impl Known {
-    /// One more write, with the index under which it was acknowledged.
+impl KeyWrites {
+    /// Records a write, with its index if it was acknowledged.
     pub(crate) fn note(&mut self, value: &str, index: Option<u64>) {
         match index {
             Some(index) => {
@@ -30,7 +30,7 @@ impl Known {
         }
     }
 
-    /// Whether a read may say this: the last acknowledged write, or a later one that was never answered.
+    /// Whether a read may return this: the last acknowledged write, or a later one that was never answered.
     pub(crate) fn allows(&self, found: bool, index: u64, value: &str) -> bool {
         let (acknowledged, last) = &self.acknowledged;
         if index == *acknowledged {
@@ -53,24 +53,24 @@ pub(crate) async fn put(node: &mut Client, key: &str, value: &str) -> Result<u64
     Ok(node.put(request).await?.into_inner().index)
 }
 
-/// Closed loops, each with its own connections and its own keys.
+/// Closed-loop writers, each with its own connections and its own keys.
 pub(crate) struct Load {
     stop: Arc<AtomicBool>,
     acknowledged: Arc<AtomicU64>,
-    tasks: Vec<tokio::task::JoinHandle<BTreeMap<String, Known>>>,
+    tasks: Vec<tokio::task::JoinHandle<BTreeMap<String, KeyWrites>>>,
 }
 
 impl Load {
-    /// Goes on from what is `known`; `round` makes the values unique.
+    /// Starts the writers from the `known` state; `round` makes the values unique.
     pub(crate) fn start(
         cluster: &Cluster,
         round: usize,
-        known: Vec<BTreeMap<String, Known>>,
+        known: Vec<BTreeMap<String, KeyWrites>>,
         keys: usize,
     ) -> Load {
         let stop = Arc::new(AtomicBool::new(false));
         let acknowledged = Arc::new(AtomicU64::new(0));
-        let run = |(writer, known): (usize, BTreeMap<String, Known>)| {
+        let run = |(writer, known): (usize, BTreeMap<String, KeyWrites>)| {
             let clients: Vec<Client> = cluster.ports.iter().map(|port| client(*port)).collect();
             tokio::spawn(write(
                 clients,
@@ -90,7 +90,7 @@ impl Load {
         }
     }
 
-    /// Waits for so many acknowledged writes.
+    /// Waits for this many acknowledged writes.
     pub(crate) async fn reach(&self, writes: u64) {
         eventually("acknowledged writes", async || {
             let count = self.acknowledged.load(Ordering::Relaxed);
@@ -99,7 +99,7 @@ impl Load {
         .await;
     }
 
-    pub(crate) async fn finish(self) -> Vec<BTreeMap<String, Known>> {
+    pub(crate) async fn finish(self) -> Vec<BTreeMap<String, KeyWrites>> {
         self.stop.store(true, Ordering::Relaxed);
         let mut known = Vec::new();
         for task in self.tasks {
@@ -114,10 +114,10 @@ async fn write(
     prefix: String,
     writer: usize,
     keys: usize,
-    mut known: BTreeMap<String, Known>,
+    mut known: BTreeMap<String, KeyWrites>,
     stop: Arc<AtomicBool>,
     acknowledged: Arc<AtomicU64>,
-) -> BTreeMap<String, Known> {
+) -> BTreeMap<String, KeyWrites> {
     let mut leader = 0;
     for number in 0.. {
         if stop.load(Ordering::Relaxed) {
