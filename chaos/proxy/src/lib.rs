@@ -10,8 +10,6 @@
 //!
 //! [`Symptom`] and [`Traffic`] tell whether a link fault took effect. [`join_connections`] forwards a connection without faults,
 //! and a [`tunnel`] does so through an agent. A [`network`] leads the nodes in network namespaces to their proxies.
-//!
-//! Release builds optimise this package but not `chaos`, so all code that runs for each byte belongs here.
 
 mod chain;
 #[cfg(test)]
@@ -37,6 +35,3 @@ pub use registry::{ProxyChange, Registry};
 pub use relay::{accept_connections, join_connections};
 pub use toxic::{ProxyInfo, Stream, Toxic, ToxicKind, check_name, default_name};
 pub use traffic::{Symptom, Traffic};
-
-/// A future that is compiled in this package, whoever awaits it.
-pub type BoxFuture<T> = std::pin::Pin<Box<dyn Future<Output = T> + Send>>;

@@ -68,7 +68,7 @@ fn bind(addr: SocketAddr) -> io::Result<TcpSocket> {
 }
 
 impl ProxyListener {
-    /// Starts to listen, unless it already does. Neither generic nor `async`, so that all forwarding is compiled in this package.
+    /// Starts to listen, unless it already does.
     pub(super) fn open(&mut self, addr: SocketAddr, context: Arc<ProxyContext>) -> io::Result<()> {
         let Self::Closed { reserved } = self else {
             return Ok(());

@@ -11,8 +11,6 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::task::JoinSet;
 use tokio::time::sleep;
 
-use crate::BoxFuture;
-
 /// Pause after a failed accept, for example while there are no free file descriptors.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(50);
 
@@ -50,8 +48,8 @@ pub(crate) async fn accept(listener: &TcpListener) -> (TcpStream, SocketAddr) {
 
 /// Forwards a connection until both directions have ended, or one side fails, which resets the other. A
 /// `callee` that could not be reached resets the caller.
-pub fn join_connections(caller: TcpStream, callee: io::Result<TcpStream>) -> BoxFuture<()> {
-    Box::pin(join(caller, callee))
+pub async fn join_connections(caller: TcpStream, callee: io::Result<TcpStream>) {
+    join(caller, callee).await;
 }
 
 pub(crate) async fn join<S>(mut caller: S, callee: io::Result<S>)

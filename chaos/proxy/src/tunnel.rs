@@ -1,6 +1,6 @@
 //! A TCP connection inside a `Tunnel` call, and the connection to an agent that carries such calls.
 //!
-//! All load on other hosts passes here. The functions return boxed futures, so that HTTP/2 is compiled in this package too.
+//! All load on other hosts passes here.
 //!
 //! A stream of gRPC does not tell how a connection ended: for the server, a cancelled call ends like a
 //! finished one. So the messages tell it, in both directions alike:
@@ -14,9 +14,7 @@ use std::pin::Pin;
 use std::sync::Arc;
 
 use bytes::BytesMut;
-use hosts::place::connection::{
-    self, CONNECTION_WINDOW, KEEP_ALIVE_INTERVAL, KEEP_ALIVE_TIMEOUT, NoAgent, Pipes, STREAM_WINDOW,
-};
+use hosts::place::connection::{CONNECTION_WINDOW, KEEP_ALIVE_INTERVAL, KEEP_ALIVE_TIMEOUT, STREAM_WINDOW};
 use hosts::place::stdio::Connection;
 use hosts::sockets::Callers;
 use proto::chaos::host_service_client::HostServiceClient;
@@ -31,7 +29,7 @@ use tonic::codegen::tokio_stream::{Stream, StreamExt, once, pending};
 use tonic::transport::{Channel, Server};
 use tonic::{Request, Response, Status, Streaming};
 
-use crate::BoxFuture;
+pub use hosts::place::connection::connect;
 
 /// Clients may give up many connections at once. By default, 20 of them end the connection of the agent.
 const RESETS_MAX: usize = 1 << 20;
@@ -60,17 +58,12 @@ pub trait Duplex: AsyncRead + AsyncWrite + Send + Unpin {}
 
 impl<T: AsyncRead + AsyncWrite + Send + Unpin> Duplex for T {}
 
-/// Waits until the agent is there, and connects to it.
-pub fn connect(pipes: Pipes) -> BoxFuture<Result<Channel, NoAgent>> {
-    Box::pin(connection::connect(pipes))
-}
-
 /// Serves this connection only, until `stop` is dropped and all calls have ended.
 pub fn serve(
     calls: Arc<dyn AgentCalls>,
     connection: Connection<Box<dyn Duplex>>,
     stop: oneshot::Receiver<()>,
-) -> BoxFuture<Result<(), tonic::transport::Error>> {
+) -> impl Future<Output = Result<(), tonic::transport::Error>> + Send + Unpin {
     let incoming = once(Ok::<_, io::Error>(connection)).chain(pending());
     let serving = Server::builder()
         .http2_keepalive_interval(Some(KEEP_ALIVE_INTERVAL))
@@ -118,11 +111,7 @@ impl HostService for Service {
 }
 
 /// Forwards a connection of this user to a port of the loopback interface on the host of an agent.
-pub fn forward(caller: TcpStream, port: u16, client: HostServiceClient<Channel>) -> BoxFuture<()> {
-    Box::pin(forward_connection(caller, port, client))
-}
-
-async fn forward_connection(caller: TcpStream, port: u16, mut client: HostServiceClient<Channel>) {
+pub async fn forward(caller: TcpStream, port: u16, mut client: HostServiceClient<Channel>) {
     if !Callers::restricted().admit(&caller) {
         return;
     }

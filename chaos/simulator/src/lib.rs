@@ -8,8 +8,7 @@
 //! * `oracle`: invariants, checked after every step.
 //! * `faults`: the operations that faults use.
 //!
-//! This package knows no scenario and no verdict. Release builds optimise it but not `chaos`, so all code that runs for each simulated
-//! event belongs here.
+//! This package knows no scenario and no verdict.
 
 mod admin;
 mod auxiliary;

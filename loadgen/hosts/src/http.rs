@@ -4,7 +4,6 @@ use std::convert::Infallible;
 use std::future::ready;
 use std::io;
 use std::net::SocketAddr;
-use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -26,8 +25,8 @@ pub const PAGE_BYTES_MAX: usize = 4 << 20;
 /// Makes the text of the page.
 pub type Page = Arc<dyn Fn() -> String + Send + Sync>;
 
-/// Answers the request on a connection. Boxed, so that the server is compiled here and not in the crate of each caller.
-pub fn respond(stream: TcpStream, page: Page) -> Pin<Box<dyn Future<Output = hyper::Result<()>> + Send>> {
+/// Answers the request on a connection.
+pub async fn respond(stream: TcpStream, page: Page) -> hyper::Result<()> {
     let service = service_fn(move |request| ready(Ok::<_, Infallible>(response(&request, &page))));
     let mut server = server::conn::http1::Builder::new();
     server
@@ -35,7 +34,7 @@ pub fn respond(stream: TcpStream, page: Page) -> Pin<Box<dyn Future<Output = hyp
         .half_close(true)
         .title_case_headers(true)
         .max_buf_size(HEAD_BYTES_MAX);
-    Box::pin(server.serve_connection(TokioIo::new(stream), service))
+    server.serve_connection(TokioIo::new(stream), service).await
 }
 
 fn response(request: &Request<Incoming>, page: &Page) -> Response<String> {

@@ -138,19 +138,14 @@ pub enum NoAgent {
 /// give up.
 pub async fn connect(mut pipes: Pipes) -> Result<Channel, NoAgent> {
     wait_for_agent(&mut pipes).await?;
-    Ok(channel(pipes))
-}
-
-/// Inline, so that the client is compiled in the crate of the caller: a release does not optimise this one.
-#[inline]
-fn channel(pipes: Pipes) -> Channel {
-    Endpoint::from_static("http://agent")
+    let channel = Endpoint::from_static("http://agent")
         .http2_keep_alive_interval(KEEP_ALIVE_INTERVAL)
         .keep_alive_timeout(KEEP_ALIVE_TIMEOUT)
         .keep_alive_while_idle(true)
         .initial_stream_window_size(STREAM_WINDOW)
         .initial_connection_window_size(CONNECTION_WINDOW)
-        .connect_with_connector_lazy(Connector(Some(TokioIo::new(pipes))))
+        .connect_with_connector_lazy(Connector(Some(TokioIo::new(pipes))));
+    Ok(channel)
 }
 
 pub(super) async fn wait_for_agent(output: &mut (impl AsyncRead + Unpin)) -> Result<(), NoAgent> {

@@ -40,12 +40,10 @@ mod ssh;
 pub mod stdio;
 mod tls;
 
+use serde::Deserialize;
 use std::io;
 use std::net::IpAddr;
 use std::path::Path;
-use std::pin::Pin;
-
-use serde::Deserialize;
 use tokio::process::Command;
 
 use crate::security::client::Security;
@@ -345,17 +343,7 @@ impl Inventory {
         hosts: usize,
         tell: Tell<'_>,
     ) -> Result<Vec<HostPipe>, PlaceError> {
-        self.preparation(program, hosts, tell).await
-    }
-
-    /// Boxed, so that the futures of all places are compiled here and not in the crate of each caller.
-    fn preparation<'a>(
-        &'a self,
-        program: AgentProgram,
-        hosts: usize,
-        tell: Tell<'a>,
-    ) -> Pin<Box<dyn Future<Output = Result<Vec<HostPipe>, PlaceError>> + Send + 'a>> {
-        Box::pin(self.file.prepare(program, hosts, tell))
+        self.file.prepare(program, hosts, tell).await
     }
 
     /// What is known about the system of a host that was prepared.
