@@ -150,7 +150,7 @@ impl World {
     }
 
     /// Sends the reply of a node to an auxiliary client.
-    pub(super) fn send_to_auxiliary(&mut self, node: usize, (ticket, term, reply): (Ticket, Term, Reply)) {
+    pub(super) fn send_to_auxiliary(&mut self, node: usize, ticket: Ticket, term: Term, reply: Reply) {
         let Some(call) = self.auxiliary.call(ticket).filter(|call| !call.is_broken) else {
             return;
         };
@@ -177,7 +177,8 @@ impl World {
         );
         let arrives = self.transmit(
             ticket,
-            (wire, Stream::Downstream),
+            wire,
+            Stream::Downstream,
             bytes + MESSAGE_OVERHEAD_BYTES,
             arrival,
         );

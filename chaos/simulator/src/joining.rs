@@ -151,7 +151,7 @@ impl JoiningNode {
             let again = Change::AddLearner { name, address };
             if world.with(leader, |node, actions| node.change(again, actions)) == Some(true) {
                 let sentence = format!("{} was removed, but may rejoin without its data", self.name);
-                world.report_violation((CheckName::Membership, sentence));
+                world.report_violation(CheckName::Membership, sentence);
             }
         }
         let what = if was_removed {
@@ -214,7 +214,7 @@ pub(super) fn request_change_at(world: &mut World, leader: usize, change: Change
     if begun == Some(true) && !may_change {
         let name = world.machines[leader].name.clone();
         let sentence = format!("{name} begins a membership change before the previous one is safe");
-        world.report_violation((CheckName::Membership, sentence));
+        world.report_violation(CheckName::Membership, sentence);
     }
     begun == Some(true)
 }

@@ -16,7 +16,7 @@ pub(super) struct MessageLog {
 
 impl MessageLog {
     /// Adds a message and returns its number.
-    pub(super) fn sent(&mut self, (from, to): (&str, &str), sent: Nanos, message: &Message) -> u64 {
+    pub(super) fn sent(&mut self, from: &str, to: &str, sent: Nanos, message: &Message) -> u64 {
         if self.kept.len() == MESSAGES_KEPT_MAX {
             self.kept.pop_front();
             self.earlier += 1;

@@ -228,7 +228,8 @@ impl Network {
         &mut self,
         wire: usize,
         stream: Stream,
-        (bytes, class): (usize, usize),
+        bytes: usize,
+        class: usize,
         now: Nanos,
         rng: &mut ChaCha8Rng,
     ) -> Delivery {
@@ -325,7 +326,7 @@ impl Network {
             ..self.profile
         };
         network.connect(wire);
-        network.send(wire, stream, (bytes, 0), now, &mut rng.clone())
+        network.send(wire, stream, bytes, 0, now, &mut rng.clone())
     }
 
     /// Applies a fault to one direction of a link. Returns whether this ends its connection.

@@ -117,7 +117,8 @@ impl Oracle {
     /// Checks that a majority has voted for a new leader in its term. `all` lists all nodes.
     pub(super) fn check_elected(
         &self,
-        (number, id): (usize, NodeId),
+        number: usize,
+        id: NodeId,
         core: &Core,
         all: impl Iterator<Item = NodeId>,
     ) -> Result<(), CheckFailure> {

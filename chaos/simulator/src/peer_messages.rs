@@ -54,11 +54,18 @@ impl World {
         let Some(epoch) = self.network.wires[wire].epoch else {
             return;
         };
-        let size = (message_bytes(&message), usize::from(message.is_append()));
-        let delivery = self.network.send(wire, stream, size, self.now, &mut self.rng);
+        let (bytes, class) = (message_bytes(&message), usize::from(message.is_append()));
+        let delivery = self
+            .network
+            .send(wire, stream, bytes, class, self.now, &mut self.rng);
         let number = self.message_log.as_mut().map_or(0, |message_log| {
-            let endpoints = (self.machines[from].name.as_str(), self.machines[to].name.as_str());
-            message_log.sent(endpoints, self.now.saturating_sub(self.load_start), &message)
+            let (sender, receiver) = (self.machines[from].name.as_str(), self.machines[to].name.as_str());
+            message_log.sent(
+                sender,
+                receiver,
+                self.now.saturating_sub(self.load_start),
+                &message,
+            )
         });
         let arrival = |message| SimEvent::Message {
             wire,
@@ -88,7 +95,9 @@ impl World {
         &mut self,
         wire: usize,
         epoch: Epoch,
-        (from, to, number): (usize, usize, u64),
+        from: usize,
+        to: usize,
+        number: u64,
         message: Message,
     ) {
         let is_current = self.network.wires[wire].epoch == Some(epoch);
@@ -124,7 +133,7 @@ impl World {
                 to + 1,
                 from + 1
             );
-            self.report_violation((CheckName::LogMatching, sentence));
+            self.report_violation(CheckName::LogMatching, sentence);
         }
     }
 
@@ -148,7 +157,7 @@ impl World {
                 "n{} refused a snapshot up to entry {last} from its leader, but has committed only up to entry {commit}",
                 number + 1
             );
-            self.report_violation((CheckName::SnapshotsTakenIn, sentence));
+            self.report_violation(CheckName::SnapshotsTakenIn, sentence);
         }
     }
 
@@ -159,10 +168,10 @@ impl World {
             && machine.hard_state.term == request.term
             && machine.hard_state.vote == Some(candidate);
         if let Some(node) = machine.node.as_ref().filter(|_| granted)
-            && let Err(failure) =
+            && let Err((check, sentence)) =
                 super::oracle::check_vote_earned(number, request, node.core().last(), &machine.durable)
         {
-            self.report_violation(failure);
+            self.report_violation(check, sentence);
         }
     }
 
@@ -195,17 +204,17 @@ impl World {
         let (Some(newest), Some(epoch)) = (newest, epoch) else {
             return self.queue.schedule(self.now + LOSS_DETECTION_TIME, aborted);
         };
-        let size = (newest.1.len(), 1);
+        let (bytes, class) = (newest.1.len(), 1);
         let sent = Arc::new(newest);
         match self
             .network
-            .send(wire, Stream::Upstream, size, self.now, &mut self.rng)
+            .send(wire, Stream::Upstream, bytes, class, self.now, &mut self.rng)
         {
             // 100 MB/s, and the time to write it to disk.
             Delivery::Arrives(at, _) => {
                 self.show(Sight::Snapshot(to));
                 let takes =
-                    10 * size.0 as Nanos + self.sync_latency * self.rng.random_range(1..SNAPSHOT_SYNCS_MAX);
+                    10 * bytes as Nanos + self.sync_latency * self.rng.random_range(1..SNAPSHOT_SYNCS_MAX);
                 self.queue.schedule(
                     at + takes,
                     SimEvent::Snapshot {
@@ -242,14 +251,14 @@ impl World {
                 total
             };
             let result = self.with(to, |node, actions| {
-                node.snapshot_arrived(peer, term, &sent.0, (&sent.1, arrived), actions)
+                node.snapshot_arrived(peer, term, &sent.0, &sent.1, arrived, actions)
             });
             if let Some(Err(SnapshotError::ProtocolViolation(violation))) = &result {
                 let sentence = format!(
                     "n{} received a snapshot that violates the protocol: {violation:?}",
                     to + 1
                 );
-                self.report_violation((CheckName::LogMatching, sentence));
+                self.report_violation(CheckName::LogMatching, sentence);
             }
             if let Some(Ok(installed)) = result {
                 self.coverage.snapshots_installed += u64::from(installed);

@@ -80,12 +80,12 @@ impl World {
         consume(&mut actions.synced, |io| {
             self.machines[node].durable.synced(&io);
         });
-        if let Err(failure) = self.check_core(node) {
-            self.report_violation(failure);
+        if let Err((check, sentence)) = self.check_core(node) {
+            self.report_violation(check, sentence);
         }
         consume(&mut actions.send, |(to, message)| {
-            if let Err(failure) = self.check_promises(node, to, &message) {
-                self.report_violation(failure);
+            if let Err((check, sentence)) = self.check_promises(node, to, &message) {
+                self.report_violation(check, sentence);
             }
             if let Some(to) = self.machine_of(to) {
                 self.send(node, to, message);
@@ -93,8 +93,8 @@ impl World {
         });
         consume(&mut actions.applied, |(entry, digest)| {
             self.update_trace(digest);
-            if let Err(failure) = self.oracle.check_applied(node, &entry, digest) {
-                self.report_violation(failure);
+            if let Err((check, sentence)) = self.oracle.check_applied(node, &entry, digest) {
+                self.report_violation(check, sentence);
             }
         });
         if let Some(committed) = actions.stale.take() {
@@ -102,7 +102,7 @@ impl World {
                 "stale read: n{} answered from a state before entry {committed}, which was committed before the request",
                 node + 1
             );
-            self.report_violation((CheckName::FreshReads, sentence));
+            self.report_violation(CheckName::FreshReads, sentence);
         }
         if let Some(peer) = actions.starved.take() {
             let name = self.machine_of(peer).map(|peer| self.machines[peer].name.clone());
@@ -111,13 +111,13 @@ impl World {
                 node + 1,
                 name.unwrap_or_default()
             );
-            self.report_violation((CheckName::LogKept, sentence));
+            self.report_violation(CheckName::LogKept, sentence);
         }
-        consume(&mut actions.replies, |reply| {
-            if let Err(sentence) = self.oracle.responses.answered(reply.0, &reply.2) {
-                self.report_violation((CheckName::TrueAnswers, sentence));
+        consume(&mut actions.replies, |(ticket, term, reply)| {
+            if let Err(sentence) = self.oracle.responses.answered(ticket, &reply) {
+                self.report_violation(CheckName::TrueAnswers, sentence);
             }
-            self.send_response(node, reply);
+            self.send_response(node, ticket, term, reply);
         });
         consume(&mut actions.snapshots, |peer| self.send_snapshot(node, peer));
         if let Some(bytes) = actions.write.take() {
@@ -262,7 +262,7 @@ impl World {
     }
 
     /// Records the first violation, which ends the run.
-    pub(super) fn report_violation(&mut self, (check, sentence): CheckFailure) {
+    pub(super) fn report_violation(&mut self, check: CheckName, sentence: String) {
         // A message storm always ends the run.
         if self.keep_going && check != CheckName::MessageStorm {
             self.ignored.get_or_insert(check);
@@ -285,8 +285,8 @@ impl World {
             return;
         }
         machine.leads_term = leads;
-        if let Err(failure) = self.check_new_leader(node) {
-            self.report_violation(failure);
+        if let Err((check, sentence)) = self.check_new_leader(node) {
+            self.report_violation(check, sentence);
         }
         self.coverage.reigns = self.oracle.terms_led() as u64;
         if leads.is_some() {
@@ -302,7 +302,7 @@ impl World {
         self.oracle
             .check_leader((node, machine.incarnation), process, &machine.durable)?;
         let all = self.machines.iter().map(|machine| machine.id);
-        self.oracle.check_elected((node, machine.id), process.core(), all)
+        self.oracle.check_elected(node, machine.id, process.core(), all)
     }
 
     /// Schedules an event for the present process of a machine.
@@ -507,7 +507,7 @@ impl World {
                 self.schedule_for(node, now, ProcessEvent::Tick);
                 if let Some(what) = missing {
                     let sentence = format!("{name} lost synced data in a restart: {what}");
-                    self.report_violation((CheckName::DurablePromises, sentence));
+                    self.report_violation(CheckName::DurablePromises, sentence);
                 }
                 if is_unexpected {
                     self.crashes.push(format!(

@@ -39,7 +39,7 @@ impl World {
                 node,
                 term,
                 reply,
-            } => self.deliver_response(ticket, (node, term), reply, time),
+            } => self.deliver_response(ticket, node, term, reply, time),
             SimEvent::AuxiliaryTimer(client) => return self.wake_auxiliary(client),
             SimEvent::AuxiliaryResponse { ticket, .. } => return self.deliver_to_auxiliary(ticket),
             SimEvent::Refused { ticket } | SimEvent::ConnectionLost { ticket } if Auxiliary::owns(ticket) => {
@@ -128,7 +128,7 @@ impl World {
             request,
             committed: None,
         };
-        self.transmit(ticket, (wire, Stream::Upstream), bytes, arrival);
+        self.transmit(ticket, wire, Stream::Upstream, bytes, arrival);
     }
 
     /// `committed` is what was committed when the request arrived at the machine, if its process has not read it at once.
@@ -152,14 +152,15 @@ impl World {
                 Request::StaleRead(key) => (Query::Key(String::from(&*key)), Consistency::Stale),
                 Request::Query(query, consistency) => (*query, consistency),
             };
-            node.read((ticket, query, consistency), committed, actions);
+            node.read(ticket, query, consistency, committed, actions);
         });
     }
 
     fn deliver_response(
         &mut self,
         ticket: Ticket,
-        (node, term): (usize, Term),
+        node: usize,
+        term: Term,
         reply: Reply,
         time: Nanos,
     ) -> Option<ClientAction> {
@@ -173,11 +174,11 @@ impl World {
             && let Some(error) = self.disposition_of(&reply, term)
         {
             let leader = leader.filter(|_| error == Disposition::Redirect);
-            return self.clients.failed_in_group(ticket, (error, leader), time);
+            return self.clients.failed_in_group(ticket, error, leader, time);
         }
-        let action = self.clients.answered(ticket, (node, term), reply, leader, time);
+        let action = self.clients.answered(ticket, node, term, reply, leader, time);
         if let Some(expired) = self.clients.expired.take() {
-            self.report_violation((CheckName::ExactlyOnce, expired));
+            self.report_violation(CheckName::ExactlyOnce, expired);
         }
         action
     }
@@ -202,9 +203,9 @@ impl World {
         }
     }
 
-    pub(super) fn send_response(&mut self, node: usize, (ticket, term, reply): (Ticket, Term, Reply)) {
+    pub(super) fn send_response(&mut self, node: usize, ticket: Ticket, term: Term, reply: Reply) {
         if Auxiliary::owns(ticket) {
-            return self.send_to_auxiliary(node, (ticket, term, reply));
+            return self.send_to_auxiliary(node, ticket, term, reply);
         }
         let wire = self.network.find(None, node);
         let arrival = SimEvent::Response {
@@ -214,19 +215,20 @@ impl World {
             reply,
         };
         let bytes = 2 * MESSAGE_OVERHEAD_BYTES;
-        self.transmit(ticket, (wire, Stream::Downstream), bytes, arrival);
+        self.transmit(ticket, wire, Stream::Downstream, bytes, arrival);
     }
 
     /// Sends a request or its response over the link of the clients. Returns whether it is going to arrive.
     pub(super) fn transmit(
         &mut self,
         ticket: Ticket,
-        (wire, stream): (usize, Stream),
+        wire: usize,
+        stream: Stream,
         bytes: usize,
         arrival: SimEvent,
     ) -> bool {
         let (now, rng) = (self.now, &mut self.rng);
-        let delivery = self.network.send(wire, stream, (bytes, 0), now, rng);
+        let delivery = self.network.send(wire, stream, bytes, 0, now, rng);
         match delivery {
             Delivery::Arrives(at, _) => self.queue.schedule(at, arrival),
             Delivery::Held => self.held_messages.push((wire, arrival)),

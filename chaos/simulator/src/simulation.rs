@@ -139,14 +139,13 @@ impl Simulation {
         silence_node_panics();
         let auxiliary = Auxiliary::new(&setup.auxiliary, &setup.nodes);
         let mut world = World::new(
-            (setup.nodes.len(), setup.settings.as_ref()),
-            (
-                Clients::new(&setup.load, &setup.groups, setup.nodes, setup.stale_reads),
-                auxiliary,
-            ),
+            setup.settings.as_ref(),
+            Clients::new(&setup.load, &setup.groups, setup.nodes, setup.stale_reads),
+            auxiliary,
             setup.samples,
             setup.checks_index_order.then(IndexOrder::default),
-            (setup.seed, setup.clocks_are_right),
+            setup.seed,
+            setup.clocks_are_right,
         );
         world.keep_going = setup.keep_going;
         world.message_log = setup.logs_messages.then(MessageLog::default);

@@ -177,12 +177,15 @@ pub(super) struct World {
 
 impl World {
     pub(super) fn new(
-        (nodes, settings): (usize, Option<&Settings>),
-        (clients, auxiliary): (Clients, Auxiliary),
+        settings: Option<&Settings>,
+        clients: Clients,
+        auxiliary: Auxiliary,
         samples: SampleLog,
         index_order: Option<IndexOrder>,
-        (seed, clocks_are_right): (u64, bool),
+        seed: u64,
+        clocks_are_right: bool,
     ) -> World {
+        let nodes = clients.nodes;
         let mut rng = ChaCha8Rng::seed_from_u64(seed);
         let profile = NetworkProfile::draw(&mut rng);
         let sync_latency = 200_000 * 2u64.pow(rng.random_range(0..5));
@@ -327,7 +330,7 @@ impl World {
             let sentence = format!(
                 "{EVENTS_PER_SECOND_MAX} events in one second, nearly all of them messages between nodes"
             );
-            self.report_violation((CheckName::MessageStorm, sentence));
+            self.report_violation(CheckName::MessageStorm, sentence);
         }
     }
 
@@ -366,7 +369,7 @@ impl World {
                 to,
                 number,
                 message,
-            } => self.deliver(wire, epoch, (from, to, number), message),
+            } => self.deliver(wire, epoch, from, to, number, message),
             SimEvent::Snapshot {
                 wire,
                 epoch,
@@ -440,8 +443,8 @@ impl World {
             self.samples.note(number, sample);
             let node = self.machines[number].node.as_ref();
             let checked = node.map(|node| self.oracle.check_membership(number, node.core()));
-            if let Some(Err(failure)) = checked {
-                self.report_violation(failure);
+            if let Some(Err((check, sentence))) = checked {
+                self.report_violation(check, sentence);
             }
         }
         if (self.now / SAMPLE_INTERVAL.as_nanos() as Nanos).is_multiple_of(SAMPLES_PER_LEADER_UPDATE) {
@@ -463,7 +466,7 @@ impl World {
                 compared: node
                     .digest_at(compared)
                     .map(|digest| (compared, format!("{digest:016x}"))),
-                ..node.sample((&machine.name, time), name_of, machine.incarnation)
+                ..node.sample(&machine.name, time, name_of, machine.incarnation)
             },
             _ => NodeSample::bare(&machine.name, time, Role::Unreachable),
         }

@@ -37,7 +37,7 @@ impl Clients {
             && let Some((started, call)) = groups.start(&self.workload, now)
         {
             self.planned += 1;
-            actions.push(self.execute((started.key, call), Route::Group(started), Some(now), now));
+            actions.push(self.execute(started.key, call, Route::Group(started), Some(now), now));
         }
     }
 
@@ -45,7 +45,8 @@ impl Clients {
     pub(crate) fn failed_in_group(
         &mut self,
         ticket: Ticket,
-        (error, leader): (Disposition, Option<usize>),
+        error: Disposition,
+        leader: Option<usize>,
         now: Nanos,
     ) -> Option<ClientAction> {
         let op = self.in_flight.get_mut(ticket)?;

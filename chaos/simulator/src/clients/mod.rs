@@ -166,7 +166,7 @@ impl Clients {
             };
             let (operation, key) = self.known_keys.operation(&self.workload, number);
             let call = self.known_keys.call(&self.workload, operation, number, key);
-            actions.push(self.execute((key, call), Route::Leader, Some(planned), now));
+            actions.push(self.execute(key, call, Route::Leader, Some(planned), now));
         }
     }
 
@@ -197,7 +197,7 @@ impl Clients {
     /// Reads a key after the run.
     pub(super) fn read_key(&mut self, key: u64, route: Route, now: Nanos) -> ClientAction {
         let name = self.workload.key(key);
-        self.execute((key, Call::Get { key: name }), route, None, now)
+        self.execute(key, Call::Get { key: name }, route, None, now)
     }
 
     /// Writes a key that is not in the history.
@@ -214,9 +214,11 @@ impl Clients {
     fn write_unrecorded(&mut self, kind: Kind, now: Nanos) -> ClientAction {
         let process = self.processes.take();
         self.submit(
-            (process, Route::Leader),
+            process,
+            Route::Leader,
             None,
-            (Request::write(kind, None), None),
+            Request::write(kind, None),
+            None,
             now,
         )
     }
@@ -224,7 +226,8 @@ impl Clients {
     /// Starts an operation of the history. Those of the load have a time for which they were `planned`.
     fn execute(
         &mut self,
-        (key, call): (u64, Call),
+        key: u64,
+        call: Call,
         route: Route,
         planned: Option<Nanos>,
         now: Nanos,
@@ -240,14 +243,16 @@ impl Clients {
             template,
             planned,
         };
-        self.submit((process, route), Some(recorded), (request, stamp), now)
+        self.submit(process, route, Some(recorded), request, stamp, now)
     }
 
     fn submit(
         &mut self,
-        (process, route): (u64, Route),
+        process: u64,
+        route: Route,
         recorded: Option<Recorded>,
-        (request, stamp): (Request, Option<Stamp>),
+        request: Request,
+        stamp: Option<Stamp>,
         now: Nanos,
     ) -> ClientAction {
         let ticket = self.in_flight.insert(Pending {
@@ -322,7 +327,8 @@ impl Clients {
     pub(super) fn answered(
         &mut self,
         ticket: Ticket,
-        (node, term): (usize, u64),
+        node: usize,
+        term: u64,
         reply: Reply,
         leader: Option<usize>,
         now: Nanos,
@@ -357,7 +363,7 @@ impl Clients {
     pub(super) fn failed(&mut self, ticket: Ticket, error: Disposition, now: Nanos) -> Option<ClientAction> {
         let op = self.in_flight.get_mut(ticket)?;
         if let Route::Group(_) = op.route {
-            return self.failed_in_group(ticket, (error, None), now);
+            return self.failed_in_group(ticket, error, None, now);
         }
         if let Disposition::NotSent | Disposition::Ambiguous(OutcomeKind::Transport) = error {
             // The node may no longer be the leader.

@@ -27,7 +27,9 @@ impl Node {
     /// `committed` is the last entry that any node had committed when the request arrived at the machine.
     pub(crate) fn read(
         &mut self,
-        (ticket, query, consistency): (Ticket, Query, Consistency),
+        ticket: Ticket,
+        query: Query,
+        consistency: Consistency,
         committed: Index,
         actions: &mut Actions,
     ) {

@@ -395,7 +395,8 @@ impl Node {
 
     pub(super) fn sample(
         &self,
-        (place, time): (&str, Nanos),
+        place: &str,
+        time: Nanos,
         name_of: impl Fn(NodeId) -> String,
         incarnation: u32,
     ) -> NodeSample {

@@ -43,7 +43,8 @@ impl Node {
         from: NodeId,
         term: Term,
         sent: &Stored,
-        (bytes, arrived): (&Bytes, usize),
+        bytes: &Bytes,
+        arrived: usize,
         actions: &mut Actions,
     ) -> Result<bool, SnapshotError> {
         let last = sent.meta.last;

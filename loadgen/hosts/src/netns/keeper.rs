@@ -42,7 +42,8 @@ fn serve(count: u8) -> io::Result<()> {
     let namespaces = created.map_err(io::Error::other)?;
     let mut request = [0; 3];
     while channel.read_exact(&mut request).is_ok() {
-        respond(&channel, create_sockets(&namespaces, request))?;
+        let [number, kind, count] = request;
+        respond(&channel, create_sockets(&namespaces, number, kind, count))?;
     }
     Ok(())
 }
@@ -81,7 +82,7 @@ fn check_listeners() -> io::Result<()> {
         .ok_or_else(|| io::Error::other("the kernel lacks the module tcp_diag"))
 }
 
-fn create_sockets(namespaces: &[File], [number, kind, count]: [u8; 3]) -> io::Result<Vec<OwnedFd>> {
+fn create_sockets(namespaces: &[File], number: u8, kind: u8, count: u8) -> io::Result<Vec<OwnedFd>> {
     let namespace = namespaces.get(usize::from(number)).ok_or(Errno::EINVAL)?;
     let kind = SocketKind::ALL.get(usize::from(kind)).ok_or(Errno::EINVAL)?;
     setns(namespace, CloneFlags::CLONE_NEWNET)?;

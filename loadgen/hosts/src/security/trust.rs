@@ -78,7 +78,8 @@ impl Trust {
 
     fn check_authority(
         &self,
-        (der, shown): (&CertificateDer<'_>, &Certificate<'_>),
+        der: &CertificateDer<'_>,
+        shown: &Certificate<'_>,
         intermediates: &[CertificateDer<'_>],
         now: UnixTime,
     ) -> Result<(), Error> {
@@ -104,7 +105,8 @@ impl Trust {
 
     fn check_name(
         &self,
-        (der, shown): (&CertificateDer<'_>, &Certificate<'_>),
+        der: &CertificateDer<'_>,
+        shown: &Certificate<'_>,
         name: &ServerName<'_>,
     ) -> Result<(), Error> {
         if shown.has_alternative_names || self.own.is_empty() {
@@ -128,10 +130,10 @@ impl ServerCertVerifier for Trust {
     ) -> Result<ServerCertVerified, Error> {
         let shown = Certificate::read(der).ok_or(CertificateError::BadEncoding)?;
         if self.verify != Verify::Nothing {
-            self.check_authority((der, &shown), intermediates, now)?;
+            self.check_authority(der, &shown, intermediates, now)?;
         }
         if self.verify == Verify::Full {
-            self.check_name((der, &shown), name)?;
+            self.check_name(der, &shown, name)?;
         }
         Ok(ServerCertVerified::assertion())
     }

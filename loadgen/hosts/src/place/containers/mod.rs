@@ -157,12 +157,12 @@ impl PlaceKind for Containers {
         let run_name = new_group_name();
         let delivery = match self.delivery.get() {
             Some(known) => *known,
-            None => self.test((&file, program.name), &run_name, tell).await?,
+            None => self.test(&file, program.name, &run_name, tell).await?,
         };
         let pipes = (0..hosts).map(|host| {
             let name = format!("{run_name}-{}", node_name(host));
             HostPipe {
-                command: self.command(delivery, (&file, program.name), &name, program.arguments),
+                command: self.command(delivery, &file, program.name, &name, program.arguments),
                 name,
                 address: None,
             }
@@ -193,7 +193,8 @@ impl Containers {
     /// Fetches the image, and finds out how the program runs in it.
     async fn test(
         &self,
-        program: (&Path, &str),
+        file: &Path,
+        program: &str,
         run_name: &str,
         tell: Tell<'_>,
     ) -> Result<Delivery, PlaceError> {
@@ -202,7 +203,13 @@ impl Containers {
             "starting a first container of {image}, which is fetched if it is not here"
         ));
         let test = |delivery, name: &str| {
-            let mut test = self.command(delivery, program, &format!("{run_name}-{name}"), &["--version"]);
+            let mut test = self.command(
+                delivery,
+                file,
+                program,
+                &format!("{run_name}-{name}"),
+                &["--version"],
+            );
             async move { run(test.stdin(Stdio::null())).await }
         };
         if test(Delivery::Mount, "test").await?.status.success() {
@@ -220,7 +227,8 @@ impl Containers {
     fn command(
         &self,
         delivery: Delivery,
-        (file, program): (&Path, &str),
+        file: &Path,
+        program: &str,
         container: &str,
         arguments: &[&str],
     ) -> Command {
@@ -295,7 +303,7 @@ mod tests {
         let InventoryFile::Containers(containers) = Inventory::parse("lab.yaml", text).unwrap().file else {
             panic!("another place")
         };
-        containers.command(delivery, (Path::new("/a:b,c/chaos"), "chaos"), "n1", &["agent"])
+        containers.command(delivery, Path::new("/a:b,c/chaos"), "chaos", "n1", &["agent"])
     }
 
     #[test]
