@@ -15,11 +15,12 @@ use tokio::sync::watch;
 use crate::Stream;
 use crate::counters::AtomicCounters;
 
-static SILENT: LazyLock<watch::Sender<BTreeMap<Ends, DropCounter>>> = LazyLock::new(watch::Sender::default);
+static SILENT: LazyLock<watch::Sender<BTreeMap<Endpoints, DropCounter>>> =
+    LazyLock::new(watch::Sender::default);
 
 /// The addresses of a connection, which are the same for both its sockets.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct Ends([Option<SocketAddr>; 2]);
+pub(crate) struct Endpoints([Option<SocketAddr>; 2]);
 
 /// Counts the bytes that were dropped before they reached the proxy.
 #[derive(Clone)]
@@ -29,14 +30,14 @@ pub(crate) struct DropCounter(Arc<AtomicCounters>, Stream);
 pub(crate) struct Silence {
     counters: Arc<AtomicCounters>,
     /// Each direction, the socket from which it reads, and whether it drops everything.
-    directions: [(Stream, Ends, AtomicBool); 2],
+    directions: [(Stream, Endpoints, AtomicBool); 2],
 }
 
-impl Ends {
-    pub(crate) fn of(socket: &TcpStream) -> Ends {
+impl Endpoints {
+    pub(crate) fn of(socket: &TcpStream) -> Endpoints {
         let mut ends = [socket.local_addr().ok(), socket.peer_addr().ok()];
         ends.sort_unstable();
-        Ends(ends)
+        Endpoints(ends)
     }
 
     /// Waits until a proxy drops everything on this connection, which may never happen.
@@ -66,7 +67,8 @@ impl Silence {
         let directions = [(Stream::Upstream, client), (Stream::Downstream, server)];
         Silence {
             counters: Arc::clone(counters),
-            directions: directions.map(|(stream, socket)| (stream, Ends::of(socket), AtomicBool::new(false))),
+            directions: directions
+                .map(|(stream, socket)| (stream, Endpoints::of(socket), AtomicBool::new(false))),
         }
     }
 

@@ -37,7 +37,7 @@ impl Goal {
     }
 
     /// Whether the process that was asked has ended.
-    fn is_void(self, world: &World) -> bool {
+    fn has_process_ended(self, world: &World) -> bool {
         let Goal::Snapshot((node, incarnation), _) = self else {
             return false;
         };
@@ -51,7 +51,7 @@ impl Goal {
         let what = match self {
             Goal::Leads(node) if is_met => format!("leadership was transferred to {}", name(node)),
             Goal::Leads(node) => format!("{} did not become leader after a transfer request", name(node)),
-            Goal::Snapshot((node, _), _) if self.is_void(world) => {
+            Goal::Snapshot((node, _), _) if self.has_process_ended(world) => {
                 format!("{} ended while it took a snapshot", name(node))
             }
             Goal::Snapshot((node, _), _) => {
@@ -124,7 +124,7 @@ impl Simulation {
         for &node in nodes {
             self.world
                 .with(node, |node, actions| node.request_snapshot(actions));
-            self.world.show(Sight::Snapshot(node));
+            self.world.notify(Sight::Snapshot(node));
         }
         let until = self.world.now + RESPONSE_TIMEOUT;
         Requested { goals, until }
@@ -133,7 +133,7 @@ impl Simulation {
     /// What has become of a request; `None` while it may still succeed.
     pub fn end_request(&self, Requested { goals, until }: &Requested) -> Option<Vec<Evidence>> {
         let world = &self.world;
-        let is_decided = |goal: &Goal| goal.is_met(world) || goal.is_void(world);
+        let is_decided = |goal: &Goal| goal.is_met(world) || goal.has_process_ended(world);
         let is_over = world.now >= *until || goals.iter().all(is_decided);
         is_over.then(|| goals.iter().map(|goal| goal.evidence(world)).collect())
     }

@@ -213,7 +213,7 @@ impl World {
         }
         self.check_history();
         if !matches!(step, Step::Receive(_)) {
-            self.hang_up(number);
+            self.close_call(number);
         }
         let (state, limit) = match step {
             Step::Call(node, request) => {
@@ -237,7 +237,7 @@ impl World {
     }
 
     /// Ends the call or the stream of a client.
-    fn hang_up(&mut self, number: usize) {
+    fn close_call(&mut self, number: usize) {
         if let Some(call) = self.auxiliary.clients[number].call.take()
             && let Some(process) = &mut self.machines[call.node].node
         {

@@ -34,7 +34,7 @@ struct DiskState {
     spare_buffers: Vec<Vec<u8>>,
     /// The position in `files` of the file behind each name.
     names: Names<usize>,
-    trouble: DiskFaults,
+    faults: DiskFaults,
     stats: DiskStats,
     /// Syncs fail, so everything that is written from now on will be lost.
     powered_off: bool,
@@ -81,12 +81,12 @@ impl SimDisk {
         self.0.lock().expect("no thread panics while it holds the lock")
     }
 
-    pub(super) fn set_trouble(&self, trouble: DiskFaults) {
-        self.state().trouble = trouble;
+    pub(super) fn set_faults(&self, faults: DiskFaults) {
+        self.state().faults = faults;
     }
 
-    pub(super) fn trouble(&self) -> DiskFaults {
-        self.state().trouble
+    pub(super) fn faults(&self) -> DiskFaults {
+        self.state().faults
     }
 
     pub(super) fn stats(&self) -> DiskStats {
@@ -200,7 +200,7 @@ impl DiskState {
             Some(left) => *left -= 1,
             None => {}
         }
-        if self.powered_off || self.trouble.io_errors {
+        if self.powered_off || self.faults.io_errors {
             self.stats.syncs_failed += u64::from(!self.powered_off);
             return Err(Errno::EIO.into());
         }
@@ -208,7 +208,7 @@ impl DiskState {
     }
 
     fn grow(&mut self) -> io::Result<()> {
-        if self.trouble.full {
+        if self.faults.full {
             self.stats.out_of_space += 1;
             return Err(Errno::ENOSPC.into());
         }
@@ -431,7 +431,7 @@ mod tests {
         let disk = SimDisk::default();
         let file = written(&disk);
         file.write_all_at(&[2; 100], 0).unwrap();
-        disk.set_trouble(DiskFaults {
+        disk.set_faults(DiskFaults {
             io_errors: true,
             full: true,
             ..DiskFaults::default()

@@ -7,7 +7,7 @@ use std::collections::BinaryHeap;
 
 use record::Nanos;
 
-/// The bits of a [`Place`] for its slot. The remaining 40 of its lower half count more events than a run has in a day.
+/// The bits of a [`SortKey`] for its slot. The remaining 40 of its lower half count more events than a run has in a day.
 const SLOT_BITS: u32 = 24;
 
 /// The most events in [`EventQueue::soon`], and how far ahead they may be.
@@ -16,9 +16,9 @@ const SOON: Nanos = 10_000_000;
 
 /// Time, sequence number and slot of an event, as one number, which is compared without a branch.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-struct Place(u128);
+struct SortKey(u128);
 
-impl Place {
+impl SortKey {
     fn time(self) -> Nanos {
         (self.0 >> 64) as Nanos
     }
@@ -32,9 +32,9 @@ impl Place {
 #[derive(Debug)]
 pub(super) struct EventQueue<T> {
     /// Some of the events that are due soon, the next one last. Most events pass through here, which is faster than the heap.
-    soon: Vec<Place>,
+    soon: Vec<SortKey>,
     /// All others. Events are large, so the heap does not move them.
-    order: BinaryHeap<Reverse<Place>>,
+    order: BinaryHeap<Reverse<SortKey>>,
     /// The time of the last event that was taken.
     now: Nanos,
     slots: Vec<Option<T>>,
@@ -75,45 +75,45 @@ impl<T> EventQueue<T> {
     fn enqueue(&mut self, time: Nanos, slot: usize) {
         self.sequence += 1;
         let rest = self.sequence << SLOT_BITS | slot as u64;
-        let place = Place(u128::from(time) << 64 | u128::from(rest));
+        let key = SortKey(u128::from(time) << 64 | u128::from(rest));
         if time.saturating_sub(self.now) > SOON || self.soon.len() == SOON_EVENTS_MAX {
-            return self.order.push(Reverse(place));
+            return self.order.push(Reverse(key));
         }
         let mut at = self.soon.len();
-        self.soon.push(place);
-        while at > 0 && self.soon[at - 1] < place {
+        self.soon.push(key);
+        while at > 0 && self.soon[at - 1] < key {
             self.soon[at] = self.soon[at - 1];
             at -= 1;
         }
-        self.soon[at] = place;
+        self.soon[at] = key;
     }
 
     /// The next event and its time, unless it is later than `until`.
     pub(super) fn pop_until(&mut self, until: Nanos) -> Option<(Nanos, T)> {
-        let place = match (self.soon.last(), self.order.peek()) {
+        let key = match (self.soon.last(), self.order.peek()) {
             (Some(soon), other) if other.is_none_or(|Reverse(other)| soon < other) => {
                 self.soon.pop_if(|soon| soon.time() <= until)?
             }
             (_, Some(Reverse(other))) if other.time() <= until => self.order.pop()?.0,
             _ => return None,
         };
-        self.now = place.time();
-        self.free.push(place.slot());
-        let event = self.slots[place.slot()].take();
-        Some((place.time(), event.expect("a queued event has a slot")))
+        self.now = key.time();
+        self.free.push(key.slot());
+        let event = self.slots[key.slot()].take();
+        Some((key.time(), event.expect("a queued event has a slot")))
     }
 
     /// Moves all matching events that are later than `time` forward to it, in the same order.
     pub(super) fn expedite(&mut self, time: Nanos, matches: impl Fn(&T) -> bool) {
         let order = std::mem::take(&mut self.order).into_vec().into_iter();
         let order = order.chain(self.soon.drain(..).map(Reverse));
-        let (mut late, rest): (Vec<_>, Vec<_>) = order.partition(|Reverse(place)| {
-            place.time() > time && self.slots[place.slot()].as_ref().is_some_and(&matches)
+        let (mut late, rest): (Vec<_>, Vec<_>) = order.partition(|Reverse(key)| {
+            key.time() > time && self.slots[key.slot()].as_ref().is_some_and(&matches)
         });
         self.order = rest.into();
-        late.sort_unstable_by_key(|Reverse(place)| *place);
-        for Reverse(place) in late {
-            self.enqueue(time, place.slot());
+        late.sort_unstable_by_key(|Reverse(key)| *key);
+        for Reverse(key) in late {
+            self.enqueue(time, key.slot());
         }
     }
 }

@@ -135,8 +135,8 @@ impl Simulation {
             }
             let process = (number, machine.incarnation);
             let disks = self.faults.disks.values().flatten();
-            let troubles = disks.filter(|disk| (disk.node, disk.incarnation) == process);
-            let trouble = troubles.fold(DiskFaults::default(), |all, disk| all.and(disk.fault));
+            let of_process = disks.filter(|disk| (disk.node, disk.incarnation) == process);
+            let disk_faults = of_process.fold(DiskFaults::default(), |all, disk| all.and(disk.fault));
             let clocks = self.faults.clocks.values().flatten();
             let clocks: Vec<ClockSkew> = clocks
                 .filter(|clock| (clock.node, clock.incarnation) == process)
@@ -144,7 +144,7 @@ impl Simulation {
                 .collect();
             let offset = clocks.iter().map(|skew| skew.jump_ms * 1_000_000).sum();
             let drift = combined_drift(clocks.iter().map(|skew| skew.drift)) / 100.0;
-            self.world.set_disk(number, trouble);
+            self.world.set_disk(number, disk_faults);
             let now = self.world.now;
             self.world.machines[number].set_clock(now, (offset, drift));
         }
@@ -240,13 +240,13 @@ impl Simulation {
     }
 
     /// Injects disk faults, in addition to those of other faults.
-    pub fn inject_disk_fault(&mut self, number: usize, trouble: DiskFaults, nodes: &[usize]) {
+    pub fn inject_disk_fault(&mut self, number: usize, disk_faults: DiskFaults, nodes: &[usize]) {
         let machines = &self.world.machines;
-        let fault = |node: &usize| MachineFault::of(*node, &machines[*node], trouble);
+        let fault = |node: &usize| MachineFault::of(*node, &machines[*node], disk_faults);
         let faults = nodes.iter().map(fault).collect();
         self.faults.disks.insert(number, faults);
         self.apply_machine_faults();
-        if trouble.full {
+        if disk_faults.full {
             // The log preallocates its files and may need no space for minutes. A snapshot needs some at once.
             for &node in nodes {
                 self.world
@@ -353,7 +353,7 @@ impl Simulation {
         directions: Directions<'_>,
         evidence: &mut Vec<Evidence>,
     ) {
-        self.world.disturb_links(number, fault, directions, evidence);
+        self.world.apply_link_fault(number, fault, directions, evidence);
     }
 
     /// Removes it from the links.

@@ -51,7 +51,7 @@ impl World {
     /// Whether two nodes accept each other's identity.
     pub(super) fn handshake(&mut self, from: usize, to: usize) -> bool {
         // Checks both directions, so that each node learns at once what it has lost.
-        let known = [self.knows_own_past(from, to), self.knows_own_past(to, from)];
+        let known = [self.check_incarnation(from, to), self.check_incarnation(to, from)];
         if known != [true, true] {
             return false;
         }
@@ -63,7 +63,7 @@ impl World {
     }
 
     /// Whether a node knows the incarnation of itself that `peer` met last, or has recorded that it lost data.
-    fn knows_own_past(&mut self, number: usize, peer: usize) -> bool {
+    fn check_incarnation(&mut self, number: usize, peer: usize) -> bool {
         let met = self.machines[peer].peer_incarnations.get(&number).copied();
         let Some(met) = met.filter(|met| !self.machines[number].known_incarnations.contains(met)) else {
             return true;
@@ -78,14 +78,16 @@ impl World {
     }
 
     /// Lets the leader record the new addresses of nodes that have moved.
-    pub(super) fn write_down_moves(&mut self) {
+    pub(super) fn propose_new_addresses(&mut self) {
         let moved = self.machines.iter().filter(|machine| machine.moves > 0);
         let moved: Vec<_> = moved.map(|machine| (machine.id, machine.address())).collect();
         if moved.is_empty() {
             return;
         }
         for number in 0..self.machines.len() {
-            self.with(number, |node, actions| node.write_down_moves(&moved, actions));
+            self.with(number, |node, actions| {
+                node.propose_new_addresses(&moved, actions)
+            });
         }
     }
 }

@@ -82,7 +82,7 @@ impl JoiningNode {
         }
         self.evidence.push(evidence_of(true, format!("{name} {done}")));
         world.coverage.members_changed += 1;
-        world.show(Sight::Membership(self.number));
+        world.notify(Sight::Membership(self.number));
         self.since = world.now;
         let (requests, now) = (world.samples.requests(), world.load_time());
         requests.end(name, now, true);
@@ -95,7 +95,7 @@ impl JoiningNode {
     }
 
     /// Whether its removal has to wait, because it may still get its vote. After too long, records that as a failure.
-    fn may_get_vote(&mut self, world: &World) -> bool {
+    fn awaits_promotion(&mut self, world: &World) -> bool {
         let tried = match self.stage {
             Stage::Joining => "join",
             Stage::Learner => "get a vote",
@@ -116,7 +116,7 @@ impl JoiningNode {
         if self.stage == Stage::Removed {
             return true;
         }
-        if self.may_get_vote(world) {
+        if self.awaits_promotion(world) {
             return false;
         }
         if self.stage != Stage::Leaving {
@@ -163,7 +163,7 @@ impl JoiningNode {
             .push(evidence_of(was_removed, format!("{} {what}", self.name)));
         world.coverage.members_changed += u64::from(was_removed);
         if was_removed {
-            world.show(Sight::Membership(self.number));
+            world.notify(Sight::Membership(self.number));
         }
         world.samples.requests().end(&self.name, world.load_time(), true);
         world.end(self.number);

@@ -25,7 +25,7 @@ const LINKS_PROBED_MAX: usize = 2;
 
 impl World {
     /// Applies a fault to the links of its nodes, and probes some of them.
-    pub(super) fn disturb_links(
+    pub(super) fn apply_link_fault(
         &mut self,
         number: usize,
         fault: &LinkFault,

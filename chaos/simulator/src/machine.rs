@@ -82,7 +82,7 @@ impl Machine {
         self.leads_term = None;
         (self.paused, self.sync_waiting, self.turn_scheduled) = (false, false, false);
         self.backlog.clear();
-        self.disk.set_trouble(DiskFaults::default());
+        self.disk.set_faults(DiskFaults::default());
         (self.clock_error, self.clock) = ((0, 0.0), SimClock::default());
     }
 
@@ -95,8 +95,8 @@ impl Machine {
 
     /// The time that disk faults add to a write.
     pub(super) fn write_delay(&self, bytes: usize) -> Nanos {
-        let trouble = self.disk.trouble();
-        trouble.delay_us * 1_000 + trouble.transfer_time(bytes as u64).as_nanos() as Nanos
+        let disk_faults = self.disk.faults();
+        disk_faults.delay_us * 1_000 + disk_faults.transfer_time(bytes as u64).as_nanos() as Nanos
     }
 
     /// Keeps an event for a paused process. A process that was paused in the middle of a turn first reads its pending input, and

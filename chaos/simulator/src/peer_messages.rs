@@ -212,7 +212,7 @@ impl World {
         {
             // 100 MB/s, and the time to write it to disk.
             Delivery::Arrives(at, _) => {
-                self.show(Sight::Snapshot(to));
+                self.notify(Sight::Snapshot(to));
                 let takes =
                     10 * bytes as Nanos + self.sync_latency * self.rng.random_range(1..SNAPSHOT_SYNCS_MAX);
                 self.queue.schedule(

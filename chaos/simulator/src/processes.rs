@@ -124,7 +124,7 @@ impl World {
             self.write(node, bytes);
         }
         if std::mem::take(&mut actions.snapshot_begun) {
-            let syncs_max = if self.machines[node].disk.trouble().full {
+            let syncs_max = if self.machines[node].disk.faults().full {
                 FAILED_SNAPSHOT_SYNCS_MAX
             } else {
                 SNAPSHOT_SYNCS_MAX
@@ -368,7 +368,7 @@ impl World {
         if machine.node.is_none() {
             return;
         }
-        if machine.disk.trouble().stall {
+        if machine.disk.faults().stall {
             machine.sync_waiting = true;
             machine.syncs_held += 1;
             return;
@@ -386,7 +386,7 @@ impl World {
             }
             Some(Err(error)) => {
                 let is_injected =
-                    self.machines[node].disk.trouble().io_errors && super::node::is_disk_error(&error);
+                    self.machines[node].disk.faults().io_errors && super::node::is_disk_error(&error);
                 if !is_injected {
                     let name = &self.machines[node].name;
                     self.crashes
@@ -410,7 +410,7 @@ impl World {
             machine.power_loss = machine.disk.lose_power(survives, &mut self.rng);
         }
         machine.clear_faults();
-        self.update_watch(node, true);
+        self.report_process_state(node, true);
         for wire in 0..self.network.wires.len() {
             let link = &self.network.wires[wire].link;
             if link.to == node || link.from == Some(node) {
@@ -438,10 +438,10 @@ impl World {
     }
 
     /// Sets the disk faults of a running node.
-    pub(super) fn set_disk(&mut self, node: usize, trouble: DiskFaults) {
+    pub(super) fn set_disk(&mut self, node: usize, disk_faults: DiskFaults) {
         let machine = &mut self.machines[node];
-        machine.disk.set_trouble(trouble);
-        if !trouble.stall && std::mem::take(&mut machine.sync_waiting) {
+        machine.disk.set_faults(disk_faults);
+        if !disk_faults.stall && std::mem::take(&mut machine.sync_waiting) {
             self.schedule_for(node, self.now, ProcessEvent::WriteDone);
         }
     }
@@ -503,7 +503,7 @@ impl World {
                 let name = machine.name.clone();
                 self.coverage.logs_cut += u64::from(recovery.truncated);
                 self.coverage.logs_damaged += u64::from(recovery.damaged);
-                self.update_watch(node, false);
+                self.report_process_state(node, false);
                 self.schedule_for(node, now, ProcessEvent::Tick);
                 if let Some(what) = missing {
                     let sentence = format!("{name} lost synced data in a restart: {what}");
@@ -523,10 +523,10 @@ impl World {
     }
 
     /// The watch observes only the initial members.
-    fn update_watch(&mut self, node: usize, down: bool) {
+    fn report_process_state(&mut self, node: usize, down: bool) {
         if node < self.clients.nodes {
             self.samples.set_down(node, down);
-            self.show(if down {
+            self.notify(if down {
                 Sight::Ended(node)
             } else {
                 Sight::Started(node)

@@ -41,14 +41,14 @@ impl Removal {
             world.machines[self.number].id,
             world.machines[self.number].name.clone(),
         );
-        let is_gone = settled(world, 0)
+        let is_gone = committed_configuration(world, 0)
             .is_some_and(|members| members.removed.iter().any(|gone| NodeId::of(gone) == id));
         match self.stage {
             Stage::Repeating | Stage::Asked(_) if is_gone => {
                 self.evidence
                     .push(evidence_of(true, format!("{name} was removed")));
                 world.coverage.members_changed += 1;
-                world.show(Sight::Membership(self.number));
+                world.notify(Sight::Membership(self.number));
                 world.samples.requests().end(&name, world.load_time(), true);
                 self.stage = Stage::Removed;
             }
@@ -80,7 +80,8 @@ impl Removal {
             Stage::Repeating | Stage::Waiting(_) => false,
             Stage::Asked(term) => {
                 let id = world.machines[self.number].id;
-                let stays = settled(world, term).is_some_and(|members| members.members.contains_key(&id));
+                let stays = committed_configuration(world, term)
+                    .is_some_and(|members| members.members.contains_key(&id));
                 self.evidence
                     .extend(stays.then(|| record::neutral_evidence(format!("{name} stayed a member"))));
                 stays
@@ -97,8 +98,8 @@ impl Removal {
             Stage::Joining => {
                 let machine = &world.machines[self.number];
                 let (id, member) = (machine.id, machine.config.name.clone());
-                let is_voter =
-                    settled(world, 0).map(|members| members.members.get(&id).map(|member| member.voter));
+                let is_voter = committed_configuration(world, 0)
+                    .map(|members| members.members.get(&id).map(|member| member.voter));
                 match is_voter {
                     None => {}
                     Some(None) => {
@@ -118,7 +119,7 @@ impl Removal {
                         );
                         self.evidence.push(evidence_of(true, what));
                         world.coverage.members_changed += 1;
-                        world.show(Sight::Membership(self.number));
+                        world.notify(Sight::Membership(self.number));
                         world.samples.requests().end(&name, world.load_time(), true);
                         return true;
                     }
@@ -130,7 +131,7 @@ impl Removal {
 }
 
 /// The members according to a leader of `term` or later, if no earlier change can still be committed.
-fn settled(world: &World, term: Term) -> Option<&Configuration> {
+fn committed_configuration(world: &World, term: Term) -> Option<&Configuration> {
     let (number, is_settled) = leader(world)?;
     let core = world.machines[number].node.as_ref()?.core();
     let knows = is_settled && core.has_committed_in_its_term() && core.term() >= term;

@@ -204,7 +204,7 @@ impl Simulation {
     /// After all faults are healed: lets operations in flight complete, and runs the final reads and writes.
     pub fn run_final_checks(&mut self) {
         let world = &mut self.world;
-        world.watch.end();
+        world.observer.end();
         // Every operation has a deadline, and groups may have far ones.
         let drain = if world.clients.has_groups() {
             Nanos::MAX
@@ -299,7 +299,7 @@ impl Simulation {
     /// Runs the simulation up to `until` on the clock of the world, including membership changes in progress.
     pub(super) fn advance(&mut self, until: Nanos) {
         while self.world.now < until && self.world.violation.is_none() && !self.is_interrupted() {
-            if self.world.watch.has_stopped {
+            if self.world.observer.has_stopped {
                 return;
             }
             let joining_nodes = &mut self.faults.joining_nodes;

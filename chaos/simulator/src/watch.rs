@@ -24,16 +24,16 @@ pub enum Sight<'a> {
 pub type OnSight = Box<dyn Fn(Sight<'_>, Nanos)>;
 
 #[derive(Default)]
-pub(super) struct Watch {
+pub(super) struct Observer {
     on_sight: Option<OnSight>,
     /// How many events of the history it has got.
-    events_shown: usize,
+    events_notified: usize,
     /// The simulation stands still once this is true after a sight.
     stops_when: Option<Box<dyn Fn() -> bool>>,
     pub(super) has_stopped: bool,
 }
 
-impl Watch {
+impl Observer {
     /// No fault waits for anything after the load.
     pub(super) fn end(&mut self) {
         self.on_sight = None;
@@ -46,43 +46,43 @@ impl Watch {
 }
 
 impl World {
-    pub(super) fn show(&mut self, sight: Sight<'_>) {
-        if let Some(on_sight) = self.watch.on_sight.as_ref().filter(|_| self.sampling) {
+    pub(super) fn notify(&mut self, sight: Sight<'_>) {
+        if let Some(on_sight) = self.observer.on_sight.as_ref().filter(|_| self.sampling) {
             on_sight(sight, self.load_time());
-            self.watch.check_stop();
+            self.observer.check_stop();
         }
     }
 
     /// Shows the new events of the history.
-    pub(super) fn show_history(&mut self) {
+    pub(super) fn notify_history(&mut self) {
         let events = self
             .clients
             .events
-            .get(self.watch.events_shown..)
+            .get(self.observer.events_notified..)
             .unwrap_or_default();
-        let Some(on_sight) = self.watch.on_sight.as_ref().filter(|_| !events.is_empty()) else {
+        let Some(on_sight) = self.observer.on_sight.as_ref().filter(|_| !events.is_empty()) else {
             return;
         };
         for event in events {
             on_sight(Sight::History(event), event.time);
         }
-        self.watch.events_shown += events.len();
-        self.watch.check_stop();
+        self.observer.events_notified += events.len();
+        self.observer.check_stop();
     }
 }
 
 impl Simulation {
     /// From now on, `on_sight` gets what is seen.
     pub fn watch(&mut self, on_sight: OnSight) {
-        self.world.watch.on_sight = Some(on_sight);
+        self.world.observer.on_sight = Some(on_sight);
     }
 
     /// Like [`run_until`](Self::run_until), but stands still in the instant in which something is seen that makes `is_done` true.
     pub fn run_until_seen(&mut self, time: Nanos, is_done: Box<dyn Fn() -> bool>) -> bool {
-        self.world.watch.stops_when = Some(is_done);
-        self.world.watch.check_stop();
+        self.world.observer.stops_when = Some(is_done);
+        self.world.observer.check_stop();
         let goes_on = self.run_until(time);
-        (self.world.watch.stops_when, self.world.watch.has_stopped) = (None, false);
+        (self.world.observer.stops_when, self.world.observer.has_stopped) = (None, false);
         goes_on
     }
 }

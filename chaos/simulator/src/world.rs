@@ -28,7 +28,7 @@ use super::node::{Actions, Node, NodeConfig, Reply, Ticket};
 use super::oracle::{Oracle, Violation};
 use super::settings::Settings;
 use super::timer::Timer;
-use super::watch::Watch;
+use super::watch::Observer;
 
 /// No healthy cluster comes near this.
 const EVENTS_PER_SECOND_MAX: u32 = 300_000;
@@ -143,7 +143,7 @@ pub(super) struct World {
     pub(super) samples: SampleLog,
     /// Whether nodes are sampled, which begins with the load.
     pub(super) sampling: bool,
-    pub(super) watch: Watch,
+    pub(super) observer: Observer,
     /// The current second, and the number of events in it so far.
     events_this_second: (u64, u32),
     pub(super) oracle: Oracle,
@@ -202,7 +202,7 @@ impl World {
             auxiliary,
             samples,
             sampling: false,
-            watch: Watch::default(),
+            observer: Observer::default(),
             events_this_second: (0, 0),
             oracle: Oracle::default(),
             index_order,
@@ -302,16 +302,16 @@ impl World {
 
     /// Runs all events up to `until`, or until a check fails or the watch stops it.
     pub(super) fn run_until(&mut self, until: Nanos) {
-        while self.violation.is_none() && !self.watch.has_stopped {
+        while self.violation.is_none() && !self.observer.has_stopped {
             let Some((time, event)) = self.queue.pop_until(until) else {
                 break;
             };
             self.now = time;
             self.check_message_storm(&event);
             self.handle(event);
-            self.show_history();
+            self.notify_history();
         }
-        if self.violation.is_none() && !self.watch.has_stopped {
+        if self.violation.is_none() && !self.observer.has_stopped {
             self.now = until;
         }
     }
@@ -435,7 +435,7 @@ impl World {
             return;
         }
         super::joining::request_change_at_deposed_leaders(self);
-        self.write_down_moves();
+        self.propose_new_addresses();
         let time = self.load_time();
         let compared = self.samples.comparison(time);
         for number in 0..self.machines.len().min(self.clients.nodes) {
@@ -450,7 +450,7 @@ impl World {
         if (self.now / SAMPLE_INTERVAL.as_nanos() as Nanos).is_multiple_of(SAMPLES_PER_LEADER_UPDATE) {
             self.clients.follow_leader(self.samples.leader());
         }
-        self.watch.check_stop();
+        self.observer.check_stop();
     }
 
     pub(super) fn sample(&self, number: usize, time: Nanos, compared: u64) -> NodeSample {

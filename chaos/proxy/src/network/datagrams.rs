@@ -17,7 +17,7 @@ use tokio::net::{TcpListener, TcpStream, UdpSocket};
 use tokio::sync::mpsc;
 use tokio::task::{AbortHandle, JoinSet};
 
-use super::ports::Which;
+use super::ports::PortFilter;
 use super::{Route, Shared, loopback};
 use crate::relay::accept;
 
@@ -73,7 +73,7 @@ async fn receive(
     let mut buffer = Vec::with_capacity(DATAGRAM_BYTES_MAX);
     while let Ok((_, sender)) = socket.recv_buf_from(&mut buffer).await {
         if let Some(node) = node {
-            network.refresh(node, Which::Closed);
+            network.refresh(node, PortFilter::Closed);
         }
         let _ = queue.try_send(frame(port.unwrap_or(sender.port()), &buffer));
         buffer.clear();
@@ -165,7 +165,7 @@ async fn serve_tunnel(callee: Callee, mut tunnel: TcpStream) -> io::Result<()> {
             let port = read_frame(&mut requests, &mut datagram).await?;
             let source = sources.socket(port).await;
             let Callee { network, port, .. } = &sources.callee;
-            let source = source.inspect_err(|error| network.check("send to", *port, error))?;
+            let source = source.inspect_err(|error| network.record_failure("send to", *port, error))?;
             let _ = source.send_to(&datagram, loopback(*port)).await;
         }
     };

@@ -11,7 +11,7 @@ use tokio::net::{TcpListener, TcpSocket, TcpStream};
 use tokio::sync::watch;
 use tokio::task::AbortHandle;
 
-use super::ports::{Checked, Which};
+use super::ports::{PortCheckingStream, PortFilter};
 use super::{LinkState, Route, Shared, lock, loopback, packet_loss};
 use crate::relay::{accept, join};
 
@@ -111,15 +111,15 @@ impl Shared {
                 Ok(socket) => listener.accepting = self.spawn(serve(Arc::clone(self), number, socket)),
                 // IPv6 may be switched off.
                 Err(_) if listener.address.is_ipv6() => {}
-                Err(error) => self.check("listen in place of", entrance.route.port, &error),
+                Err(error) => self.record_failure("listen in place of", entrance.route.port, &error),
             }
         }
     }
 
     /// Connects to the next stop of a route: its proxy, or else its node.
-    async fn connect(self: &Arc<Self>, entrance: &Entrance) -> io::Result<Checked> {
+    async fn connect(self: &Arc<Self>, entrance: &Entrance) -> io::Result<PortCheckingStream> {
         let route = &entrance.route;
-        self.refresh(route.to, Which::All);
+        self.refresh(route.to, PortFilter::All);
         if self.destination(route).is_none() {
             // The proxy would close the connection at once.
             let mut state = entrance.state.subscribe();
@@ -139,7 +139,7 @@ impl Shared {
             }
         };
         let network = Arc::clone(self);
-        Ok(Checked {
+        Ok(PortCheckingStream {
             stream,
             network,
             node,
@@ -159,11 +159,11 @@ async fn forward(network: Arc<Shared>, number: usize, stream: TcpStream) {
     let node = entrance.route.from;
     // The connection itself may tell the callee to connect back.
     if let Some(node) = node {
-        network.refresh(node, Which::Closed);
+        network.refresh(node, PortFilter::Closed);
     }
     let callee = network.connect(entrance).await;
-    let callee = callee.inspect_err(|error| network.check("connect to", entrance.route.port, error));
-    let mut caller = Checked {
+    let callee = callee.inspect_err(|error| network.record_failure("connect to", entrance.route.port, error));
+    let mut caller = PortCheckingStream {
         stream,
         network,
         node,

@@ -63,7 +63,7 @@ pub struct Network(Arc<Shared>);
 
 #[derive(Debug)]
 struct Shared {
-    places: Vec<Place>,
+    nodes: Vec<NodeNamespace>,
     entrances: Vec<Entrance>,
     /// The entrances for UDP, by namespace and port.
     datagram_entrances: BTreeMap<(Option<usize>, u16), Arc<UdpSocket>>,
@@ -75,7 +75,7 @@ struct Shared {
 
 /// A namespace.
 #[derive(Debug)]
-struct Place {
+struct NodeNamespace {
     namespace: Namespace,
     ports: NodePorts,
     /// Unused TCP sockets, so that most connections need not wait for the keeper.
@@ -85,15 +85,15 @@ struct Place {
 impl Network {
     /// Opens the routes, within a runtime.
     pub fn open(namespaces: &[Namespace], routes: Vec<Route>) -> io::Result<Network> {
-        let create = |place: Option<usize>, kind: SocketKind| match place {
-            Some(place) => namespaces[place].socket(kind),
+        let create = |node: Option<usize>, kind: SocketKind| match node {
+            Some(node) => namespaces[node].socket(kind),
             None => kind.create(),
         };
         let (of_datagrams, of_streams): (Vec<Route>, Vec<Route>) =
             routes.into_iter().partition(|route| route.tunnel_end.is_some());
-        let mut places = Vec::new();
+        let mut nodes = Vec::new();
         for (number, namespace) in namespaces.iter().enumerate() {
-            places.push(Place {
+            nodes.push(NodeNamespace {
                 namespace: namespace.clone(),
                 ports: NodePorts::new(namespace, number, &of_streams)?,
                 spare: Mutex::default(),
@@ -112,7 +112,7 @@ impl Network {
             datagram_entrances.insert((route.from, route.port), Arc::new(socket));
         }
         let network = Network(Arc::new(Shared {
-            places,
+            nodes,
             entrances,
             datagram_entrances,
             failure: OnceLock::new(),
@@ -142,7 +142,7 @@ impl Network {
 
     /// Opens and closes the entrances to a node at once, without waiting for the next poll.
     pub fn refresh(&self, node: usize) {
-        self.0.refresh(node, ports::Which::All);
+        self.0.refresh(node, ports::PortFilter::All);
     }
 }
 
@@ -164,7 +164,7 @@ impl Shared {
     }
 
     /// Records an error of this machine, such as a lack of file descriptors. Nodes and faults cause the others.
-    fn check(&self, doing: &str, port: u16, error: &io::Error) {
+    fn record_failure(&self, doing: &str, port: u16, error: &io::Error) {
         use io::ErrorKind::{BrokenPipe, ConnectionRefused, ConnectionReset, TimedOut, UnexpectedEof};
         if !matches!(
             error.kind(),
@@ -176,8 +176,8 @@ impl Shared {
     }
 
     /// A new socket in a namespace.
-    async fn socket(&self, place: usize, kind: SocketKind) -> io::Result<OwnedFd> {
-        let Place { namespace, spare, .. } = &self.places[place];
+    async fn socket(&self, node: usize, kind: SocketKind) -> io::Result<OwnedFd> {
+        let NodeNamespace { namespace, spare, .. } = &self.nodes[node];
         let namespace = || namespace.clone();
         if kind != SocketKind::Tcp {
             let namespace = namespace();

@@ -10,9 +10,9 @@ use socket2::{SockFilter, SockRef};
 use tokio::io::copy;
 use tokio::time::sleep;
 
-use super::ports::Checked;
+use super::ports::PortCheckingStream;
 use crate::relay::join;
-use crate::silence::{DropCounter, Ends};
+use crate::silence::{DropCounter, Endpoints};
 
 /// `ret #0` in classic BPF.
 const DROP_ALL: [SockFilter; 1] = [SockFilter::new(0x06, 0, 0, 0)];
@@ -20,13 +20,13 @@ const COUNT_INTERVAL: Duration = Duration::from_millis(10);
 const IDLE_INTERVAL_MAX: Duration = Duration::from_millis(250);
 
 /// Forwards a connection until it ends, or until its partition is healed.
-pub(super) async fn relay(mut caller: Checked, mut callee: Checked) {
-    let (place, mut node, mut proxy) = match (caller.node, callee.node) {
-        (Some(place), None) => (place, caller, callee),
-        (None, Some(place)) => (place, callee, caller),
+pub(super) async fn relay(mut caller: PortCheckingStream, mut callee: PortCheckingStream) {
+    let (number, mut node, mut proxy) = match (caller.node, callee.node) {
+        (Some(number), None) => (number, caller, callee),
+        (None, Some(number)) => (number, callee, caller),
         _ => return join(&mut caller, Ok(&mut callee)).await,
     };
-    let ends = Ends::of(&proxy.stream);
+    let ends = Endpoints::of(&proxy.stream);
     let counter = tokio::select! {
         () = join(&mut node, Ok(&mut proxy)) => return,
         counter = ends.silence() => counter,
@@ -36,7 +36,7 @@ pub(super) async fn relay(mut caller: Checked, mut callee: Checked) {
     if let Err(error) = SockRef::from(&node.stream).attach_filter(&DROP_ALL) {
         tracing::debug!(%error, "cannot filter a socket, so only the proxy drops its bytes");
     }
-    let listeners = &node.network.places[place].ports.listeners;
+    let listeners = &node.network.nodes[number].ports.listeners;
     let addresses = node.stream.peer_addr().ok().zip(node.stream.local_addr().ok());
     let unacknowledged = || addresses.and_then(|(from, to)| listeners.unacknowledged_bytes(from, to));
     let drop_packets = async {

@@ -40,7 +40,7 @@ struct Port {
 
 /// The ports to check.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Which {
+pub(super) enum PortFilter {
     All,
     Closed,
 }
@@ -60,15 +60,15 @@ impl NodePorts {
 impl Shared {
     /// Where the node at the end of a route accepted connections at the last check.
     pub(super) fn destination(&self, route: &Route) -> Option<SocketAddr> {
-        *lock(&self.places[route.to].ports.ports[&route.port].address)
+        *lock(&self.nodes[route.to].ports.ports[&route.port].address)
     }
 
     /// Checks ports of a node, and opens or closes their entrances.
-    pub(super) fn refresh(self: &Arc<Self>, node: usize, which: Which) {
-        let NodePorts { listeners, ports } = &self.places[node].ports;
+    pub(super) fn refresh(self: &Arc<Self>, node: usize, filter: PortFilter) {
+        let NodePorts { listeners, ports } = &self.nodes[node].ports;
         for (number, port) in ports {
             let mut address = lock(&port.address);
-            if which == Which::Closed && address.is_some() {
+            if filter == PortFilter::Closed && address.is_some() {
                 continue;
             }
             let now = listeners.address(*number);
@@ -83,28 +83,28 @@ impl Shared {
 
 pub(super) async fn poll(network: Arc<Shared>) {
     loop {
-        for node in 0..network.places.len() {
-            network.refresh(node, Which::All);
+        for node in 0..network.nodes.len() {
+            network.refresh(node, PortFilter::All);
         }
         sleep(POLL_INTERVAL).await;
     }
 }
 
 /// A connection that checks the ports of the node at its other end after each read.
-pub(super) struct Checked {
+pub(super) struct PortCheckingStream {
     pub(super) stream: TcpStream,
     pub(super) network: Arc<Shared>,
     /// `None` if it leads to the machine.
     pub(super) node: Option<usize>,
 }
 
-impl Borrow<TcpStream> for &mut Checked {
+impl Borrow<TcpStream> for &mut PortCheckingStream {
     fn borrow(&self) -> &TcpStream {
         &self.stream
     }
 }
 
-impl AsyncRead for Checked {
+impl AsyncRead for PortCheckingStream {
     fn poll_read(
         mut self: Pin<&mut Self>,
         cx: &mut Context<'_>,
@@ -115,14 +115,20 @@ impl AsyncRead for Checked {
         if let Some(node) = self.node {
             // A connection may end because the node has died, and then its peer must be refused at once.
             let has_ended = buffer.filled().len() == before;
-            self.network
-                .refresh(node, if has_ended { Which::All } else { Which::Closed });
+            self.network.refresh(
+                node,
+                if has_ended {
+                    PortFilter::All
+                } else {
+                    PortFilter::Closed
+                },
+            );
         }
         Poll::Ready(read)
     }
 }
 
-impl AsyncWrite for Checked {
+impl AsyncWrite for PortCheckingStream {
     fn poll_write(mut self: Pin<&mut Self>, cx: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
         Pin::new(&mut self.stream).poll_write(cx, bytes)
     }

@@ -291,7 +291,7 @@ impl Node {
     }
 
     /// Records the new addresses of other nodes.
-    pub(super) fn write_down_moves(&mut self, moved: &[(NodeId, String)], actions: &mut Actions) {
+    pub(super) fn propose_new_addresses(&mut self, moved: &[(NodeId, String)], actions: &mut Actions) {
         self.replica.propose_moved_address(|_| moved.to_vec());
         self.after_input(actions);
     }
@@ -395,7 +395,7 @@ impl Node {
 
     pub(super) fn sample(
         &self,
-        place: &str,
+        name: &str,
         time: Nanos,
         name_of: impl Fn(NodeId) -> String,
         incarnation: u32,
@@ -404,7 +404,7 @@ impl Node {
         let runs = core.term_runs();
         NodeSample {
             time,
-            node: place.to_owned(),
+            node: name.to_owned(),
             role: role(core.role()),
             term: core.term(),
             leader: core.leader().map(&name_of),

@@ -39,7 +39,7 @@ pub(super) async fn run(command: &mut Command) -> Result<Output, PlaceError> {
 /// does not run there.
 pub(super) fn failed(host: &str, output: &Output, advice: &str) -> PlaceError {
     let stderr = last_lines(output);
-    let unfit = unfit_program(output.status.code(), &stderr);
+    let unfit = incompatibility_advice(output.status.code(), &stderr);
     PlaceError::Host {
         host: host.to_owned(),
         said: stderr,
@@ -48,7 +48,7 @@ pub(super) fn failed(host: &str, output: &Output, advice: &str) -> PlaceError {
 }
 
 /// What to do if a host cannot run this program.
-fn unfit_program(code: Option<i32>, stderr: &str) -> Option<String> {
+fn incompatibility_advice(code: Option<i32>, stderr: &str) -> Option<String> {
     if let Some(library) = missing_library(stderr) {
         let package = if library.starts_with("libssl.") || library.starts_with("libcrypto.") {
             " (OpenSSL; Debian: libssl3)"
@@ -143,7 +143,7 @@ mod tests {
                 "/chaos: error while loading shared libraries: {library}: cannot open shared object file: No such file \
                  or directory"
             );
-            let advice = unfit_program(Some(127), &stderr).unwrap_or_default();
+            let advice = incompatibility_advice(Some(127), &stderr).unwrap_or_default();
             assert!(
                 advice.contains(expected) && !advice.contains("C library"),
                 "{advice}"

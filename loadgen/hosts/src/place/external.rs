@@ -85,7 +85,7 @@ where
 }
 
 /// The problem with a field that is given, but means nothing for these nodes.
-pub(super) fn needless(field: &str, location: Option<Location>, nodes: &str) -> Option<Problem> {
+pub(super) fn unused_field_problem(field: &str, location: Option<Location>, nodes: &str) -> Option<Problem> {
     let message = format!("`{field}` has no effect on {nodes}");
     location.map(|location| Problem::error(Some(location), message).note("leave it out"))
 }

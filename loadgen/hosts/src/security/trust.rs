@@ -33,7 +33,7 @@ pub enum Verify {
 }
 
 #[derive(Debug)]
-pub(super) struct Trust {
+pub(super) struct Verifier {
     verify: Verify,
     roots: RootCertStore,
     /// The certificates of the user's file.
@@ -41,17 +41,20 @@ pub(super) struct Trust {
     algorithms: WebPkiSupportedAlgorithms,
 }
 
-impl Trust {
-    pub(super) fn in_certificates(own: Vec<CertificateDer<'static>>, verify: Verify) -> Result<Trust, Error> {
+impl Verifier {
+    pub(super) fn with_certificates(
+        own: Vec<CertificateDer<'static>>,
+        verify: Verify,
+    ) -> Result<Verifier, Error> {
         let mut roots = RootCertStore::empty();
         for certificate in &own {
             roots.add(certificate.clone())?;
         }
-        Ok(Trust::new(verify, roots, own))
+        Ok(Verifier::new(verify, roots, own))
     }
 
     /// In the authorities that OpenSSL would find.
-    pub(super) fn in_system(verify: Verify) -> Result<Trust, Error> {
+    pub(super) fn with_system_roots(verify: Verify) -> Result<Verifier, Error> {
         let mut roots = RootCertStore::empty();
         if verify != Verify::Nothing {
             let files = system_files().into_iter();
@@ -64,11 +67,11 @@ impl Trust {
                 ));
             }
         }
-        Ok(Trust::new(verify, roots, Vec::new()))
+        Ok(Verifier::new(verify, roots, Vec::new()))
     }
 
-    fn new(verify: Verify, roots: RootCertStore, own: Vec<CertificateDer<'static>>) -> Trust {
-        Trust {
+    fn new(verify: Verify, roots: RootCertStore, own: Vec<CertificateDer<'static>>) -> Verifier {
+        Verifier {
             verify,
             roots,
             own,
@@ -119,7 +122,7 @@ impl Trust {
     }
 }
 
-impl ServerCertVerifier for Trust {
+impl ServerCertVerifier for Verifier {
     fn verify_server_cert(
         &self,
         der: &CertificateDer<'_>,
@@ -216,9 +219,9 @@ mod tests {
         CertificateDer::pem_slice_iter(PEM).nth(number).unwrap().unwrap()
     }
 
-    fn verdict(trust: &Trust, shown: &CertificateDer<'_>, name: &str, year: u64) -> String {
+    fn verdict(trust: &Verifier, shown: &CertificateDer<'_>, name: &str, year: u64) -> String {
         let now = UnixTime::since_unix_epoch(Duration::from_secs((year - 1970) * 365 * 86_400));
-        match trust.verify_server_cert(shown, &[], &name.try_into().unwrap(), &[], now) {
+        match verifier.verify_server_cert(shown, &[], &name.try_into().unwrap(), &[], now) {
             Ok(_) => "accepted".to_owned(),
             Err(error) => format!("{error:?}"),
         }
@@ -269,8 +272,8 @@ mod tests {
                 "UnknownIssuer",
             ),
         ] {
-            let trust = Trust::in_certificates(vec![certificate(own)], verify).unwrap();
-            let found = verdict(&trust, &certificate(shown), name, year);
+            let verifier = Verifier::with_certificates(vec![certificate(own)], verify).unwrap();
+            let found = verdict(&verifier, &certificate(shown), name, year);
             assert!(found.contains(expected), "{own} {shown} {name} {year}: {found}");
         }
     }
@@ -284,14 +287,14 @@ mod tests {
         let issued = parameters
             .self_signed(&rcgen::KeyPair::generate().unwrap())
             .unwrap();
-        let trust = Trust::in_certificates(vec![issued.der().clone()], Verify::Full).unwrap();
-        assert_eq!(verdict(&trust, issued.der(), "db1", 2040), "accepted");
-        assert!(verdict(&trust, issued.der(), "db2", 2040).contains("NotValidForName"));
+        let verifier = Verifier::with_certificates(vec![issued.der().clone()], Verify::Full).unwrap();
+        assert_eq!(verdict(&verifier, issued.der(), "db1", 2040), "accepted");
+        assert!(verdict(&verifier, issued.der(), "db2", 2040).contains("NotValidForName"));
     }
 
     #[test]
     fn no_damaged_certificate_is_accepted() {
-        let trust = Trust::in_certificates(vec![certificate(AUTHORITY)], Verify::Full).unwrap();
+        let verifier = Verifier::with_certificates(vec![certificate(AUTHORITY)], Verify::Full).unwrap();
         let whole = certificate(VERSION_1).to_vec();
         let signed = Certificate::read(&whole)
             .unwrap()
@@ -302,12 +305,12 @@ mod tests {
             - whole.as_ptr().addr();
         for at in 0..whole.len() {
             assert_ne!(
-                verdict(&trust, &whole[..at].into(), "db.example", 2040),
+                verdict(&verifier, &whole[..at].into(), "db.example", 2040),
                 "accepted"
             );
             let mut flipped = whole.clone();
             flipped[at] ^= 0x81;
-            let found = verdict(&trust, &flipped.into(), "db.example", 2040);
+            let found = verdict(&verifier, &flipped.into(), "db.example", 2040);
             // The tags around the signed part carry no meaning.
             assert!(found != "accepted" || at == 0 || at == signed, "{at}");
         }

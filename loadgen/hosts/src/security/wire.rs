@@ -14,7 +14,7 @@ use rustls::{ClientConfig, InconsistentKeys};
 use thiserror::Error;
 
 use super::certificate::Certificate;
-use super::trust::{Trust, is_system};
+use super::trust::{Verifier, is_system};
 use super::{Renewal, Secret, Verify};
 
 /// ALPN identifier of HTTP/2 over TLS (RFC 9113, section 3.2).
@@ -88,16 +88,16 @@ impl Security {
         ca: &Path,
         identity: Option<(&Path, &Path)>,
     ) -> Result<Security, WireSecurityError> {
-        let trust = if is_system(ca) {
-            Trust::in_system(verify)?
+        let verifier = if is_system(ca) {
+            Verifier::with_system_roots(verify)?
         } else {
-            Trust::in_certificates(certificates(ca)?, verify)?
+            Verifier::with_certificates(certificates(ca)?, verify)?
         };
         let provider = Arc::new(rustls::crypto::ring::default_provider());
         let config = ClientConfig::builder_with_provider(Arc::clone(&provider))
             .with_safe_default_protocol_versions()?
             .dangerous()
-            .with_custom_certificate_verifier(Arc::new(trust));
+            .with_custom_certificate_verifier(Arc::new(verifier));
         let mut config = match identity {
             None => config.with_no_client_auth(),
             Some((certificate, key)) => {

@@ -96,19 +96,19 @@ impl Listeners {
             (Ipv4Addr::LOCALHOST, port).into(),
             (Ipv6Addr::LOCALHOST, port).into(),
         ];
-        let is_open = |local: &SocketAddr| ask(&channel, *local, ANY_REMOTE.into()).is_ok();
+        let is_open = |local: &SocketAddr| query(&channel, *local, ANY_REMOTE.into()).is_ok();
         addresses.into_iter().find(is_open)
     }
 
     /// The length of the send queue at the end `from` of a connection in this namespace; `None` if there is no such socket.
     pub fn unacknowledged_bytes(&self, from: SocketAddr, to: SocketAddr) -> Option<u32> {
         let channel = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        Some(ask(&channel, from, to).ok()?.unacknowledged_bytes)
+        Some(query(&channel, from, to).ok()?.unacknowledged_bytes)
     }
 }
 
 fn find_by_netlink(local: SocketAddrV4, remote: SocketAddrV4) -> io::Result<FoundSocket> {
-    ask(
+    query(
         &SocketKind::Diagnosis.create()?.into(),
         local.into(),
         remote.into(),
@@ -116,7 +116,7 @@ fn find_by_netlink(local: SocketAddrV4, remote: SocketAddrV4) -> io::Result<Foun
 }
 
 /// The kernel has replied when the request is written.
-fn ask(mut channel: &File, local: SocketAddr, remote: SocketAddr) -> io::Result<FoundSocket> {
+fn query(mut channel: &File, local: SocketAddr, remote: SocketAddr) -> io::Result<FoundSocket> {
     channel.write_all(&request(local, remote))?;
     let mut reply = [0; 512];
     let length = channel.read(&mut reply)?;

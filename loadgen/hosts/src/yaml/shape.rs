@@ -33,8 +33,8 @@ pub(super) fn wrong_shape(
         } => {
             let message = format!(
                 "found {}, expected {}",
-                in_our_words(unexpected),
-                in_our_words(expected)
+                translate_serde_term(unexpected),
+                translate_serde_term(expected)
             );
             return Some(Problem::error(location, message));
         }
@@ -113,7 +113,7 @@ enum Wanted {
 type Advice = (String, Vec<String>);
 
 /// Translates the names that `serde` has for values.
-fn in_our_words(text: &str) -> String {
+fn translate_serde_term(text: &str) -> String {
     let quoted = text
         .strip_prefix("string \"")
         .and_then(|rest| rest.strip_suffix('"'));
@@ -213,7 +213,7 @@ impl Probe<'_> {
             YamlError::InvalidScalar { ty, .. } if ty.starts_with('i') => "a whole number".to_owned(),
             YamlError::InvalidScalar { .. } => "a number".to_owned(),
             YamlError::SerdeInvalidType { expected, .. } | YamlError::SerdeInvalidValue { expected, .. } => {
-                in_our_words(expected)
+                translate_serde_term(expected)
             }
             _ => {
                 let note = match value.map(|value| &value.found) {

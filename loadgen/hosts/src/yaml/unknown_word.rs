@@ -82,7 +82,7 @@ const SYNONYMS: &[(&str, &str)] = &[
 ];
 
 /// A word that is allowed in the same place, words of other tools that we have none for, and what to do instead.
-const WITHOUT_EQUAL: &[(&str, &str, &str)] = &[
+const UNSUPPORTED: &[(&str, &str, &str)] = &[
     (
         "partition",
         "packet-loss loss network-loss packet-drop drop netem duplicate packet-duplication reorder packet-reorder corrupt packet-corruption",
@@ -131,17 +131,14 @@ pub(super) fn unknown_word(
     allowed: &[&'static str],
 ) -> Problem {
     let problem = Problem::error(location, message).note(format!("allowed: {}", allowed.join(", ")));
-    let word = letters(found);
+    let word = normalized(found);
     let applies = |ours: &str, theirs: &str| {
-        allowed.contains(&ours) && theirs.split(' ').any(|one| letters(one) == word)
+        allowed.contains(&ours) && theirs.split(' ').any(|one| normalized(one) == word)
     };
-    if let Some((.., advice)) = WITHOUT_EQUAL
-        .iter()
-        .find(|(ours, theirs, _)| applies(ours, theirs))
-    {
+    if let Some((.., advice)) = UNSUPPORTED.iter().find(|(ours, theirs, _)| applies(ours, theirs)) {
         return problem.note(*advice);
     }
-    let respelt = || allowed.iter().copied().find(|one| letters(one) == word);
+    let respelt = || allowed.iter().copied().find(|one| normalized(one) == word);
     let synonym = || {
         SYNONYMS
             .iter()
@@ -156,13 +153,13 @@ pub(super) fn unknown_word(
 }
 
 /// The same for `packetLoss`, `packet_loss` and `packet-loss`.
-fn letters(word: &str) -> String {
+fn normalized(word: &str) -> String {
     word.to_lowercase().replace(['-', '_', ' '], "")
 }
 
 /// Whether `found` is `ours` with a slip, with another ending, or with more or fewer parts.
 fn may_mean(found: &str, ours: &str) -> bool {
-    let (one, other) = (letters(found), letters(ours));
+    let (one, other) = (normalized(found), normalized(ours));
     // The distance takes time for each pair of letters.
     if one.len() > 4 * other.len() + 16 {
         return false;

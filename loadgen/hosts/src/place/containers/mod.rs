@@ -14,7 +14,7 @@ use serde::Deserialize;
 use tokio::process::Command;
 
 use super::command::{ENGINE_FAILED, failed, run};
-use super::external::{needless, port_problems};
+use super::external::{port_problems, unused_field_problem};
 use super::{
     AgentProgram, ExternalNodes, HostPipe, PlaceError, PlaceKind, Preview, Restart, Tell, Tls,
     new_group_name, node_name,
@@ -81,15 +81,16 @@ impl PlaceKind for Containers {
     fn problems(&self) -> Vec<Problem> {
         let ports = self.ports.as_ref();
         let Some(running) = &self.running else {
-            let ports = needless("ports", ports.and_then(Spanned::location), "new containers");
-            let tls = needless("tls", self.tls.as_ref().and_then(Tls::location), "new containers");
+            let ports = unused_field_problem("ports", ports.and_then(Spanned::location), "new containers");
+            let tls =
+                unused_field_problem("tls", self.tls.as_ref().and_then(Tls::location), "new containers");
             return self.image_problem().into_iter().chain(ports).chain(tls).collect();
         };
         let mut problems = external::problems(running);
         problems.extend(port_problems(ports.map(|ports| ports.as_slice())));
         let others = "the containers of an external cluster";
-        problems.extend(needless("image", self.image.location(), others));
-        problems.extend(needless("options", self.options.location(), others));
+        problems.extend(unused_field_problem("image", self.image.location(), others));
+        problems.extend(unused_field_problem("options", self.options.location(), others));
         problems
     }
 

@@ -106,7 +106,7 @@ impl Kubernetes {
         for name in &pods.names {
             let mut debug = self.debug(name, &pods.container);
             debug.stdin(input(AS_ROOT).map_err(not_started)?);
-            self.ask(debug, NEEDED).await?;
+            self.run_kubectl(debug, NEEDED).await?;
         }
         Ok(pods)
     }
@@ -124,7 +124,7 @@ impl Kubernetes {
             "--",
             "sh",
             "-c",
-            pod::FIRST_PROGRAM,
+            pod::ENTRYPOINT,
         ])
     }
 }
@@ -249,13 +249,13 @@ mod tests {
         let command = kubernetes().debug("etcd-0", "whitewater-1");
         let words = command.as_std().get_args();
         let words: Vec<&str> = words.map(|word| word.to_str().unwrap()).collect();
-        let (first_program, words) = words.split_last().unwrap();
+        let (entrypoint, words) = words.split_last().unwrap();
         assert_eq!(
             words.join(" "),
             "--context=staging --namespace=shop debug etcd-0 --container=whitewater-1 --image=nft --profile=netadmin \
              --custom=/dev/stdin --request-timeout=20s -- sh -c"
         );
-        assert_eq!(*first_program, pod::FIRST_PROGRAM);
+        assert_eq!(*entrypoint, pod::ENTRYPOINT);
         let user: Value = serde_json::from_str(AS_ROOT).unwrap();
         assert_eq!(user["securityContext"]["runAsUser"], 0);
     }

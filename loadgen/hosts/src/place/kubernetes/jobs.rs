@@ -31,7 +31,7 @@ impl Kubernetes {
         let mut create = self.kubectl(&["create", "--filename=-", REQUEST_TIMEOUT]);
         create.stdin(input(&manifest.to_string()).map_err(not_started)?);
         let own = if self.pod.is_some() { "check `pod`; " } else { "" };
-        self.ask(create, &format!("{own}{}", self.advice_on_rights()))
+        self.run_kubectl(create, &format!("{own}{}", self.advice_on_rights()))
             .await?;
         pods.names = self.wait_for_pods(&jobs, &pods.selector).await?;
         Ok(pods)
@@ -47,7 +47,7 @@ impl Kubernetes {
             }
             let failures = "--field-selector=reason=FailedCreate";
             let get = self.kubectl(&["get", "events", failures, "--output=json", REQUEST_TIMEOUT]);
-            if let Some(why) = refusal(jobs, &self.ask(get, &self.advice_on_rights()).await?) {
+            if let Some(why) = refusal(jobs, &self.run_kubectl(get, &self.advice_on_rights()).await?) {
                 return Err(self.error(
                     why,
                     "ask the owner of the namespace to allow such pods, or add what it demands with `pod`",

@@ -7,7 +7,7 @@
 mod external;
 mod jobs;
 mod names;
-mod own_fields;
+mod overrides;
 mod pod;
 mod pods;
 
@@ -24,10 +24,10 @@ use tokio::sync::Mutex;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
 
-use self::pod::{NotRunning, Outlook};
+use self::pod::{NotRunning, StartState};
 use self::pods::Pods;
 use super::command::{failed, last_lines, run};
-use super::external::{needless, port_problems};
+use super::external::{port_problems, unused_field_problem};
 use super::{AgentProgram, ExternalNodes, HostPipe, PlaceError, PlaceKind, Preview, Restart, Tell, Tls};
 use crate::yaml::{Problem, Spanned};
 
@@ -37,7 +37,7 @@ pub use self::names::{parse_image, parse_label};
 /// there.
 const CONSENT: &str = "allowed";
 /// A user who exists in no image.
-const USUAL_USER: u32 = 65_532;
+const DEFAULT_USER: u32 = 65_532;
 /// Time for a cluster to answer.
 const REQUEST_TIMEOUT: &str = "--request-timeout=20s";
 /// Time for the pods to start, which includes that for fetching the image.
@@ -58,7 +58,7 @@ pub(super) struct Kubernetes {
     /// of an external cluster, `nft`.
     image: Spanned<String>,
     /// The number of the user as whom the agents run in new pods.
-    #[serde(default = "usual_user")]
+    #[serde(default = "default_user")]
     user: Spanned<u32>,
     /// Fields that are merged into each new pod.
     pod: Option<Box<Spanned<Value>>>,
@@ -78,8 +78,8 @@ pub(super) struct Kubernetes {
     pods: Mutex<Option<Box<Pods>>>,
 }
 
-fn usual_user() -> Spanned<u32> {
-    USUAL_USER.into()
+fn default_user() -> Spanned<u32> {
+    DEFAULT_USER.into()
 }
 
 impl PlaceKind for Kubernetes {
@@ -105,8 +105,8 @@ impl PlaceKind for Kubernetes {
                 problems.extend(external::problem(labels));
                 problems.extend(port_problems(ports.map(|ports| ports.as_slice())));
                 let others = "the pods of an external cluster";
-                problems.extend(needless("user", self.user.location(), others));
-                problems.extend(needless(
+                problems.extend(unused_field_problem("user", self.user.location(), others));
+                problems.extend(unused_field_problem(
                     "pod",
                     self.pod.as_deref().and_then(Spanned::location),
                     others,
@@ -114,10 +114,14 @@ impl PlaceKind for Kubernetes {
             }
             None => {
                 problems.extend(self.user_problem());
-                problems.extend(self.pod.as_deref().and_then(own_fields::problem));
-                problems.extend(needless("ports", ports.and_then(Spanned::location), "new pods"));
+                problems.extend(self.pod.as_deref().and_then(overrides::problem));
+                problems.extend(unused_field_problem(
+                    "ports",
+                    ports.and_then(Spanned::location),
+                    "new pods",
+                ));
                 let tls = self.tls.as_ref().and_then(Tls::location);
-                problems.extend(needless("tls", tls, "new pods"));
+                problems.extend(unused_field_problem("tls", tls, "new pods"));
             }
         }
         problems
@@ -221,7 +225,7 @@ impl Kubernetes {
     fn template(&self, group: &str) -> Value {
         let usual = pod::template(group, &self.image, self.user.value);
         match &self.pod {
-            Some(own) => own_fields::merged(usual, own),
+            Some(own) => overrides::merged(usual, own),
             None => usual,
         }
     }
@@ -240,7 +244,7 @@ impl Kubernetes {
         let get = self.kubectl(&["get", "namespace", namespace, label, REQUEST_TIMEOUT]);
         let advice =
             format!("check `context`; `chaos manifests --namespace {namespace}` prints what is needed there");
-        if self.ask(get, &advice).await? == CONSENT.as_bytes() {
+        if self.run_kubectl(get, &advice).await? == CONSENT.as_bytes() {
             return Ok(());
         }
         let command = self.command_for_owner(&["label", "namespace", namespace, "whitewater=allowed"]);
@@ -275,7 +279,7 @@ impl Kubernetes {
                 Ok(machines) => return Ok(machines),
                 Err(NotRunning {
                     why,
-                    outlook: Outlook::Final,
+                    state: StartState::Failed,
                 }) => {
                     return Err(self.error(why, &format!("check `image`, which has to contain {TOOLS}")));
                 }
@@ -285,7 +289,7 @@ impl Kubernetes {
                 }
                 Err(NotRunning {
                     why,
-                    outlook: Outlook::Unschedulable,
+                    state: StartState::Unschedulable,
                 }) if !is_told => {
                     tell(format!(
                         "waiting up to {START_TIMEOUT:?} for room in the cluster: {why}"
@@ -306,7 +310,7 @@ impl Kubernetes {
     async fn list(&self, selector: &str) -> Result<Vec<u8>, PlaceError> {
         let get = self.kubectl(&["get", "pods", selector, "--output=json", REQUEST_TIMEOUT]);
         let advice = "check the connection to the cluster, and the file given with --on";
-        self.ask(get, advice).await
+        self.run_kubectl(get, advice).await
     }
 
     /// Copies this program into all pods at once.
@@ -338,7 +342,7 @@ impl Kubernetes {
     }
 
     /// Runs `kubectl`, and returns what it prints. `advice` is for an error.
-    async fn ask(&self, mut kubectl: Command, advice: &str) -> Result<Vec<u8>, PlaceError> {
+    async fn run_kubectl(&self, mut kubectl: Command, advice: &str) -> Result<Vec<u8>, PlaceError> {
         let output = run(&mut kubectl).await?;
         if output.status.success() {
             Ok(output.stdout)
@@ -417,7 +421,7 @@ mod tests {
 
     #[test]
     fn the_agents_run_as_a_user_who_can_be_changed() {
-        assert_eq!(kubernetes(FILE).user.value, USUAL_USER);
+        assert_eq!(kubernetes(FILE).user.value, DEFAULT_USER);
         let other = FILE.replace(" }", ", user: 101 }");
         assert_eq!(kubernetes(&other).user.value, 101);
     }

@@ -16,7 +16,7 @@ const PREPARATIONS: [&str; 2] = ["ContainerCreating", "PodInitializing"];
 
 /// The first program of a container. It does nothing, and ends if there was no agent for ten minutes: usually, the pod is deleted before, or
 /// [`END`] has run, but whoever has started it may have lost the connection.
-pub(super) const FIRST_PROGRAM: &str = r#"trap "exit 0" TERM
+pub(super) const ENTRYPOINT: &str = r#"trap "exit 0" TERM
 idle=0
 while [ "$idle" -lt 600 ]; do
     sleep 1
@@ -81,7 +81,7 @@ pub(super) fn template(group: &str, image: &str, user: u32) -> Value {
             "containers": [{
                 "name": CONTAINER,
                 "image": image,
-                "command": ["sh", "-c", FIRST_PROGRAM],
+                "command": ["sh", "-c", ENTRYPOINT],
                 "resources": { "requests": { "cpu": "500m", "memory": "512Mi" } },
                 "securityContext": {
                     "allowPrivilegeEscalation": false,
@@ -107,17 +107,17 @@ pub(super) fn name(pod: &Value) -> &str {
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct NotRunning {
     pub(super) why: String,
-    pub(super) outlook: Outlook,
+    pub(super) state: StartState,
 }
 
 /// Whether a container may still run.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Outlook {
+pub(super) enum StartState {
     Starting,
     /// No machine has the resources. The cluster may add one, or other pods may end.
     Unschedulable,
     /// It will not run by itself.
-    Final,
+    Failed,
 }
 
 /// The names of the machines on which these pods run, if this container runs in each. `json` is what `kubectl get` says of them.
@@ -132,7 +132,7 @@ pub(super) fn machines(
         let pod = listed.iter().find(|pod| name(pod) == wanted);
         let pod = pod.ok_or_else(|| NotRunning {
             why: format!("somebody has deleted {wanted}"),
-            outlook: Outlook::Final,
+            state: StartState::Failed,
         });
         machine(pod?, container)
     });
@@ -167,12 +167,12 @@ fn machine(pod: &Value, container: &str) -> Result<String, NotRunning> {
     let parts: Vec<&str> = parts.into_iter().filter(|part| !part.is_empty()).collect();
     Err(NotRunning {
         why: parts.join(": "),
-        outlook: if is_final {
-            Outlook::Final
+        state: if is_final {
+            StartState::Failed
         } else if details["reason"] == "Unschedulable" {
-            Outlook::Unschedulable
+            StartState::Unschedulable
         } else {
-            Outlook::Starting
+            StartState::Starting
         },
     })
 }
@@ -254,7 +254,7 @@ mod tests {
         assert_eq!(machine(&running).as_deref(), Ok("worker-1"));
         let missing = machines(&running, &["n1", "n2"].map(str::to_owned), CONTAINER).unwrap_err();
         assert!(
-            missing.outlook == Outlook::Final && missing.why.ends_with("n2"),
+            missing.state == StartState::Failed && missing.why.ends_with("n2"),
             "{missing:?}"
         );
     }
@@ -269,7 +269,7 @@ mod tests {
                 "ephemeralContainerStatuses": statuses,
             })))
         };
-        assert_eq!(added(Value::Null).unwrap_err().outlook, Outlook::Starting);
+        assert_eq!(added(Value::Null).unwrap_err().state, StartState::Starting);
         let state = json!({ "running": {} });
         assert_eq!(
             added(json!([{ "name": CONTAINER, "state": state }])).as_deref(),
@@ -278,40 +278,40 @@ mod tests {
     }
 
     #[test]
-    fn what_does_not_change_by_itself_outlook() {
+    fn a_pod_that_does_not_run_has_a_reason_and_a_start_state() {
         let unscheduled = json!({
             "phase": "Pending",
             "conditions": [{ "type": "PodScheduled", "reason": "Unschedulable", "message": "Insufficient cpu" }],
         });
         let waiting = |reason: &str| with_container(json!({ "waiting": { "reason": reason } }));
         let ended = json!({ "terminated": { "reason": "StartError", "message": "no \"sh\" in $PATH" } });
-        for (status, why, outlook) in [
+        for (status, why, state) in [
             (
                 unscheduled,
                 "n1: Unschedulable: Insufficient cpu",
-                Outlook::Unschedulable,
+                StartState::Unschedulable,
             ),
-            (json!({ "phase": "Pending" }), "n1", Outlook::Starting),
+            (json!({ "phase": "Pending" }), "n1", StartState::Starting),
             (
                 waiting("ContainerCreating"),
                 "n1: ContainerCreating",
-                Outlook::Starting,
+                StartState::Starting,
             ),
-            (waiting("ErrImagePull"), "n1: ErrImagePull", Outlook::Final),
+            (waiting("ErrImagePull"), "n1: ErrImagePull", StartState::Failed),
             (
                 with_container(ended),
                 "n1: StartError: no \"sh\" in $PATH",
-                Outlook::Final,
+                StartState::Failed,
             ),
             (
                 json!({ "phase": "Failed", "reason": "Evicted" }),
                 "n1: Evicted",
-                Outlook::Final,
+                StartState::Failed,
             ),
         ] {
             let expected = NotRunning {
                 why: why.to_owned(),
-                outlook,
+                state,
             };
             assert_eq!(machine(&listed(status)), Err(expected));
         }
