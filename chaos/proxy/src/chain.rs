@@ -187,7 +187,7 @@ impl Chain {
         self.stages.get(index).map_or(OUT_CHUNKS_MAX, Stage::inbox_max)
     }
 
-    /// Passes the held items to the next stage at once, even beyond its limit: when a jam ends, its backlog arrives in
+    /// Removes a stage, and passes its held items to the next stage at once, even beyond its limit: when a jam ends, its backlog arrives in
     /// a burst.
     fn remove(&mut self, index: usize, now: Instant) {
         let stage = self.stages.remove(index);

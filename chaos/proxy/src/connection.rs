@@ -39,7 +39,7 @@ pub(super) struct ToxicSet {
     pub(super) in_use: mpsc::Sender<Infallible>,
 }
 
-/// Shared by all connections of a proxy.
+/// The state that is shared by all connections of a proxy.
 #[derive(Debug)]
 pub(super) struct ProxyContext {
     pub(super) seed: u64,

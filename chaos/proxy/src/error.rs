@@ -68,7 +68,7 @@ pub enum ProxyError {
     Listen {
         /// The proxy.
         proxy: String,
-        /// Its listen address.
+        /// The listen address of the proxy.
         listen: String,
         /// The operating system's error.
         #[source]

@@ -24,7 +24,7 @@ const ACCEPT_BACKLOG: u32 = 1024;
 pub(super) enum ProxyListener {
     /// Accepts connections.
     Open {
-        /// Dropping it closes the listener and all connections.
+        /// Dropping this sender closes the listener and all connections.
         stop: oneshot::Sender<()>,
         task: JoinHandle<()>,
     },

@@ -23,7 +23,7 @@ pub struct ProxyChange {
     pub listen: Option<String>,
     /// The address to forward to.
     pub upstream: Option<String>,
-    /// Whether it accepts connections.
+    /// Whether the proxy accepts connections.
     pub enabled: Option<bool>,
 }
 
@@ -55,7 +55,7 @@ impl State {
 }
 
 impl Registry {
-    /// No proxies at first. They admit these callers, and draw all random numbers from `seed`.
+    /// An empty registry. Its proxies admit these callers, and draw all random numbers from `seed`.
     pub fn new(callers: Callers, seed: u64) -> Self {
         Self {
             seed,

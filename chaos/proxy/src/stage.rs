@@ -28,9 +28,9 @@ const BANDWIDTH_SLICE: Duration = Duration::from_millis(100);
 #[derive(Debug)]
 pub(super) struct InstalledToxic {
     pub(super) toxic: Toxic,
-    /// Unique on the proxy. An update keeps it; removing and adding the toxic again does not.
+    /// The ID of the toxic, unique on the proxy. An update keeps it; removing and adding the toxic again does not.
     pub(super) id: u64,
-    /// Unique on the proxy; changes with every update.
+    /// The revision of the toxic, unique on the proxy; changes with every update.
     pub(super) revision: u64,
 }
 
@@ -56,7 +56,7 @@ pub(super) enum Payload {
 /// A chunk or an end on its way through the stages.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct Item {
-    /// When it arrived, at the proxy or from the last stage that delayed it.
+    /// When the item arrived, at the proxy or from the last stage that delayed it.
     pub(super) arrived_at: Instant,
     pub(super) payload: Payload,
 }

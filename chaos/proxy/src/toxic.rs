@@ -86,7 +86,7 @@ pub enum ToxicKind {
     Slicer {
         /// Average size of a piece; 0 means 1.
         average_size_bytes: u64,
-        /// How much larger or smaller than that a piece may be.
+        /// How much larger or smaller than the average a piece may be.
         size_variation_bytes: u64,
         /// Pause between pieces; a value below one millisecond is rounded up to one.
         delay_us: u64,
@@ -171,12 +171,12 @@ impl ToxicKind {
 /// A fault on one direction of a proxy's connections, both open and future ones.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Toxic {
-    /// Unique on its proxy.
+    /// The name of the toxic, unique on its proxy.
     pub name: String,
-    /// The direction it affects.
+    /// The direction that the toxic affects.
     pub stream: Stream,
-    /// The share of connections it affects, from 0 to 1. It is drawn once per connection, not per byte: with 0.3, 30 %
-    /// of the connections are fully affected.
+    /// The share of connections that the toxic affects, from 0 to 1. It is drawn once per connection, not per byte: with 0.3, 30 % of the
+    /// connections are fully affected.
     pub toxicity: f32,
     /// Type and attributes.
     pub kind: ToxicKind,
@@ -200,7 +200,7 @@ impl Toxic {
         self
     }
 
-    /// Sets the share of connections it affects.
+    /// Sets the share of connections that the toxic affects.
     #[must_use]
     pub fn with_toxicity(mut self, toxicity: f32) -> Self {
         self.toxicity = toxicity;
@@ -243,15 +243,15 @@ pub fn check_name(what: &str, name: &str) -> Result<(), ProxyError> {
 /// The state of a proxy.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct ProxyInfo {
-    /// Unique on its server.
+    /// The name of the proxy, unique on its server.
     pub name: String,
-    /// Its listen address, also while it is disabled.
+    /// The listen address, also while the proxy is disabled.
     pub listen: String,
-    /// The address it forwards to.
+    /// The address that the proxy forwards to.
     pub upstream: String,
-    /// Whether it accepts connections.
+    /// Whether the proxy accepts connections.
     pub enabled: bool,
-    /// Its toxics, in the order in which they are applied.
+    /// The toxics of the proxy, in the order in which they are applied.
     pub toxics: Vec<Toxic>,
 }
 

@@ -88,7 +88,7 @@ impl Traffic {
             ),
             Symptom::Refused => {
                 let what = format!("{} closed {on_links}", count(connections_cut, "connection"));
-                // Perhaps none were open after an earlier fault. A probe shows whether new ones are refused.
+                // Perhaps no connections were open after an earlier fault. A probe shows whether new ones are refused.
                 match connections_cut {
                     0 => neutral_evidence(what),
                     _ => evidence_of(true, what),
@@ -121,7 +121,7 @@ impl Traffic {
                     count(forwarded_bytes, "byte"),
                     count(links, "affected link")
                 );
-                // This alone does not show whether they were affected.
+                // The count alone does not show whether the bytes were affected.
                 match forwarded_bytes {
                     0 => evidence_of(false, what),
                     _ => neutral_evidence(what),

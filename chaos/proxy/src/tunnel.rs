@@ -31,13 +31,14 @@ use tonic::{Request, Response, Status, Streaming};
 
 pub use hosts::place::connection::connect;
 
-/// Clients may give up many connections at once. By default, 20 of them end the connection of the agent.
+/// The most pending HTTP/2 stream resets. Clients may give up many connections at once, and by default 20 resets end the connection of the
+/// agent.
 const RESETS_MAX: usize = 1 << 20;
 /// Segments of a connection that may wait to be sent.
 const SEGMENTS_QUEUED_MAX: usize = 4;
 /// The most data in a segment.
 const SEGMENT_BYTES_MAX: usize = 64 << 10;
-/// The least free memory with which a read is worth its call.
+/// The least free space in the buffer that is worth a read call.
 const READ_BYTES_MIN: usize = 4 << 10;
 
 /// The parts of the files that an agent returns.
@@ -53,12 +54,12 @@ pub trait AgentCalls: Send + Sync {
     fn fetch(&self, request: FetchRequest) -> FileParts;
 }
 
-/// What leads from an agent to the program that has started it.
+/// The byte stream between an agent and the program that has started it.
 pub trait Duplex: AsyncRead + AsyncWrite + Send + Unpin {}
 
 impl<T: AsyncRead + AsyncWrite + Send + Unpin> Duplex for T {}
 
-/// Serves this connection only, until `stop` is dropped and all calls have ended.
+/// Serves this connection only, until `stop` is dropped and all calls have ended. The future is large, so it is boxed.
 pub fn serve(
     calls: Arc<dyn AgentCalls>,
     connection: Connection<Box<dyn Duplex>>,
@@ -129,9 +130,8 @@ pub async fn forward(caller: TcpStream, port: u16, mut client: HostServiceClient
     }
 }
 
-/// Carries the data of a socket over a call until both directions are closed, or the connection is reset on
-/// one side, which resets it on the other. Both ends of the call use this: `outgoing` leads into their own
-/// stream, `incoming` is that of the other end.
+/// Carries the data of a socket over a call until both directions are closed, or the connection is reset on one side, which resets it on
+/// the other. Both ends of the call use this: `outgoing` leads into their own stream, `incoming` is the stream of the other end.
 async fn carry(mut socket: TcpStream, outgoing: mpsc::Sender<Segment>, mut incoming: Streaming<Segment>) {
     // If this fails, the socket is closed, and reading fails as well.
     let _ = socket.set_nodelay(true);

@@ -14,7 +14,7 @@ use super::world::World;
 /// A leader gives a transfer one election timeout, and the election may take another.
 const ELECTIONS_PER_TRANSFER: u32 = 2;
 
-/// What nodes were asked for, and have yet to do.
+/// Leadership transfers or snapshots that were requested, with their deadline.
 #[derive(Debug)]
 pub struct Requested {
     goals: Vec<Goal>,
@@ -24,7 +24,7 @@ pub struct Requested {
 #[derive(Debug, Clone, Copy)]
 enum Goal {
     Leads(usize),
-    /// This process has a snapshot up to that index.
+    /// A process, given by machine and incarnation, has a snapshot up to the index.
     Snapshot((usize, u32), Index),
 }
 
@@ -130,7 +130,7 @@ impl Simulation {
         Requested { goals, until }
     }
 
-    /// What has become of a request; `None` while it may still succeed.
+    /// The outcome of a request; `None` while it may still succeed.
     pub fn end_request(&self, Requested { goals, until }: &Requested) -> Option<Vec<Evidence>> {
         let world = &self.world;
         let is_decided = |goal: &Goal| goal.is_met(world) || goal.has_process_ended(world);

@@ -39,17 +39,17 @@ pub(super) struct Auxiliary {
 struct Client {
     rules: AuxiliaryClient,
     state: State,
-    /// When its current step ends at the latest.
+    /// The deadline of the client's current step.
     deadline: Nanos,
     timer: Timer,
-    /// Its current call or stream.
+    /// The client's current call or stream.
     call: Option<Call>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq)]
 enum State {
     Calling,
-    /// For a message, or for the end of a pause.
+    /// The client waits for a message, or for the end of a pause.
     Waiting,
     Done,
     /// A session that did not finish in time.
@@ -60,9 +60,9 @@ struct Call {
     ticket: Ticket,
     node: usize,
     respond: Option<Respond>,
-    /// What the node has sent. It arrives in this order, as on a connection.
+    /// The responses that the node has sent. They arrive in this order, as on a connection.
     in_transit: VecDeque<Result<Response, Status>>,
-    /// Something was lost, so nothing after it arrives.
+    /// A response was lost, so nothing after it arrives.
     is_broken: bool,
 }
 
@@ -83,7 +83,7 @@ impl Auxiliary {
         }
     }
 
-    /// Whether a ticket is that of an auxiliary client.
+    /// Whether a ticket belongs to an auxiliary client.
     pub(super) fn owns(ticket: Ticket) -> bool {
         ticket & AUXILIARY != 0
     }
@@ -97,7 +97,7 @@ impl Auxiliary {
             .collect()
     }
 
-    /// Whether the client of a call has not gone on.
+    /// Whether a client still waits for this call.
     pub(super) fn is_awaited(&mut self, ticket: Ticket) -> bool {
         self.call(ticket).is_some()
     }
@@ -311,7 +311,7 @@ impl World {
     }
 }
 
-/// What the server asks its node for a call, and how it responds.
+/// Translates a call into the server's request to its node, and a function that makes the response.
 fn unary<C: UnaryRequest + 'static>(
     call: C,
     wrap: fn(C::Response) -> Response,

@@ -295,7 +295,7 @@ impl DiskLock for SimLock {}
 struct SimFile {
     disk: SimDisk,
     file: usize,
-    /// Its last sync has failed, and nothing was written since.
+    /// The last sync of the file has failed, and nothing was written since.
     has_failed: AtomicBool,
 }
 

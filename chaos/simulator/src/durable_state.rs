@@ -1,11 +1,11 @@
 //! What a disk is known to hold, because the log has reported it as synced.
 //!
-//! It belongs to the machine and outlives processes. So it shows whether promised data survived a restart, and whether it was on disk
-//! when the promise was made.
+//! This state belongs to the machine and outlives processes. So it shows whether promised data survived a restart, and whether it was on
+//! disk when the promise was made.
 
 use server::raft::{Core, HardState, Index, Io, Position, Term};
 
-/// See the module documentation.
+/// The synced term, vote and log of one machine.
 #[derive(Debug, Clone, Default)]
 pub(super) struct DurableState {
     pub(super) hard_state: HardState,
@@ -54,7 +54,7 @@ impl DurableState {
             self.last = entry.index;
         }
         self.highest = self.highest.max(self.last);
-        // A trusted node has all committed entries again. Those it lost beyond that were never committed.
+        // A trusted node has all committed entries again. The entries that it lost beyond that were never committed.
         if io.trusted || self.end() >= self.end_before_damage {
             self.end_before_damage = Position::default();
         }

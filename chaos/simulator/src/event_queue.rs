@@ -33,7 +33,7 @@ impl SortKey {
 pub(super) struct EventQueue<T> {
     /// Some of the events that are due soon, the next one last. Most events pass through here, which is faster than the heap.
     soon: Vec<SortKey>,
-    /// All others. Events are large, so the heap does not move them.
+    /// The keys of all other events. Events are large, so the heap does not move them.
     order: BinaryHeap<Reverse<SortKey>>,
     /// The time of the last event that was taken.
     now: Nanos,

@@ -49,7 +49,7 @@ pub(super) struct ActiveFaults {
 /// A disk or clock fault on a machine, with the counters of the machine when it began.
 struct MachineFault<T> {
     node: usize,
-    /// The process that it affects, and with which it ends.
+    /// The process that the fault affects, and with which it ends.
     incarnation: u32,
     fault: T,
     disk_stats: DiskStats,
@@ -255,7 +255,7 @@ impl Simulation {
         }
     }
 
-    /// Removes them, and restarts the nodes that have exited because of them.
+    /// Removes the disk faults of an injection, and restarts the nodes that have exited because of them.
     pub fn heal_disk_fault(&mut self, number: usize, evidence: &mut Vec<Evidence>) {
         let disks = self.faults.disks.remove(&number).unwrap_or_default();
         self.apply_machine_faults();
@@ -305,7 +305,7 @@ impl Simulation {
         self.apply_machine_faults();
     }
 
-    /// Removes this skew.
+    /// Removes the clock skew of an injection.
     pub fn correct_clocks(&mut self, number: usize, evidence: &mut Vec<Evidence>) {
         let clocks = self.faults.clocks.remove(&number).unwrap_or_default();
         self.apply_machine_faults();
@@ -329,7 +329,7 @@ impl Simulation {
         }
     }
 
-    /// Kills processes, and restarts them on the copies.
+    /// Kills processes, and restarts them on the disk copies of [`copy_data`](Self::copy_data).
     pub fn restore_data(&mut self, nodes: &[usize], evidence: &mut Vec<Evidence>) {
         for &node in nodes {
             self.world.kill(node);
@@ -356,7 +356,7 @@ impl Simulation {
         self.world.apply_link_fault(number, fault, directions, evidence);
     }
 
-    /// Removes it from the links.
+    /// Removes a fault from its links.
     pub fn heal_link_fault(&mut self, number: usize, symptom: Symptom, evidence: &mut Vec<Evidence>) {
         evidence.push(self.world.heal_links(symptom, number));
     }
@@ -367,7 +367,7 @@ impl Simulation {
         self.faults.joining_nodes.insert(number, joining_node);
     }
 
-    /// Removes that node again. Returns false while the removal is still in progress.
+    /// Removes the node that [`add_member`](Self::add_member) has added. Returns false while the removal is still in progress.
     pub fn remove_member(&mut self, number: usize, evidence: &mut Vec<Evidence>) -> bool {
         let Some(joining_node) = self.faults.joining_nodes.get_mut(&number) else {
             return true;

@@ -1,5 +1,5 @@
-//! Which incarnations of each other nodes know, as in `server::transport`. A node that does not know the incarnation that a peer met
-//! last runs on an older copy of its disk. Peers refuse its connections until it has recorded that it lost data.
+//! Tracks which incarnations of their peers the nodes have met, as in `server::transport`. A node that does not know the incarnation that a
+//! peer met last runs on an older copy of its disk. Peers refuse its connections until it has recorded that it lost data.
 
 use record::{NodeLog, NodeSample, Role};
 
@@ -12,7 +12,7 @@ use super::world::World;
 pub(super) struct Backup {
     disk: Image,
     known_incarnations: Vec<u32>,
-    /// The state of the log at that time.
+    /// The state of the log when the disk was copied.
     log: Option<NodeLog>,
 }
 

@@ -13,13 +13,13 @@ use super::world::World;
 /// A membership change that takes longer has failed, whatever other faults are in force.
 pub const MEMBERSHIP_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// How far its membership change has come.
+/// How far the membership change of a joining node has come.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Stage {
     Joining,
     Learner,
     Voter,
-    /// A change has failed, so it is only removed.
+    /// A change has failed, so the node is only removed.
     Failed,
     Leaving,
     Removed,
@@ -30,7 +30,7 @@ pub(super) struct JoiningNode {
     id: NodeId,
     name: String,
     stage: Stage,
-    /// When that stage began.
+    /// When the current stage began.
     since: Nanos,
     /// Evidence for the report of the fault.
     pub(super) evidence: Vec<Evidence>,
@@ -94,7 +94,7 @@ impl JoiningNode {
         };
     }
 
-    /// Whether its removal has to wait, because it may still get its vote. After too long, records that as a failure.
+    /// Whether the removal of the node has to wait, because it may still become a voter. Records a failure after [`MEMBERSHIP_TIMEOUT`].
     fn awaits_promotion(&mut self, world: &World) -> bool {
         let tried = match self.stage {
             Stage::Joining => "join",
@@ -111,7 +111,7 @@ impl JoiningNode {
         false
     }
 
-    /// Requests the removal of the node once it has its vote. Returns whether it is complete.
+    /// Requests the removal of the node once it is a voter. Returns whether the removal is complete.
     pub(super) fn leave(&mut self, world: &mut World) -> bool {
         if self.stage == Stage::Removed {
             return true;
@@ -207,7 +207,7 @@ fn may_change(world: &World, number: usize) -> bool {
     })
 }
 
-/// Requests a change from one node. Returns whether it has begun it.
+/// Requests a change from one node. Returns whether the node has begun the change.
 pub(super) fn request_change_at(world: &mut World, leader: usize, change: Change) -> bool {
     let may_change = may_change(world, leader);
     let begun = world.with(leader, |node, actions| node.change(change, actions));

@@ -91,7 +91,7 @@ impl World {
                 }
             }
             Symptom::ClosesLate(least) => {
-                // As on processes, the node hangs up on the probe.
+                // As with real processes, the node closes the probe's connection.
                 let took = Duration::from_nanos(self.network.probe_close(wire, now) - now);
                 let what = format!("the end of a probe's connection was delayed by {took:.1?}");
                 (took >= least, what)
@@ -127,7 +127,8 @@ impl World {
             self.queue.schedule(at, event);
         }
         let evidence = traffic.evidence(symptom, links.len());
-        // Real nodes exchange pings on idle connections. Without them, silence between running nodes is no sign against a cut.
+        // Real nodes exchange pings on idle connections. Simulated ones do not, so a lack of traffic between running nodes does not
+        // disprove a cut.
         let may_be_idle =
             |wire: &usize| self.network.wires[*wire].link.from.is_some() && self.is_alive(*wire);
         let is_unsure = match symptom {

@@ -18,12 +18,12 @@ use super::world::{ProcessEvent, SimEvent};
 pub(super) struct Machine {
     pub(super) name: String,
     pub(super) id: NodeId,
-    /// The removed members whose place it has taken, each with what it had synced.
+    /// The removed members that ran on this machine, each with what it had synced.
     pub(super) former: Vec<(NodeId, DurableState)>,
     pub(super) disk: SimDisk,
     pub(super) node: Option<Node>,
     pub(super) incarnation: u32,
-    /// When its last process has ended.
+    /// When the last process of the machine has ended.
     pub(super) ended_at: Nanos,
     pub(super) config: NodeConfig,
     pub(super) paused: bool,
@@ -32,18 +32,18 @@ pub(super) struct Machine {
     pub(super) clock: SimClock,
     /// A sync waits for a stalled disk.
     pub(super) sync_waiting: bool,
-    /// Snapshots that have reached it only in part, since the last whole one.
+    /// Snapshots that have reached the machine only in part, since the last whole one.
     pub(super) snapshots_lost_in_a_row: u8,
     /// Syncs that a stalled disk has delayed.
     pub(super) syncs_held: u64,
-    /// Time that slow disks have added to its writes.
+    /// Time that slow disks have added to the machine's writes.
     pub(super) write_delay_total: Nanos,
-    /// What faults do to its clock: the offset in nanoseconds and the drift, where 0.1 is 10 % fast.
+    /// What faults do to the clock: the offset in nanoseconds and the drift, where 0.1 is 10 % fast.
     pub(super) clock_error: (i64, f64),
-    /// How often its processes have read a wrong time from the clock.
+    /// How often the machine's processes have read a wrong time from the clock.
     pub(super) wrong_clock_reads: u64,
     pub(super) leads_term: Option<Term>,
-    /// What its disk is known to hold.
+    /// What the disk is known to hold.
     pub(super) durable: DurableState,
     /// Term, vote and commit index of the process after its last step.
     pub(super) hard_state: HardState,
@@ -59,15 +59,15 @@ pub(super) struct Machine {
     /// Whether the disk was restored from a backup since the last start.
     pub(super) restored: bool,
     pub(super) backup: Option<Backup>,
-    /// The incarnations that its disk knows of. A restored backup has forgotten the latest ones.
+    /// The incarnations that the disk knows of. A restored backup has forgotten the latest ones.
     pub(super) known_incarnations: Vec<u32>,
-    /// The last incarnation of each other machine that it was connected to.
+    /// The last incarnation of each other machine that this one was connected to.
     pub(super) peer_incarnations: BTreeMap<usize, u32>,
     /// How often the node has moved to another address.
     pub(super) moves: u32,
     /// When the next tick is due, on the clock of the machine.
     pub(super) next_tick_at: Duration,
-    /// Whether a turn is queued for its batched input.
+    /// Whether a turn is queued for the process's batched input.
     pub(super) turn_scheduled: bool,
     /// Set while the power is failing: the probability that an unsynced sector survives.
     pub(super) power_failing: Option<f64>,
@@ -86,7 +86,7 @@ impl Machine {
         (self.clock_error, self.clock) = ((0, 0.0), SimClock::default());
     }
 
-    /// Reads the clock for its process.
+    /// Reads the clock for the running process.
     pub(super) fn read_clock(&mut self, now: Nanos) -> Nanos {
         let shown = self.clock.read(now);
         self.wrong_clock_reads += u64::from(shown != SimClock::default().read(now));

@@ -60,13 +60,13 @@ impl NetworkProfile {
 /// The fate of a message.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Delivery {
-    /// It arrives at the first time, and its duplicate at the second.
+    /// The message arrives at the first time, and its duplicate at the second.
     Arrives(Nanos, Option<Nanos>),
-    /// It is dropped silently.
+    /// The message is dropped silently.
     Lost,
-    /// It is held until the fault ends.
+    /// The message is held until the fault ends.
     Held,
-    /// It ends its connection.
+    /// The message ends its connection.
     Cut,
 }
 
@@ -179,7 +179,7 @@ impl Network {
 
     /// The link on which `from`, or the clients if none, reach `to`.
     pub(super) fn find(&self, from: Option<usize>, to: usize) -> usize {
-        // Machine `n` has added two links for each earlier machine and one for the clients, after the `n²` links of those.
+        // Machine `n` has added two links for each earlier machine and one for the clients, after the `n²` links of the earlier machines.
         match from {
             Some(from) if from > to => from * from + 2 * to,
             Some(from) if from < to => to * to + 2 * from + 1,
@@ -357,8 +357,8 @@ impl Network {
         false
     }
 
-    /// Removes a fault from all links. Returns its effect on the traffic, the links that have dropped messages, and those that were slow. The former
-    /// lose their connections, since both sides notice the gap. On the latter, messages in transit arrive at once.
+    /// Removes a fault from all links. Returns its effect on the traffic, the links that have dropped messages, and those that were slow.
+    /// The lossy links lose their connections, since both sides notice the gap. On the slow links, messages in transit arrive at once.
     pub(super) fn end_fault(&mut self, fault: usize) -> (Traffic, Vec<usize>, Vec<usize>) {
         let (mut lossy, mut slow) = (Vec::new(), Vec::new());
         for (number, wire) in self.wires.iter_mut().enumerate() {

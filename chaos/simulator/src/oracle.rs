@@ -36,7 +36,7 @@ pub(super) struct Oracle {
     leaders: BTreeMap<Term, (usize, u32)>,
     /// The last entry that the leader of each term committed.
     committed: BTreeMap<Term, Position>,
-    /// The highest index among those.
+    /// The highest index in `committed`.
     last_committed: Index,
     /// The term of every applied entry, and the digest of the state after it.
     applied: Vec<(Term, u64)>,
@@ -44,7 +44,7 @@ pub(super) struct Oracle {
     configurations: Vec<(Index, Configuration)>,
     /// The vote of each machine in each term, across restarts.
     votes: BTreeMap<(usize, Term), NodeId>,
-    /// All votes, as term, candidate and voter. Those of removed members stay.
+    /// All votes, as term, candidate and voter. The votes of removed members stay.
     granted: BTreeSet<(Term, NodeId, NodeId)>,
     /// Checks responses to writes.
     pub(super) responses: ResponseChecker,

@@ -22,7 +22,7 @@ const START_TIME: Nanos = 30_000_000;
 const DISK_FULL_RETRY_INTERVAL: Nanos = 100_000_000;
 /// Upper bound for the duration of a snapshot, in writes.
 const SNAPSHOT_SYNCS_MAX: u64 = 200;
-/// The same on a full disk, where snapshots fail early.
+/// Upper bound for the duration of a snapshot, in writes, on a full disk, where snapshots fail early.
 const FAILED_SNAPSHOT_SYNCS_MAX: u64 = 20;
 /// The power goes off after this time at the latest, even if the node writes nothing.
 const POWER_OFF_DELAY_MAX: Nanos = 200_000_000;
@@ -54,7 +54,7 @@ impl World {
         }
         let machine = &self.machines[node];
         if machine.power_failing.is_some() && machine.disk.is_powered_off() {
-            // The power went off while the node was running. Nothing of this leaves it.
+            // The power went off while the node was running. No output of this step leaves the machine.
             actions.discard();
             self.lose_power(node);
         }
@@ -239,13 +239,13 @@ impl World {
         let has_lease =
             |process: &Node| process.core().term() < term && process.core().lease_read().is_some();
         let process = machine.node.as_mut().filter(|process| has_lease(process));
-        // One that is paused or has stopped answers nothing now, and one in the middle of a turn cannot look at its clock.
+        // A process that is paused or has stopped answers nothing now, and one in the middle of a turn cannot read its clock.
         let may_answer =
             |process: &&mut Node| !(machine.paused || process.has_stopped() || process.is_in_turn());
         let Some(process) = process.filter(may_answer) else {
             return Ok(());
         };
-        // It would look at its clock before a read.
+        // The process would read its clock before it serves a read.
         process.set_clocks(Clocks {
             monotonic: Duration::from_nanos(self.now),
             clock_ms: machine.clock.read(self.now) / 1_000_000,
@@ -405,7 +405,7 @@ impl World {
             machine.durable.process_ended(process.unsynced_requests());
             machine.ended_at = self.now;
         }
-        // Also if it ends for another reason before the sync at which its power was to go off: that must not hit the next process.
+        // A pending power loss happens now, even if the process ends for another reason: it must not hit the next process.
         if let Some(survives) = machine.power_failing.take() {
             machine.power_loss = machine.disk.lose_power(survives, &mut self.rng);
         }
@@ -522,7 +522,7 @@ impl World {
         }
     }
 
-    /// The watch observes only the initial members.
+    /// Tells the sample log and the observer that a process has ended or started. Both cover only the initial members.
     fn report_process_state(&mut self, node: usize, down: bool) {
         if node < self.clients.nodes {
             self.samples.set_down(node, down);

@@ -18,9 +18,9 @@ use super::world::World;
 enum Stage {
     /// Every leader is asked until the member is gone.
     Repeating,
-    /// The one request waits for this machine, whose process is paused.
+    /// The single request waits for this machine, whose process is paused.
     Waiting(usize),
-    /// A leader of this term or a later one knows what has become of the one request.
+    /// A leader of this term or a later one knows the outcome of the single request.
     Asked(Term),
     /// The member is gone, and its process still runs.
     Removed,
@@ -72,7 +72,7 @@ impl Removal {
         }
     }
 
-    /// Gives the cluster its size back. Returns whether it has that.
+    /// Takes the next step to restore the size of the cluster. Returns whether it is restored.
     fn heal(&mut self, world: &mut World) -> bool {
         self.step(world);
         let name = world.machines[self.number].name.clone();
@@ -190,7 +190,7 @@ impl Simulation {
         self.faults.removals.insert(number, removal);
     }
 
-    /// Lets a new node take its place, if it was removed. Returns false while that is in progress.
+    /// Replaces the member with a new node, if it was removed. Returns false while that is in progress.
     pub fn replace_removed(&mut self, number: usize, evidence: &mut Vec<Evidence>) -> bool {
         let Some(removal) = self.faults.removals.get_mut(&number) else {
             return true;

@@ -140,7 +140,7 @@ impl World {
         let committed = committed.unwrap_or_else(|| self.oracle.last_committed());
         match &request {
             Request::Write(payload) => self.oracle.responses.requested(ticket, payload),
-            // Its client has closed the stream already.
+            // The client has closed the stream already.
             Request::Watch(_) if !self.auxiliary.is_awaited(ticket) => return,
             _ => {}
         }

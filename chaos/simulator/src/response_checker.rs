@@ -18,7 +18,7 @@ struct Attempts {
     applied: usize,
 }
 
-/// See the module documentation.
+/// Counts the attempts of each write, and how often it was applied.
 #[derive(Debug, Default)]
 pub(super) struct ResponseChecker {
     waiting: HashMap<Ticket, u64, FixedState>,

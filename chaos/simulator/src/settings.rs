@@ -23,9 +23,9 @@ pub struct Settings(pub(super) Arc<Args>);
 /// Why nodes cannot be simulated with some settings.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum SettingError {
-    /// This is none of the [`SIMULATED_SETTINGS`].
+    /// This setting is none of the [`SIMULATED_SETTINGS`].
     NotSimulated(String),
-    /// The server does not start with them, and says this.
+    /// The server rejects the settings with this message.
     Invalid(String),
 }
 

@@ -25,7 +25,7 @@ use super::world::{SimEvent, World};
 pub(super) const SECOND: Nanos = 1_000_000_000;
 /// Time for a new cluster to elect its first leader.
 const STARTUP_TIMEOUT: Nanos = 10 * SECOND;
-/// The same in election timeouts, if that is longer.
+/// The startup timeout in election timeouts, used if that is longer than [`STARTUP_TIMEOUT`].
 const STARTUP_ELECTIONS: u32 = 30;
 /// Time for operations in flight to complete after the load.
 const DRAIN_TIMEOUT: Nanos = 5 * SECOND;
@@ -85,7 +85,7 @@ pub struct Observed {
     pub observations: Vec<Observation>,
     /// The counts of the load.
     pub load: Load,
-    /// The response times of its successful operations.
+    /// The response times of the load's successful operations.
     pub response_times: Latencies,
     /// When the last operation of the load ended.
     pub ended: Nanos,
@@ -108,7 +108,7 @@ pub struct Observed {
 pub struct Summary {
     /// How often rare paths of the protocol were taken.
     pub coverage: Coverage,
-    /// Simulated time, including that before the load.
+    /// Simulated time, including the time before the load.
     pub length: Nanos,
     /// The check that would have ended the run without [`Setup::keep_going`].
     pub ignored: Option<record::CheckName>,
@@ -116,7 +116,7 @@ pub struct Summary {
 }
 
 impl Summary {
-    /// The hash of all events, with those of the history.
+    /// The hash of all simulated events and of the history.
     pub fn trace(&self, history: &[Event]) -> u64 {
         history.iter().fold(self.trace, |trace, event| {
             let value = event.time ^ event.process << 40 ^ event.index.unwrap_or(0) << 20 ^ event.kind as u64;
@@ -205,7 +205,7 @@ impl Simulation {
     pub fn run_final_checks(&mut self) {
         let world = &mut self.world;
         world.observer.end();
-        // Every operation has a deadline, and groups may have far ones.
+        // Every operation has a deadline, and groups may have long timeouts.
         let drain = if world.clients.has_groups() {
             Nanos::MAX
         } else {

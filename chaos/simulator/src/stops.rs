@@ -13,7 +13,7 @@ pub struct Stopping {
 }
 
 impl Stopping {
-    /// Whether this node is among them.
+    /// Whether this node was asked to stop.
     pub fn includes(&self, node: usize) -> bool {
         self.nodes.contains(&node)
     }
@@ -31,7 +31,8 @@ impl Simulation {
         }
     }
 
-    /// When the last of them has ended, and the evidence; `None` while one is still stopping. One that takes too long is killed.
+    /// When the last of the processes has ended, and the evidence; `None` while one is still stopping. A process that takes too long is
+    /// killed.
     pub fn end_stop(&mut self, stopping: &Stopping) -> Option<(Nanos, Vec<Evidence>)> {
         let runs = |simulation: &Simulation, node: usize| simulation.world.machines[node].node.is_some();
         let is_late = self.world.now >= stopping.since + RESPONSE_TIMEOUT;

@@ -1,11 +1,11 @@
-//! Tells the owner of a simulation what can be seen from outside, in the instant in which it happens.
+//! Notifies an observer of the externally visible events of a simulation, in the instant in which they happen.
 
 use record::{Event, Nanos};
 
 use super::simulation::Simulation;
 use super::world::World;
 
-/// What can be seen. Nodes count from 0.
+/// An externally visible event. Nodes count from 0.
 #[derive(Debug, Clone, Copy)]
 pub enum Sight<'a> {
     /// The next event of the history.
@@ -20,26 +20,26 @@ pub enum Sight<'a> {
     Membership(usize),
 }
 
-/// Gets everything that is seen during the load, with its time.
+/// A callback for every visible event during the load, with its time.
 pub type OnSight = Box<dyn Fn(Sight<'_>, Nanos)>;
 
 #[derive(Default)]
 pub(super) struct Observer {
     on_sight: Option<OnSight>,
-    /// How many events of the history it has got.
+    /// How many events of the history the callback has received.
     events_notified: usize,
-    /// The simulation stands still once this is true after a sight.
+    /// The simulation stops once this condition holds after an observed event.
     stops_when: Option<Box<dyn Fn() -> bool>>,
     pub(super) has_stopped: bool,
 }
 
 impl Observer {
-    /// No fault waits for anything after the load.
+    /// Stops the notifications. No fault waits for anything after the load.
     pub(super) fn end(&mut self) {
         self.on_sight = None;
     }
 
-    /// The owner has learnt something new.
+    /// Evaluates the stop condition after a new observation.
     pub(super) fn check_stop(&mut self) {
         self.has_stopped = self.stops_when.as_ref().is_some_and(|is_done| is_done());
     }
@@ -53,7 +53,7 @@ impl World {
         }
     }
 
-    /// Shows the new events of the history.
+    /// Notifies the observer of the new events of the history.
     pub(super) fn notify_history(&mut self) {
         let events = self
             .clients
@@ -72,12 +72,12 @@ impl World {
 }
 
 impl Simulation {
-    /// From now on, `on_sight` gets what is seen.
+    /// From now on, `on_sight` receives every visible event.
     pub fn watch(&mut self, on_sight: OnSight) {
         self.world.observer.on_sight = Some(on_sight);
     }
 
-    /// Like [`run_until`](Self::run_until), but stands still in the instant in which something is seen that makes `is_done` true.
+    /// Like [`run_until`](Self::run_until), but stops in the instant in which an observed event makes `is_done` true.
     pub fn run_until_seen(&mut self, time: Nanos, is_done: Box<dyn Fn() -> bool>) -> bool {
         self.world.observer.stops_when = Some(is_done);
         self.world.observer.check_stop();

@@ -30,11 +30,11 @@ use super::settings::Settings;
 use super::timer::Timer;
 use super::watch::Observer;
 
-/// No healthy cluster comes near this.
+/// The event rate that counts as a message storm. No healthy cluster comes near it.
 const EVENTS_PER_SECOND_MAX: u32 = 300_000;
-/// So many events do not count for each request of a client, which may cause them.
+/// The events that each client request may cause without counting towards a message storm.
 const EVENTS_PER_REQUEST: u32 = 50;
-/// Groups of clients learn whom the monitor takes for the leader as seldom as in real runs.
+/// Samples between two updates of the leader that client groups follow: as seldom as in real runs.
 const SAMPLES_PER_LEADER_UPDATE: u64 = 2;
 /// Sessions opened in runs that write in sessions.
 const SESSIONS: usize = 8;
@@ -43,7 +43,7 @@ pub(super) const MESSAGE_OVERHEAD_BYTES: usize = 48;
 
 /// A scheduled event.
 pub(super) enum SimEvent {
-    /// For one process: that of this machine in this incarnation.
+    /// An event for the process of this machine in this incarnation.
     Process(usize, u32, ProcessEvent),
     Message {
         wire: usize,
@@ -75,7 +75,7 @@ pub(super) enum SimEvent {
         ticket: Ticket,
         node: usize,
         request: Request,
-        /// The last entry that was committed when it arrived, if it has to wait for a paused process.
+        /// The last entry that was committed when the request arrived, if it has to wait for a paused process.
         committed: Option<Index>,
     },
     Response {
@@ -91,7 +91,7 @@ pub(super) enum SimEvent {
     },
     /// The step of this auxiliary client may be over.
     AuxiliaryTimer(usize),
-    /// Nothing was executed.
+    /// The connection was refused, so nothing was executed.
     Refused {
         ticket: Ticket,
     },
@@ -118,9 +118,9 @@ pub(super) enum ProcessEvent {
     WriteDone,
     SnapshotTaken,
     PeerDown(NodeId, Epoch),
-    /// It processes its batched input: one iteration of its event loop.
+    /// The process handles its batched input: one iteration of its event loop.
     Turn,
-    /// It has finished its shutdown.
+    /// The process has finished its shutdown.
     Stopped,
     /// The power goes off even if nothing was synced meanwhile.
     PowerOff,
@@ -153,7 +153,7 @@ pub(super) struct World {
     pub(super) violation: Option<Violation>,
     /// Ignore violations that only the simulator can see, and judge the run as one of real processes.
     pub(super) keep_going: bool,
-    /// The first of those that was ignored.
+    /// The first check whose violation `keep_going` has ignored.
     pub(super) ignored: Option<CheckName>,
     pub(super) coverage: Coverage,
     /// How long a node batches its input; zero if it handles every input at once.
@@ -169,9 +169,9 @@ pub(super) struct World {
     pub(super) actions: Option<Box<Actions>>,
     /// Buffer of the next steps of clients, kept for its memory.
     pub(super) client_actions: Vec<ClientAction>,
-    /// For [`SimEvent::Deadline`].
+    /// The timer for [`SimEvent::Deadline`].
     pub(super) deadline_timer: Timer,
-    /// For the [`SimEvent::Arrival`] of groups.
+    /// The timer for the [`SimEvent::Arrival`] of groups.
     pub(super) arrival_timer: Timer,
 }
 
@@ -300,7 +300,7 @@ impl World {
         self.run_client_actions(opened);
     }
 
-    /// Runs all events up to `until`, or until a check fails or the watch stops it.
+    /// Runs all events up to `until`, or until a check fails or the observer stops the simulation.
     pub(super) fn run_until(&mut self, until: Nanos) {
         while self.violation.is_none() && !self.observer.has_stopped {
             let Some((time, event)) = self.queue.pop_until(until) else {

@@ -76,7 +76,7 @@ pub fn fetch(address: SocketAddr, limit: Duration) -> io::Result<String> {
 async fn get(address: SocketAddr) -> io::Result<String> {
     let stream = TokioIo::new(TcpStream::connect(address).await?);
     let (mut sender, connection) = client::conn::http1::handshake(stream).await.map_err(failed)?;
-    // It ends with the runtime. The request returns its errors too.
+    // The task ends with the runtime. Errors of the connection also fail the request.
     tokio::spawn(connection);
     let request = Request::get(PATH)
         .header(HOST, address.to_string())

@@ -23,7 +23,7 @@ use crate::relay::accept;
 
 /// Frames that may wait for a tunnel. Further datagrams are dropped.
 const QUEUE_FRAMES_MAX: usize = 1024;
-/// The undeclared ports of a caller that get replies. The one that was used least recently gives way.
+/// The most undeclared ports of a caller that get replies. The least recently used one is evicted.
 const REPLY_PORTS_MAX: usize = 128;
 /// The usual start of the ephemeral ports. A lower port is not taken in the callee's namespace, since the callee may want it.
 const EPHEMERAL_PORT_MIN: u16 = 32_768;
@@ -62,7 +62,7 @@ pub(super) fn open(network: &Arc<Shared>, route: Route) -> io::Result<()> {
     Ok(())
 }
 
-/// Queues the datagrams that `node` sends to a socket. Without `port`, that of the sender is the caller's.
+/// Queues the datagrams that `node` sends to a socket. `port` is the caller's port; by default, the source port of the datagram.
 async fn receive(
     network: Arc<Shared>,
     node: Option<usize>,
@@ -107,7 +107,7 @@ async fn write_frames(
     Ok(())
 }
 
-/// The caller's end. It opens a tunnel for the first datagram, and again after a fault has closed it.
+/// Runs the caller's end of a route. It opens a tunnel for the first datagram, and again after a fault has closed it.
 async fn keep_tunnel(next: SocketAddr, mut frames: mpsc::Receiver<Frame>, entrance: Arc<UdpSocket>) {
     while let Some(first) = frames.recv().await {
         if let Err(error) = use_tunnel(next, &first, &mut frames, &entrance).await {
@@ -148,7 +148,7 @@ async fn accept_tunnels(callee: Callee, listener: TcpListener) {
     }
 }
 
-/// The callee's end.
+/// Runs the callee's end of a tunnel.
 async fn serve_tunnel(callee: Callee, mut tunnel: TcpStream) -> io::Result<()> {
     tunnel.set_nodelay(true)?;
     let (requests, mut replies) = tunnel.split();
@@ -175,12 +175,12 @@ async fn serve_tunnel(callee: Callee, mut tunnel: TcpStream) -> io::Result<()> {
     }
 }
 
-/// The sockets that stand for those of the caller, in the namespace of the callee.
+/// The sockets that stand in for the caller's sockets, in the namespace of the callee.
 struct Sources {
     callee: Callee,
-    /// For replies.
+    /// The queue of replies.
     queue: mpsc::Sender<Frame>,
-    /// By the caller's port; the one that was used last is at the back.
+    /// The sockets for undeclared ports, by the caller's port; the most recently used is at the back.
     undeclared: VecDeque<(u16, Arc<UdpSocket>, AbortHandle)>,
     receivers: JoinSet<()>,
 }

@@ -22,7 +22,7 @@ const ACCEPT_BACKLOG: i32 = 1024;
 pub(super) struct Entrance {
     pub(super) route: Route,
     pub(super) state: watch::Sender<LinkState>,
-    /// At 127.0.0.1, and at `::1` if the system has IPv6: `localhost` may mean either.
+    /// The listeners at 127.0.0.1, and at `::1` if the system has IPv6: `localhost` may mean either.
     listeners: Mutex<Vec<Listener>>,
 }
 
@@ -31,9 +31,9 @@ pub(super) struct Entrance {
 struct Listener {
     socket: OwnedFd,
     address: SocketAddr,
-    /// It is bound when it first listens: until then, a command that prepares the node may use the port on the machine.
+    /// The socket is bound when it first listens: until then, a command that prepares the node may use the port on the machine.
     is_bound: bool,
-    /// Set while it listens.
+    /// The accept task, while the socket listens.
     accepting: Option<AbortHandle>,
 }
 
@@ -70,7 +70,7 @@ impl Entrance {
         for listener in lock(&self.listeners).iter_mut() {
             if let Some(task) = listener.accepting.take() {
                 task.abort();
-                // This only fails if it does not listen.
+                // This only fails if the socket does not listen.
                 let _ = shutdown(&listener.socket, Shutdown::Read);
             }
         }
@@ -116,7 +116,7 @@ impl Shared {
         }
     }
 
-    /// Connects to the next stop of a route: its proxy, or else its node.
+    /// Connects to the next hop of a route: its proxy, or else its node.
     async fn connect(self: &Arc<Self>, entrance: &Entrance) -> io::Result<PortCheckingStream> {
         let route = &entrance.route;
         self.refresh(route.to, PortFilter::All);

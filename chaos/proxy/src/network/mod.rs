@@ -31,16 +31,16 @@ use tokio::task::{AbortHandle, JoinSet, spawn_blocking};
 use entrance::Entrance;
 use ports::NodePorts;
 
-/// The way to one port of a node from one place.
+/// The path to one port of a node, from one namespace or from the machine.
 #[derive(Debug)]
 pub struct Route {
-    /// The number of the namespace in which it begins; `None` for the machine.
+    /// The number of the namespace in which the route begins; `None` for the machine.
     pub from: Option<usize>,
     /// The number of the node's namespace.
     pub to: usize,
     /// The port of the node.
     pub port: u16,
-    /// The name and the address of the proxy that it leads through, if any.
+    /// The name and the address of the proxy that the route leads through, if any.
     pub proxy: Option<(String, SocketAddr)>,
     /// Set for UDP: the listener on the machine at which its datagrams arrive. It is the upstream of the proxy.
     pub tunnel_end: Option<TcpListener>,
@@ -49,11 +49,11 @@ pub struct Route {
 /// What a fault does to new connections on a link.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum LinkState {
-    /// They are refused if the port behind it is closed.
+    /// New connections are refused only if the node's port is closed.
     Connected,
-    /// They are accepted and get no response, so that the caller cannot tell whether the port is closed.
+    /// New connections are accepted and get no response, so that the caller cannot tell whether the port is closed.
     Cut,
-    /// They are refused.
+    /// New connections are refused.
     Refusing,
 }
 
@@ -67,13 +67,13 @@ struct Shared {
     entrances: Vec<Entrance>,
     /// The entrances for UDP, by namespace and port.
     datagram_entrances: BTreeMap<(Option<usize>, u16), Arc<UdpSocket>>,
-    /// The first thing that has kept a route from working.
+    /// The first error that has kept a route from working.
     failure: OnceLock<String>,
-    /// `None` once the network is dropped.
+    /// All tasks of the network; `None` once the network is dropped.
     tasks: Mutex<Option<JoinSet<()>>>,
 }
 
-/// A namespace.
+/// The namespace of a node, with its ports.
 #[derive(Debug)]
 struct NodeNamespace {
     namespace: Namespace,

@@ -1,4 +1,4 @@
-//! Knows which TCP ports of the nodes are open.
+//! Tracks which TCP ports of the nodes are open.
 //!
 //! The kernel does not announce a new listener, so the ports are polled. That alone would be too late: a node may open a port and ask a
 //! peer to connect within microseconds, as Galera does to receive missed writes. So the closed ports of a node are also checked before
@@ -34,7 +34,7 @@ pub(super) struct NodePorts {
 struct Port {
     /// Where the node accepts connections; `None` while the port is closed.
     address: Mutex<Option<SocketAddr>>,
-    /// The numbers of the entrances that lead to it.
+    /// The numbers of the entrances that lead to the port.
     entrances: Vec<usize>,
 }
 
@@ -94,7 +94,7 @@ pub(super) async fn poll(network: Arc<Shared>) {
 pub(super) struct PortCheckingStream {
     pub(super) stream: TcpStream,
     pub(super) network: Arc<Shared>,
-    /// `None` if it leads to the machine.
+    /// The node at the other end; `None` if the connection leads to the machine.
     pub(super) node: Option<usize>,
 }
 

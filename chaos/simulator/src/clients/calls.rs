@@ -107,7 +107,7 @@ pub(super) fn answer(reply: Reply) -> Result<Answer, Disposition> {
 pub(crate) struct Dispositions(Vec<(Option<Refusal>, Discriminant<Reply>, Disposition)>);
 
 impl Dispositions {
-    /// That for a reply, if it stands for a `failure`. The term and the name of the leader in the error make no difference.
+    /// The disposition for a reply, if it stands for a `failure`. The term and the name of the leader in the error make no difference.
     pub(crate) fn of(
         &mut self,
         reply: &Reply,

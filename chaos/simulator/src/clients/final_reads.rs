@@ -15,9 +15,9 @@ pub(super) struct FinalReads {
     unread: Range<u64>,
     /// Keys whose read has failed.
     again: Vec<u64>,
-    /// The node that has answered for each key, at first.
+    /// The first node that has answered for each key.
     answered_by: Vec<Option<usize>>,
-    /// It ends after so long without an answer.
+    /// The pass ends after so long without an answer.
     silence: Nanos,
     last_answer: Nanos,
 }
@@ -33,7 +33,7 @@ impl FinalReads {
         }
     }
 
-    /// No node is asked again for a key that it has returned.
+    /// The next key to read. No node is asked again for a key that it has returned.
     fn next_key(&mut self) -> Option<u64> {
         let is_new = |key: &u64| !matches!(self.route, Route::Node(node) if self.answered_by[*key as usize] == Some(node));
         self.again.pop().or_else(|| self.unread.find(is_new))

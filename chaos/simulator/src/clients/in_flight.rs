@@ -25,11 +25,11 @@ pub(crate) enum Route {
 #[derive(Debug)]
 pub(super) struct Pending {
     pub(super) process: u64,
-    /// Its part in the history, if any.
+    /// What the history records of the operation, if any.
     pub(super) recorded: Option<Recorded>,
     pub(super) request: Request,
     pub(super) route: Route,
-    /// Its session, if any, in which retries are safe.
+    /// The session of the operation, if any, in which retries are safe.
     pub(super) stamp: Option<Stamp>,
     pub(super) deadline: Nanos,
     /// Identifies the current attempt. Responses with another ticket are too late.
@@ -56,7 +56,7 @@ pub(super) struct Recorded {
     pub(super) key: u64,
     pub(super) call: Call,
     pub(super) template: EventTemplate,
-    /// When it was due, if it is a part of the load, and not a read after it.
+    /// When the operation was due, if it is a part of the load, and not a read after it.
     pub(super) planned: Option<Nanos>,
 }
 

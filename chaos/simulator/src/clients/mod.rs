@@ -58,7 +58,7 @@ pub(super) enum ClientAction {
 pub(super) struct Clients {
     workload: Workload,
     schedule: Option<Schedule>,
-    /// They replace the schedule and the closed loop.
+    /// The groups of clients, if any, which replace the schedule and the closed loop.
     groups: Option<Groups>,
     /// Whether the load is over.
     has_ended: bool,
@@ -80,13 +80,13 @@ pub(super) struct Clients {
     node_names: Vec<String>,
     pub(super) events: Vec<Event>,
     pub(super) counts: Counts,
-    /// Of the operations of the load that have succeeded.
+    /// The response times of the load's successful operations.
     pub(super) response_times: Latencies,
     pub(super) planned: u64,
     pub(super) corrupt_values: u64,
     /// Acknowledged writes that are not in the history.
     pub(super) probes: u64,
-    /// The index of the last of them.
+    /// The log index of the last probe.
     pub(super) probe_index: u64,
     sessions: Sessions,
     /// How the store refused an open session, which is a violation.
@@ -223,7 +223,7 @@ impl Clients {
         )
     }
 
-    /// Starts an operation of the history. Those of the load have a time for which they were `planned`.
+    /// Starts an operation of the history. Operations of the load have a time for which they were `planned`.
     fn execute(
         &mut self,
         key: u64,

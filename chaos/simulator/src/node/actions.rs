@@ -24,7 +24,7 @@ pub(crate) enum Reply {
     Unknown,
     /// The stream of a watch is open.
     Watching,
-    /// A message of that stream, or the error that ends it.
+    /// A message of a watch stream, or the error that ends it.
     Changes(Box<Result<WatchResponse, Status>>),
 }
 
@@ -32,7 +32,7 @@ pub(crate) enum Reply {
 #[derive(Debug)]
 pub(crate) enum SnapshotError {
     Disk,
-    /// The sender was not allowed to send it.
+    /// The sender was not allowed to send the snapshot.
     ProtocolViolation(Violation),
 }
 

@@ -34,7 +34,7 @@ pub(crate) struct NodeConfig {
     /// Timeouts and limits of the Raft core. The fields above replace its identity.
     pub(crate) core: Config,
     pub(crate) snapshots: SnapshotLimits,
-    /// What it reports to its peers, whose leases rely on it.
+    /// The shortest election timeout that the node reports to its peers, whose leases rely on it.
     pub(crate) min_election_timeout_ms: u64,
 }
 
@@ -64,7 +64,8 @@ impl NodeConfig {
         }
     }
 
-    /// Configures the node as the server would with these flags. It has none for the size of an append, which stays as it was drawn.
+    /// Configures the node as the server would with these flags. The server has no flag for the size of an append, which stays as it was
+    /// drawn.
     pub(crate) fn apply(&mut self, Settings(args): &Settings) {
         self.core = Config {
             append_bytes_max: self.core.append_bytes_max,

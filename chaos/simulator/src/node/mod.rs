@@ -57,7 +57,7 @@ pub(super) struct Node {
     replica: Replica<Tickets>,
     /// Buffer, kept for its memory. Empty between turns.
     effects: Option<Box<Effects<Tickets>>>,
-    /// The latest reading of its clocks.
+    /// The latest reading of the node's clocks.
     now: Clocks,
     wal: Wal,
     snapshots: SnapshotDir,
@@ -212,7 +212,7 @@ impl Node {
         self.after_input(actions);
     }
 
-    /// Handles a message. `epoch` is that of its connection, and matters only for responses.
+    /// Handles a message. `epoch` is the epoch of its connection, and matters only for responses.
     pub(super) fn receive(
         &mut self,
         from: NodeId,
@@ -290,7 +290,7 @@ impl Node {
         begun
     }
 
-    /// Records the new addresses of other nodes.
+    /// Proposes the new addresses of other nodes.
     pub(super) fn propose_new_addresses(&mut self, moved: &[(NodeId, String)], actions: &mut Actions) {
         self.replica.propose_moved_address(|_| moved.to_vec());
         self.after_input(actions);

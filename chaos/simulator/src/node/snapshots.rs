@@ -109,7 +109,7 @@ impl Node {
             Err(_) => SnapshotResult::Failed,
         };
         self.replica.snapshot_taken(taken);
-        // A newer one may have arrived from the leader in the meantime.
+        // A newer snapshot may have arrived from the leader in the meantime.
         if let Ok(Some(stored)) = written
             && self.replica.newest_snapshot() == last
         {

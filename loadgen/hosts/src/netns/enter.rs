@@ -20,7 +20,7 @@ pub struct EnterArgs {
     /// Process ID of the keeper.
     #[arg(long, value_name = "PID")]
     keeper: u32,
-    /// The number of its open file for the namespace.
+    /// The keeper's file descriptor for the namespace.
     #[arg(long, value_name = "NUMBER")]
     file: i32,
     /// Program and its arguments.
@@ -28,7 +28,7 @@ pub struct EnterArgs {
     program: Vec<OsString>,
 }
 
-/// The words before the program.
+/// The command prefix that runs a program in the namespace.
 pub(super) fn prefix(executable: &Path, keeper: u32, file: i32) -> Vec<String> {
     let (executable, keeper, file) = (executable.to_string_lossy(), keeper.to_string(), file.to_string());
     let words = [
@@ -59,7 +59,7 @@ fn replace_process(args: &EnterArgs) -> io::Result<Infallible> {
         ))
     })?;
     let (program, arguments) = args.program.split_first().expect("clap requires a program");
-    // A user loses all capabilities here.
+    // A user other than root loses all capabilities here.
     let error = Command::new(program).args(arguments).exec();
     Err(io::Error::other(format!(
         "cannot run {}: {error}",

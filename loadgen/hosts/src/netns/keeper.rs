@@ -21,7 +21,7 @@ use crate::sockets::Listeners;
 /// Create network namespaces, and keep them until standard input is closed.
 #[derive(Debug, Args)]
 pub struct KeepArgs {
-    /// How many.
+    /// Number of namespaces.
     #[arg(long)]
     count: u8,
 }
@@ -72,7 +72,7 @@ fn create_user_namespace() -> io::Result<()> {
     fs::write("/proc/self/gid_map", format!("{group} {group} 1"))
 }
 
-/// A kernel without `sock_diag` says of every port that it is closed.
+/// Checks that a listener can be found: a kernel without `sock_diag` reports every port as closed.
 fn check_listeners() -> io::Result<()> {
     let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0))?;
     let listeners = Listeners::new(SocketKind::Diagnosis.create()?);

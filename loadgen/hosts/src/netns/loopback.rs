@@ -7,8 +7,8 @@ use rustix::net::{AddressFamily, SocketFlags, SocketType, socket_with};
 
 /// The loopback interface has this index in every namespace.
 const INDEX: u32 = 1;
-/// With no other address than 127.0.0.1, `getaddrinfo` with `AI_ADDRCONFIG` resolves nothing for IPv4. Debian gives this one to the
-/// name of the machine.
+/// With no other address than 127.0.0.1, `getaddrinfo` with `AI_ADDRCONFIG` resolves nothing for IPv4. Debian gives this address to the
+/// host name.
 const SECOND_ADDRESS: [u8; 4] = [127, 0, 1, 1];
 
 const RTM_NEWLINK: u16 = 16;

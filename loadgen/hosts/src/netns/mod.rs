@@ -1,7 +1,7 @@
 //! Network namespaces that have nothing but a loopback interface, without root and without other programs.
 //!
-//! This process stays in the network of the machine: one with several threads cannot enter a user namespace. A [`Keeper`] process owns
-//! the namespaces, and creates sockets in them on request. A socket stays in the namespace in which it was created, whoever uses it.
+//! This process stays in the network of the machine: a process with several threads cannot enter a user namespace. A [`Keeper`] process
+//! owns the namespaces, and creates sockets in them on request. A socket stays in the namespace in which it was created, whoever uses it.
 //!
 //! * For a user, the keeper makes one user namespace in which that user keeps their id. Programs have no capabilities there.
 //! * For root, it makes none, so that programs can still change to another user.
@@ -56,7 +56,7 @@ impl Unavailable {
         }
     }
 
-    /// What allows them on the usual systems.
+    /// How to allow namespaces on common systems.
     pub fn remedy(&self) -> &'static str {
         "allow namespaces: on Ubuntu 24.04 and later with `sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0`, elsewhere with \
          the sysctls `user.max_user_namespaces` and `user.max_net_namespaces` above 0; in a container with `--security-opt \
@@ -64,7 +64,7 @@ impl Unavailable {
     }
 }
 
-/// Why this system allows no namespaces; `None` if it does. It is tried once, with a keeper from `executable`.
+/// Why this system allows no namespaces; `None` if it does. The check runs once, with a keeper from `executable`.
 pub fn forbidden(executable: &Path) -> Option<Unavailable> {
     static TRIED: Mutex<BTreeMap<PathBuf, Option<Unavailable>>> = Mutex::new(BTreeMap::new());
     let mut tried = TRIED.lock().unwrap_or_else(PoisonError::into_inner);
@@ -74,7 +74,7 @@ pub fn forbidden(executable: &Path) -> Option<Unavailable> {
         .clone()
 }
 
-/// The process that owns some namespaces. Dropping this ends it.
+/// The process that owns some namespaces. It is killed on drop.
 #[derive(Debug)]
 pub struct Keeper {
     process: Child,
@@ -105,12 +105,12 @@ impl Keeper {
         Ok(keeper)
     }
 
-    /// Whether its process has ended. Nothing can enter its namespaces then.
+    /// Whether the keeper has exited. Nothing can enter its namespaces then.
     pub fn has_ended(&mut self) -> bool {
         !matches!(self.process.try_wait(), Ok(None))
     }
 
-    /// Its namespaces.
+    /// The namespaces of the keeper.
     pub fn namespaces(&self) -> &[Namespace] {
         &self.namespaces
     }
@@ -118,7 +118,7 @@ impl Keeper {
 
 impl Drop for Keeper {
     fn drop(&mut self) {
-        // An error means that it has ended already.
+        // An error means that the keeper has ended already.
         let _ = self.process.kill();
         let _ = self.process.wait();
     }
@@ -132,13 +132,13 @@ fn spawn(executable: &Path, count: u8) -> io::Result<(UnixStream, Child)> {
         .stdin(OwnedFd::from(theirs))
         .stdout(Stdio::null())
         .stderr(Stdio::null())
-        // Ctrl-C must not end it: the run goes on until its faults are healed.
+        // Ctrl-C must not end the keeper: the run goes on until its faults are healed.
         .process_group(0)
         .spawn()?;
     Ok((ours, process))
 }
 
-/// The first message of a keeper: the number of its open file for each namespace.
+/// The first message of a keeper: its file descriptor for each namespace.
 type Report = Result<Vec<i32>, Unavailable>;
 
 fn read_report(channel: &UnixStream) -> io::Result<Report> {
@@ -147,7 +147,7 @@ fn read_report(channel: &UnixStream) -> io::Result<Report> {
     serde_json::from_str(&line).map_err(|_| io::Error::other("it has no command `keep-namespaces`"))
 }
 
-/// One namespace of a [`Keeper`], as long as that lives.
+/// One namespace of a [`Keeper`], usable while the keeper runs.
 #[derive(Debug, Clone)]
 pub struct Namespace {
     channel: Arc<Mutex<UnixStream>>,
@@ -156,12 +156,12 @@ pub struct Namespace {
 }
 
 impl Namespace {
-    /// The words before a command that runs in this namespace. The command keeps the process ID.
+    /// The prefix that runs a command in this namespace. The command keeps the process ID.
     pub fn prefix(&self) -> &[String] {
         &self.prefix
     }
 
-    /// The same command in this namespace, with its variables and its directory.
+    /// Wraps a command to run in this namespace, with the same environment and working directory.
     pub fn enclose(&self, command: &Command) -> Command {
         let mut enclosed = Command::new(&self.prefix[0]);
         enclosed.args(&self.prefix[1..]);
@@ -183,12 +183,12 @@ impl Namespace {
         Ok(self.request(kind, 1)?.remove(0))
     }
 
-    /// Several new sockets, at least one, for the time of one.
+    /// A batch of new sockets, at least one, in a single round trip to the keeper.
     pub fn sockets(&self, kind: SocketKind) -> io::Result<Vec<OwnedFd>> {
         self.request(kind, SOCKETS_MAX as u8)
     }
 
-    /// The response is one byte, 0 or the number of an error, with the sockets attached.
+    /// Asks the keeper for sockets. The response is one byte, 0 or an `errno`, with the sockets attached.
     fn request(&self, kind: SocketKind, count: u8) -> io::Result<Vec<OwnedFd>> {
         let mut channel = self.channel.lock().unwrap_or_else(PoisonError::into_inner);
         channel.write_all(&[self.number, kind as u8, count])?;
@@ -200,7 +200,7 @@ impl Namespace {
             recvmsg(&*channel, buffers, &mut attached, RecvFlags::CMSG_CLOEXEC)
         });
         if let Err(error) = received {
-            // A late response must not be taken for that to another request.
+            // A late response must not be matched to the next request.
             let _ = channel.shutdown(std::net::Shutdown::Both);
             return Err(error.into());
         }

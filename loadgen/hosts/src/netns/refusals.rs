@@ -1,4 +1,4 @@
-//! Finds the ports that programs in a namespace try in vain, from the kernel's own responses: resets, and ICMP messages.
+//! Finds the closed ports that programs in a namespace try to reach, from the kernel's TCP resets and ICMP messages.
 
 use std::collections::BTreeSet;
 use std::io;
@@ -12,13 +12,13 @@ use super::{Namespace, SocketKind};
 /// A port of the loopback interface on which nothing listened.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct RefusedPort {
-    /// Its number.
+    /// The port number.
     pub port: u16,
-    /// Whether a datagram was sent to it, and no connection was tried.
+    /// Whether the port is a UDP port.
     pub is_udp: bool,
 }
 
-/// Watches a namespace until it is dropped. It reads the head of every TCP segment there, so it is not for a cluster under load.
+/// Watches a namespace until it is dropped. It reads the header of every TCP segment there, so it is not for a cluster under load.
 #[derive(Debug)]
 pub struct Refusals {
     ports: Arc<Mutex<BTreeSet<RefusedPort>>>,
@@ -30,7 +30,7 @@ impl Refusals {
     pub fn watch(namespace: &Namespace) -> io::Result<Refusals> {
         let (ports, mut readers) = (Arc::default(), JoinSet::new());
         for kind in [SocketKind::RawTcp, SocketKind::RawIcmp] {
-            // A raw socket is read like one of UDP.
+            // A raw socket is read like a UDP socket.
             let socket = UdpSocket::from_std(namespace.socket(kind)?.into())?;
             readers.spawn(read(socket, Arc::clone(&ports)));
         }
@@ -59,7 +59,7 @@ fn refused_by(packet: &[u8]) -> Option<RefusedPort> {
     const TCP: u8 = 6;
     const RST_ACK: u8 = 0x14;
     let (port, is_udp) = match split(packet)? {
-        // Only the reset of a connection that never was has the sequence number 0.
+        // Only the reset of a refused connection has the sequence number 0.
         (TCP, [high, low, _, _, 0, 0, 0, 0, _, _, _, _, _, RST_ACK, ..]) => ([*high, *low], false),
         // "Port unreachable", with the head of the datagram.
         (ICMP, [3, 3, _, _, _, _, _, _, sent @ ..]) => (*split(sent)?.1.get(2..)?.first_chunk()?, true),

@@ -8,7 +8,7 @@ use super::connection::START_TIMEOUT;
 /// Why an agent could not be started or did not handle a request.
 #[derive(Debug, thiserror::Error)]
 pub enum AgentError {
-    /// The program that leads to the host could not be started.
+    /// The program that connects to the host could not be started.
     #[error("cannot connect to {host}; check that this program is installed: {source}")]
     Start {
         /// The name of the host.
@@ -23,7 +23,7 @@ pub enum AgentError {
     Printed {
         /// The name of the host.
         host: String,
-        /// The last lines.
+        /// The last lines of the output.
         output: String,
     },
     /// The login, or the start of a container, takes too long.
@@ -47,7 +47,7 @@ pub enum AgentError {
     Refused {
         /// The name of the host.
         host: String,
-        /// What it replied.
+        /// What the agent replied.
         what: String,
         /// Whether the proxy that the request names does not exist.
         is_missing: bool,
@@ -65,7 +65,7 @@ pub enum AgentError {
     /// A file of a node could not be written on this machine.
     #[error("cannot write {}: {source}", path.display())]
     File {
-        /// Its path.
+        /// The path of the file.
         path: PathBuf,
         /// The error of the operating system.
         source: io::Error,

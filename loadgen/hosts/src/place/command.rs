@@ -8,7 +8,7 @@ use tokio::process::Command;
 use super::PlaceError;
 use crate::process::Exit;
 
-/// Ends the line on standard error with which a script begins on a host. What precedes it is of the login, and explains no error.
+/// The marker that a script first prints to standard error on a host. Earlier output comes from the login, and explains no error.
 pub(super) const LOGGED_IN: &str = "whitewater: logged in";
 /// The program that runs another one without a controlling terminal.
 pub(super) const NEW_SESSION: &str = "setsid";
@@ -19,7 +19,7 @@ pub(super) const ENGINE_FAILED: i32 = 125;
 
 /// Lets Ctrl-C in the terminal reach only this process, and kills the command when it is dropped.
 pub(super) fn detached(command: &mut Command) -> &mut Command {
-    // That one makes a group itself. As the leader of one, it would have to go on in a child process, which nobody could kill.
+    // `setsid` creates a process group itself. As a group leader it would have to fork, and nobody could kill its child.
     if command.as_std().get_program() != NEW_SESSION {
         command.process_group(0);
     }
@@ -35,8 +35,7 @@ pub(super) async fn run(command: &mut Command) -> Result<Output, PlaceError> {
     })
 }
 
-/// The error for a command that has failed on a host. `advice` is for all reasons but one: that this program
-/// does not run there.
+/// The error for a command that has failed on a host. `advice` is used unless the cause is that this program cannot run there.
 pub(super) fn failed(host: &str, output: &Output, advice: &str) -> PlaceError {
     let stderr = last_lines(output);
     let unfit = incompatibility_advice(output.status.code(), &stderr);
@@ -85,7 +84,7 @@ pub(super) fn last_lines(output: &Output) -> String {
     last_lines_of(&output.stderr).unwrap_or_else(|| Exit::from(output.status).to_string())
 }
 
-/// `None` if nothing was printed.
+/// The last lines of the output after the login; `None` if nothing was printed.
 pub(super) fn last_lines_of(printed: &[u8]) -> Option<String> {
     let text = String::from_utf8_lossy(printed);
     let text = text.rsplit(LOGGED_IN).next().unwrap_or_default();
@@ -124,7 +123,7 @@ mod tests {
         let another = error(126, "sh: 1: chaos: Exec format error");
         let own = format!("this program is for {}", std::env::consts::ARCH);
         assert!(another.contains(&own), "{another}");
-        // Whoever has started it there knows better why.
+        // The caller knows the cause better, so its advice stays.
         assert!(error(126, "sh: 1: chaos: Permission denied").ends_with("; check the options"));
         let volume = error(125, "Error: statfs /data: no such file or directory");
         assert!(volume.ends_with("; check the options"), "{volume}");

@@ -1,5 +1,5 @@
-//! The connection to an agent, as the caller sees it: gRPC over the standard input and output of the process that leads
-//! there.
+//! The connection to an agent, as the caller sees it: gRPC over the standard input and output of the process that starts the agent, such as
+//! `ssh`.
 //!
 //! The connection begins after [`AGENT_LINE`]: a login or the start of a container may take longer than any reply later on, and may
 //! print anything before that line.
@@ -25,11 +25,11 @@ use super::command::{LOGGED_IN, detached, last_lines_of};
 
 /// What an agent writes before the connection begins.
 pub const AGENT_LINE: &str = "whitewater agent\n";
-/// Time for the login, or for a container to start, until the agent has written that line.
+/// Time for the login, or for a container to start, until the agent has written [`AGENT_LINE`].
 pub const START_TIMEOUT: Duration = Duration::from_secs(60);
-/// So much may precede that line.
+/// The most output that may precede [`AGENT_LINE`].
 const LOGIN_BYTES_MAX: usize = 256 << 10;
-/// So much of its end is quoted if the line does not come.
+/// How much of the end of the output is quoted if [`AGENT_LINE`] does not come.
 const QUOTED_BYTES_MAX: usize = 300;
 
 /// A connection that was silent for so long is pinged.
@@ -38,7 +38,7 @@ pub const KEEP_ALIVE_INTERVAL: Duration = Duration::from_secs(2);
 pub const KEEP_ALIVE_TIMEOUT: Duration = Duration::from_secs(10);
 /// How many bytes may wait for the receiver of one stream.
 pub const STREAM_WINDOW: u32 = 1 << 20;
-/// How many bytes may wait for all receivers. Suspended ones must never fill it, because all calls share it.
+/// How many bytes may wait for all receivers. Suspended receivers must never fill this window, because all calls share it.
 pub const CONNECTION_WINDOW: u32 = 1 << 30;
 
 /// How many lines of standard error are kept.
@@ -46,12 +46,12 @@ const LAST_LINES: usize = 5;
 /// How long to wait for the end of standard error.
 const LAST_LINES_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// A running process that leads to an agent. It is killed when dropped.
+/// A running process that carries the connection to an agent, such as `ssh`. It is killed when dropped.
 #[derive(Debug)]
 pub struct HostProcess {
     child: tokio::sync::Mutex<Child>,
     last_lines: Arc<Mutex<VecDeque<String>>>,
-    /// Reads standard error, until its end was awaited.
+    /// The task that reads standard error; `None` once it was awaited.
     reader: tokio::sync::Mutex<Option<JoinHandle<()>>>,
 }
 
@@ -128,14 +128,13 @@ pub enum NoAgent {
     Ended,
     /// Nothing has come within [`START_TIMEOUT`].
     Silent,
-    /// This was written last, and [`AGENT_LINE`] has not followed in time.
+    /// The last output, after which [`AGENT_LINE`] has not come in time.
     Printed(String),
 }
 
-/// Waits until the agent is there, and connects to it.
+/// Waits until the agent has started, and connects to it.
 ///
-/// The connection begins with the first call, which has to follow soon: until then, the agent hears nothing, and would
-/// give up.
+/// The connection begins with the first call, which has to follow soon: until then, the agent receives nothing, and would time out.
 pub async fn connect(mut pipes: Pipes) -> Result<Channel, NoAgent> {
     wait_for_agent(&mut pipes).await?;
     let channel = Endpoint::from_static("http://agent")
@@ -171,7 +170,7 @@ async fn read_login(output: &mut (impl AsyncRead + Unpin), printed: &mut Vec<u8>
 /// The standard output and input of a process.
 pub type Pipes = Join<ChildStdout, ChildStdin>;
 
-/// Connects once: what has been lost on the way cannot be repeated.
+/// A connector that connects only once: data lost in the pipes cannot be sent again.
 struct Connector(Option<TokioIo<Pipes>>);
 
 impl Service<Uri> for Connector {
@@ -198,7 +197,7 @@ mod tests {
 
     use super::*;
 
-    /// Waits for an agent behind a login that takes so long, prints this, and then says nothing more.
+    /// Waits for an agent behind a login that takes `time`, prints `printed`, and then stays silent.
     async fn after_login(time: Duration, printed: &str) -> Result<(), NoAgent> {
         let (mut login, mut output) = duplex(1000);
         let log_in = async {

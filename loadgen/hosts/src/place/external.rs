@@ -14,7 +14,7 @@ use crate::yaml::{Location, Problem, Spanned};
 pub struct ExternalNodes {
     /// How a node is started again.
     pub restart: Restart,
-    /// Those in the file, if it names any.
+    /// The ports in the inventory file, if it names any.
     ports: Option<Vec<u16>>,
 }
 
@@ -23,11 +23,11 @@ pub struct ExternalNodes {
 pub enum Restart {
     /// With this command for a shell on its host.
     Command(String),
-    /// The file does not say.
+    /// The inventory file names no restart command.
     Unknown,
-    /// It comes back in a new network, as containers do, and its agent stays in the old one.
+    /// The node restarts in a new network namespace, as containers do, and its agent stays in the old one.
     InNewNetwork,
-    /// Not by its agent, which shares only its network, as in pods. Nor can the agent suspend it.
+    /// The agent can neither restart nor suspend the node, because they share only a network, as in pods.
     OutOfReach,
 }
 
@@ -42,7 +42,7 @@ impl Restart {
 }
 
 impl ExternalNodes {
-    /// `ports` are those in the file.
+    /// `ports` are the ports in the inventory file.
     pub(super) fn new(restart: Restart, ports: Option<&[Spanned<u16>]>) -> ExternalNodes {
         ExternalNodes {
             restart,
@@ -50,13 +50,13 @@ impl ExternalNodes {
         }
     }
 
-    /// The ports of each node. `usual` are those of the store, for a file that names none.
+    /// The ports of each node. `usual` are the store's default ports, for a file that names none.
     pub fn ports(&self, usual: &[u16]) -> Vec<u16> {
         self.ports.clone().unwrap_or_else(|| usual.to_vec())
     }
 }
 
-/// Reads the file that `token_file` names. `folder` is that of the file given with `--on`.
+/// Reads the file that `token_file` names. `folder` is the directory of the file given with `--on`.
 pub(super) fn read_login(
     file: &Spanned<String>,
     folder: &Path,
@@ -74,8 +74,7 @@ pub(super) fn read_login(
     })
 }
 
-/// Reads a field that is there. Without this, `running:` with nothing behind it would be like no such field, and start
-/// a new cluster.
+/// Deserializes a field that is present, even if it is null. Otherwise an empty `running:` would count as absent, and start a new cluster.
 pub(super) fn given<'de, T, D>(deserializer: D) -> Result<Option<T>, D::Error>
 where
     T: Deserialize<'de>,

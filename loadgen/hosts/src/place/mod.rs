@@ -25,7 +25,7 @@
 //! A place prepares hosts, and says how to start this program there as an agent. Everything else is the same
 //! everywhere, and no concern of a place: with `chaos`, an agent runs a node, and with `loadgen`, it sends load.
 //!
-//! [`connection`] is the way to an agent, and [`stdio`] its other end.
+//! [`connection`] is the caller's end of the connection to an agent, and [`stdio`] the agent's end.
 //!
 //! To add a place, write a file like `containers/mod.rs` with the fields in the file and a `PlaceKind`, declare it below,
 //! and add a line to `places!`.
@@ -56,19 +56,19 @@ pub use self::kubernetes::{parse_image, parse_label};
 pub use self::tls::NodeTls;
 use self::tls::Tls;
 
-/// Tells the user what takes long.
+/// A callback that reports slow steps to the user.
 pub type Tell<'a> = &'a (dyn Fn(String) + Send + Sync);
 
 /// This very program, which copies itself to the hosts, and how it is started there as an agent.
 #[derive(Debug, Clone, Copy)]
 pub struct AgentProgram {
-    /// Its name, such as `chaos`. The copies on hosts are called `chaos-CHECKSUM`.
+    /// The name of the program, such as `chaos`. The copies on hosts are called `chaos-CHECKSUM`.
     pub name: &'static str,
     /// The arguments of an agent: plain words, which mean the same to every shell.
     pub arguments: &'static [&'static str],
     /// Whether `--folder PATH` may follow, with the directory for its temporary files that the user has named.
     pub takes_folder: bool,
-    /// Follows if the place knows that the owner of what runs there allows tests of it.
+    /// The flag that is added if the place knows that the owner of what runs there allows tests of it.
     pub consent: Option<&'static str>,
 }
 
@@ -77,13 +77,13 @@ pub struct AgentProgram {
 pub struct HostPipe {
     /// The name of the host in messages.
     pub name: String,
-    /// Its standard input and output become the connection.
+    /// The command that starts the agent. Its standard input and output become the connection.
     pub command: Command,
-    /// The address at which the other hosts reach it, if the user says so.
+    /// The address at which the other hosts reach this one, if the user has given it.
     pub address: Option<IpAddr>,
 }
 
-/// Somewhere for agents to run. The fields are those in the file.
+/// A kind of place where agents run. The fields of an implementation are the keys in the inventory file.
 trait PlaceKind {
     /// Mistakes in the file that the types allow.
     fn problems(&self) -> Vec<Problem>;
@@ -111,11 +111,11 @@ trait PlaceKind {
     /// The file with which clients log in to external nodes.
     fn token_file(&self) -> Option<&Spanned<String>>;
 
-    /// What `prepare` and the agents would do for so many hosts. This starts no program.
+    /// What `prepare` and the agents would do for this number of hosts. This starts no program.
     fn preview(&self, hosts: usize) -> Preview;
 
-    /// Prepares so many hosts, or all if there are fewer. Dropping the future leaves nothing running. Later runs do
-    /// not repeat what they find done.
+    /// Prepares this number of hosts, or all if there are fewer. Dropping the future leaves nothing running. Later runs do not repeat what
+    /// they find done.
     async fn prepare(
         &self,
         program: AgentProgram,
@@ -320,7 +320,7 @@ impl Inventory {
         self.file.hosts()
     }
 
-    /// What using so many hosts would do. This starts no program, and connects to nothing.
+    /// What using this number of hosts would do. This starts no program, and connects to nothing.
     pub fn preview(&self, hosts: usize) -> Preview {
         let mut preview = self.file.preview(hosts);
         let port = self
@@ -335,8 +335,8 @@ impl Inventory {
         preview
     }
 
-    /// Prepares so many hosts for this program, or all if there are fewer. What takes long is announced with `tell`.
-    /// Dropping the future leaves nothing running.
+    /// Prepares this number of hosts for this program, or all if there are fewer. Slow steps are announced with `tell`. Dropping the future
+    /// leaves nothing running.
     pub async fn prepare(
         &self,
         program: AgentProgram,
@@ -373,7 +373,7 @@ pub enum PlaceError {
         /// All errors, in the order of the file.
         problems: Vec<Problem>,
     },
-    /// What is wanted is not possible there. The text says why, and what to do.
+    /// The place cannot do what is requested. The text says why, and what to do.
     #[error("{0}")]
     Refused(String),
     /// `ssh`, `kubectl` or the container engine cannot be started.
@@ -422,7 +422,7 @@ pub fn node_name(node: usize) -> String {
     format!("n{}", node + 1)
 }
 
-/// The common name of the containers or pods of a run, which no others have.
+/// A unique name prefix for the containers or pods of a run.
 fn new_group_name() -> String {
     format!("whitewater-{:08x}", crate::random() as u32)
 }

@@ -1,4 +1,4 @@
-//! The connection of an agent, as it sees it itself: its standard input and output.
+//! The agent's end of its connection: its standard input and output.
 
 use std::convert::Infallible;
 use std::fs::File;
@@ -55,7 +55,7 @@ impl Pipe {
     ) -> Poll<io::Result<usize>> {
         loop {
             let mut writable = ready!(self.0.poll_write_ready(context))?;
-            // An error means that it was not writable after all.
+            // An error means that the pipe was not writable after all.
             if let Ok(written) = writable.try_io(|pipe| write(pipe.get_ref())) {
                 return Poll::Ready(written);
             }
@@ -72,7 +72,7 @@ impl AsyncRead for Pipe {
         loop {
             let mut readable = ready!(self.0.poll_read_ready(context))?;
             let free = buffer.initialize_unfilled();
-            // An error means that it was not readable after all.
+            // An error means that the pipe was not readable after all.
             if let Ok(count) = readable.try_io(|pipe| pipe.get_ref().read(free)) {
                 buffer.advance(count?);
                 return Poll::Ready(Ok(()));
@@ -116,7 +116,7 @@ pub struct Connection<T> {
 }
 
 impl<T> Connection<T> {
-    /// Wraps a stream, which may be [`open`]'s.
+    /// Wraps a stream, such as the result of [`open`].
     pub fn new(stream: T) -> (Connection<T>, End) {
         let (open, closed) = oneshot::channel();
         let was_heard = Arc::new(AtomicBool::new(true));
@@ -133,7 +133,7 @@ impl<T> Connection<T> {
     }
 }
 
-/// The end of a connection.
+/// Signals that a connection is closed or lost.
 pub struct End {
     closed: oneshot::Receiver<Infallible>,
     was_heard: Arc<AtomicBool>,

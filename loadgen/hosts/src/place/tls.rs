@@ -10,7 +10,7 @@ use crate::security::client::{Security, SecurityFiles};
 use crate::security::wire::WireSecurityError;
 use crate::yaml::{Location, Problem, Spanned};
 
-/// What the file says about it: `tls`. Relative paths start at the directory of the file.
+/// The key `tls` of the inventory file. Relative paths start at the directory of the file.
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct Tls {
@@ -30,12 +30,12 @@ pub struct NodeTls {
 }
 
 impl Tls {
-    /// Where the file mentions it.
+    /// The location of the TLS settings in the inventory file.
     pub(super) fn location(&self) -> Option<Location> {
         self.ca.location()
     }
 
-    /// For [`Preview::steps`](super::Preview::steps).
+    /// The line about TLS for [`Preview::steps`](super::Preview::steps).
     pub(super) fn preview(&self) -> String {
         match &self.cert {
             Some(cert) => format!(
@@ -46,7 +46,7 @@ impl Tls {
         }
     }
 
-    /// Reads the certificates. `folder` is that of the file.
+    /// Reads the certificates. `folder` is the directory of the inventory file.
     pub(super) fn read(&self, folder: &Path) -> Result<NodeTls, Problem> {
         if let (Some(alone), None) | (None, Some(alone)) = (&self.cert, &self.key) {
             let problem = Problem::error(alone.location(), "`cert` and `key` need each other");

@@ -48,41 +48,41 @@ impl Reader {
 pub struct ProcessStat {
     /// `T` for a process that was stopped by a signal.
     pub state: char,
-    /// The PID of its parent.
+    /// The PID of the parent.
     pub parent: i32,
-    /// Its process group.
+    /// The process group ID.
     pub group: i32,
-    /// Its session.
+    /// The session ID.
     pub session: i32,
     #[doc(hidden)]
     pub major_faults: u64,
-    /// In nanoseconds, with a resolution of 10 ms.
+    /// User CPU time in nanoseconds, with a resolution of 10 ms.
     #[doc(hidden)]
     pub cpu_user: u64,
-    /// In nanoseconds, with a resolution of 10 ms.
+    /// System CPU time in nanoseconds, with a resolution of 10 ms.
     #[doc(hidden)]
     pub cpu_system: u64,
-    /// Major faults, user time and system time of the children that it has reaped.
+    /// Major faults, user time and system time of the children that the process has reaped.
     ended_children: [u64; 3],
     #[doc(hidden)]
     pub threads: u32,
-    /// In clock ticks since boot: process ids are used again.
+    /// The start time in clock ticks since boot. It tells apart processes that have had the same PID.
     pub started: u64,
 }
 
 impl ProcessStat {
-    /// `None` if there is no such process, or it is a zombie.
+    /// Reads the fields of a process; `None` if there is no such process, or it is a zombie.
     pub fn of(pid: i32) -> Option<ProcessStat> {
         ProcessStat::read(pid).filter(|stat| !stat.has_ended())
     }
 
-    /// Also of a zombie.
+    /// Like [`ProcessStat::of`], but also reads a zombie.
     pub fn read(pid: i32) -> Option<ProcessStat> {
         let mut reader = Reader::default();
         ProcessStat::parse(reader.read(format_args!("/proc/{pid}/stat")).ok()?)
     }
 
-    /// Whether it is a zombie.
+    /// Whether the process is a zombie.
     #[doc(hidden)]
     pub fn has_ended(&self) -> bool {
         matches!(self.state, 'Z' | 'X' | 'x')
@@ -118,7 +118,7 @@ impl ProcessStat {
         })
     }
 
-    /// Adds the usage of the children that it has reaped.
+    /// Adds the usage of the children that the process has reaped.
     fn with_ended_children(self) -> ProcessStat {
         let [major_faults, cpu_user, cpu_system] = self.ended_children;
         ProcessStat {
@@ -168,17 +168,17 @@ pub fn thread_cpu(reader: &mut Reader) -> Option<u64> {
 /// CPU times from `/proc/stat`, in nanoseconds over all cores.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct MachineStat {
-    /// All of it.
+    /// Time in all states.
     pub total: u64,
-    /// Includes `iowait`.
+    /// Idle time, including `iowait`.
     pub idle: u64,
-    /// Idle, while a disk was awaited.
+    /// Idle time while disk I/O was pending.
     pub iowait: u64,
-    /// Taken by the hypervisor.
+    /// Time taken by the hypervisor.
     pub steal: u64,
     /// Logical processors.
     pub cores: u32,
-    /// Since boot.
+    /// Context switches since boot.
     pub context_switches: Option<u64>,
 }
 

@@ -43,7 +43,7 @@ fn descendants(reader: &mut Reader, root: i32, limit: usize) -> Vec<(i32, Proces
             .take(limit - found.len())
         {
             let stat = reader.read(format_args!("/proc/{child}/stat"));
-            // It may have been reaped meanwhile.
+            // The child may have been reaped meanwhile.
             found.extend(stat.ok().and_then(ProcessStat::parse).map(|stat| (child, stat)));
         }
         let Some((next, _)) = found.get(visited) else {
@@ -53,7 +53,7 @@ fn descendants(reader: &mut Reader, root: i32, limit: usize) -> Vec<(i32, Proces
     }
 }
 
-/// The kernel lists the children of each thread.
+/// The children of a process, which the kernel lists per thread.
 fn listed_children(reader: &mut Reader, parent: i32) -> Vec<i32> {
     let mut children = Vec::new();
     let threads = fs::read_dir(format!("/proc/{parent}/task"));

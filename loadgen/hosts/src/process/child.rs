@@ -21,12 +21,12 @@ const POLL_INTERVAL: Duration = Duration::from_millis(5);
 pub struct Processes {
     /// The process that was started.
     pub root: Pid,
-    /// Whether its descendants belong to the node.
+    /// Whether the descendants of `root` belong to the node.
     pub is_tree: bool,
 }
 
 impl Processes {
-    /// Their PIDs, the root first.
+    /// The PIDs of the processes, the root first.
     pub fn pids(self) -> Vec<i32> {
         if self.is_tree {
             process_tree(self.root.as_raw())
@@ -35,7 +35,7 @@ impl Processes {
         }
     }
 
-    /// Sends a signal to all of them, and returns their PIDs, the root first. Except for SIGCONT, a tree is suspended before, so that
+    /// Sends a signal to all processes, and returns their PIDs, the root first. Except for SIGCONT, a tree is suspended before, so that
     /// none of its processes forks meanwhile.
     pub fn signal(self, signal: Signal) -> nix::Result<Vec<i32>> {
         if !self.is_tree {
@@ -46,13 +46,13 @@ impl Processes {
             _ => self.suspend_tree(),
         };
         for pid in pids.iter().filter(|_| signal != Signal::SIGSTOP) {
-            // It may have exited meanwhile.
+            // The process may have exited meanwhile.
             let _ = kill(Pid::from_raw(*pid), signal);
         }
         Ok(pids)
     }
 
-    /// Suspends all of them, until there are no new ones, and returns their PIDs.
+    /// Suspends all processes of the tree, until there are no new ones, and returns their PIDs.
     fn suspend_tree(self) -> Vec<i32> {
         let mut suspended = Vec::new();
         loop {
@@ -62,7 +62,7 @@ impl Processes {
                 return suspended;
             }
             for pid in pids {
-                // It may have exited meanwhile.
+                // The process may have exited meanwhile.
                 let _ = kill(Pid::from_raw(pid), Signal::SIGSTOP);
                 suspended.push(pid);
             }
@@ -88,10 +88,10 @@ pub enum ChildError {
     /// The kernel has refused the signal.
     #[error("cannot send {0}: {1}")]
     Signal(Signal, Errno),
-    /// The kernel does not report its exit.
+    /// The kernel does not report the exit of the child.
     #[error("cannot wait for its exit: {0}")]
     Wait(io::Error),
-    /// It has not exited within this time.
+    /// The child has not exited within this time.
     #[error("is still running after {0:?}")]
     StillRunning(Duration),
     /// The process with this PID was not suspended or resumed in time.
@@ -115,22 +115,22 @@ impl Child {
         })
     }
 
-    /// Its PID, also after it was reaped.
+    /// The PID of the child, also after it was reaped.
     pub fn pid(&self) -> Pid {
         self.processes.root
     }
 
-    /// Takes its standard input and output, if both are pipes.
+    /// Takes the child's standard input and output, if both are pipes.
     pub fn take_pipes(&mut self) -> Option<(ChildStdin, ChildStdout)> {
         self.child.stdin.take().zip(self.child.stdout.take())
     }
 
-    /// Reaps it if it has exited. Later calls return the same.
+    /// Reaps the child if it has exited. Later calls return the same status.
     pub fn try_wait(&mut self) -> Option<Exit> {
         self.child.try_wait().ok().flatten().map(Exit::from)
     }
 
-    /// Waits for its exit, and reaps it. This closes its standard input, unless that was taken.
+    /// Waits for the child to exit, and reaps it. This closes its standard input, unless that was taken.
     pub async fn wait(&mut self, limit: Duration) -> Result<Exit, ChildError> {
         match timeout(limit, self.child.wait()).await {
             Ok(status) => status.map(Exit::from).map_err(ChildError::Wait),
@@ -138,7 +138,7 @@ impl Child {
         }
     }
 
-    /// Sends SIGKILL to all its processes, and waits until they have released their files and ports.
+    /// Sends SIGKILL to all processes of the child, and waits until they have released their files and ports.
     pub async fn kill(&mut self) -> Result<Exit, ChildError> {
         let pids = self.signal(Signal::SIGKILL)?;
         // The root is reaped last, so that a caller who cancels this future does not keep a PID that is free again.
@@ -162,7 +162,7 @@ impl Child {
         self.wait(limit).await
     }
 
-    /// Sends SIGSTOP, and waits until the kernel reports all its processes as stopped. One that is traced is in the state `t`.
+    /// Sends SIGSTOP, and waits until the kernel reports all processes of the child as stopped. A traced process is in the state `t`.
     pub async fn pause(&self) -> Result<(), ChildError> {
         self.change_state(Signal::SIGSTOP, &['T', 't']).await
     }
@@ -172,13 +172,13 @@ impl Child {
         self.change_state(Signal::SIGSTOP, &['T', 't', 'Z', 'X']).await
     }
 
-    /// Sends SIGCONT, and waits until none of its processes is stopped. Accepts that one has exited.
+    /// Sends SIGCONT, and waits until no process of the child is stopped. Accepts that one has exited.
     pub async fn resume(&self) -> Result<(), ChildError> {
         self.change_state(Signal::SIGCONT, &['R', 'S', 'D', 'I', 't', 'Z', 'X'])
             .await
     }
 
-    /// Sends a signal, and waits until the kernel reports one of these states for all its processes.
+    /// Sends a signal, and waits until the kernel reports one of these states for all processes of the child.
     async fn change_state(&self, signal: Signal, states: &[char]) -> Result<(), ChildError> {
         self.signal(signal)?;
         let has_reacted = |pid: i32| ProcessStat::read(pid).is_some_and(|stat| states.contains(&stat.state));
@@ -200,7 +200,7 @@ impl Child {
 
 impl Drop for Child {
     fn drop(&mut self) {
-        // It may have been reaped.
+        // The child may have been reaped.
         let _ = self.signal(Signal::SIGKILL);
     }
 }

@@ -32,7 +32,7 @@ impl Exit {
         self.0.into_raw()
     }
 
-    /// Whether it exited with code 0.
+    /// Whether the process exited with code 0.
     pub fn is_success(self) -> bool {
         self.0.success()
     }
@@ -43,18 +43,18 @@ impl Exit {
         self.0.code() == Some(EXIT_ENVIRONMENT_ERROR)
     }
 
-    /// Whether a signal ended it. Java and shells then exit with a code that stands for the signal.
+    /// Whether a signal ended the process. Java and shells then exit with a code that stands for the signal.
     pub fn is_due_to(self, signal: Signal) -> bool {
         let signal = signal as i32;
         self.0.signal() == Some(signal) || self.0.code() == Some(EXIT_SIGNAL + signal)
     }
 
-    /// Its exit code, unless a signal ended it.
+    /// The exit code, unless a signal ended the process.
     pub fn code(self) -> Option<i32> {
         self.0.code()
     }
 
-    /// The signal that ended it, if any.
+    /// The signal that ended the process, if any.
     pub fn signal(self) -> Option<i32> {
         self.0.signal()
     }

@@ -16,7 +16,7 @@ use crate::proc::{ProcessStat, all_processes};
 
 /// Environment variable of every node and its child processes: the absolute path of the cluster's directory.
 pub const NODES_VARIABLE: &str = "WHITEWATER_NODES";
-/// In the directory of all nodes, as long as they may have left something.
+/// The file that lists the process groups. It stays in the cluster's directory as long as there may be orphans.
 const FILE: &str = "groups";
 /// Time for killed processes to disappear.
 const KILL_TIMEOUT: Duration = Duration::from_secs(5);
@@ -28,10 +28,10 @@ pub struct ProcessGroups(Vec<Group>);
 
 #[derive(Debug)]
 struct Group {
-    /// The PID of its leader.
+    /// The PID of the group leader.
     id: i32,
     session: i32,
-    /// When its leader was started.
+    /// The start time of the group leader, in clock ticks since boot.
     started: u64,
 }
 
@@ -55,10 +55,10 @@ impl ProcessGroups {
         let deadline = Instant::now() + KILL_TIMEOUT;
         let mut killed = Vec::new();
         loop {
-            // Again after each round: a process may have started another one before it was killed.
+            // Search again after each round: a process may have started another one before it was killed.
             let found = processes_of(nodes);
             for &pid in &found {
-                // It may have exited in the meantime.
+                // The process may have exited in the meantime.
                 let _ = kill(Pid::from_raw(pid), Signal::SIGKILL);
             }
             for &pid in &found {
@@ -70,7 +70,7 @@ impl ProcessGroups {
                 }
             }
             if found.is_empty() {
-                // Nothing is left that would have to be found.
+                // No process is left, so the list of groups is no longer needed.
                 let _ = fs::remove_file(nodes.join(FILE));
                 return Ok(killed);
             }
@@ -78,7 +78,7 @@ impl ProcessGroups {
         }
     }
 
-    /// Those that were recorded in this directory.
+    /// The groups that were recorded in this directory.
     fn of(nodes: &Path) -> ProcessGroups {
         let text = fs::read_to_string(nodes.join(FILE)).unwrap_or_default();
         let groups = text.lines().filter_map(|line| {
@@ -92,7 +92,7 @@ impl ProcessGroups {
         ProcessGroups(groups.collect())
     }
 
-    /// Whether a process belongs to one of them, and not to a later group with the same number.
+    /// Whether a process belongs to one of these groups, and not to a later group with the same ID.
     fn contain(&self, pid: i32) -> bool {
         let Some(stat) = ProcessStat::of(pid) else {
             return false;
@@ -145,7 +145,7 @@ mod tests {
             .spawn()
             .unwrap();
         ProcessGroups::add(nodes, node.id() as i32).unwrap();
-        // This closes its standard input.
+        // Waiting closes the standard input of the node.
         node.wait().unwrap();
     }
 

@@ -124,14 +124,14 @@ async fn supervise(args: &GroupArgs) -> io::Result<ExitCode> {
             return Ok(exit_code(end));
         }
     }
-    // A program may stop its own processes in an order of its own. What it leaves, as a shell does, gets the signal next.
+    // A program may stop its own processes in an order of its own. Orphans that it leaves, as a shell does, get the signal next.
     let (mut next, mut signalled) = (programs.concat(), Vec::new());
-    // A node of one process ends as that does.
+    // A node with a single process takes its exit code from that process.
     let only = next.first().copied().filter(|_| next.len() == 1);
     let mut code = ExitCode::SUCCESS;
     loop {
         for pid in next {
-            // An error means that it has just ended.
+            // An error means that the process has just ended.
             let _ = kill(pid, Signal::SIGTERM);
             signalled.push(pid);
         }
@@ -191,14 +191,14 @@ fn reap() -> UnboundedReceiver<WaitStatus> {
     ends
 }
 
-/// Also kills orphans, such as the PostgreSQL of a Patroni that has crashed, or was stopped during its start.
+/// Kills all descendants, including orphans, such as the PostgreSQL of a Patroni that has crashed, or was stopped during its start.
 fn kill_children() {
     for child in children() {
         let tree = Processes {
             root: child,
             is_tree: true,
         };
-        // An error means that it has just ended.
+        // An error means that the child has just ended.
         let _ = tree.signal(Signal::SIGKILL);
     }
     // A process that is still exiting would be taken for one that has outlived its node.

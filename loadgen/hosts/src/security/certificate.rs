@@ -68,7 +68,7 @@ impl<'a> Certificate<'a> {
         }
     }
 
-    /// Whether its common name is this one. `*` stands for the first label.
+    /// Whether the common name of the certificate matches `name`. `*` stands for the first label.
     pub(super) fn has_common_name(&self, name: &ServerName<'_>) -> bool {
         let wanted = name.to_str();
         let wildcard = match (name, wanted.split_once('.')) {
@@ -114,12 +114,12 @@ impl<'a> Certificate<'a> {
 struct Element<'a> {
     tag: u8,
     content: &'a [u8],
-    /// With tag and length.
+    /// The encoded element, with tag and length.
     whole: &'a [u8],
 }
 
 impl<'a> Element<'a> {
-    /// The one at the beginning.
+    /// Reads the first element of `der`.
     fn read(der: &'a [u8]) -> Option<Element<'a>> {
         let (start, length) = match *der.get(1)? {
             short @ ..=0x7f => (2, usize::from(short)),
@@ -149,12 +149,12 @@ impl<'a> Element<'a> {
         })
     }
 
-    /// Its first children.
+    /// The first `N` children of the element.
     fn first<const N: usize>(self) -> Option<[Element<'a>; N]> {
         Vec::from_iter(self.children().take(N)).try_into().ok()
     }
 
-    /// What follows the object identifier in a sequence that begins with this one.
+    /// The contents of the second element of a sequence, if the first is this object identifier.
     fn value_of(self, identifier: &[u8]) -> Option<&'a [u8]> {
         let [name, value] = self.first()?;
         (name.content == identifier).then_some(value.content)

@@ -34,7 +34,7 @@ pub struct Sources {
     /// What is verified of the nodes' certificates, if not everything.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub verify: Option<Verify>,
-    /// Who logs in.
+    /// The user name for the login.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub user: Option<String>,
     /// The password or token, if there is no file with it.
@@ -113,8 +113,7 @@ impl Security {
         self
     }
 
-    /// For connections that are not made by a `Client`. The token is missing, because its form depends on
-    /// the store.
+    /// The settings for connections that are not made by a `Client`. The token is missing, because its form depends on the store.
     pub fn without_token(&self) -> &wire::Security {
         &self.wire
     }
@@ -148,7 +147,7 @@ mod tests {
 
     use super::*;
 
-    /// `openssl x509 … > ca.pem` writes UTF-16 there.
+    /// `openssl x509 … > ca.pem` writes UTF-16 in PowerShell.
     #[test]
     fn files_may_come_from_powershell() {
         let folder = tempfile::tempdir().unwrap();

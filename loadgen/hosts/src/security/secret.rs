@@ -12,7 +12,7 @@ pub use edges::secrets::MASK;
 pub struct Secret(String);
 
 impl Secret {
-    /// Hides a text.
+    /// Wraps a password or a token.
     pub fn new(text: impl Into<String>) -> Secret {
         Secret(text.into())
     }

@@ -1,4 +1,4 @@
-//! What a client logs in with, and how it gets a new one.
+//! The token that a client logs in with, and its renewal.
 
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -12,13 +12,13 @@ use super::wire::WireSecurityError;
 #[derive(Debug)]
 pub struct Token {
     user: Option<String>,
-    /// A regular file. A pipe can be read only once.
+    /// The file to read again, if it is a regular one. A pipe can be read only once.
     file: Option<PathBuf>,
     last: Mutex<Secret>,
 }
 
 impl Token {
-    /// That of a file. With a `user`, the file holds the password, which may follow the name of this user and a colon.
+    /// Reads a token from a file. With a `user`, the file holds the password, which may follow the name of this user and a colon.
     pub(super) fn read(file: &Path, user: Option<&str>) -> Result<Token, WireSecurityError> {
         Ok(Token {
             last: Mutex::new(read(file, user)?),
@@ -27,7 +27,7 @@ impl Token {
         })
     }
 
-    /// One that never changes.
+    /// A token that never changes.
     pub(super) fn given(user: Option<&str>, password: &str) -> Token {
         let text = match user {
             None if !password.contains(':') => password.to_owned(),
@@ -40,7 +40,7 @@ impl Token {
         }
     }
 
-    /// Reads its file again. While that is missing or empty, as in the middle of a rotation, the last token counts.
+    /// The current token, read from its file again. While the file is missing or empty, as during a rotation, the last token is used.
     pub fn current(&self) -> Secret {
         let mut last = self.last.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some(file) = &self.file
@@ -52,14 +52,14 @@ impl Token {
     }
 }
 
-/// What the connections to one node share to replace a token that has ended.
+/// The state that the connections to one node share to renew an expired token.
 #[derive(Debug)]
 pub struct Renewal {
-    /// What the user has given.
+    /// The credential that the user has given.
     pub token: Arc<Token>,
-    /// What the node has issued for that, until it refuses it.
+    /// The token that the node has issued for the credential, until the node refuses it.
     pub issued: Mutex<Option<Secret>>,
-    /// Held during a login, so that one serves all connections.
+    /// Held during a login, so that one login serves all connections.
     pub logging_in: tokio::sync::Mutex<()>,
 }
 

@@ -1,7 +1,8 @@
 //! Which certificates of servers a client accepts.
 //!
 //! The authorities of the system count by the rules of the Web PKI. A file that the user names counts as it does for OpenSSL, and so for
-//! the stores' own tools: a certificate may itself be in the file, may have version 1, and without alternative names its common name counts.
+//! the stores' own tools: a certificate may itself be in the file, may have version 1, and without alternative names its common name
+//! counts.
 
 use std::path::{Path, PathBuf};
 
@@ -23,10 +24,10 @@ pub const SYSTEM: &str = "system";
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Verify {
-    /// Its authority, and that it names the host.
+    /// The issuing authority and the host name.
     #[default]
     Full,
-    /// Only its authority.
+    /// Only the issuing authority.
     Authority,
     /// Nothing: the connection is encrypted, but anybody may be at its other end.
     Nothing,
@@ -53,7 +54,7 @@ impl Verifier {
         Ok(Verifier::new(verify, roots, own))
     }
 
-    /// In the authorities that OpenSSL would find.
+    /// A verifier that trusts the authorities that OpenSSL would find.
     pub(super) fn with_system_roots(verify: Verify) -> Result<Verifier, Error> {
         let mut roots = RootCertStore::empty();
         if verify != Verify::Nothing {
@@ -98,7 +99,7 @@ impl Verifier {
         let parsed = ParsedCertificate::try_from(der)?;
         let all = self.algorithms.all;
         match verify_server_cert_signed_by_trust_anchor(&parsed, &self.roots, intermediates, now, all) {
-            // That it calls itself an authority is not what the user has to mend.
+            // `rustls` objects that the certificate is marked as a CA, but what the user has to fix is the unknown issuer.
             Err(Error::InvalidCertificate(CertificateError::Other(_))) if shown.is_self_issued() => {
                 Err(CertificateError::UnknownIssuer.into())
             }

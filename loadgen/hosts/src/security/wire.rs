@@ -28,7 +28,7 @@ pub struct Security {
     /// A metadata field sent with every call.
     #[doc(hidden)]
     pub credential: Option<(&'static str, Secret)>,
-    /// Where later values of that field come from.
+    /// Where later values of `credential` come from.
     #[doc(hidden)]
     pub renewal: Option<Arc<Renewal>>,
     /// By address, the names of servers that are reached at other addresses than their own.
@@ -118,7 +118,7 @@ impl Security {
         Ok(self)
     }
 
-    /// The same for another protocol than gRPC. Some servers refuse clients that announce HTTP/2.
+    /// Turns ALPN off, for protocols other than gRPC. Some servers refuse clients that announce HTTP/2.
     #[doc(hidden)]
     pub fn without_http2(mut self) -> Security {
         if let Some(tls) = &mut self.tls {
@@ -134,7 +134,7 @@ impl Security {
         self
     }
 
-    /// What encrypts a connection to `address` that speaks HTTP/1, and the name for which the certificate there has to be
+    /// The TLS configuration for a connection to `address` that speaks HTTP/1, and the name for which the certificate there has to be
     /// valid. `None` without TLS.
     pub fn for_http1(&self, address: &str) -> io::Result<Option<(Arc<ClientConfig>, ServerName<'static>)>> {
         match self.clone().without_http2().tls {

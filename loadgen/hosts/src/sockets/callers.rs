@@ -19,7 +19,7 @@ pub struct Callers {
 }
 
 impl Callers {
-    /// Those of [`Callers::restrict`].
+    /// Admits only the callers that [`Callers::restrict`] describes.
     pub fn restricted() -> Callers {
         let callers = Callers::default();
         callers.restrict();
@@ -45,7 +45,7 @@ impl Callers {
     }
 }
 
-/// Whether the caller has asked for another address than that of the listener.
+/// Whether the caller has asked for another address than the listener's.
 fn is_redirected(caller: &TcpStream) -> bool {
     let (Ok(asked), Ok(here)) = (getsockopt(caller, sockopt::OriginalDst), caller.local_addr()) else {
         return false;
@@ -60,7 +60,7 @@ fn user_of(caller: &TcpStream) -> Option<u32> {
     else {
         return None;
     };
-    // The kernel reports a socket that no process has any more as one of root.
+    // The kernel reports root as the owner of an orphaned socket.
     let socket = find(from, to).filter(|socket| socket.inode != 0)?;
     Some(socket.user)
 }
@@ -73,7 +73,7 @@ fn own_user() -> Option<u32> {
     }
     let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0));
     let Ok(Ok(SocketAddr::V4(here))) = listener.as_ref().map(TcpListener::local_addr) else {
-        // There may be no free file descriptor. No user has this number, and the next caller tries again.
+        // There may be no free file descriptor. No user has this UID, and the next caller tries again.
         return Some(u32::MAX);
     };
     *OWN.get_or_init(|| {
@@ -95,7 +95,7 @@ mod tests {
 
     use super::*;
 
-    /// The end that has called, and the one that was accepted.
+    /// The connecting and the accepted socket of a new connection.
     async fn connection() -> (TcpStream, TcpStream) {
         let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
         let caller = TcpStream::connect(listener.local_addr().unwrap()).await.unwrap();
@@ -111,7 +111,7 @@ mod tests {
         assert!(Callers::restricted().admit(&accepted));
     }
 
-    /// It may have sent a whole request before.
+    /// Such a caller may have sent a whole request before it closed the socket.
     #[tokio::test]
     async fn a_caller_that_has_closed_its_socket_is_not_taken_for_root() {
         let (caller, accepted) = connection().await;

@@ -14,7 +14,7 @@ pub enum SocketKind {
     Tcp6,
     /// UDP over IPv4.
     Udp,
-    /// Questions about other sockets, see [`Listeners`](super::Listeners).
+    /// `sock_diag` queries about other sockets, see [`Listeners`](super::Listeners).
     Diagnosis,
     /// Copies of all TCP segments.
     RawTcp,
@@ -23,7 +23,7 @@ pub enum SocketKind {
 }
 
 impl SocketKind {
-    /// In the order of their numbers in requests.
+    /// All kinds, in the order of their numbers in requests to a keeper.
     pub(crate) const ALL: [SocketKind; 6] = [
         SocketKind::Tcp,
         SocketKind::Tcp6,

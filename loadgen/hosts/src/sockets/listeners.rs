@@ -10,9 +10,9 @@ use super::{Socket, open_sockets};
 /// A TCP socket that listens, or a UDP socket that is bound and not connected.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Listener {
-    /// Its own address.
+    /// The local address.
     pub address: SocketAddr,
-    /// Whether it is one of UDP.
+    /// Whether the socket is a UDP socket.
     pub is_udp: bool,
 }
 

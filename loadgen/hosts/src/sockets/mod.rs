@@ -25,16 +25,16 @@ pub use listeners::{Listener, listeners};
 pub use ports::{is_local, is_proxy, listening_process};
 pub use table::{Socket, open_sockets, tcp_sockets};
 
-/// The other end of a socket that listens.
+/// The remote address of a listening socket.
 const ANY_REMOTE: SocketAddrV4 = SocketAddrV4::new(Ipv4Addr::UNSPECIFIED, 0);
 
 /// What the kernel says about a socket.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 struct FoundSocket {
-    /// 0 if no process has it open.
+    /// The inode; 0 if no process has the socket open.
     inode: u64,
     user: u32,
-    /// Only for a connection.
+    /// The length of the send queue; meaningful only for a connection.
     unacknowledged_bytes: u32,
 }
 
@@ -83,7 +83,7 @@ const INODE_OFFSET: usize = NLMSGHDR_BYTES + 68;
 pub struct Listeners(Mutex<File>);
 
 impl Listeners {
-    /// For the namespace of this [`SocketKind::Diagnosis`].
+    /// Queries the namespace of `socket`, which is a [`SocketKind::Diagnosis`].
     pub fn new(socket: OwnedFd) -> Listeners {
         Listeners(Mutex::new(socket.into()))
     }
@@ -115,7 +115,7 @@ fn find_by_netlink(local: SocketAddrV4, remote: SocketAddrV4) -> io::Result<Foun
     )
 }
 
-/// The kernel has replied when the request is written.
+/// Looks up one socket. The read need not wait: the kernel has replied by the time the write returns.
 fn query(mut channel: &File, local: SocketAddr, remote: SocketAddr) -> io::Result<FoundSocket> {
     channel.write_all(&request(local, remote))?;
     let mut reply = [0; 512];

@@ -8,7 +8,7 @@ use std::net::{IpAddr, SocketAddr, UdpSocket};
 use super::{Socket, open_sockets, tcp_sockets};
 use crate::proc::all_processes;
 
-/// Proxies that listen in place of a store. Their CPU usage is not that of the store.
+/// Proxies that listen in place of a store. Their CPU usage is not the store's.
 const PROXIES: [&str; 6] = [
     "docker-proxy",
     // The kernel truncates names to 15 bytes.

@@ -18,13 +18,13 @@ const SYSTEM: ExplicitSystemInfo = ExplicitSystemInfo {
 /// A line of `/proc/net/tcp` or `/proc/net/tcp6`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Socket {
-    /// Its own address.
+    /// The local address.
     pub local: SocketAddr,
     /// The address of the other end.
     pub remote: SocketAddr,
-    /// Its state, such as [`Socket::LISTENING`].
+    /// The TCP state, such as [`Socket::LISTENING`].
     pub state: u8,
-    /// Its number: see [`open_sockets`].
+    /// The inode of the socket: see [`open_sockets`].
     pub inode: u64,
 }
 
@@ -34,7 +34,7 @@ impl Socket {
     /// The state of a socket that accepts connections.
     pub const LISTENING: u8 = 0x0a;
 
-    /// `None` for the head of the table.
+    /// Parses a line of the table; `None` for its header.
     pub fn parse(line: &str) -> Option<Socket> {
         parse_entry(line).as_ref().map(Socket::of)
     }
@@ -77,7 +77,7 @@ pub(super) fn entries(table: &'static str) -> impl Iterator<Item = TcpNetEntry> 
 }
 
 fn parse_entry(line: &str) -> Option<TcpNetEntry> {
-    // The parser skips the head of a table.
+    // The parser skips the header of a table.
     let table = Read::chain(&b"\n"[..], line.as_bytes());
     TcpNetEntries::from_buf_read(table, &SYSTEM).ok()?.0.pop()
 }

@@ -18,7 +18,7 @@ pub struct Location {
 }
 
 impl Location {
-    /// Of a value that a command line has put in the place of the file's.
+    /// The location of a value that the command line has overridden.
     pub(crate) const COMMAND_LINE: Location = Location {
         line: 0,
         column: 0,
@@ -56,7 +56,7 @@ impl<T> Spanned<T> {
         }
     }
 
-    /// Its location; `None` for a default.
+    /// The location of the value; `None` for a default.
     pub fn location(&self) -> Option<Location> {
         self.location
     }

@@ -8,15 +8,15 @@ use super::Location;
 pub const PROBLEMS_SHOWN_MAX: usize = 20;
 /// The most characters of a line that are shown.
 const LINE_CHARS_MAX: usize = 160;
-/// Our own sentences are shorter.
+/// The most characters of a message, hint or note that are shown. Only a long quoted value exceeds this.
 const SENTENCE_CHARS_MAX: usize = 600;
 
 /// An error or a warning about a file.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Problem {
-    /// Whether it is an error or a warning.
+    /// Whether the problem is an error or a warning.
     pub severity: Severity,
-    /// Its location; `None` if it concerns something missing from the file.
+    /// The location of the problem; `None` if it concerns something missing from the file.
     pub place: Option<Location>,
     /// What is wrong, as a lower-case fragment.
     pub message: String,
@@ -80,7 +80,7 @@ impl Problem {
         format!("{severity}[scenario]: {}", self.describe(file, source))
     }
 
-    /// The same without the severity in front.
+    /// Like [`Problem::render`], but without the severity in front.
     #[doc(hidden)]
     pub fn describe(&self, file: &str, source: &str) -> String {
         let mut text = format!("{}\n", shortened(&self.message));

@@ -17,7 +17,7 @@ const LIST: &str = "a list";
 const PAIRS: &str = "`field: value` pairs";
 const NOTHING: &str = "no value";
 
-/// `None` if the error is about something else.
+/// The problem for a value of the wrong shape; `None` if the error is about something else.
 pub(super) fn wrong_shape(
     error: &YamlError,
     location: Option<Location>,
@@ -145,7 +145,7 @@ fn list(value: Option<&Value>) -> Advice {
 
 /// Asks the type of a field what it allows.
 struct Probe<'a> {
-    /// `None` if the field is not known.
+    /// The path to the field; `None` if the field is not known.
     path: Option<&'a [Step]>,
     error_of: ErrorOf<'a>,
 }
@@ -160,7 +160,7 @@ impl Probe<'_> {
         (self.error_of)(&document)
     }
 
-    /// The note that lists the words or the fields, if this value is refused for its unknown one.
+    /// The note that lists the allowed words or fields, if `value` is refused because it contains [`UNKNOWN`].
     fn allowed(&self, value: String) -> Option<String> {
         match *self.error_with(value)? {
             YamlError::SerdeUnknownField {
@@ -229,7 +229,7 @@ impl Probe<'_> {
 
 /// A value in a file.
 struct Value {
-    /// From the top of the file.
+    /// The path from the top of the file.
     path: Vec<Step>,
     found: Found,
     start: Position,
@@ -240,7 +240,7 @@ type Position = (usize, usize);
 
 enum Step {
     Field(String),
-    /// Of a list.
+    /// An entry of a list.
     Entry,
 }
 
@@ -255,17 +255,17 @@ enum Found {
 /// A collection that has begun.
 enum Open {
     List,
-    /// With the key whose value comes next.
+    /// A map, with the key whose value comes next.
     Pairs(Option<String>),
 }
 
 impl Value {
-    /// The outermost one that begins at this location.
+    /// The outermost value that begins at this location.
     fn at(location: Location, text: &str) -> Option<Value> {
         Value::find(text, |start, _| start == (location.line, location.column))
     }
 
-    /// The first one that `is_meant`, by its start and that of whatever follows.
+    /// The first value that `is_meant` accepts, given its start and the start of whatever follows it.
     fn find(text: &str, is_meant: impl Fn(Position, Position) -> bool) -> Option<Value> {
         let mut open: Vec<Open> = Vec::new();
         let mut events = Parser::new_from_str(text)
@@ -290,7 +290,7 @@ impl Value {
                 _ => continue,
             };
             if let Some(Open::Pairs(key @ None)) = open.last_mut() {
-                // After any other key, the path is not known.
+                // After a key that is not a text, the path is not known.
                 let Found::Text(name) = found else { return None };
                 *key = Some(name);
                 continue;
@@ -333,7 +333,7 @@ impl Value {
         }
     }
 
-    /// Where it stands, to follow [`Value::shown`].
+    /// A phrase that says where the value is, to follow [`Value::shown`].
     fn field(&self) -> String {
         match &self.path[..] {
             [] => " as the whole file".to_owned(),

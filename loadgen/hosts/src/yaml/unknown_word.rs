@@ -1,11 +1,12 @@
-//! A field or a word that is not allowed: the one that it stands for, be it mistyped or from another tool.
+//! Suggests a replacement for an unknown field or word, which may be mistyped or from another tool.
 //!
-//! A guess with another meaning is worse than none, so words that merely look alike, such as `packet-loss` and `power-loss`, are none.
+//! A guess with another meaning is worse than none, so words that merely look alike, such as `packet-loss` and `power-loss`, are not
+//! suggested.
 
 use super::{Location, Problem, nearest};
 
-/// Our word, and those of Chaos Mesh, Chaos Toolkit, Toxiproxy, Pumba, Jepsen, Kubernetes, Ansible and load generators for the same. A
-/// line applies where our word is allowed, and the first one that does counts.
+/// Our word, and its synonyms in Chaos Mesh, Chaos Toolkit, Toxiproxy, Pumba, Jepsen, Kubernetes, Ansible and load generators. A line
+/// applies where our word is allowed, and the first one that does counts.
 const SYNONYMS: &[(&str, &str)] = &[
     ("about", "description desc summary title comment doc"),
     (
@@ -120,7 +121,7 @@ const UNSUPPORTED: &[(&str, &str, &str)] = &[
     ),
 ];
 
-/// Shorter common beginnings, such as that of `timeout` and `times`, say nothing.
+/// The shortest common prefix that makes two words alike. A shorter one, as in `timeout` and `times`, says nothing.
 const STEM_LETTERS_MIN: usize = 5;
 
 /// The error for `found`, with the words that are allowed instead.
@@ -152,15 +153,15 @@ pub(super) fn unknown_word(
     }
 }
 
-/// The same for `packetLoss`, `packet_loss` and `packet-loss`.
+/// A word in lower case and without separators: the same for `packetLoss`, `packet_loss` and `packet-loss`.
 fn normalized(word: &str) -> String {
     word.to_lowercase().replace(['-', '_', ' '], "")
 }
 
-/// Whether `found` is `ours` with a slip, with another ending, or with more or fewer parts.
+/// Whether `found` is `ours` with a typo, with another ending, or with more or fewer parts.
 fn may_mean(found: &str, ours: &str) -> bool {
     let (one, other) = (normalized(found), normalized(ours));
-    // The distance takes time for each pair of letters.
+    // Skip long words: the edit distance takes quadratic time.
     if one.len() > 4 * other.len() + 16 {
         return false;
     }

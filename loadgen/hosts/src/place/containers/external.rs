@@ -1,7 +1,7 @@
 //! The containers of an external cluster.
 //!
-//! The agent of such a container runs on this machine, but in the network of the container. There it finds the ports of the
-//! store, and everything else is that of this machine: the process of the store, `nft`, and a shell.
+//! The agent of such a container runs on this machine, but in the network namespace of the container. There it finds the ports of the
+//! store, and shares everything else with this machine: the process of the store, `nft`, and a shell.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -14,16 +14,16 @@ use crate::place::{AgentProgram, HostPipe, PlaceError};
 use crate::process::own_uid;
 use crate::yaml::{Problem, Spanned};
 
-/// What the container engine prints about a container: its state, the id of its first process, and the label with which its
-/// owner allows tests. Its own id is in a second line.
+/// What the container engine prints about a container: its state, the PID of its first process, and the label with which its owner allows
+/// tests. The container ID is in a second line.
 const FORMAT: &str =
     r#"{{.State.Status}} {{.State.Pid}} {{index .Config.Labels "whitewater"}}{{println}}{{.ID}}"#;
-/// The value of that label.
+/// The value of the label `whitewater` that allows tests.
 const CONSENT: &str = "allowed";
 /// The state of a container in which something can be tested.
 const RUNNING: &str = "running";
 
-/// Mistakes in the names.
+/// Mistakes in the names of the containers.
 pub(super) fn problems(containers: &Spanned<Vec<Spanned<String>>>) -> Vec<Problem> {
     let mut problems = Vec::new();
     if containers.is_empty() {
@@ -73,7 +73,7 @@ pub(super) async fn join(
     }
 }
 
-/// The id of the first process in a container that runs, and whose owner allows tests.
+/// The PID of the first process in a container that runs, and whose owner allows tests.
 async fn find(engine: &str, container: &str) -> Result<String, PlaceError> {
     let error = |reason: String, advice: String| PlaceError::Host {
         host: container.to_owned(),
@@ -116,7 +116,7 @@ async fn find(engine: &str, container: &str) -> Result<String, PlaceError> {
     Ok(process.to_owned())
 }
 
-/// Whether the process that has this id here belongs to the container. If the engine runs elsewhere, it is any other one.
+/// Whether the local process with this PID belongs to the container. With a remote engine, the PID names an unrelated process.
 fn is_in_container(process: &str, container_id: &str) -> bool {
     ["cgroup", "mountinfo"].iter().any(|file| {
         let text = std::fs::read(format!("/proc/{process}/{file}"));
@@ -124,7 +124,7 @@ fn is_in_container(process: &str, container_id: &str) -> bool {
     })
 }
 
-/// Runs the program in this file on this machine, in the network of a process.
+/// The command that runs `file` as an agent on this machine, in the network namespace of a process.
 fn agent(process: &str, file: &Path, program: AgentProgram) -> Command {
     let mut command = Command::new("nsenter");
     command
@@ -132,7 +132,7 @@ fn agent(process: &str, file: &Path, program: AgentProgram) -> Command {
         .arg(file)
         .args(program.arguments)
         .args(program.consent)
-        // After a login by `ssh`, it has an address of this machine, which the agent would take for its own.
+        // After a login by `ssh`, this variable has an address of this machine, which the agent would take for its own.
         .env_remove("SSH_CONNECTION");
     command
 }

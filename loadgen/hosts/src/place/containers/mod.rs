@@ -1,7 +1,7 @@
 //! Containers on this machine, one for each agent: new ones, or those of an external cluster (`running`).
 //!
-//! New ones need a network on which they reach each other. Podman has one by default only for root; others create
-//! one with `podman network create lab`, and add `options: [--network, lab]`.
+//! New containers need a network on which they reach each other. Podman has one by default only for root; other users create one with
+//! `podman network create lab`, and add `options: [--network, lab]`.
 
 mod external;
 
@@ -22,8 +22,8 @@ use super::{
 use crate::process::find_program;
 use crate::yaml::{Problem, Spanned};
 
-/// Creates a container, copies a file into it, runs it, and removes it. The subshell goes on to its end even if the shell is killed.
-/// The arguments are the engine, the exit code for its errors, the container, the file, its path there, and those of `create`.
+/// Creates a container, copies a file into it, runs it, and removes it. The subshell goes on to its end even if the shell is killed. The
+/// arguments are the engine, the exit code for its errors, the container, the file, its path there, and the arguments of `create`.
 const RUN_WITH_COPY: &str = r#"engine=$1 failed=$2 container=$3 file=$4 copy=$5; shift 5
 (
     if { "$engine" create "$@" && "$engine" cp "$file" "$container:$copy"; } </dev/null >/dev/null
@@ -34,25 +34,25 @@ const RUN_WITH_COPY: &str = r#"engine=$1 failed=$2 container=$3 file=$4 copy=$5;
     exit "$code"
 )
 exit $?"#;
-/// Holds the copy. A volume can be written even if the container is read-only.
+/// The volume for the copy of this program. A volume can be written even if the container is read-only.
 const VOLUME: &str = "/.whitewater";
 
 /// See [`InventoryFile::Containers`](super::InventoryFile::Containers).
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct Containers {
-    /// For new containers; empty for an external cluster. For nodes, it has to contain the store, unless that is `raft`.
+    /// The image of new containers; empty for an external cluster. For nodes, it has to contain the store, unless that is `raft`.
     #[serde(default)]
     image: Spanned<String>,
     /// The containers of an external cluster.
     running: Option<Spanned<Vec<Spanned<String>>>>,
-    /// The ports of each of these nodes, if they are not the usual ones of the store.
+    /// The ports of each external node, if they differ from the store's defaults.
     ports: Option<Spanned<Vec<Spanned<u16>>>>,
-    /// Given if their clients need TLS.
+    /// The TLS settings, if the external nodes demand TLS.
     tls: Option<Tls>,
-    /// Given if their clients have to log in: a file with a token, a password or `user:password`.
+    /// A file with a token, a password or `user:password`, if the external nodes demand a login.
     token_file: Option<Spanned<String>>,
-    /// By default, the first that is installed.
+    /// The container engine; by default, the first that is installed.
     engine: Option<ContainerEngine>,
     /// Arguments for `podman run` or `docker run`.
     #[serde(default)]
@@ -191,7 +191,7 @@ impl Containers {
         self.engine.unwrap_or_else(ContainerEngine::installed)
     }
 
-    /// Fetches the image, and finds out how the program runs in it.
+    /// Pulls the image, and finds out whether this program can be mounted or has to be copied.
     async fn test(
         &self,
         file: &Path,
@@ -282,7 +282,7 @@ impl ContainerEngine {
         }
     }
 
-    /// The first that is installed. Without any, the start of the first one says so.
+    /// The first engine that is installed. Without any it is Podman, whose failed start then reports the problem.
     fn installed() -> ContainerEngine {
         let path = std::env::var_os("PATH");
         let mut engines = [ContainerEngine::Podman, ContainerEngine::Docker].into_iter();
@@ -324,7 +324,7 @@ mod tests {
     async fn a_container_with_a_copy_is_removed_whatever_fails() {
         let folder = tempfile::tempdir().unwrap();
         let engine = "#!/bin/sh\necho \"$1\" >>\"$0.log\"\n[ \"$1\" != \"$FAILS\" ]\n";
-        // Not written by this process, whose children could keep it open.
+        // The script is not written by this process, whose children could keep it open.
         let mut write = Command::new("sh");
         write.args(["-c", r#"printf %s "$0" >docker && chmod +x docker"#, engine]);
         assert!(write.current_dir(&folder).status().await.unwrap().success());

@@ -1,8 +1,8 @@
 //! The pods of an external cluster.
 //!
-//! Each agent gets a container of its own in such a pod, an ephemeral one. It shares the network of the pod, so the agent finds the ports of
-//! the store there, but not its process. Signals would not help: a store is usually the first process of its container, and that one ignores
-//! them if they come from within. So the agent stays when the store is started again.
+//! Each agent gets its own ephemeral container in such a pod. It shares the network of the pod, so the agent finds the ports of the store
+//! there, but not its process. Signals would not help: a store is usually PID 1 of its container, which ignores signals from within. So the
+//! agent stays when the store is started again.
 
 use serde_json::Value;
 use tokio::process::Command;
@@ -22,13 +22,13 @@ const NEEDED: &str = "this needs `kubectl` 1.31 or later, the right to patch `po
 /// Pods whose owner allows tests of what runs there.
 #[derive(Debug)]
 pub(super) struct RunningPods {
-    /// Selects them, as an argument.
+    /// The `--selector` argument for the pods.
     selector: String,
-    /// In alphabetical order.
+    /// The names of the pods, in alphabetical order.
     names: Vec<String>,
 }
 
-/// What is wrong with labels that are to select pods. Without any, they would select all.
+/// The problem with an empty label selector, which would select all pods.
 pub(super) fn problem(labels: &Spanned<String>) -> Option<Problem> {
     let is_empty = labels.trim().is_empty();
     is_empty.then(|| {
@@ -38,7 +38,7 @@ pub(super) fn problem(labels: &Spanned<String>) -> Option<Problem> {
 }
 
 impl Kubernetes {
-    /// The pods with these labels. An error unless there are so many, all of them run, and their owner allows tests.
+    /// The pods with these labels. An error unless there are exactly `nodes`, all of them run, and their owner allows tests.
     pub(super) async fn find_running(&self, labels: &str, nodes: usize) -> Result<RunningPods, PlaceError> {
         let selector = format!("--selector={labels}");
         let listed = self.list(&selector).await?;
@@ -111,7 +111,7 @@ impl Kubernetes {
         Ok(pods)
     }
 
-    /// Adds a container to a pod, with what is on standard input.
+    /// The command that adds an ephemeral container to a pod. It reads a custom profile from standard input.
     fn debug(&self, pod: &str, container: &str) -> Command {
         self.kubectl(&[
             "debug",
@@ -129,7 +129,7 @@ impl Kubernetes {
     }
 }
 
-/// One that is being deleted runs a little longer.
+/// Whether a pod runs and is not being deleted. A deleted pod stays in the phase `Running` for a while.
 fn is_running(pod: &Value) -> bool {
     pod["status"]["phase"] == "Running" && pod["metadata"]["deletionTimestamp"].is_null()
 }
@@ -159,7 +159,7 @@ mod tests {
         let running = place.running().unwrap();
         assert_eq!(running.restart, Restart::OutOfReach);
         assert_eq!(running.ports(&[2379, 2380]), [2379, 2380]);
-        // Only the cluster knows.
+        // Only the cluster knows the number of pods.
         assert_eq!(place.hosts(), None);
         let with_ports = FILE.replace(" }", ", ports: [12379, 12380] }");
         let running = Inventory::parse("staging.yaml", &with_ports).unwrap().running();
@@ -171,7 +171,7 @@ mod tests {
         for (fields, expected) in [
             ("running: ''", "no labels"),
             ("running: ' '", "no labels"),
-            // It must not start new pods instead.
+            // A null value must not start new pods instead.
             ("running: null", "found no value for `running`, expected a text"),
             (
                 "running: app=etcd, user: 101",

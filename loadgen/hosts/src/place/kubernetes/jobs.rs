@@ -24,7 +24,7 @@ impl Kubernetes {
             .collect();
         let manifest = manifest(&group, &jobs, &self.template(&group));
         let selector = format!("--selector={}={group}", pod::GROUP_LABEL);
-        // The cluster deletes their pods.
+        // The cluster deletes the pods of the Jobs.
         let delete = self.kubectl(&["delete", "jobs", &selector, "--wait=false", REQUEST_TIMEOUT]);
         let pods = Pods::new(Vec::new(), selector, pod::CONTAINER.to_owned(), &[delete]);
         let mut pods = pods.map_err(not_started)?;

@@ -1,8 +1,8 @@
 //! Pods of a Kubernetes cluster, one for each agent: new ones, which Jobs start, or those of an external cluster (`running`).
 //!
 //! Everything goes through `kubectl`, with the login of the user. Each agent has a container of its own, which is created first, and gets a
-//! copy of this program. `kubectl exec` then starts the agent: unlike the output of the first program of a container, what it carries is not
-//! written to a log.
+//! copy of this program. `kubectl exec` then starts the agent: unlike the output of a container's entrypoint, its traffic is not written to
+//! a log.
 
 mod external;
 mod jobs;
@@ -40,7 +40,7 @@ const CONSENT: &str = "allowed";
 const DEFAULT_USER: u32 = 65_532;
 /// Time for a cluster to answer.
 const REQUEST_TIMEOUT: &str = "--request-timeout=20s";
-/// Time for the pods to start, which includes that for fetching the image.
+/// Time for the pods to start, which includes pulling the image.
 const START_TIMEOUT: Duration = Duration::from_secs(5 * 60);
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 /// What an image has to contain.
@@ -52,12 +52,12 @@ const TOOLS: &str = "`sh`, `cat`, `chmod`, `sleep` and `wc`";
 pub(super) struct Kubernetes {
     /// The cluster and the login, by their name in the configuration of `kubectl`.
     context: Spanned<String>,
-    /// For new pods, its owner has to allow tests in it.
+    /// The namespace of the pods. For new pods, its owner has to allow tests in it.
     namespace: Spanned<String>,
-    /// For the containers of the agents. It has to contain a shell. For new nodes, also the store, unless that is `raft`, and beside nodes
-    /// of an external cluster, `nft`.
+    /// The image of the agents' containers. It has to contain a shell; for new nodes also the store, unless that is `raft`; and for an
+    /// external cluster `nft`.
     image: Spanned<String>,
-    /// The number of the user as whom the agents run in new pods.
+    /// The UID of the agents in new pods.
     #[serde(default = "default_user")]
     user: Spanned<u32>,
     /// Fields that are merged into each new pod.
@@ -67,13 +67,13 @@ pub(super) struct Kubernetes {
     /// Selects the pods of an external cluster by their labels.
     #[serde(default, deserialize_with = "crate::place::external::given")]
     running: Option<Spanned<String>>,
-    /// The ports of each of these nodes, if they are not the usual ones of the store.
+    /// The ports of each external node, if they differ from the store's defaults.
     ports: Option<Spanned<Vec<Spanned<u16>>>>,
-    /// Given if their clients need TLS.
+    /// The TLS settings, if the external nodes demand TLS.
     tls: Option<Tls>,
-    /// Given if their clients have to log in: a file with a token, a password or `user:password`.
+    /// A file with a token, a password or `user:password`, if the external nodes demand a login.
     token_file: Option<Spanned<String>>,
-    /// Those of the last run. The next one uses them again. In a box, because the other places are small.
+    /// The pods of the last run, which the next run reuses. Boxed, because the other variants of `InventoryFile` are small.
     #[serde(skip)]
     pods: Mutex<Option<Box<Pods>>>,
 }
@@ -199,7 +199,7 @@ impl PlaceKind for Kubernetes {
         let pods = match kept.take() {
             Some(pods) if is_usable => pods,
             earlier => {
-                // The new ones may need the room of the old ones.
+                // The new pods may need the resources of the old ones.
                 drop(earlier);
                 let pods = match running {
                     Some(running) => self.join(running, tell).await?,
@@ -221,7 +221,7 @@ impl PlaceKind for Kubernetes {
 }
 
 impl Kubernetes {
-    /// The new pods of a run.
+    /// The template for the new pods of a run.
     fn template(&self, group: &str) -> Value {
         let usual = pod::template(group, &self.image, self.user.value);
         match &self.pod {
@@ -426,7 +426,7 @@ mod tests {
         assert_eq!(kubernetes(&other).user.value, 101);
     }
 
-    /// Otherwise, `kubectl` would use those of the current login.
+    /// Otherwise, `kubectl` would use its current context and namespace.
     #[test]
     fn the_context_and_the_namespace_have_to_be_named() {
         for (wrong, expected) in [

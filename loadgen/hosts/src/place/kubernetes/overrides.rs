@@ -1,11 +1,11 @@
-//! `pod`: fields of the user, which are merged into each new pod.
+//! `pod`: the user's overrides, which are merged into each new pod.
 
 use serde_json::Value;
 
 use super::pod::{self, CONTAINER};
 use crate::yaml::{Problem, Spanned};
 
-/// What a run relies on: a JSON pointer into the pod, and the name of that field in messages.
+/// The fields that a run relies on: a JSON pointer into the pod, and the name of that field in messages.
 const FIXED: [(&str, &str); 6] = [
     (
         "/metadata/labels/app.kubernetes.io~1instance",
@@ -20,7 +20,7 @@ const FIXED: [(&str, &str); 6] = [
 const EXAMPLE: &str =
     "write them as in a manifest, such as `pod: { spec: { nodeSelector: { pool: test } } }`";
 
-/// A pod with these fields.
+/// Merges the user's overrides into a pod.
 pub(super) fn merged(mut pod: Value, own: &Value) -> Value {
     let agent = containers(own).iter().find(|one| one["name"] == CONTAINER);
     let limits = agent.and_then(|agent| agent["resources"]["limits"].as_object());

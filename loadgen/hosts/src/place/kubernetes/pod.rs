@@ -11,10 +11,10 @@ use crate::place::AgentProgram;
 pub(super) const CONTAINER: &str = "node";
 /// The label with the name that all pods of a run share.
 pub(super) const GROUP_LABEL: &str = "app.kubernetes.io/instance";
-/// What a container does that will run soon.
+/// The waiting reasons of a container that will run soon.
 const PREPARATIONS: [&str; 2] = ["ContainerCreating", "PodInitializing"];
 
-/// The first program of a container. It does nothing, and ends if there was no agent for ten minutes: usually, the pod is deleted before, or
+/// The entrypoint of a container. It does nothing, and ends if there was no agent for ten minutes: usually, the pod is deleted before, or
 /// [`END`] has run, but whoever has started it may have lost the connection.
 pub(super) const ENTRYPOINT: &str = r#"trap "exit 0" TERM
 idle=0
@@ -25,10 +25,11 @@ while [ "$idle" -lt 600 ]; do
     if read agent < /tmp/agent && kill -0 "$agent"; then idle=0; fi
 done 2> /dev/null"#;
 
-/// Lets the first program end as soon as there is no agent.
+/// Lets the entrypoint end as soon as there is no agent.
 pub(super) const END: &str = ": > /tmp/end";
 
-/// Starts the agent, for which the first program looks. `is_allowed` is set if the owner of what runs in the pod allows tests of it.
+/// The script that starts the agent, and records its PID for the entrypoint. `is_allowed` is set if the owner of what runs in the pod
+/// allows tests of it.
 pub(super) fn agent_script(program: AgentProgram, is_allowed: bool) -> String {
     let mut arguments = program.arguments.to_vec();
     if program.takes_folder {
@@ -116,7 +117,7 @@ pub(super) enum StartState {
     Starting,
     /// No machine has the resources. The cluster may add one, or other pods may end.
     Unschedulable,
-    /// It will not run by itself.
+    /// The container will not run without intervention.
     Failed,
 }
 
@@ -157,7 +158,7 @@ fn machine(pod: &Value, container: &str) -> Result<String, NotRunning> {
     } else if state["terminated"].is_object() {
         (&state["terminated"], true)
     } else if status["phase"] == "Pending" {
-        // It waits for a machine.
+        // The pod waits to be scheduled.
         (&status["conditions"][0], false)
     } else {
         // A container that was added to a pod has no status at first.

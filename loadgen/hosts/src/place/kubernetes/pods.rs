@@ -13,17 +13,17 @@ const AT_THE_END: &str = r#"read end; exec kubectl "$@""#;
 #[derive(Debug)]
 pub(super) struct Pods {
     pub(super) names: Vec<String>,
-    /// Selects them, as an argument.
+    /// The `--selector` argument for the pods.
     pub(super) selector: String,
-    /// The name of the container in each of them.
+    /// The name of the agent's container in each pod.
     pub(super) container: String,
-    /// Each ends one or more containers as soon as its standard input is closed.
+    /// Processes that each end one or more containers as soon as their standard input is closed.
     removers: Vec<Child>,
 }
 
 impl Pods {
-    /// `ends` are the `kubectl` commands that end the containers. These may be created afterwards, so that nothing is left behind if this
-    /// process is killed meanwhile.
+    /// `ends` are the `kubectl` commands that end the containers. The containers may be created afterwards, so that nothing is left behind
+    /// if this process is killed meanwhile.
     pub(super) fn new(
         names: Vec<String>,
         selector: String,
@@ -42,18 +42,18 @@ impl Pods {
 
 impl Drop for Pods {
     fn drop(&mut self) {
-        // All at once.
+        // Close all inputs first, so that the removers run in parallel.
         for remover in &mut self.removers {
             drop(remover.stdin.take());
         }
         for remover in &mut self.removers {
-            // If it fails, the containers end by themselves.
+            // If a remover fails, the containers end by themselves.
             let _ = remover.wait();
         }
     }
 }
 
-/// Starts what runs this `kubectl` command once this process has ended.
+/// Starts a shell that runs this `kubectl` command once this process has ended.
 fn start_remover(kubectl: &Command) -> io::Result<Child> {
     std::process::Command::new("sh")
         .args(["-c", AT_THE_END, "sh"])

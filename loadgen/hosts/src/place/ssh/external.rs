@@ -6,17 +6,17 @@ use crate::place::external::port_problems;
 use crate::place::{ExternalNodes, Restart, Tls};
 use crate::yaml::{Problem, Spanned};
 
-/// What the file says about them: `running`. All fields can be left out: `running: {}`.
+/// The key `running`, which describes the external nodes. All fields can be left out: `running: {}`.
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct Running {
     /// The command that starts a node again on its host, for a shell.
     restart: Option<Spanned<String>>,
-    /// The ports of each node, if they are not the usual ones of the store.
+    /// The ports of each node, if they differ from the store's defaults.
     ports: Option<Vec<Spanned<u16>>>,
-    /// Given if clients need TLS.
+    /// The TLS settings, if the nodes demand TLS.
     pub(super) tls: Option<Tls>,
-    /// Given if clients have to log in: a file with a token, a password or `user:password`.
+    /// A file with a token, a password or `user:password`, if the nodes demand a login.
     pub(super) token_file: Option<Spanned<String>>,
 }
 

@@ -9,13 +9,13 @@ use crate::place::command::{last_lines, last_lines_of};
 
 /// What `ssh` says about the key of a host, in lower case.
 const HOST_KEY: [&str; 2] = ["host key verification failed", "host identification has changed"];
-/// What it says if the host does not let the user in.
+/// What `ssh` says if the host does not let the user in.
 const REFUSED: [&str; 3] = [
     "permission denied",
     "too many authentication failures",
     "no more authentication methods",
 ];
-/// What it says if there is no connection.
+/// What `ssh` says if there is no connection.
 const UNREACHABLE: [&str; 7] = [
     "could not resolve",
     "connection refused",
@@ -26,14 +26,14 @@ const UNREACHABLE: [&str; 7] = [
     "connection reset",
 ];
 
-/// What it says after the jump host, or another proxy, has given up.
+/// What `ssh` says after the jump host, or another proxy, has given up.
 const PROXY_ENDED: [&str; 2] = ["unknown port 65535", "_exchange_identification"];
 
 /// A host, and how its user logs in to it by hand.
 #[derive(Debug)]
 pub(super) struct Login {
     pub(super) host: String,
-    /// For `ssh` and `ssh-copy-id`.
+    /// The arguments for `ssh` and `ssh-copy-id`.
     arguments: String,
     sudo: bool,
 }
@@ -95,7 +95,7 @@ impl Login {
         )
     }
 
-    /// `stderr` is in lower case.
+    /// The advice for a failed login. `stderr` is in lower case.
     fn advice(&self, stderr: &str) -> String {
         let arguments = &self.arguments;
         let mentions = |texts: &[&str]| texts.iter().any(|text| stderr.contains(text));

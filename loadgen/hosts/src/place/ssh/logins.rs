@@ -1,4 +1,4 @@
-//! Every script, through every kind of login: each shell, with and without `sudo`, quiet and talkative.
+//! Tests every script, through every kind of login: each shell, with and without `sudo`, with and without a banner.
 
 #![allow(clippy::unwrap_used)]
 
@@ -13,21 +13,21 @@ use super::program::{self, Cached};
 use super::remote::{Remote, Script};
 use crate::place::connection::{HostProcess, wait_for_agent};
 
-/// An agent that repeats what it was told, and fails.
+/// An agent that prints its arguments, writes an error, and exits.
 const AGENT: &str = r#"#!/bin/sh
 [ "$1" = --version ] && exit
 echo 'whitewater agent'
 printf '%s\n' "$SSH_CONNECTION" "$@"
 echo 'its last words' >&2
 "#;
-/// Like the real one, it takes options, and passes on few variables.
+/// A fake `sudo`. Like the real one, it takes options, and passes on few variables.
 const SUDO: &str = r#"#!/bin/sh
 while [ "$1" != -- ]; do shift; done
 shift
 exec env -i PATH="$PATH" HOME="$HOME/root" "$@"
 "#;
 const CONNECTION: &str = "10.0.0.1 50000 10.0.0.2 22";
-/// What some shell gives a meaning to.
+/// A path full of shell metacharacters.
 const FOLDER: &str = r#"/it's a "b"/$HOME/`id`/$(id)/!!/!x/\/\\n/*?/{a,b}/~/;#&|<>%ü''\"#;
 /// What logins print to both streams, for `printf`.
 const GREETINGS: [&str; 3] = [
@@ -36,7 +36,8 @@ const GREETINGS: [&str; 3] = [
     r"\033]0;title\007 \377 no line break",
 ];
 
-/// Not written by this process: a child that another test starts meanwhile would keep the file open, and then it cannot be executed.
+/// Writes an executable through `sh`. If this process wrote it, a child that another test starts meanwhile would keep the file open, and
+/// then it could not be executed.
 async fn write_program(path: &Path, text: &str) {
     let mut write = Command::new("sh");
     write.args(["-c", r#"printf %s "$1" >"$0" && chmod +x "$0""#]);

@@ -26,7 +26,7 @@ use self::remote::Remote;
 use super::{AgentProgram, ExternalNodes, HostPipe, HostSystem, PlaceError, PlaceKind, Preview, Tell, Tls};
 use crate::yaml::{Problem, Spanned};
 
-/// For the copy of this program. The connection of an agent is faster without.
+/// The option for copying this program. The connection of an agent is faster without compression.
 const COMPRESSED: &str = "-oCompression=yes";
 /// Where `sshd` listens.
 const SSH_PORT: u16 = 22;
@@ -39,7 +39,7 @@ pub(super) struct Ssh {
     /// Arguments for `ssh`.
     #[serde(default)]
     options: Vec<String>,
-    /// Where agents have their files on the hosts, in temporary directories; by default, in that of the system.
+    /// Where agents create their temporary directories on the hosts; by default, in the system's temporary directory.
     folder: Option<Spanned<String>>,
     /// Where the copy of this program stays on the hosts, instead of `~/.cache`.
     cache: Option<Spanned<String>>,
@@ -56,11 +56,11 @@ pub(super) struct Ssh {
 /// `db1`, or `{ host: db1, address: 10.0.0.1 }`.
 #[derive(Debug)]
 struct Host {
-    /// As `ssh` knows it.
+    /// The destination for `ssh`.
     name: String,
-    /// The address at which the other hosts reach it.
+    /// The address at which the other hosts reach this one.
     address: Option<IpAddr>,
-    /// Known as soon as this program is there.
+    /// The system of the host, known once this program is installed there.
     system: OnceLock<HostSystem>,
 }
 
@@ -180,7 +180,7 @@ impl PlaceKind for Ssh {
 }
 
 impl Ssh {
-    /// Copies this program to the hosts that lack it. Those on which an earlier run has found it are not asked.
+    /// Copies this program to the hosts that lack it. Hosts on which an earlier run has found it are not asked.
     async fn install(
         &self,
         program: Cached<'_>,
@@ -203,7 +203,7 @@ impl Ssh {
         let lacking: Vec<&str> = lacking.map(|(&number, _)| hosts[number].name.as_str()).collect();
         self.copy_to(&lacking, program, tell).await?;
         for (number, found) in found {
-            // Nobody else sets it.
+            // Nobody else sets `system`.
             let _ = hosts[number].system.set(found.system);
         }
         Ok(())

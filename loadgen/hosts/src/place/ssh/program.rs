@@ -79,7 +79,7 @@ pub(super) fn open() -> io::Result<(File, u64)> {
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Cached<'a> {
     pub(super) name: &'a str,
-    /// What the file names instead of `~/.cache`.
+    /// The directory that the inventory file names instead of `~/.cache`.
     pub(super) cache: Option<&'a str>,
 }
 
@@ -136,7 +136,7 @@ impl Cached<'_> {
         let commands = [
             "private",
             r#"own "$folder/$program" || refuse "$folder/$program" "was removed or replaced since it was checked""#,
-            // `nft` is in a directory that some logins leave out, and `sudo` may leave out those of a store.
+            // `nft` is in a directory that some logins leave out, and `sudo` may leave out the directories of a store's programs.
             r#"export PATH="$PATH:/usr/local/sbin:/usr/local/bin:/usr/sbin:/sbin""#,
             r#"exec "$folder/$program" "$@""#,
         ];
@@ -221,7 +221,7 @@ mod tests {
     /// A program that does nothing.
     const PROGRAM: &[u8] = b"#!/bin/sh\n";
 
-    /// Its name on a host.
+    /// The name of [`PROGRAM`] on a host.
     const NAME: &str = "chaos-a8076d3d28d21e02012b20eaf7dbf75409a6277134439025f282e368e3305abf";
 
     const CACHED: Cached<'static> = Cached {
@@ -288,7 +288,7 @@ mod tests {
 
         install(PROGRAM, cache).await.unwrap();
         assert_eq!(names_in(&folder), [NAME, "chaos-other", "loadgen-old"]);
-        // It is there, so nothing is copied.
+        // The program is cached, so nothing is copied.
         install(&[], cache).await.unwrap();
         assert_eq!(fs::read(folder.join(NAME)).unwrap(), PROGRAM);
     }
@@ -317,7 +317,7 @@ mod tests {
         fs::copy(&program, &elsewhere).unwrap();
         let damages: [&dyn Fn(); 5] = [
             &|| fs::write(&program, "").unwrap(),
-            // As long as the right one.
+            // A file of the right size with other contents.
             &|| fs::write(&program, "exit 9 #.\n").unwrap(),
             &|| set_mode(&program, 0o777),
             &|| {

@@ -1,7 +1,7 @@
 //! Builds every command that runs on an SSH host.
 //!
-//! `sshd` gives the command to the login shell, which may be any. So that only starts `sh`, with words that are quoted in a way that all
-//! shells read alike. Values are arguments of a script, and never part of its text.
+//! `sshd` gives the command to the login shell, which may be any shell. So the command only starts `sh`, with words that are quoted in a
+//! way that all shells read alike. Values are arguments of a script, and never part of its text.
 
 use std::ffi::OsStr;
 
@@ -13,7 +13,7 @@ use crate::process::find_program;
 const SSH: &str = "ssh";
 /// `ssh` never asks anything. This precedes the options of the user, because the first value of an option counts.
 const BATCH_MODE: &str = "-oBatchMode=yes";
-/// These follow the options of the user, and take precedence over the configuration of `ssh`.
+/// These options follow the options of the user, and take precedence over the configuration of `ssh`.
 const DEFAULTS: [&str; 7] = [
     // `ssh` notices when the host is gone.
     "-oConnectTimeout=15",
@@ -43,7 +43,7 @@ pub(super) struct Script {
 /// How to run scripts on the hosts of a file.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Remote<'a> {
-    /// Those of the user, for `ssh`.
+    /// The user's options for `ssh`.
     pub(super) options: &'a [String],
     pub(super) sudo: bool,
 }
@@ -72,11 +72,12 @@ impl Remote<'_> {
     }
 }
 
-/// `ssh` passes [`BATCH_MODE`] on to no jump host, whose question would wait unseen. Without a terminal, it fails at once, and says why.
+/// `ssh` without a controlling terminal. It does not pass [`BATCH_MODE`] on to a jump host, whose prompt would wait unseen. Without a
+/// terminal, the login fails at once, and says why.
 fn ssh_without_terminal() -> Command {
     let path = std::env::var_os("PATH");
     let is_installed = |name: &str| find_program(OsStr::new(name), path.as_deref()).is_some();
-    // If `ssh` is missing, its own start has to say so.
+    // If `ssh` is missing, run it directly, so that the error names it.
     let mut command = if is_installed(SSH) && is_installed(NEW_SESSION) {
         let mut command = Command::new(NEW_SESSION);
         command.arg(SSH);
@@ -90,7 +91,7 @@ fn ssh_without_terminal() -> Command {
     command
 }
 
-/// A word for any shell. Within single quotes, `fish` gives a meaning to `\`, and `csh` to `!`.
+/// Quotes a word for any shell. Within single quotes, `fish` gives a meaning to `\`, and `csh` to `!`.
 fn quoted(word: &str) -> String {
     let mut quoted = String::from('\'');
     for letter in word.chars() {
