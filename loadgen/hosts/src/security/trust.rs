@@ -220,7 +220,7 @@ mod tests {
         CertificateDer::pem_slice_iter(PEM).nth(number).unwrap().unwrap()
     }
 
-    fn verdict(trust: &Verifier, shown: &CertificateDer<'_>, name: &str, year: u64) -> String {
+    fn verdict(verifier: &Verifier, shown: &CertificateDer<'_>, name: &str, year: u64) -> String {
         let now = UnixTime::since_unix_epoch(Duration::from_secs((year - 1970) * 365 * 86_400));
         match verifier.verify_server_cert(shown, &[], &name.try_into().unwrap(), &[], now) {
             Ok(_) => "accepted".to_owned(),
