@@ -24,7 +24,7 @@ const ACCEPT_BACKLOG: u32 = 1024;
 pub(super) enum ProxyListener {
     /// Accepts connections.
     Open {
-        /// Dropping it closes the listener and all connections.
+        /// Dropping this sender closes the listener and all connections.
         stop: oneshot::Sender<()>,
         task: JoinHandle<()>,
     },
@@ -68,7 +68,7 @@ fn bind(addr: SocketAddr) -> io::Result<TcpSocket> {
 }
 
 impl ProxyListener {
-    /// Starts to listen, unless it already does. Neither generic nor `async`, so that all forwarding is compiled in this package.
+    /// Starts to listen, unless it already does.
     pub(super) fn open(&mut self, addr: SocketAddr, context: Arc<ProxyContext>) -> io::Result<()> {
         let Self::Closed { reserved } = self else {
             return Ok(());

@@ -1,6 +1,6 @@
 //! A TCP connection inside a `Tunnel` call, and the connection to an agent that carries such calls.
 //!
-//! All load on other hosts passes here. The functions return boxed futures, so that HTTP/2 is compiled in this package too.
+//! All load on other hosts passes here.
 //!
 //! A stream of gRPC does not tell how a connection ended: for the server, a cancelled call ends like a
 //! finished one. So the messages tell it, in both directions alike:
@@ -14,9 +14,7 @@ use std::pin::Pin;
 use std::sync::Arc;
 
 use bytes::BytesMut;
-use hosts::place::connection::{
-    self, CONNECTION_WINDOW, KEEP_ALIVE_INTERVAL, KEEP_ALIVE_TIMEOUT, NoAgent, Pipes, STREAM_WINDOW,
-};
+use hosts::place::connection::{CONNECTION_WINDOW, KEEP_ALIVE_INTERVAL, KEEP_ALIVE_TIMEOUT, STREAM_WINDOW};
 use hosts::place::stdio::Connection;
 use hosts::sockets::Callers;
 use proto::chaos::host_service_client::HostServiceClient;
@@ -31,15 +29,16 @@ use tonic::codegen::tokio_stream::{Stream, StreamExt, once, pending};
 use tonic::transport::{Channel, Server};
 use tonic::{Request, Response, Status, Streaming};
 
-use crate::BoxFuture;
+pub use hosts::place::connection::connect;
 
-/// Clients may give up many connections at once. By default, 20 of them end the connection of the agent.
+/// The most pending HTTP/2 stream resets. Clients may give up many connections at once, and by default 20 resets end the connection of the
+/// agent.
 const RESETS_MAX: usize = 1 << 20;
 /// Segments of a connection that may wait to be sent.
 const SEGMENTS_QUEUED_MAX: usize = 4;
 /// The most data in a segment.
 const SEGMENT_BYTES_MAX: usize = 64 << 10;
-/// The least free memory with which a read is worth its call.
+/// The least free space in the buffer that is worth a read call.
 const READ_BYTES_MIN: usize = 4 << 10;
 
 /// The parts of the files that an agent returns.
@@ -55,22 +54,17 @@ pub trait AgentCalls: Send + Sync {
     fn fetch(&self, request: FetchRequest) -> FileParts;
 }
 
-/// What leads from an agent to the program that has started it.
+/// The byte stream between an agent and the program that has started it.
 pub trait Duplex: AsyncRead + AsyncWrite + Send + Unpin {}
 
 impl<T: AsyncRead + AsyncWrite + Send + Unpin> Duplex for T {}
 
-/// Waits until the agent is there, and connects to it.
-pub fn connect(pipes: Pipes) -> BoxFuture<Result<Channel, NoAgent>> {
-    Box::pin(connection::connect(pipes))
-}
-
-/// Serves this connection only, until `stop` is dropped and all calls have ended.
+/// Serves this connection only, until `stop` is dropped and all calls have ended. The future is large, so it is boxed.
 pub fn serve(
     calls: Arc<dyn AgentCalls>,
     connection: Connection<Box<dyn Duplex>>,
     stop: oneshot::Receiver<()>,
-) -> BoxFuture<Result<(), tonic::transport::Error>> {
+) -> impl Future<Output = Result<(), tonic::transport::Error>> + Send + Unpin {
     let incoming = once(Ok::<_, io::Error>(connection)).chain(pending());
     let serving = Server::builder()
         .http2_keepalive_interval(Some(KEEP_ALIVE_INTERVAL))
@@ -118,11 +112,7 @@ impl HostService for Service {
 }
 
 /// Forwards a connection of this user to a port of the loopback interface on the host of an agent.
-pub fn forward(caller: TcpStream, port: u16, client: HostServiceClient<Channel>) -> BoxFuture<()> {
-    Box::pin(forward_connection(caller, port, client))
-}
-
-async fn forward_connection(caller: TcpStream, port: u16, mut client: HostServiceClient<Channel>) {
+pub async fn forward(caller: TcpStream, port: u16, mut client: HostServiceClient<Channel>) {
     if !Callers::restricted().admit(&caller) {
         return;
     }
@@ -140,9 +130,8 @@ async fn forward_connection(caller: TcpStream, port: u16, mut client: HostServic
     }
 }
 
-/// Carries the data of a socket over a call until both directions are closed, or the connection is reset on
-/// one side, which resets it on the other. Both ends of the call use this: `outgoing` leads into their own
-/// stream, `incoming` is that of the other end.
+/// Carries the data of a socket over a call until both directions are closed, or the connection is reset on one side, which resets it on
+/// the other. Both ends of the call use this: `outgoing` leads into their own stream, `incoming` is the stream of the other end.
 async fn carry(mut socket: TcpStream, outgoing: mpsc::Sender<Segment>, mut incoming: Streaming<Segment>) {
     // If this fails, the socket is closed, and reading fails as well.
     let _ = socket.set_nodelay(true);

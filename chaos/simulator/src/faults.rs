@@ -49,7 +49,7 @@ pub(super) struct ActiveFaults {
 /// A disk or clock fault on a machine, with the counters of the machine when it began.
 struct MachineFault<T> {
     node: usize,
-    /// The process that it affects, and with which it ends.
+    /// The process that the fault affects, and with which it ends.
     incarnation: u32,
     fault: T,
     disk_stats: DiskStats,
@@ -135,8 +135,8 @@ impl Simulation {
             }
             let process = (number, machine.incarnation);
             let disks = self.faults.disks.values().flatten();
-            let troubles = disks.filter(|disk| (disk.node, disk.incarnation) == process);
-            let trouble = troubles.fold(DiskFaults::default(), |all, disk| all.and(disk.fault));
+            let of_process = disks.filter(|disk| (disk.node, disk.incarnation) == process);
+            let disk_faults = of_process.fold(DiskFaults::default(), |all, disk| all.and(disk.fault));
             let clocks = self.faults.clocks.values().flatten();
             let clocks: Vec<ClockSkew> = clocks
                 .filter(|clock| (clock.node, clock.incarnation) == process)
@@ -144,7 +144,7 @@ impl Simulation {
                 .collect();
             let offset = clocks.iter().map(|skew| skew.jump_ms * 1_000_000).sum();
             let drift = combined_drift(clocks.iter().map(|skew| skew.drift)) / 100.0;
-            self.world.set_disk(number, trouble);
+            self.world.set_disk(number, disk_faults);
             let now = self.world.now;
             self.world.machines[number].set_clock(now, (offset, drift));
         }
@@ -240,13 +240,13 @@ impl Simulation {
     }
 
     /// Injects disk faults, in addition to those of other faults.
-    pub fn inject_disk_fault(&mut self, number: usize, trouble: DiskFaults, nodes: &[usize]) {
+    pub fn inject_disk_fault(&mut self, number: usize, disk_faults: DiskFaults, nodes: &[usize]) {
         let machines = &self.world.machines;
-        let fault = |node: &usize| MachineFault::of(*node, &machines[*node], trouble);
+        let fault = |node: &usize| MachineFault::of(*node, &machines[*node], disk_faults);
         let faults = nodes.iter().map(fault).collect();
         self.faults.disks.insert(number, faults);
         self.apply_machine_faults();
-        if trouble.full {
+        if disk_faults.full {
             // The log preallocates its files and may need no space for minutes. A snapshot needs some at once.
             for &node in nodes {
                 self.world
@@ -255,7 +255,7 @@ impl Simulation {
         }
     }
 
-    /// Removes them, and restarts the nodes that have exited because of them.
+    /// Removes the disk faults of an injection, and restarts the nodes that have exited because of them.
     pub fn heal_disk_fault(&mut self, number: usize, evidence: &mut Vec<Evidence>) {
         let disks = self.faults.disks.remove(&number).unwrap_or_default();
         self.apply_machine_faults();
@@ -305,7 +305,7 @@ impl Simulation {
         self.apply_machine_faults();
     }
 
-    /// Removes this skew.
+    /// Removes the clock skew of an injection.
     pub fn correct_clocks(&mut self, number: usize, evidence: &mut Vec<Evidence>) {
         let clocks = self.faults.clocks.remove(&number).unwrap_or_default();
         self.apply_machine_faults();
@@ -329,7 +329,7 @@ impl Simulation {
         }
     }
 
-    /// Kills processes, and restarts them on the copies.
+    /// Kills processes, and restarts them on the disk copies of [`copy_data`](Self::copy_data).
     pub fn restore_data(&mut self, nodes: &[usize], evidence: &mut Vec<Evidence>) {
         for &node in nodes {
             self.world.kill(node);
@@ -353,10 +353,10 @@ impl Simulation {
         directions: Directions<'_>,
         evidence: &mut Vec<Evidence>,
     ) {
-        self.world.disturb_links(number, fault, directions, evidence);
+        self.world.apply_link_fault(number, fault, directions, evidence);
     }
 
-    /// Removes it from the links.
+    /// Removes a fault from its links.
     pub fn heal_link_fault(&mut self, number: usize, symptom: Symptom, evidence: &mut Vec<Evidence>) {
         evidence.push(self.world.heal_links(symptom, number));
     }
@@ -367,7 +367,7 @@ impl Simulation {
         self.faults.joining_nodes.insert(number, joining_node);
     }
 
-    /// Removes that node again. Returns false while the removal is still in progress.
+    /// Removes the node that [`add_member`](Self::add_member) has added. Returns false while the removal is still in progress.
     pub fn remove_member(&mut self, number: usize, evidence: &mut Vec<Evidence>) -> bool {
         let Some(joining_node) = self.faults.joining_nodes.get_mut(&number) else {
             return true;

@@ -13,13 +13,13 @@ use super::world::World;
 /// A membership change that takes longer has failed, whatever other faults are in force.
 pub const MEMBERSHIP_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// How far its membership change has come.
+/// How far the membership change of a joining node has come.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Stage {
     Joining,
     Learner,
     Voter,
-    /// A change has failed, so it is only removed.
+    /// A change has failed, so the node is only removed.
     Failed,
     Leaving,
     Removed,
@@ -30,7 +30,7 @@ pub(super) struct JoiningNode {
     id: NodeId,
     name: String,
     stage: Stage,
-    /// When that stage began.
+    /// When the current stage began.
     since: Nanos,
     /// Evidence for the report of the fault.
     pub(super) evidence: Vec<Evidence>,
@@ -82,7 +82,7 @@ impl JoiningNode {
         }
         self.evidence.push(evidence_of(true, format!("{name} {done}")));
         world.coverage.members_changed += 1;
-        world.show(Sight::Membership(self.number));
+        world.notify(Sight::Membership(self.number));
         self.since = world.now;
         let (requests, now) = (world.samples.requests(), world.load_time());
         requests.end(name, now, true);
@@ -94,8 +94,8 @@ impl JoiningNode {
         };
     }
 
-    /// Whether its removal has to wait, because it may still get its vote. After too long, records that as a failure.
-    fn may_get_vote(&mut self, world: &World) -> bool {
+    /// Whether the removal of the node has to wait, because it may still become a voter. Records a failure after [`MEMBERSHIP_TIMEOUT`].
+    fn awaits_promotion(&mut self, world: &World) -> bool {
         let tried = match self.stage {
             Stage::Joining => "join",
             Stage::Learner => "get a vote",
@@ -111,12 +111,12 @@ impl JoiningNode {
         false
     }
 
-    /// Requests the removal of the node once it has its vote. Returns whether it is complete.
+    /// Requests the removal of the node once it is a voter. Returns whether the removal is complete.
     pub(super) fn leave(&mut self, world: &mut World) -> bool {
         if self.stage == Stage::Removed {
             return true;
         }
-        if self.may_get_vote(world) {
+        if self.awaits_promotion(world) {
             return false;
         }
         if self.stage != Stage::Leaving {
@@ -151,7 +151,7 @@ impl JoiningNode {
             let again = Change::AddLearner { name, address };
             if world.with(leader, |node, actions| node.change(again, actions)) == Some(true) {
                 let sentence = format!("{} was removed, but may rejoin without its data", self.name);
-                world.report_violation((CheckName::Membership, sentence));
+                world.report_violation(CheckName::Membership, sentence);
             }
         }
         let what = if was_removed {
@@ -163,7 +163,7 @@ impl JoiningNode {
             .push(evidence_of(was_removed, format!("{} {what}", self.name)));
         world.coverage.members_changed += u64::from(was_removed);
         if was_removed {
-            world.show(Sight::Membership(self.number));
+            world.notify(Sight::Membership(self.number));
         }
         world.samples.requests().end(&self.name, world.load_time(), true);
         world.end(self.number);
@@ -207,14 +207,14 @@ fn may_change(world: &World, number: usize) -> bool {
     })
 }
 
-/// Requests a change from one node. Returns whether it has begun it.
+/// Requests a change from one node. Returns whether the node has begun the change.
 pub(super) fn request_change_at(world: &mut World, leader: usize, change: Change) -> bool {
     let may_change = may_change(world, leader);
     let begun = world.with(leader, |node, actions| node.change(change, actions));
     if begun == Some(true) && !may_change {
         let name = world.machines[leader].name.clone();
         let sentence = format!("{name} begins a membership change before the previous one is safe");
-        world.report_violation((CheckName::Membership, sentence));
+        world.report_violation(CheckName::Membership, sentence);
     }
     begun == Some(true)
 }

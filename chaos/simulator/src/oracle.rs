@@ -36,7 +36,7 @@ pub(super) struct Oracle {
     leaders: BTreeMap<Term, (usize, u32)>,
     /// The last entry that the leader of each term committed.
     committed: BTreeMap<Term, Position>,
-    /// The highest index among those.
+    /// The highest index in `committed`.
     last_committed: Index,
     /// The term of every applied entry, and the digest of the state after it.
     applied: Vec<(Term, u64)>,
@@ -44,7 +44,7 @@ pub(super) struct Oracle {
     configurations: Vec<(Index, Configuration)>,
     /// The vote of each machine in each term, across restarts.
     votes: BTreeMap<(usize, Term), NodeId>,
-    /// All votes, as term, candidate and voter. Those of removed members stay.
+    /// All votes, as term, candidate and voter. The votes of removed members stay.
     granted: BTreeSet<(Term, NodeId, NodeId)>,
     /// Checks responses to writes.
     pub(super) responses: ResponseChecker,
@@ -117,7 +117,8 @@ impl Oracle {
     /// Checks that a majority has voted for a new leader in its term. `all` lists all nodes.
     pub(super) fn check_elected(
         &self,
-        (number, id): (usize, NodeId),
+        number: usize,
+        id: NodeId,
         core: &Core,
         all: impl Iterator<Item = NodeId>,
     ) -> Result<(), CheckFailure> {

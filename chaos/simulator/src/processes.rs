@@ -22,7 +22,7 @@ const START_TIME: Nanos = 30_000_000;
 const DISK_FULL_RETRY_INTERVAL: Nanos = 100_000_000;
 /// Upper bound for the duration of a snapshot, in writes.
 const SNAPSHOT_SYNCS_MAX: u64 = 200;
-/// The same on a full disk, where snapshots fail early.
+/// Upper bound for the duration of a snapshot, in writes, on a full disk, where snapshots fail early.
 const FAILED_SNAPSHOT_SYNCS_MAX: u64 = 20;
 /// The power goes off after this time at the latest, even if the node writes nothing.
 const POWER_OFF_DELAY_MAX: Nanos = 200_000_000;
@@ -54,7 +54,7 @@ impl World {
         }
         let machine = &self.machines[node];
         if machine.power_failing.is_some() && machine.disk.is_powered_off() {
-            // The power went off while the node was running. Nothing of this leaves it.
+            // The power went off while the node was running. No output of this step leaves the machine.
             actions.discard();
             self.lose_power(node);
         }
@@ -80,12 +80,12 @@ impl World {
         consume(&mut actions.synced, |io| {
             self.machines[node].durable.synced(&io);
         });
-        if let Err(failure) = self.check_core(node) {
-            self.report_violation(failure);
+        if let Err((check, sentence)) = self.check_core(node) {
+            self.report_violation(check, sentence);
         }
         consume(&mut actions.send, |(to, message)| {
-            if let Err(failure) = self.check_promises(node, to, &message) {
-                self.report_violation(failure);
+            if let Err((check, sentence)) = self.check_promises(node, to, &message) {
+                self.report_violation(check, sentence);
             }
             if let Some(to) = self.machine_of(to) {
                 self.send(node, to, message);
@@ -93,8 +93,8 @@ impl World {
         });
         consume(&mut actions.applied, |(entry, digest)| {
             self.update_trace(digest);
-            if let Err(failure) = self.oracle.check_applied(node, &entry, digest) {
-                self.report_violation(failure);
+            if let Err((check, sentence)) = self.oracle.check_applied(node, &entry, digest) {
+                self.report_violation(check, sentence);
             }
         });
         if let Some(committed) = actions.stale.take() {
@@ -102,7 +102,7 @@ impl World {
                 "stale read: n{} answered from a state before entry {committed}, which was committed before the request",
                 node + 1
             );
-            self.report_violation((CheckName::FreshReads, sentence));
+            self.report_violation(CheckName::FreshReads, sentence);
         }
         if let Some(peer) = actions.starved.take() {
             let name = self.machine_of(peer).map(|peer| self.machines[peer].name.clone());
@@ -111,20 +111,20 @@ impl World {
                 node + 1,
                 name.unwrap_or_default()
             );
-            self.report_violation((CheckName::LogKept, sentence));
+            self.report_violation(CheckName::LogKept, sentence);
         }
-        consume(&mut actions.replies, |reply| {
-            if let Err(sentence) = self.oracle.responses.answered(reply.0, &reply.2) {
-                self.report_violation((CheckName::TrueAnswers, sentence));
+        consume(&mut actions.replies, |(ticket, term, reply)| {
+            if let Err(sentence) = self.oracle.responses.answered(ticket, &reply) {
+                self.report_violation(CheckName::TrueAnswers, sentence);
             }
-            self.send_response(node, reply);
+            self.send_response(node, ticket, term, reply);
         });
         consume(&mut actions.snapshots, |peer| self.send_snapshot(node, peer));
         if let Some(bytes) = actions.write.take() {
             self.write(node, bytes);
         }
         if std::mem::take(&mut actions.snapshot_begun) {
-            let syncs_max = if self.machines[node].disk.trouble().full {
+            let syncs_max = if self.machines[node].disk.faults().full {
                 FAILED_SNAPSHOT_SYNCS_MAX
             } else {
                 SNAPSHOT_SYNCS_MAX
@@ -239,13 +239,13 @@ impl World {
         let has_lease =
             |process: &Node| process.core().term() < term && process.core().lease_read().is_some();
         let process = machine.node.as_mut().filter(|process| has_lease(process));
-        // One that is paused or has stopped answers nothing now, and one in the middle of a turn cannot look at its clock.
+        // A process that is paused or has stopped answers nothing now, and one in the middle of a turn cannot read its clock.
         let may_answer =
             |process: &&mut Node| !(machine.paused || process.has_stopped() || process.is_in_turn());
         let Some(process) = process.filter(may_answer) else {
             return Ok(());
         };
-        // It would look at its clock before a read.
+        // The process would read its clock before it serves a read.
         process.set_clocks(Clocks {
             monotonic: Duration::from_nanos(self.now),
             clock_ms: machine.clock.read(self.now) / 1_000_000,
@@ -262,7 +262,7 @@ impl World {
     }
 
     /// Records the first violation, which ends the run.
-    pub(super) fn report_violation(&mut self, (check, sentence): CheckFailure) {
+    pub(super) fn report_violation(&mut self, check: CheckName, sentence: String) {
         // A message storm always ends the run.
         if self.keep_going && check != CheckName::MessageStorm {
             self.ignored.get_or_insert(check);
@@ -285,8 +285,8 @@ impl World {
             return;
         }
         machine.leads_term = leads;
-        if let Err(failure) = self.check_new_leader(node) {
-            self.report_violation(failure);
+        if let Err((check, sentence)) = self.check_new_leader(node) {
+            self.report_violation(check, sentence);
         }
         self.coverage.reigns = self.oracle.terms_led() as u64;
         if leads.is_some() {
@@ -302,7 +302,7 @@ impl World {
         self.oracle
             .check_leader((node, machine.incarnation), process, &machine.durable)?;
         let all = self.machines.iter().map(|machine| machine.id);
-        self.oracle.check_elected((node, machine.id), process.core(), all)
+        self.oracle.check_elected(node, machine.id, process.core(), all)
     }
 
     /// Schedules an event for the present process of a machine.
@@ -368,7 +368,7 @@ impl World {
         if machine.node.is_none() {
             return;
         }
-        if machine.disk.trouble().stall {
+        if machine.disk.faults().stall {
             machine.sync_waiting = true;
             machine.syncs_held += 1;
             return;
@@ -386,7 +386,7 @@ impl World {
             }
             Some(Err(error)) => {
                 let is_injected =
-                    self.machines[node].disk.trouble().io_errors && super::node::is_disk_error(&error);
+                    self.machines[node].disk.faults().io_errors && super::node::is_disk_error(&error);
                 if !is_injected {
                     let name = &self.machines[node].name;
                     self.crashes
@@ -405,12 +405,12 @@ impl World {
             machine.durable.process_ended(process.unsynced_requests());
             machine.ended_at = self.now;
         }
-        // Also if it ends for another reason before the sync at which its power was to go off: that must not hit the next process.
+        // A pending power loss happens now, even if the process ends for another reason: it must not hit the next process.
         if let Some(survives) = machine.power_failing.take() {
             machine.power_loss = machine.disk.lose_power(survives, &mut self.rng);
         }
         machine.clear_faults();
-        self.update_watch(node, true);
+        self.report_process_state(node, true);
         for wire in 0..self.network.wires.len() {
             let link = &self.network.wires[wire].link;
             if link.to == node || link.from == Some(node) {
@@ -438,10 +438,10 @@ impl World {
     }
 
     /// Sets the disk faults of a running node.
-    pub(super) fn set_disk(&mut self, node: usize, trouble: DiskFaults) {
+    pub(super) fn set_disk(&mut self, node: usize, disk_faults: DiskFaults) {
         let machine = &mut self.machines[node];
-        machine.disk.set_trouble(trouble);
-        if !trouble.stall && std::mem::take(&mut machine.sync_waiting) {
+        machine.disk.set_faults(disk_faults);
+        if !disk_faults.stall && std::mem::take(&mut machine.sync_waiting) {
             self.schedule_for(node, self.now, ProcessEvent::WriteDone);
         }
     }
@@ -503,11 +503,11 @@ impl World {
                 let name = machine.name.clone();
                 self.coverage.logs_cut += u64::from(recovery.truncated);
                 self.coverage.logs_damaged += u64::from(recovery.damaged);
-                self.update_watch(node, false);
+                self.report_process_state(node, false);
                 self.schedule_for(node, now, ProcessEvent::Tick);
                 if let Some(what) = missing {
                     let sentence = format!("{name} lost synced data in a restart: {what}");
-                    self.report_violation((CheckName::DurablePromises, sentence));
+                    self.report_violation(CheckName::DurablePromises, sentence);
                 }
                 if is_unexpected {
                     self.crashes.push(format!(
@@ -522,11 +522,11 @@ impl World {
         }
     }
 
-    /// The watch observes only the initial members.
-    fn update_watch(&mut self, node: usize, down: bool) {
+    /// Tells the sample log and the observer that a process has ended or started. Both cover only the initial members.
+    fn report_process_state(&mut self, node: usize, down: bool) {
         if node < self.clients.nodes {
             self.samples.set_down(node, down);
-            self.show(if down {
+            self.notify(if down {
                 Sight::Ended(node)
             } else {
                 Sight::Started(node)

@@ -28,13 +28,13 @@ use super::node::{Actions, Node, NodeConfig, Reply, Ticket};
 use super::oracle::{Oracle, Violation};
 use super::settings::Settings;
 use super::timer::Timer;
-use super::watch::Watch;
+use super::watch::Observer;
 
-/// No healthy cluster comes near this.
+/// The event rate that counts as a message storm. No healthy cluster comes near it.
 const EVENTS_PER_SECOND_MAX: u32 = 300_000;
-/// So many events do not count for each request of a client, which may cause them.
+/// The events that each client request may cause without counting towards a message storm.
 const EVENTS_PER_REQUEST: u32 = 50;
-/// Groups of clients learn whom the monitor takes for the leader as seldom as in real runs.
+/// Samples between two updates of the leader that client groups follow: as seldom as in real runs.
 const SAMPLES_PER_LEADER_UPDATE: u64 = 2;
 /// Sessions opened in runs that write in sessions.
 const SESSIONS: usize = 8;
@@ -43,7 +43,7 @@ pub(super) const MESSAGE_OVERHEAD_BYTES: usize = 48;
 
 /// A scheduled event.
 pub(super) enum SimEvent {
-    /// For one process: that of this machine in this incarnation.
+    /// An event for the process of this machine in this incarnation.
     Process(usize, u32, ProcessEvent),
     Message {
         wire: usize,
@@ -75,7 +75,7 @@ pub(super) enum SimEvent {
         ticket: Ticket,
         node: usize,
         request: Request,
-        /// The last entry that was committed when it arrived, if it has to wait for a paused process.
+        /// The last entry that was committed when the request arrived, if it has to wait for a paused process.
         committed: Option<Index>,
     },
     Response {
@@ -91,7 +91,7 @@ pub(super) enum SimEvent {
     },
     /// The step of this auxiliary client may be over.
     AuxiliaryTimer(usize),
-    /// Nothing was executed.
+    /// The connection was refused, so nothing was executed.
     Refused {
         ticket: Ticket,
     },
@@ -118,9 +118,9 @@ pub(super) enum ProcessEvent {
     WriteDone,
     SnapshotTaken,
     PeerDown(NodeId, Epoch),
-    /// It processes its batched input: one iteration of its event loop.
+    /// The process handles its batched input: one iteration of its event loop.
     Turn,
-    /// It has finished its shutdown.
+    /// The process has finished its shutdown.
     Stopped,
     /// The power goes off even if nothing was synced meanwhile.
     PowerOff,
@@ -143,7 +143,7 @@ pub(super) struct World {
     pub(super) samples: SampleLog,
     /// Whether nodes are sampled, which begins with the load.
     pub(super) sampling: bool,
-    pub(super) watch: Watch,
+    pub(super) observer: Observer,
     /// The current second, and the number of events in it so far.
     events_this_second: (u64, u32),
     pub(super) oracle: Oracle,
@@ -153,7 +153,7 @@ pub(super) struct World {
     pub(super) violation: Option<Violation>,
     /// Ignore violations that only the simulator can see, and judge the run as one of real processes.
     pub(super) keep_going: bool,
-    /// The first of those that was ignored.
+    /// The first check whose violation `keep_going` has ignored.
     pub(super) ignored: Option<CheckName>,
     pub(super) coverage: Coverage,
     /// How long a node batches its input; zero if it handles every input at once.
@@ -169,20 +169,23 @@ pub(super) struct World {
     pub(super) actions: Option<Box<Actions>>,
     /// Buffer of the next steps of clients, kept for its memory.
     pub(super) client_actions: Vec<ClientAction>,
-    /// For [`SimEvent::Deadline`].
+    /// The timer for [`SimEvent::Deadline`].
     pub(super) deadline_timer: Timer,
-    /// For the [`SimEvent::Arrival`] of groups.
+    /// The timer for the [`SimEvent::Arrival`] of groups.
     pub(super) arrival_timer: Timer,
 }
 
 impl World {
     pub(super) fn new(
-        (nodes, settings): (usize, Option<&Settings>),
-        (clients, auxiliary): (Clients, Auxiliary),
+        settings: Option<&Settings>,
+        clients: Clients,
+        auxiliary: Auxiliary,
         samples: SampleLog,
         index_order: Option<IndexOrder>,
-        (seed, clocks_are_right): (u64, bool),
+        seed: u64,
+        clocks_are_right: bool,
     ) -> World {
+        let nodes = clients.nodes;
         let mut rng = ChaCha8Rng::seed_from_u64(seed);
         let profile = NetworkProfile::draw(&mut rng);
         let sync_latency = 200_000 * 2u64.pow(rng.random_range(0..5));
@@ -199,7 +202,7 @@ impl World {
             auxiliary,
             samples,
             sampling: false,
-            watch: Watch::default(),
+            observer: Observer::default(),
             events_this_second: (0, 0),
             oracle: Oracle::default(),
             index_order,
@@ -297,18 +300,18 @@ impl World {
         self.run_client_actions(opened);
     }
 
-    /// Runs all events up to `until`, or until a check fails or the watch stops it.
+    /// Runs all events up to `until`, or until a check fails or the observer stops the simulation.
     pub(super) fn run_until(&mut self, until: Nanos) {
-        while self.violation.is_none() && !self.watch.has_stopped {
+        while self.violation.is_none() && !self.observer.has_stopped {
             let Some((time, event)) = self.queue.pop_until(until) else {
                 break;
             };
             self.now = time;
             self.check_message_storm(&event);
             self.handle(event);
-            self.show_history();
+            self.notify_history();
         }
-        if self.violation.is_none() && !self.watch.has_stopped {
+        if self.violation.is_none() && !self.observer.has_stopped {
             self.now = until;
         }
     }
@@ -327,7 +330,7 @@ impl World {
             let sentence = format!(
                 "{EVENTS_PER_SECOND_MAX} events in one second, nearly all of them messages between nodes"
             );
-            self.report_violation((CheckName::MessageStorm, sentence));
+            self.report_violation(CheckName::MessageStorm, sentence);
         }
     }
 
@@ -366,7 +369,7 @@ impl World {
                 to,
                 number,
                 message,
-            } => self.deliver(wire, epoch, (from, to, number), message),
+            } => self.deliver(wire, epoch, from, to, number, message),
             SimEvent::Snapshot {
                 wire,
                 epoch,
@@ -432,7 +435,7 @@ impl World {
             return;
         }
         super::joining::request_change_at_deposed_leaders(self);
-        self.write_down_moves();
+        self.propose_new_addresses();
         let time = self.load_time();
         let compared = self.samples.comparison(time);
         for number in 0..self.machines.len().min(self.clients.nodes) {
@@ -440,14 +443,14 @@ impl World {
             self.samples.note(number, sample);
             let node = self.machines[number].node.as_ref();
             let checked = node.map(|node| self.oracle.check_membership(number, node.core()));
-            if let Some(Err(failure)) = checked {
-                self.report_violation(failure);
+            if let Some(Err((check, sentence))) = checked {
+                self.report_violation(check, sentence);
             }
         }
         if (self.now / SAMPLE_INTERVAL.as_nanos() as Nanos).is_multiple_of(SAMPLES_PER_LEADER_UPDATE) {
             self.clients.follow_leader(self.samples.leader());
         }
-        self.watch.check_stop();
+        self.observer.check_stop();
     }
 
     pub(super) fn sample(&self, number: usize, time: Nanos, compared: u64) -> NodeSample {
@@ -463,7 +466,7 @@ impl World {
                 compared: node
                     .digest_at(compared)
                     .map(|digest| (compared, format!("{digest:016x}"))),
-                ..node.sample((&machine.name, time), name_of, machine.incarnation)
+                ..node.sample(&machine.name, time, name_of, machine.incarnation)
             },
             _ => NodeSample::bare(&machine.name, time, Role::Unreachable),
         }

@@ -31,16 +31,16 @@ use tokio::task::{AbortHandle, JoinSet, spawn_blocking};
 use entrance::Entrance;
 use ports::NodePorts;
 
-/// The way to one port of a node from one place.
+/// The path to one port of a node, from one namespace or from the machine.
 #[derive(Debug)]
 pub struct Route {
-    /// The number of the namespace in which it begins; `None` for the machine.
+    /// The number of the namespace in which the route begins; `None` for the machine.
     pub from: Option<usize>,
     /// The number of the node's namespace.
     pub to: usize,
     /// The port of the node.
     pub port: u16,
-    /// The name and the address of the proxy that it leads through, if any.
+    /// The name and the address of the proxy that the route leads through, if any.
     pub proxy: Option<(String, SocketAddr)>,
     /// Set for UDP: the listener on the machine at which its datagrams arrive. It is the upstream of the proxy.
     pub tunnel_end: Option<TcpListener>,
@@ -49,11 +49,11 @@ pub struct Route {
 /// What a fault does to new connections on a link.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum LinkState {
-    /// They are refused if the port behind it is closed.
+    /// New connections are refused only if the node's port is closed.
     Connected,
-    /// They are accepted and get no response, so that the caller cannot tell whether the port is closed.
+    /// New connections are accepted and get no response, so that the caller cannot tell whether the port is closed.
     Cut,
-    /// They are refused.
+    /// New connections are refused.
     Refusing,
 }
 
@@ -63,19 +63,19 @@ pub struct Network(Arc<Shared>);
 
 #[derive(Debug)]
 struct Shared {
-    places: Vec<Place>,
+    nodes: Vec<NodeNamespace>,
     entrances: Vec<Entrance>,
     /// The entrances for UDP, by namespace and port.
     datagram_entrances: BTreeMap<(Option<usize>, u16), Arc<UdpSocket>>,
-    /// The first thing that has kept a route from working.
+    /// The first error that has kept a route from working.
     failure: OnceLock<String>,
-    /// `None` once the network is dropped.
+    /// All tasks of the network; `None` once the network is dropped.
     tasks: Mutex<Option<JoinSet<()>>>,
 }
 
-/// A namespace.
+/// The namespace of a node, with its ports.
 #[derive(Debug)]
-struct Place {
+struct NodeNamespace {
     namespace: Namespace,
     ports: NodePorts,
     /// Unused TCP sockets, so that most connections need not wait for the keeper.
@@ -85,15 +85,15 @@ struct Place {
 impl Network {
     /// Opens the routes, within a runtime.
     pub fn open(namespaces: &[Namespace], routes: Vec<Route>) -> io::Result<Network> {
-        let create = |place: Option<usize>, kind: SocketKind| match place {
-            Some(place) => namespaces[place].socket(kind),
+        let create = |node: Option<usize>, kind: SocketKind| match node {
+            Some(node) => namespaces[node].socket(kind),
             None => kind.create(),
         };
         let (of_datagrams, of_streams): (Vec<Route>, Vec<Route>) =
             routes.into_iter().partition(|route| route.tunnel_end.is_some());
-        let mut places = Vec::new();
+        let mut nodes = Vec::new();
         for (number, namespace) in namespaces.iter().enumerate() {
-            places.push(Place {
+            nodes.push(NodeNamespace {
                 namespace: namespace.clone(),
                 ports: NodePorts::new(namespace, number, &of_streams)?,
                 spare: Mutex::default(),
@@ -112,7 +112,7 @@ impl Network {
             datagram_entrances.insert((route.from, route.port), Arc::new(socket));
         }
         let network = Network(Arc::new(Shared {
-            places,
+            nodes,
             entrances,
             datagram_entrances,
             failure: OnceLock::new(),
@@ -142,7 +142,7 @@ impl Network {
 
     /// Opens and closes the entrances to a node at once, without waiting for the next poll.
     pub fn refresh(&self, node: usize) {
-        self.0.refresh(node, ports::Which::All);
+        self.0.refresh(node, ports::PortFilter::All);
     }
 }
 
@@ -164,7 +164,7 @@ impl Shared {
     }
 
     /// Records an error of this machine, such as a lack of file descriptors. Nodes and faults cause the others.
-    fn check(&self, doing: &str, port: u16, error: &io::Error) {
+    fn record_failure(&self, doing: &str, port: u16, error: &io::Error) {
         use io::ErrorKind::{BrokenPipe, ConnectionRefused, ConnectionReset, TimedOut, UnexpectedEof};
         if !matches!(
             error.kind(),
@@ -176,8 +176,8 @@ impl Shared {
     }
 
     /// A new socket in a namespace.
-    async fn socket(&self, place: usize, kind: SocketKind) -> io::Result<OwnedFd> {
-        let Place { namespace, spare, .. } = &self.places[place];
+    async fn socket(&self, node: usize, kind: SocketKind) -> io::Result<OwnedFd> {
+        let NodeNamespace { namespace, spare, .. } = &self.nodes[node];
         let namespace = || namespace.clone();
         if kind != SocketKind::Tcp {
             let namespace = namespace();

@@ -43,7 +43,8 @@ impl Node {
         from: NodeId,
         term: Term,
         sent: &Stored,
-        (bytes, arrived): (&Bytes, usize),
+        bytes: &Bytes,
+        arrived: usize,
         actions: &mut Actions,
     ) -> Result<bool, SnapshotError> {
         let last = sent.meta.last;
@@ -108,7 +109,7 @@ impl Node {
             Err(_) => SnapshotResult::Failed,
         };
         self.replica.snapshot_taken(taken);
-        // A newer one may have arrived from the leader in the meantime.
+        // A newer snapshot may have arrived from the leader in the meantime.
         if let Ok(Some(stored)) = written
             && self.replica.newest_snapshot() == last
         {

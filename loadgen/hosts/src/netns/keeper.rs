@@ -21,7 +21,7 @@ use crate::sockets::Listeners;
 /// Create network namespaces, and keep them until standard input is closed.
 #[derive(Debug, Args)]
 pub struct KeepArgs {
-    /// How many.
+    /// Number of namespaces.
     #[arg(long)]
     count: u8,
 }
@@ -42,7 +42,8 @@ fn serve(count: u8) -> io::Result<()> {
     let namespaces = created.map_err(io::Error::other)?;
     let mut request = [0; 3];
     while channel.read_exact(&mut request).is_ok() {
-        respond(&channel, create_sockets(&namespaces, request))?;
+        let [number, kind, count] = request;
+        respond(&channel, create_sockets(&namespaces, number, kind, count))?;
     }
     Ok(())
 }
@@ -71,7 +72,7 @@ fn create_user_namespace() -> io::Result<()> {
     fs::write("/proc/self/gid_map", format!("{group} {group} 1"))
 }
 
-/// A kernel without `sock_diag` says of every port that it is closed.
+/// Checks that a listener can be found: a kernel without `sock_diag` reports every port as closed.
 fn check_listeners() -> io::Result<()> {
     let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0))?;
     let listeners = Listeners::new(SocketKind::Diagnosis.create()?);
@@ -81,7 +82,7 @@ fn check_listeners() -> io::Result<()> {
         .ok_or_else(|| io::Error::other("the kernel lacks the module tcp_diag"))
 }
 
-fn create_sockets(namespaces: &[File], [number, kind, count]: [u8; 3]) -> io::Result<Vec<OwnedFd>> {
+fn create_sockets(namespaces: &[File], number: u8, kind: u8, count: u8) -> io::Result<Vec<OwnedFd>> {
     let namespace = namespaces.get(usize::from(number)).ok_or(Errno::EINVAL)?;
     let kind = SocketKind::ALL.get(usize::from(kind)).ok_or(Errno::EINVAL)?;
     setns(namespace, CloneFlags::CLONE_NEWNET)?;

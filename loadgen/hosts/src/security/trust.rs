@@ -1,7 +1,8 @@
 //! Which certificates of servers a client accepts.
 //!
 //! The authorities of the system count by the rules of the Web PKI. A file that the user names counts as it does for OpenSSL, and so for
-//! the stores' own tools: a certificate may itself be in the file, may have version 1, and without alternative names its common name counts.
+//! the stores' own tools: a certificate may itself be in the file, may have version 1, and without alternative names its common name
+//! counts.
 
 use std::path::{Path, PathBuf};
 
@@ -23,17 +24,17 @@ pub const SYSTEM: &str = "system";
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Verify {
-    /// Its authority, and that it names the host.
+    /// The issuing authority and the host name.
     #[default]
     Full,
-    /// Only its authority.
+    /// Only the issuing authority.
     Authority,
     /// Nothing: the connection is encrypted, but anybody may be at its other end.
     Nothing,
 }
 
 #[derive(Debug)]
-pub(super) struct Trust {
+pub(super) struct Verifier {
     verify: Verify,
     roots: RootCertStore,
     /// The certificates of the user's file.
@@ -41,17 +42,20 @@ pub(super) struct Trust {
     algorithms: WebPkiSupportedAlgorithms,
 }
 
-impl Trust {
-    pub(super) fn in_certificates(own: Vec<CertificateDer<'static>>, verify: Verify) -> Result<Trust, Error> {
+impl Verifier {
+    pub(super) fn with_certificates(
+        own: Vec<CertificateDer<'static>>,
+        verify: Verify,
+    ) -> Result<Verifier, Error> {
         let mut roots = RootCertStore::empty();
         for certificate in &own {
             roots.add(certificate.clone())?;
         }
-        Ok(Trust::new(verify, roots, own))
+        Ok(Verifier::new(verify, roots, own))
     }
 
-    /// In the authorities that OpenSSL would find.
-    pub(super) fn in_system(verify: Verify) -> Result<Trust, Error> {
+    /// A verifier that trusts the authorities that OpenSSL would find.
+    pub(super) fn with_system_roots(verify: Verify) -> Result<Verifier, Error> {
         let mut roots = RootCertStore::empty();
         if verify != Verify::Nothing {
             let files = system_files().into_iter();
@@ -64,11 +68,11 @@ impl Trust {
                 ));
             }
         }
-        Ok(Trust::new(verify, roots, Vec::new()))
+        Ok(Verifier::new(verify, roots, Vec::new()))
     }
 
-    fn new(verify: Verify, roots: RootCertStore, own: Vec<CertificateDer<'static>>) -> Trust {
-        Trust {
+    fn new(verify: Verify, roots: RootCertStore, own: Vec<CertificateDer<'static>>) -> Verifier {
+        Verifier {
             verify,
             roots,
             own,
@@ -78,7 +82,8 @@ impl Trust {
 
     fn check_authority(
         &self,
-        (der, shown): (&CertificateDer<'_>, &Certificate<'_>),
+        der: &CertificateDer<'_>,
+        shown: &Certificate<'_>,
         intermediates: &[CertificateDer<'_>],
         now: UnixTime,
     ) -> Result<(), Error> {
@@ -94,7 +99,7 @@ impl Trust {
         let parsed = ParsedCertificate::try_from(der)?;
         let all = self.algorithms.all;
         match verify_server_cert_signed_by_trust_anchor(&parsed, &self.roots, intermediates, now, all) {
-            // That it calls itself an authority is not what the user has to mend.
+            // `rustls` objects that the certificate is marked as a CA, but what the user has to fix is the unknown issuer.
             Err(Error::InvalidCertificate(CertificateError::Other(_))) if shown.is_self_issued() => {
                 Err(CertificateError::UnknownIssuer.into())
             }
@@ -104,7 +109,8 @@ impl Trust {
 
     fn check_name(
         &self,
-        (der, shown): (&CertificateDer<'_>, &Certificate<'_>),
+        der: &CertificateDer<'_>,
+        shown: &Certificate<'_>,
         name: &ServerName<'_>,
     ) -> Result<(), Error> {
         if shown.has_alternative_names || self.own.is_empty() {
@@ -117,7 +123,7 @@ impl Trust {
     }
 }
 
-impl ServerCertVerifier for Trust {
+impl ServerCertVerifier for Verifier {
     fn verify_server_cert(
         &self,
         der: &CertificateDer<'_>,
@@ -128,10 +134,10 @@ impl ServerCertVerifier for Trust {
     ) -> Result<ServerCertVerified, Error> {
         let shown = Certificate::read(der).ok_or(CertificateError::BadEncoding)?;
         if self.verify != Verify::Nothing {
-            self.check_authority((der, &shown), intermediates, now)?;
+            self.check_authority(der, &shown, intermediates, now)?;
         }
         if self.verify == Verify::Full {
-            self.check_name((der, &shown), name)?;
+            self.check_name(der, &shown, name)?;
         }
         Ok(ServerCertVerified::assertion())
     }
@@ -214,9 +220,9 @@ mod tests {
         CertificateDer::pem_slice_iter(PEM).nth(number).unwrap().unwrap()
     }
 
-    fn verdict(trust: &Trust, shown: &CertificateDer<'_>, name: &str, year: u64) -> String {
+    fn verdict(verifier: &Verifier, shown: &CertificateDer<'_>, name: &str, year: u64) -> String {
         let now = UnixTime::since_unix_epoch(Duration::from_secs((year - 1970) * 365 * 86_400));
-        match trust.verify_server_cert(shown, &[], &name.try_into().unwrap(), &[], now) {
+        match verifier.verify_server_cert(shown, &[], &name.try_into().unwrap(), &[], now) {
             Ok(_) => "accepted".to_owned(),
             Err(error) => format!("{error:?}"),
         }
@@ -267,8 +273,8 @@ mod tests {
                 "UnknownIssuer",
             ),
         ] {
-            let trust = Trust::in_certificates(vec![certificate(own)], verify).unwrap();
-            let found = verdict(&trust, &certificate(shown), name, year);
+            let verifier = Verifier::with_certificates(vec![certificate(own)], verify).unwrap();
+            let found = verdict(&verifier, &certificate(shown), name, year);
             assert!(found.contains(expected), "{own} {shown} {name} {year}: {found}");
         }
     }
@@ -282,14 +288,14 @@ mod tests {
         let issued = parameters
             .self_signed(&rcgen::KeyPair::generate().unwrap())
             .unwrap();
-        let trust = Trust::in_certificates(vec![issued.der().clone()], Verify::Full).unwrap();
-        assert_eq!(verdict(&trust, issued.der(), "db1", 2040), "accepted");
-        assert!(verdict(&trust, issued.der(), "db2", 2040).contains("NotValidForName"));
+        let verifier = Verifier::with_certificates(vec![issued.der().clone()], Verify::Full).unwrap();
+        assert_eq!(verdict(&verifier, issued.der(), "db1", 2040), "accepted");
+        assert!(verdict(&verifier, issued.der(), "db2", 2040).contains("NotValidForName"));
     }
 
     #[test]
     fn no_damaged_certificate_is_accepted() {
-        let trust = Trust::in_certificates(vec![certificate(AUTHORITY)], Verify::Full).unwrap();
+        let verifier = Verifier::with_certificates(vec![certificate(AUTHORITY)], Verify::Full).unwrap();
         let whole = certificate(VERSION_1).to_vec();
         let signed = Certificate::read(&whole)
             .unwrap()
@@ -300,12 +306,12 @@ mod tests {
             - whole.as_ptr().addr();
         for at in 0..whole.len() {
             assert_ne!(
-                verdict(&trust, &whole[..at].into(), "db.example", 2040),
+                verdict(&verifier, &whole[..at].into(), "db.example", 2040),
                 "accepted"
             );
             let mut flipped = whole.clone();
             flipped[at] ^= 0x81;
-            let found = verdict(&trust, &flipped.into(), "db.example", 2040);
+            let found = verdict(&verifier, &flipped.into(), "db.example", 2040);
             // The tags around the signed part carry no meaning.
             assert!(found != "accepted" || at == 0 || at == signed, "{at}");
         }

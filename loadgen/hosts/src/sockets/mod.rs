@@ -25,16 +25,16 @@ pub use listeners::{Listener, listeners};
 pub use ports::{is_local, is_proxy, listening_process};
 pub use table::{Socket, open_sockets, tcp_sockets};
 
-/// The other end of a socket that listens.
+/// The remote address of a listening socket.
 const ANY_REMOTE: SocketAddrV4 = SocketAddrV4::new(Ipv4Addr::UNSPECIFIED, 0);
 
 /// What the kernel says about a socket.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 struct FoundSocket {
-    /// 0 if no process has it open.
+    /// The inode; 0 if no process has the socket open.
     inode: u64,
     user: u32,
-    /// Only for a connection.
+    /// The length of the send queue; meaningful only for a connection.
     unacknowledged_bytes: u32,
 }
 
@@ -83,7 +83,7 @@ const INODE_OFFSET: usize = NLMSGHDR_BYTES + 68;
 pub struct Listeners(Mutex<File>);
 
 impl Listeners {
-    /// For the namespace of this [`SocketKind::Diagnosis`].
+    /// Queries the namespace of `socket`, which is a [`SocketKind::Diagnosis`].
     pub fn new(socket: OwnedFd) -> Listeners {
         Listeners(Mutex::new(socket.into()))
     }
@@ -96,27 +96,27 @@ impl Listeners {
             (Ipv4Addr::LOCALHOST, port).into(),
             (Ipv6Addr::LOCALHOST, port).into(),
         ];
-        let is_open = |local: &SocketAddr| ask(&channel, *local, ANY_REMOTE.into()).is_ok();
+        let is_open = |local: &SocketAddr| query(&channel, *local, ANY_REMOTE.into()).is_ok();
         addresses.into_iter().find(is_open)
     }
 
     /// The length of the send queue at the end `from` of a connection in this namespace; `None` if there is no such socket.
     pub fn unacknowledged_bytes(&self, from: SocketAddr, to: SocketAddr) -> Option<u32> {
         let channel = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        Some(ask(&channel, from, to).ok()?.unacknowledged_bytes)
+        Some(query(&channel, from, to).ok()?.unacknowledged_bytes)
     }
 }
 
 fn find_by_netlink(local: SocketAddrV4, remote: SocketAddrV4) -> io::Result<FoundSocket> {
-    ask(
+    query(
         &SocketKind::Diagnosis.create()?.into(),
         local.into(),
         remote.into(),
     )
 }
 
-/// The kernel has replied when the request is written.
-fn ask(mut channel: &File, local: SocketAddr, remote: SocketAddr) -> io::Result<FoundSocket> {
+/// Looks up one socket. The read need not wait: the kernel has replied by the time the write returns.
+fn query(mut channel: &File, local: SocketAddr, remote: SocketAddr) -> io::Result<FoundSocket> {
     channel.write_all(&request(local, remote))?;
     let mut reply = [0; 512];
     let length = channel.read(&mut reply)?;

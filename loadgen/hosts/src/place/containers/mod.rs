@@ -1,7 +1,7 @@
 //! Containers on this machine, one for each agent: new ones, or those of an external cluster (`running`).
 //!
-//! New ones need a network on which they reach each other. Podman has one by default only for root; others create
-//! one with `podman network create lab`, and add `options: [--network, lab]`.
+//! New containers need a network on which they reach each other. Podman has one by default only for root; other users create one with
+//! `podman network create lab`, and add `options: [--network, lab]`.
 
 mod external;
 
@@ -14,7 +14,7 @@ use serde::Deserialize;
 use tokio::process::Command;
 
 use super::command::{ENGINE_FAILED, failed, run};
-use super::external::{needless, port_problems};
+use super::external::{port_problems, unused_field_problem};
 use super::{
     AgentProgram, ExternalNodes, HostPipe, PlaceError, PlaceKind, Preview, Restart, Tell, Tls,
     new_group_name, node_name,
@@ -22,8 +22,8 @@ use super::{
 use crate::process::find_program;
 use crate::yaml::{Problem, Spanned};
 
-/// Creates a container, copies a file into it, runs it, and removes it. The subshell goes on to its end even if the shell is killed.
-/// The arguments are the engine, the exit code for its errors, the container, the file, its path there, and those of `create`.
+/// Creates a container, copies a file into it, runs it, and removes it. The subshell goes on to its end even if the shell is killed. The
+/// arguments are the engine, the exit code for its errors, the container, the file, its path there, and the arguments of `create`.
 const RUN_WITH_COPY: &str = r#"engine=$1 failed=$2 container=$3 file=$4 copy=$5; shift 5
 (
     if { "$engine" create "$@" && "$engine" cp "$file" "$container:$copy"; } </dev/null >/dev/null
@@ -34,25 +34,25 @@ const RUN_WITH_COPY: &str = r#"engine=$1 failed=$2 container=$3 file=$4 copy=$5;
     exit "$code"
 )
 exit $?"#;
-/// Holds the copy. A volume can be written even if the container is read-only.
+/// The volume for the copy of this program. A volume can be written even if the container is read-only.
 const VOLUME: &str = "/.whitewater";
 
 /// See [`InventoryFile::Containers`](super::InventoryFile::Containers).
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct Containers {
-    /// For new containers; empty for an external cluster. For nodes, it has to contain the store, unless that is `raft`.
+    /// The image of new containers; empty for an external cluster. For nodes, it has to contain the store, unless that is `raft`.
     #[serde(default)]
     image: Spanned<String>,
     /// The containers of an external cluster.
     running: Option<Spanned<Vec<Spanned<String>>>>,
-    /// The ports of each of these nodes, if they are not the usual ones of the store.
+    /// The ports of each external node, if they differ from the store's defaults.
     ports: Option<Spanned<Vec<Spanned<u16>>>>,
-    /// Given if their clients need TLS.
+    /// The TLS settings, if the external nodes demand TLS.
     tls: Option<Tls>,
-    /// Given if their clients have to log in: a file with a token, a password or `user:password`.
+    /// A file with a token, a password or `user:password`, if the external nodes demand a login.
     token_file: Option<Spanned<String>>,
-    /// By default, the first that is installed.
+    /// The container engine; by default, the first that is installed.
     engine: Option<ContainerEngine>,
     /// Arguments for `podman run` or `docker run`.
     #[serde(default)]
@@ -81,15 +81,16 @@ impl PlaceKind for Containers {
     fn problems(&self) -> Vec<Problem> {
         let ports = self.ports.as_ref();
         let Some(running) = &self.running else {
-            let ports = needless("ports", ports.and_then(Spanned::location), "new containers");
-            let tls = needless("tls", self.tls.as_ref().and_then(Tls::location), "new containers");
+            let ports = unused_field_problem("ports", ports.and_then(Spanned::location), "new containers");
+            let tls =
+                unused_field_problem("tls", self.tls.as_ref().and_then(Tls::location), "new containers");
             return self.image_problem().into_iter().chain(ports).chain(tls).collect();
         };
         let mut problems = external::problems(running);
         problems.extend(port_problems(ports.map(|ports| ports.as_slice())));
         let others = "the containers of an external cluster";
-        problems.extend(needless("image", self.image.location(), others));
-        problems.extend(needless("options", self.options.location(), others));
+        problems.extend(unused_field_problem("image", self.image.location(), others));
+        problems.extend(unused_field_problem("options", self.options.location(), others));
         problems
     }
 
@@ -157,12 +158,12 @@ impl PlaceKind for Containers {
         let run_name = new_group_name();
         let delivery = match self.delivery.get() {
             Some(known) => *known,
-            None => self.test((&file, program.name), &run_name, tell).await?,
+            None => self.test(&file, program.name, &run_name, tell).await?,
         };
         let pipes = (0..hosts).map(|host| {
             let name = format!("{run_name}-{}", node_name(host));
             HostPipe {
-                command: self.command(delivery, (&file, program.name), &name, program.arguments),
+                command: self.command(delivery, &file, program.name, &name, program.arguments),
                 name,
                 address: None,
             }
@@ -190,10 +191,11 @@ impl Containers {
         self.engine.unwrap_or_else(ContainerEngine::installed)
     }
 
-    /// Fetches the image, and finds out how the program runs in it.
+    /// Pulls the image, and finds out whether this program can be mounted or has to be copied.
     async fn test(
         &self,
-        program: (&Path, &str),
+        file: &Path,
+        program: &str,
         run_name: &str,
         tell: Tell<'_>,
     ) -> Result<Delivery, PlaceError> {
@@ -202,7 +204,13 @@ impl Containers {
             "starting a first container of {image}, which is fetched if it is not here"
         ));
         let test = |delivery, name: &str| {
-            let mut test = self.command(delivery, program, &format!("{run_name}-{name}"), &["--version"]);
+            let mut test = self.command(
+                delivery,
+                file,
+                program,
+                &format!("{run_name}-{name}"),
+                &["--version"],
+            );
             async move { run(test.stdin(Stdio::null())).await }
         };
         if test(Delivery::Mount, "test").await?.status.success() {
@@ -220,7 +228,8 @@ impl Containers {
     fn command(
         &self,
         delivery: Delivery,
-        (file, program): (&Path, &str),
+        file: &Path,
+        program: &str,
         container: &str,
         arguments: &[&str],
     ) -> Command {
@@ -273,7 +282,7 @@ impl ContainerEngine {
         }
     }
 
-    /// The first that is installed. Without any, the start of the first one says so.
+    /// The first engine that is installed. Without any it is Podman, whose failed start then reports the problem.
     fn installed() -> ContainerEngine {
         let path = std::env::var_os("PATH");
         let mut engines = [ContainerEngine::Podman, ContainerEngine::Docker].into_iter();
@@ -295,7 +304,7 @@ mod tests {
         let InventoryFile::Containers(containers) = Inventory::parse("lab.yaml", text).unwrap().file else {
             panic!("another place")
         };
-        containers.command(delivery, (Path::new("/a:b,c/chaos"), "chaos"), "n1", &["agent"])
+        containers.command(delivery, Path::new("/a:b,c/chaos"), "chaos", "n1", &["agent"])
     }
 
     #[test]
@@ -315,7 +324,7 @@ mod tests {
     async fn a_container_with_a_copy_is_removed_whatever_fails() {
         let folder = tempfile::tempdir().unwrap();
         let engine = "#!/bin/sh\necho \"$1\" >>\"$0.log\"\n[ \"$1\" != \"$FAILS\" ]\n";
-        // Not written by this process, whose children could keep it open.
+        // The script is not written by this process, whose children could keep it open.
         let mut write = Command::new("sh");
         write.args(["-c", r#"printf %s "$0" >docker && chmod +x docker"#, engine]);
         assert!(write.current_dir(&folder).status().await.unwrap().success());

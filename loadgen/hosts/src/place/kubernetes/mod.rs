@@ -1,13 +1,13 @@
 //! Pods of a Kubernetes cluster, one for each agent: new ones, which Jobs start, or those of an external cluster (`running`).
 //!
 //! Everything goes through `kubectl`, with the login of the user. Each agent has a container of its own, which is created first, and gets a
-//! copy of this program. `kubectl exec` then starts the agent: unlike the output of the first program of a container, what it carries is not
-//! written to a log.
+//! copy of this program. `kubectl exec` then starts the agent: unlike the output of a container's entrypoint, its traffic is not written to
+//! a log.
 
 mod external;
 mod jobs;
 mod names;
-mod own_fields;
+mod overrides;
 mod pod;
 mod pods;
 
@@ -24,10 +24,10 @@ use tokio::sync::Mutex;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
 
-use self::pod::{NotRunning, Outlook};
+use self::pod::{NotRunning, StartState};
 use self::pods::Pods;
 use super::command::{failed, last_lines, run};
-use super::external::{needless, port_problems};
+use super::external::{port_problems, unused_field_problem};
 use super::{AgentProgram, ExternalNodes, HostPipe, PlaceError, PlaceKind, Preview, Restart, Tell, Tls};
 use crate::yaml::{Problem, Spanned};
 
@@ -37,10 +37,10 @@ pub use self::names::{parse_image, parse_label};
 /// there.
 const CONSENT: &str = "allowed";
 /// A user who exists in no image.
-const USUAL_USER: u32 = 65_532;
+const DEFAULT_USER: u32 = 65_532;
 /// Time for a cluster to answer.
 const REQUEST_TIMEOUT: &str = "--request-timeout=20s";
-/// Time for the pods to start, which includes that for fetching the image.
+/// Time for the pods to start, which includes pulling the image.
 const START_TIMEOUT: Duration = Duration::from_secs(5 * 60);
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 /// What an image has to contain.
@@ -52,13 +52,13 @@ const TOOLS: &str = "`sh`, `cat`, `chmod`, `sleep` and `wc`";
 pub(super) struct Kubernetes {
     /// The cluster and the login, by their name in the configuration of `kubectl`.
     context: Spanned<String>,
-    /// For new pods, its owner has to allow tests in it.
+    /// The namespace of the pods. For new pods, its owner has to allow tests in it.
     namespace: Spanned<String>,
-    /// For the containers of the agents. It has to contain a shell. For new nodes, also the store, unless that is `raft`, and beside nodes
-    /// of an external cluster, `nft`.
+    /// The image of the agents' containers. It has to contain a shell; for new nodes also the store, unless that is `raft`; and for an
+    /// external cluster `nft`.
     image: Spanned<String>,
-    /// The number of the user as whom the agents run in new pods.
-    #[serde(default = "usual_user")]
+    /// The UID of the agents in new pods.
+    #[serde(default = "default_user")]
     user: Spanned<u32>,
     /// Fields that are merged into each new pod.
     pod: Option<Box<Spanned<Value>>>,
@@ -67,19 +67,19 @@ pub(super) struct Kubernetes {
     /// Selects the pods of an external cluster by their labels.
     #[serde(default, deserialize_with = "crate::place::external::given")]
     running: Option<Spanned<String>>,
-    /// The ports of each of these nodes, if they are not the usual ones of the store.
+    /// The ports of each external node, if they differ from the store's defaults.
     ports: Option<Spanned<Vec<Spanned<u16>>>>,
-    /// Given if their clients need TLS.
+    /// The TLS settings, if the external nodes demand TLS.
     tls: Option<Tls>,
-    /// Given if their clients have to log in: a file with a token, a password or `user:password`.
+    /// A file with a token, a password or `user:password`, if the external nodes demand a login.
     token_file: Option<Spanned<String>>,
-    /// Those of the last run. The next one uses them again. In a box, because the other places are small.
+    /// The pods of the last run, which the next run reuses. Boxed, because the other variants of `InventoryFile` are small.
     #[serde(skip)]
     pods: Mutex<Option<Box<Pods>>>,
 }
 
-fn usual_user() -> Spanned<u32> {
-    USUAL_USER.into()
+fn default_user() -> Spanned<u32> {
+    DEFAULT_USER.into()
 }
 
 impl PlaceKind for Kubernetes {
@@ -105,8 +105,8 @@ impl PlaceKind for Kubernetes {
                 problems.extend(external::problem(labels));
                 problems.extend(port_problems(ports.map(|ports| ports.as_slice())));
                 let others = "the pods of an external cluster";
-                problems.extend(needless("user", self.user.location(), others));
-                problems.extend(needless(
+                problems.extend(unused_field_problem("user", self.user.location(), others));
+                problems.extend(unused_field_problem(
                     "pod",
                     self.pod.as_deref().and_then(Spanned::location),
                     others,
@@ -114,10 +114,14 @@ impl PlaceKind for Kubernetes {
             }
             None => {
                 problems.extend(self.user_problem());
-                problems.extend(self.pod.as_deref().and_then(own_fields::problem));
-                problems.extend(needless("ports", ports.and_then(Spanned::location), "new pods"));
+                problems.extend(self.pod.as_deref().and_then(overrides::problem));
+                problems.extend(unused_field_problem(
+                    "ports",
+                    ports.and_then(Spanned::location),
+                    "new pods",
+                ));
                 let tls = self.tls.as_ref().and_then(Tls::location);
-                problems.extend(needless("tls", tls, "new pods"));
+                problems.extend(unused_field_problem("tls", tls, "new pods"));
             }
         }
         problems
@@ -195,7 +199,7 @@ impl PlaceKind for Kubernetes {
         let pods = match kept.take() {
             Some(pods) if is_usable => pods,
             earlier => {
-                // The new ones may need the room of the old ones.
+                // The new pods may need the resources of the old ones.
                 drop(earlier);
                 let pods = match running {
                     Some(running) => self.join(running, tell).await?,
@@ -217,11 +221,11 @@ impl PlaceKind for Kubernetes {
 }
 
 impl Kubernetes {
-    /// The new pods of a run.
+    /// The template for the new pods of a run.
     fn template(&self, group: &str) -> Value {
         let usual = pod::template(group, &self.image, self.user.value);
         match &self.pod {
-            Some(own) => own_fields::merged(usual, own),
+            Some(own) => overrides::merged(usual, own),
             None => usual,
         }
     }
@@ -240,7 +244,7 @@ impl Kubernetes {
         let get = self.kubectl(&["get", "namespace", namespace, label, REQUEST_TIMEOUT]);
         let advice =
             format!("check `context`; `chaos manifests --namespace {namespace}` prints what is needed there");
-        if self.ask(get, &advice).await? == CONSENT.as_bytes() {
+        if self.run_kubectl(get, &advice).await? == CONSENT.as_bytes() {
             return Ok(());
         }
         let command = self.command_for_owner(&["label", "namespace", namespace, "whitewater=allowed"]);
@@ -275,7 +279,7 @@ impl Kubernetes {
                 Ok(machines) => return Ok(machines),
                 Err(NotRunning {
                     why,
-                    outlook: Outlook::Final,
+                    state: StartState::Failed,
                 }) => {
                     return Err(self.error(why, &format!("check `image`, which has to contain {TOOLS}")));
                 }
@@ -285,7 +289,7 @@ impl Kubernetes {
                 }
                 Err(NotRunning {
                     why,
-                    outlook: Outlook::Unschedulable,
+                    state: StartState::Unschedulable,
                 }) if !is_told => {
                     tell(format!(
                         "waiting up to {START_TIMEOUT:?} for room in the cluster: {why}"
@@ -306,7 +310,7 @@ impl Kubernetes {
     async fn list(&self, selector: &str) -> Result<Vec<u8>, PlaceError> {
         let get = self.kubectl(&["get", "pods", selector, "--output=json", REQUEST_TIMEOUT]);
         let advice = "check the connection to the cluster, and the file given with --on";
-        self.ask(get, advice).await
+        self.run_kubectl(get, advice).await
     }
 
     /// Copies this program into all pods at once.
@@ -338,7 +342,7 @@ impl Kubernetes {
     }
 
     /// Runs `kubectl`, and returns what it prints. `advice` is for an error.
-    async fn ask(&self, mut kubectl: Command, advice: &str) -> Result<Vec<u8>, PlaceError> {
+    async fn run_kubectl(&self, mut kubectl: Command, advice: &str) -> Result<Vec<u8>, PlaceError> {
         let output = run(&mut kubectl).await?;
         if output.status.success() {
             Ok(output.stdout)
@@ -417,12 +421,12 @@ mod tests {
 
     #[test]
     fn the_agents_run_as_a_user_who_can_be_changed() {
-        assert_eq!(kubernetes(FILE).user.value, USUAL_USER);
+        assert_eq!(kubernetes(FILE).user.value, DEFAULT_USER);
         let other = FILE.replace(" }", ", user: 101 }");
         assert_eq!(kubernetes(&other).user.value, 101);
     }
 
-    /// Otherwise, `kubectl` would use those of the current login.
+    /// Otherwise, `kubectl` would use its current context and namespace.
     #[test]
     fn the_context_and_the_namespace_have_to_be_named() {
         for (wrong, expected) in [
