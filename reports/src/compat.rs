@@ -1,4 +1,4 @@
-//! The names of earlier releases. Each module here is re-exported by the one whose name it has.
+//! The names of earlier releases. Each module here is re-exported by the module of the same name.
 
 use record::Measure;
 

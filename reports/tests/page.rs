@@ -162,7 +162,7 @@ fn drawings_and_controls_are_hidden_where_styles_are_blocked() {
         let page = page(name);
         for drawing in page.split("<svg").skip(1) {
             let tag = drawing.split('>').next().unwrap();
-            // Those without a meaning of their own are in hidden legends, or have no size.
+            // Decorative drawings are in hidden legends, or have no size.
             assert!(
                 tag.contains("display=\"none\"") || tag.contains("aria-hidden"),
                 "{name}: {tag}"

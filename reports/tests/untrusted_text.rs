@@ -1,4 +1,4 @@
-//! What a store says stays text in every format.
+//! Untrusted text from a store is escaped in every format.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -85,7 +85,7 @@ fn poisoned_suite(folder: &Path) {
     fs::write(folder.join("suite.json"), suite.to_string()).unwrap();
 }
 
-/// What the reader of a text would obey.
+/// Finds a control character, markup or command that the consumer of a text would interpret.
 fn obeyed(text: &str, format: &str) -> Option<String> {
     if serde_json::from_str::<Value>(text).is_ok() {
         return None;

@@ -82,7 +82,7 @@ mod tests {
         assert_eq!(check.status, CheckStatus::Pass, "{}", check.detail);
     }
 
-    /// This does not depend on timing: the client whose value is cached first overwrites it and reads it again.
+    /// The test does not depend on timing: the client whose value is cached first overwrites it and reads it again.
     #[test]
     fn a_stale_cache_is_found() {
         let check = check_linearizable(&record(&Store::new(true)));

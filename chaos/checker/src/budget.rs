@@ -30,7 +30,7 @@ impl Budget {
         Budget { per_key, state }
     }
 
-    /// Adds the steps of the last key, and returns the next key with the sum over all finished keys, which are all earlier ones.
+    /// Adds the steps of the last key, and returns the next key with the total steps of the finished keys, all of which precede it.
     pub(super) fn next_key(&self, taken: usize) -> (usize, usize) {
         // A poisoned lock is harmless: no panic can happen between the two updates.
         let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);

@@ -1,7 +1,7 @@
-//! The names of earlier releases. Each module here is re-exported by the one whose name it has.
+//! The names of earlier releases. Each module here is re-exported by the module of the same name.
 
 pub(crate) mod root {
-    // No alias, through which variants could not be imported. A re-export cannot be deprecated.
+    // A re-export, although that cannot be deprecated: variants cannot be imported through a type alias.
     #[doc(hidden)]
     pub use crate::data_type::TypeMismatch as Misfit;
 }

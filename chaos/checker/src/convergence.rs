@@ -51,7 +51,7 @@ pub fn converges_while_others_write(
     let (after, committed) = after_load(samples, from);
     let deadline = from.saturating_add(within);
     let mut latest: BTreeMap<&str, &NodeSample> = BTreeMap::new();
-    // By index and node.
+    // The digests of the states, by index and node.
     let mut states: BTreeMap<u64, BTreeMap<&str, &str>> = BTreeMap::new();
     for sample in after.iter().filter(|sample| sample.time <= deadline) {
         latest.insert(&sample.node, sample);
@@ -75,7 +75,7 @@ pub fn converges_while_others_write(
             CheckStatus::Liveness,
             format!("different states were reported for index {index}"),
         ),
-        // They may differ only because others go on writing.
+        // The states may differ only because others go on writing.
         None if nodes.iter().all(has_load) => (
             CheckStatus::Inconclusive,
             String::from("no state from after the load was compared on all nodes"),
@@ -104,7 +104,7 @@ fn agreement(nodes: &[String], index: u64, after: Nanos) -> Check {
     CheckName::Converges.check(CheckStatus::Pass, detail)
 }
 
-/// The result if nodes differ, and its reason. They are only to blame if they `had_time` until the deadline.
+/// The result if nodes differ, and its reason. It is a liveness failure only if they `had_time` until the deadline.
 fn no_agreement(had_time: bool, within: Nanos) -> (CheckStatus, String) {
     if had_time {
         (

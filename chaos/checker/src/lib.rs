@@ -181,7 +181,7 @@ pub fn check(history: &History, options: &Options) -> Vec<Check> {
     let is_register = data_type == "register";
     let index_order = || (is_register && options.index_order).then(|| index::check(history, initial));
     thread::scope(|scope| {
-        // This one takes the longest, and cannot use several processors.
+        // The check `index_order` takes the longest, and cannot use several processors.
         let is_long = history.operations().len() >= LONG_HISTORY;
         let beside = is_long.then(|| scope.spawn(index_order));
         let mut checks = Vec::new();
@@ -232,7 +232,7 @@ pub fn verdict(checks: Vec<Check>) -> Verdict {
     }
 }
 
-/// What the reason of a pass has to end with: `; not checked: …`, or nothing if no check was skipped.
+/// The suffix for the reason of a pass: `; not checked: …`, or nothing if no check was skipped.
 pub fn not_checked(checks: &[Check]) -> String {
     let skipped = checks.iter().filter(|check| check.status == CheckStatus::Skipped);
     let names: Vec<&str> = skipped.map(|check| check.name.as_str()).collect();

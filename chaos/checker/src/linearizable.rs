@@ -206,7 +206,8 @@ fn check_key(history: &History, key: usize, register: &Register, parameters: Par
         },
         Err(Ambiguous::Repeated) => "a value was written twice",
         Err(Ambiguous::Unreported) => {
-            // They change nothing, so the other operations must be linearizable without them. That needs no search, and has a clear proof.
+            // Failed compare-and-swaps change nothing, so the other operations must be linearizable without them. That needs no search, and
+            // has a clear proof.
             let others = register.without_mismatches();
             if let Ok(writes) = unique::unique_writes(&others)
                 && !writes.by_index

@@ -96,7 +96,7 @@ pub(super) struct Register {
 /// The operations of each key.
 pub(super) struct OperationsByKey {
     operations: Vec<u32>,
-    /// Those of key `k` are `operations[starts[k]..starts[k + 1]]`.
+    /// The operations of key `k` are `operations[starts[k]..starts[k + 1]]`.
     starts: Vec<usize>,
 }
 
@@ -230,7 +230,7 @@ impl Register {
                 index: operation.index(),
             });
         }
-        // They are usually sorted already.
+        // The operations are usually sorted already.
         if !register.ops.is_sorted_by_key(|op| (op.start, op.operation)) {
             register.ops.sort_unstable_by_key(|op| (op.start, op.operation));
         }
@@ -238,7 +238,7 @@ impl Register {
         register
     }
 
-    /// The same without the compare-and-swaps of which it is only known that they found another value.
+    /// A copy without the failed compare-and-swaps that do not report the value they found.
     pub(super) fn without_mismatches(&self) -> Register {
         let others = self
             .ops

@@ -288,7 +288,7 @@ mod tests {
             (Action::Read(ABSENT), 7),
         ];
         assert!(zones::check(&unique_writes(&register(&clean)).unwrap()).is_ok());
-        // The same, but the last read returns as if the key had never been written.
+        // The same history, but the last read returns as if the key had never been written.
         let mut stale = clean;
         stale[4] = (Action::Write(2), 7);
         stale[5] = (Action::Read(ABSENT), 0);

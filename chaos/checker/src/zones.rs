@@ -29,7 +29,7 @@ pub(super) enum Contradiction {
 }
 
 impl Contradiction {
-    /// The operations that prove it.
+    /// The operations that prove the contradiction.
     pub(super) fn operations(&self) -> Vec<usize> {
         let ends = |zone: &Zone| {
             [zone.last_to_start, zone.first_to_end].map(|number| number.map(|one| one as usize))
@@ -247,7 +247,7 @@ impl<'a> Graph<'a> {
 fn relevant_operations(ops: &[Op], writer: &[u32]) -> Result<Vec<bool>, Contradiction> {
     let mut relevant: Vec<bool> = ops.iter().map(|op| !op.is_unknown()).collect();
     for known in 0..ops.len() {
-        // If it observed the value of an operation of unknown outcome, that one took effect as well, and so on.
+        // If an operation observed the value of a write of unknown outcome, that write took effect as well, and so on.
         let mut next = (!ops[known].is_unknown()).then_some(known);
         while let Some(number) = next.take() {
             let Some(value) = ops[number].action.observed().filter(|value| *value != ABSENT) else {

@@ -102,12 +102,12 @@ fn shared(text: &str) -> Check {
 #[test]
 fn nodes_that_never_rest_converge_if_they_agree_at_a_common_index() {
     finds(&shared(BUSY), CheckStatus::Pass, "index 12, 4.0 s after the load");
-    // At index 8, they lack an entry of the load.
+    // At index 8, the nodes lack an entry of the load.
     let early = converges_while_others_write(&samples(BUSY), &three(), 10 * SECOND, 3 * SECOND);
     finds(&early, CheckStatus::Inconclusive, "compared on all nodes");
 }
 
-/// Only in a cluster that others use, it may be their write that the node lacks.
+/// Only in a shared cluster may the write that a node lacks come from another user.
 #[test]
 fn a_node_that_lacks_the_last_write_does_not_converge_in_a_cluster_of_its_own() {
     let text = "9  n1 leader   2 9  9  aa x

@@ -58,7 +58,7 @@ const SPELLINGS: [Variant; 2] = [
     }),
 ];
 
-/// In JSON, they are an error.
+/// In JSON, no-break spaces are an error.
 const NO_BREAK_SPACES: Variant = ("no-break spaces", |text| text.replace(' ', "\u{a0}").into_bytes());
 
 fn utf16(text: &str, bytes: fn(u16) -> [u8; 2]) -> Vec<u8> {

@@ -35,7 +35,7 @@ macro_rules! check_names {
 }
 
 check_names! {
-    // Of histories and observations.
+    // Checks of histories and observations.
     /// The events are a valid history of a known data type.
     History = "history",
     /// The file of a history is not truncated.
@@ -61,7 +61,7 @@ check_names! {
     /// No violation rests on an answer that the client of a store file may have misread.
     Adapter = "adapter",
 
-    // Of samples of the nodes.
+    // Checks of samples of the nodes.
     /// A term has at most one leader.
     OneLeaderPerTerm = "one_leader_per_term",
     /// Logs that share an entry agree on everything before it.
@@ -77,7 +77,7 @@ check_names! {
     /// All nodes reach the same state after the load.
     Converges = "converges",
 
-    // Of a whole run.
+    // Checks of a whole run.
     /// No check has stopped the run early.
     Online = "online",
     /// No node exits by itself.
@@ -105,7 +105,7 @@ check_names! {
     /// Clients sent enough to notice a failure.
     Traffic = "traffic",
 
-    // Only the simulator sees these.
+    // Checks that only the simulator can make.
     /// A committed entry is on a majority.
     CommittedByMajority = "committed_by_majority",
     /// What a node acknowledges is synced, and survives a restart.
@@ -116,11 +116,11 @@ check_names! {
     LogKept = "log_kept",
     /// Changes of membership are safe.
     Membership = "membership",
-    /// Nodes do more than answer each other.
+    /// Messages between nodes stay below the simulator's limit of events per second.
     MessageStorm = "message_storm",
     /// A node votes for one candidate in a term.
     OneVotePerTerm = "one_vote_per_term",
-    /// After a snapshot from its leader, a follower has committed all of it.
+    /// After a snapshot from its leader, a follower has committed all entries in the snapshot.
     SnapshotsTakenIn = "snapshots_taken_in",
     /// Applying the same entries gives the same state.
     StateDigests = "state_digests",

@@ -1,4 +1,5 @@
-//! `effects` in `timeline.json`: what each fault did to its targets. Excuses follow from that, and not from the kind of a fault.
+//! `effects` in `timeline.json`: what each fault did to its targets. The effect, not the kind of fault, decides which anomalies are
+//! excused.
 
 use serde::{Deserialize, Serialize};
 
@@ -11,15 +12,15 @@ pub const KILLED_AFTER_SIGTERM: &str = "was killed (SIGKILL) after SIGTERM";
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct FaultEffect {
-    /// What became of their processes.
+    /// The effect on the targets' processes.
     pub process: OnProcess,
-    /// The data with which they restarted.
+    /// The data with which the targets restarted.
     pub data: OnData,
-    /// Whether writes may have failed to get from or to them in time, while the fault was in force.
+    /// Whether replication from or to the targets may have been blocked or late while the fault was active.
     pub blocks_replication: bool,
-    /// Whether they may have failed to sync in time, while the fault was in force.
+    /// Whether the targets may have failed to sync in time, while the fault was in force.
     pub blocks_syncs: bool,
-    /// When their connections may have been closed.
+    /// When the targets' connections may have been closed.
     pub closes: Closes,
 }
 
@@ -29,10 +30,10 @@ pub struct FaultEffect {
 pub enum Closes {
     /// The fault only delays.
     Never,
-    /// While it is injected or healed.
+    /// While the fault is injected or healed.
     #[default]
     AtChanges,
-    /// As long as it is in force.
+    /// As long as the fault is in force.
     AnyTime,
 }
 
@@ -40,10 +41,10 @@ pub enum Closes {
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum OnProcess {
-    /// Nothing.
+    /// The process kept running.
     #[default]
     Ran,
-    /// SIGSTOP.
+    /// The process was paused with SIGSTOP.
     Paused,
     /// The process had the time to save its state.
     Stopped,
@@ -55,7 +56,7 @@ pub enum OnProcess {
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum OnData {
-    /// Nothing.
+    /// The files were not touched.
     #[default]
     Kept,
     /// What was written but not synced is gone.
@@ -132,7 +133,7 @@ impl FaultEffect {
         matches!(self.data, OnData::Damaged | OnData::Restored)
     }
 
-    /// From when on the targets of `window` can have felt the fault.
+    /// The earliest time at which the fault can have affected the targets of `window`.
     pub fn begins(self, window: &FaultWindow) -> Nanos {
         match self.data {
             OnData::Restored => window.healing.unwrap_or(Nanos::MAX),

@@ -10,24 +10,24 @@ use crate::Nanos;
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Episodes {
-    /// The steps that were in force during all of them.
+    /// The steps that were in force during all episodes.
     pub background: Vec<StepRun>,
-    /// Those that began, in order of time.
+    /// The episodes that began, in order of time.
     pub runs: Vec<EpisodeRun>,
-    /// The waits before the first, between them, and after the last.
+    /// The waits before the first episode, between episodes, and after the last.
     pub waits: Vec<ServiceWait>,
 }
 
 /// One run of an episode.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct EpisodeRun {
-    /// Its index among the episodes of the scenario.
+    /// The episode's index among the episodes of the scenario.
     pub index: usize,
-    /// Its name there.
+    /// The episode's name in the scenario.
     pub name: String,
-    /// When its roles were bound.
+    /// When the episode's roles were bound.
     pub began: Nanos,
-    /// When its last step was over; absent if the run ended first.
+    /// When the episode's last step was over; absent if the run ended first.
     pub ended: Option<Nanos>,
     /// The nodes in each role; none if the cluster had no node for it. `successor` is there if one was elected.
     pub roles: BTreeMap<String, Vec<String>>,
@@ -35,17 +35,17 @@ pub struct EpisodeRun {
     pub steps: Vec<StepRun>,
 }
 
-/// What became of a step.
+/// One execution of a step.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct StepRun {
-    /// Its index among the steps of its episode.
+    /// The step's index among the steps of its episode.
     pub index: usize,
-    /// Its index among the faults of the timeline.
+    /// The index of the step's fault in the timeline.
     pub fault: usize,
-    /// Whether nothing was done. The evidence of its fault says why.
+    /// Whether the step was skipped. The evidence of its fault says why.
     #[serde(rename = "skipped", default, skip_serializing_if = "std::ops::Not::not")]
     pub is_skipped: bool,
-    /// The two sides, if it has hit only the links between them.
+    /// The two groups of nodes, if the fault affected only the links between them.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub between: Vec<Vec<String>>,
 }
@@ -53,20 +53,20 @@ pub struct StepRun {
 /// A wait until every node serves.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ServiceWait {
-    /// Its start.
+    /// When the wait began.
     pub from: Nanos,
-    /// When all nodes served, or when it was given up.
+    /// When all nodes served, or when the wait was given up.
     pub until: Nanos,
-    /// False if it was given up.
+    /// False if the wait was given up.
     #[serde(rename = "ended")]
     pub has_ended: bool,
-    /// The nodes that did not serve then. If there are none, a write or a leader was missing.
+    /// The nodes that did not serve at `until`. If there are none, a write or a leader was missing.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub not_serving: Vec<String>,
 }
 
 impl Episodes {
-    /// Whether the run had none.
+    /// Whether the run had no episodes.
     pub fn is_empty(&self) -> bool {
         *self == Episodes::default()
     }

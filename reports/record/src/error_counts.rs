@@ -1,6 +1,6 @@
 //! Counts errors by their text, for records, summaries and pages alike.
 //!
-//! Texts that differ only in numbers, keys, addresses or identifiers are counted together, under one of them. It is marked if it
+//! Texts that differ only in numbers, keys, addresses or identifiers are counted together, under one of them. That text is marked if it
 //! stands for others, so no text is ever made up.
 
 use std::cmp::Reverse;
@@ -8,13 +8,13 @@ use std::collections::BTreeMap;
 
 use crate::format;
 
-/// Most different texts; further ones share one count.
+/// Maximum number of distinct texts; further ones share one count.
 const TEXTS_MAX: usize = 50;
-/// Most different texts with the same beginning, so that an error that quotes random data leaves room for others.
+/// Maximum number of distinct texts with the same beginning, so that an error that quotes random data leaves room for others.
 const VARIANTS_MAX: usize = 5;
 /// Words of a reason that belong to the beginning of its text.
 const BEGINNING_WORDS: usize = 4;
-/// Most lines of [`ErrorCounts::lines`].
+/// Maximum number of lines of [`ErrorCounts::lines`].
 const LINES_MAX: usize = 3;
 /// The text of the errors beyond [`TEXTS_MAX`].
 const OTHERS: &str = "other errors";
@@ -26,14 +26,14 @@ const BEFORE_REASON: &str = ": ";
 /// Errors, and how often each has occurred.
 #[derive(Debug, Clone, Default)]
 pub struct ErrorCounts {
-    /// By [`shape`].
+    /// The groups of similar errors, by [`shape`].
     groups: BTreeMap<String, Group>,
     others: u64,
 }
 
 #[derive(Debug, Clone)]
 struct Group {
-    /// The least of its texts, so that the order of errors and of agents does not matter.
+    /// The group's first text in sort order, so that the order of errors and of agents does not matter.
     text: String,
     varies: bool,
     count: u64,
@@ -98,7 +98,7 @@ impl ErrorCounts {
         self.by_frequency().into_iter().next()
     }
 
-    /// For a summary: the most frequent error, and the next ones that have a reason. A timeout has none, and does not displace the words
+    /// For a summary: the most frequent error, and the next ones that have a reason. A timeout has none, and does not displace the message
     /// of a store.
     pub fn lines(&self) -> Vec<String> {
         let counts = self.groups.values().map(|group| group.count);

@@ -1,10 +1,10 @@
-//! What a run may judge by, and which of it each check needs.
+//! Levels of evidence: which data the checks of a run may use, and which level each check needs.
 
 use std::fmt;
 
 use crate::CheckName;
 
-/// What a run may judge by. Each level includes the earlier ones.
+/// The data that the checks of a run may use. Each level includes the earlier ones.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub enum EvidenceLevel {
     /// The requests of clients and the values in the responses.
@@ -34,7 +34,7 @@ impl EvidenceLevel {
         Self::LEVELS.into_iter().find(|level| level.as_str() == name)
     }
 
-    /// The lowest level with the check of this name. One of a later version may need anything.
+    /// The lowest level with the check of this name. An unknown check, from a later version, gets the highest level.
     pub fn of_check(name: &str) -> EvidenceLevel {
         CheckName::parse(name).map_or(Self::All, Self::needed_by)
     }
@@ -45,11 +45,11 @@ impl EvidenceLevel {
             C::Linearizable | C::LinearizableWrites | C::MonotonicReads | C::LostWrites | C::Integrity => {
                 Self::History
             }
-            // They find no violation, but tell whether a run counts.
+            // These checks find no violation, but tell whether a run counts.
             C::History | C::Complete | C::Adapter | C::FaultsEffective | C::Traffic => Self::History,
             C::NoCrashes | C::RecoversWithin | C::ServesAgain => Self::Service,
             C::ServesClients | C::NodesServe | C::RequestsFinish | C::Latency => Self::Service,
-            // These order changes by the indexes in the responses.
+            // These checks order changes by the indexes in the responses.
             C::IndexOrder | C::Watches | C::Scans | C::ExactlyOnce => Self::All,
             C::OneLeaderPerTerm
             | C::LogMatching

@@ -1,4 +1,4 @@
-//! Numbers for people: three significant digits and a unit, the same on the page and on the terminal.
+//! Human-readable numbers: three significant digits and a unit, the same on the page and on the terminal.
 
 use std::fmt::Display;
 use std::path::Path;
@@ -79,7 +79,7 @@ pub fn quantity(value: f64, unit: ThresholdUnit) -> String {
     }
 }
 
-/// The ratio of a new value to an old one. It is 0 only if it is exactly that.
+/// The ratio of a new value to an old one. It is never rounded to 0.
 pub fn ratio(ratio: f64) -> String {
     match ratio {
         f64::INFINITY => "∞".into(),
@@ -88,7 +88,7 @@ pub fn ratio(ratio: f64) -> String {
     }
 }
 
-/// A share in percent. It is 0 % or 100 % only if it is exactly that.
+/// A share in percent. It is never rounded to 0 % or 100 %.
 pub fn share(part: u64, whole: u64) -> String {
     if whole == 0 {
         return "–".into();
@@ -126,7 +126,7 @@ pub fn count(number: impl Display, noun: &str) -> String {
     }
 }
 
-/// The same for everything that there is: `1 fault`, `all 3 faults`.
+/// Like [`count`], with `all` before a plural: `1 fault`, `all 3 faults`.
 pub fn count_all(number: usize, noun: &str) -> String {
     let all = if number == 1 { "" } else { "all " };
     format!("{all}{}", count(number, noun))

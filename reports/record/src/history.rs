@@ -4,7 +4,8 @@ use serde::{Deserialize, Serialize};
 
 use crate::Nanos;
 
-/// Error of a compare-and-swap that found another value, which is in its `value`. That is absent if the store does not report it.
+/// Error of a compare-and-swap that found another value, which is in the event's `value`. The value is absent if the store does not report
+/// it.
 pub const MISMATCH: &str = "mismatch";
 /// The `error` of an event whose response may be truncated.
 pub const NO_LENGTH: &str = "the response has no Content-Length";
@@ -67,11 +68,11 @@ impl Event {
 pub enum EventKind {
     /// The operation starts.
     Invoke,
-    /// It succeeded.
+    /// The operation succeeded.
     Ok,
-    /// It did not take effect, and never will.
+    /// The operation did not take effect, and never will.
     Fail,
-    /// The outcome is unknown: it may have taken effect, or may still do so.
+    /// The outcome is unknown: the operation may have taken effect, or may still do so.
     Info,
 }
 
@@ -121,7 +122,7 @@ impl Function {
         }
     }
 
-    /// Its name in a history.
+    /// The function's name in a history.
     pub fn as_str(self) -> &'static str {
         match self {
             Function::Read => "read",

@@ -26,7 +26,7 @@ pub struct WatchMessage {
     pub prefix: String,
     /// When the message arrived.
     pub time: Nanos,
-    /// Node that sent it.
+    /// Node that sent the message.
     pub node: String,
     /// First index that this message covers.
     pub from: u64,
@@ -41,7 +41,7 @@ pub struct WatchMessage {
 pub struct Change {
     /// The key.
     pub key: String,
-    /// Its value, as named in the history; absent after a delete.
+    /// The key's value, as named in the history; absent after a delete.
     pub value: Option<String>,
     /// Raft index of the change.
     pub index: u64,
@@ -75,7 +75,7 @@ pub struct StampedAnswer {
     pub session: u64,
     /// Sequence number within the session.
     pub sequence: u64,
-    /// Its key.
+    /// The key of the write.
     pub key: String,
     /// When the response arrived.
     pub time: Nanos,
@@ -89,7 +89,7 @@ pub struct StampedAnswer {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum StampReply {
-    /// It took effect, in the entry at this index.
+    /// The write took effect, in the entry at this index.
     Done(u64),
     /// A compare-and-swap found another value, last changed at this index.
     Mismatch(u64),

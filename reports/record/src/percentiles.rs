@@ -113,12 +113,12 @@ impl Latencies {
         all
     }
 
-    /// The same with confidence intervals. `ess_ratio` is the effective sample size as a fraction of the sample size.
+    /// The percentiles with confidence intervals. `ess_ratio` is the effective sample size as a fraction of the sample size.
     pub fn percentiles_with_intervals(&self, ess_ratio: impl Into<EssRatio>) -> Percentiles {
         self.percentiles_among(self.count(), ess_ratio)
     }
 
-    /// The same for `total` values, where those that were not recorded here count as infinite.
+    /// The percentiles and confidence intervals of `total` values, where those that were not recorded here count as infinite.
     pub fn percentiles_among(&self, total: u64, ess_ratio: impl Into<EssRatio>) -> Percentiles {
         let total = total.max(self.count());
         let any = self.count() > 0;
@@ -229,7 +229,7 @@ mod tests {
         let mut latencies = Latencies::default();
         (1..=20_000).for_each(|n| latencies.record(n));
         assert_eq!(latencies.percentiles().interval(Point::Percentile(950_000)), None);
-        // Records of older tools do not have it.
+        // Records of older tools do not have this percentile.
         let older: Percentiles = serde_json::from_str(r#"{"count":1,"p50":5}"#).unwrap();
         assert_eq!(older.at(Point::Percentile(950_000)), None);
         assert_eq!(older.at(Point::Percentile(500_000)), Some(5));

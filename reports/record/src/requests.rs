@@ -7,17 +7,17 @@ use crate::Nanos;
 /// What is requested for a node.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Act {
-    /// It is to become the leader.
+    /// Transfer leadership to the node.
     Transfer,
-    /// It is to take a snapshot.
+    /// Make the node take a snapshot.
     Snapshot,
-    /// It is to become a member.
+    /// Add the node as a member.
     Join,
-    /// It is to become a voter.
+    /// Promote the node to a voter.
     Promotion,
-    /// It is to leave the cluster.
+    /// Remove the node from the cluster.
     Removal,
-    /// It was removed, and a new node is to take its place.
+    /// Replace the removed node with a new one.
     Replacement,
 }
 
@@ -26,13 +26,13 @@ pub enum Act {
 pub struct Request {
     /// What is requested.
     pub act: Act,
-    /// For which node.
+    /// The target node.
     pub node: String,
-    /// The first attempt.
+    /// The time of the first attempt.
     pub asked: Nanos,
     /// The end of the last attempt; absent if the run ended first.
     pub ended: Option<Nanos>,
-    /// Whether the cluster has done it.
+    /// Whether the cluster has completed the request.
     pub is_done: bool,
 }
 
@@ -61,7 +61,7 @@ impl Requests {
         }
     }
 
-    /// In the order of their first attempts.
+    /// All requests, in the order of their first attempts.
     pub fn all(&self) -> Vec<Request> {
         self.lock().clone()
     }

@@ -12,7 +12,7 @@ pub const SAMPLE_INTERVAL: Duration = Duration::from_millis(50);
 /// How often the index at which the states of all nodes are compared changes.
 const COMPARISON_INTERVAL: Duration = Duration::from_millis(200);
 
-/// Called for every sample, in order for each node. It holds a lock, so it must return quickly.
+/// Called for every sample, in order for each node. The callback runs under a lock, so it must return quickly.
 pub type OnSample = Box<dyn FnMut(&NodeSample) + Send>;
 
 /// All samples so far. Clones share them.
@@ -118,7 +118,7 @@ impl SampleLog {
         self.lock().samples_by_time().into_owned()
     }
 
-    /// Like [`samples`](Self::samples), but only to look at them, which seldom takes a copy. It holds the lock meanwhile.
+    /// Passes all samples by time to `look`, under the lock. Unlike [`samples`](Self::samples), this seldom copies them.
     pub fn with_samples<T>(&self, look: impl FnOnce(&[NodeSample]) -> T) -> T {
         look(&self.lock().samples_by_time())
     }
@@ -214,7 +214,7 @@ impl Observations {
     }
 
     fn commit(&self) -> u64 {
-        // Some stores report only how far each node has got.
+        // Some stores report only the applied index.
         let committed = |sample: &NodeSample| {
             if sample.commit == 0 {
                 sample.applied

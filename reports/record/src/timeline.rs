@@ -24,7 +24,7 @@ pub struct Timeline {
 /// A violation found during the run, which stopped everything.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Halt {
-    /// When the response that shows it was recorded: a client's, or a status poll of a node.
+    /// When the response that shows the violation was recorded: a client's, or a status poll of a node.
     pub seen: Nanos,
     /// When all nodes had received the signal that freezes them.
     pub frozen: Nanos,
@@ -74,9 +74,9 @@ pub struct FaultWindow {
 pub struct Evidence {
     /// The measurement and its result, as a sentence.
     pub what: String,
-    /// Whether it shows an effect.
+    /// Whether the measurement shows an effect.
     pub effective: bool,
-    /// Whether it proves nothing either way: it is the same with any fault, or could not be measured.
+    /// Whether the measurement proves nothing either way: it is the same with any fault, or could not be measured.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub neutral: bool,
 }
@@ -133,7 +133,7 @@ pub struct Recovery {
     pub progress_required: Option<bool>,
     /// Acknowledged operations per second before the fault; absent if there were too few.
     pub throughput_before: Option<u64>,
-    /// Time until 90 % of that was reached again; 0 if it never fell below. Absent if the next fault or the end came
+    /// Time until 90 % of `throughput_before` was reached again; 0 if it never fell below. Absent if the next fault or the end came
     /// first.
     pub throughput_back: Option<Nanos>,
     /// Operations lost until then (or until the next fault, or the end), compared with the throughput before.
@@ -168,15 +168,15 @@ pub struct NodeSample {
     pub time: Nanos,
     /// Name of the node.
     pub node: String,
-    /// Its role; [`Role::Unreachable`] without a response.
+    /// The node's role; [`Role::Unreachable`] without a response.
     pub role: Role,
-    /// Its term.
+    /// The node's term.
     pub term: u64,
     /// The leader, according to the node.
     pub leader: Option<String>,
-    /// Its commit index.
+    /// The node's commit index.
     pub commit: u64,
-    /// Its applied index.
+    /// The node's applied index.
     pub applied: u64,
     /// Digest of the state at `applied`, in hexadecimal; absent when unreachable.
     pub digest: Option<String>,
@@ -185,7 +185,7 @@ pub struct NodeSample {
     /// An index at which all nodes are compared, and the digest of the state there, in hexadecimal.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub compared: Option<(u64, String)>,
-    /// Shape of its log; absent when unreachable, or if the store does not expose it. For a node that is down, the state
+    /// Shape of the node's log; absent when unreachable, or if the store does not expose it. For a node that is down, the state
     /// that its data was reset to, which is the minimum that it must have after a restart.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub log: Option<NodeLog>,

@@ -40,7 +40,7 @@ pub enum Outcome {
 }
 
 impl Outcome {
-    /// Name for people.
+    /// Human-readable name.
     pub fn name(self) -> &'static str {
         match self {
             Outcome::Pass => "pass",

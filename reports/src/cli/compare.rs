@@ -78,7 +78,7 @@ impl CompareArgs {
     }
 }
 
-/// The page, for which the warnings of these runs are told from the other notes.
+/// The comparison page, with the warnings of `runs` kept apart from the other notes.
 fn page<'a>(compared: &ComparedRuns<'_>, runs: impl Iterator<Item = &'a RecordedRun>) -> String {
     let Some(comparison) = &compared.comparison else {
         return comparison_page(compared, &[]);

@@ -45,7 +45,7 @@ impl ExportArgs {
                 "the histogram log was truncated in line {line}; the part before it is used"
             ));
         }
-        // Most formats have no place for it.
+        // Most formats have no place for the verdict.
         if let Some(doubt) = view::doubt(&run.run) {
             note(&format!(
                 "{}: {}",

@@ -49,7 +49,7 @@ struct Row {
     #[serde(flatten)]
     latencies: BTreeMap<&'static str, Option<Nanos>>,
     verdict: &'static str,
-    /// The verdict for people.
+    /// The human-readable verdict.
     #[serde(skip)]
     headline: &'static str,
     /// Whether the record is incomplete; unknown if only the manifest is missing.

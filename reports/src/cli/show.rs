@@ -33,7 +33,7 @@ impl ShowArgs {
         self.run_in_color(|run, color| color.paint(summary(run)))
     }
 
-    /// The same for a `summary` that colours its lines itself.
+    /// Like [`ShowArgs::run`], for a `summary` that colours its lines itself.
     pub fn run_in_color(
         &self,
         summary: impl FnOnce(&FinishedRun, ColorMode) -> String,

@@ -37,9 +37,9 @@ pub struct ComparisonArgs {
 pub struct RecordedRun {
     /// The path or name that the user gave.
     pub label: String,
-    /// Its folder.
+    /// The run's folder.
     pub folder: RunFolder,
-    /// Its data.
+    /// The run's data.
     pub run: Run,
 }
 

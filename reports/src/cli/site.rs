@@ -38,7 +38,7 @@ pub(super) fn write(site: &Path, runs: &Path, mut index: Index) -> Result<PathBu
     let pages = index.runs.iter().filter_map(|run| run.page.as_deref());
     let others = [PAGE_FILE, SITE_FILE, NO_JEKYLL_FILE].map(Path::new);
     let files: BTreeSet<String> = pages.chain(others).map(format::relative_url).collect();
-    // First, so that an interrupted call leaves nothing that the next one would refuse.
+    // The list is written first, so that an interrupted call leaves nothing that the next one would refuse.
     write_list(site, listed.union(&files))?;
     for run in &index.runs {
         write_file(&site.join(page_of(run)), report(runs, run)?.as_bytes())?;
@@ -73,7 +73,7 @@ fn report(runs: &Path, run: &IndexedRun) -> Result<String, CommandError> {
     ))
 }
 
-/// Prints the notes, which name directories of this machine, and leaves their number to the page.
+/// Prints the notes, which name directories of this machine, and replaces them in the page with their count.
 fn hide_paths(notes: &mut Vec<String>) {
     notes.iter().for_each(|text| note(text));
     if !notes.is_empty() {
@@ -94,7 +94,7 @@ fn listed(site: &Path) -> Result<BTreeSet<String>, CommandError> {
     serde_json::from_slice(&text).map_err(|source| RecordError::Malformed { path, source }.into())
 }
 
-/// The files that are in the directory, except for [`LEFT_ALONE`]. One that is not listed is an error.
+/// The files that are in the directory, except for [`LEFT_ALONE`]. An unlisted file is an error.
 fn present(site: &Path, listed: &BTreeSet<String>) -> Result<Vec<PathBuf>, CommandError> {
     let is_listed = |file: &Path| listed.contains(&format::relative_url(file));
     let (mut files, mut folders) = (Vec::new(), vec![PathBuf::new()]);

@@ -48,7 +48,7 @@ const RECORDED_LATER: [(&str, &str); 5] = [
 /// Number of nodes that did not answer before the start.
 const UNREACHABLE_NODES: &str = "unreachable_nodes";
 
-/// Permission to start without them.
+/// Permission to start without the unreachable nodes.
 const ALLOW_UNREACHABLE: &str = "allow_unreachable";
 
 /// The [`options`] about unreachable nodes. Before a run, it is unknown whether they matter.
@@ -63,7 +63,7 @@ pub struct Difference {
     pub base: String,
     /// Value in the second run.
     pub new: String,
-    /// Whether it makes the runs incomparable; otherwise it is only listed.
+    /// Whether the difference makes the runs incomparable; otherwise it is only listed.
     pub blocks: bool,
 }
 
@@ -206,7 +206,7 @@ fn machines(differences: &mut Differences, base: &Machine, new: &Machine) {
     }
 }
 
-/// What the hosts are. Their names are left out, because containers have new ones in each run.
+/// The operating system and cores of each host. Their names are left out, because containers have new ones in each run.
 fn hosts(machine: &Machine) -> String {
     let hosts = machine.hosts.iter();
     let hosts = hosts.map(|host| format!("{} with cores: {}", text(&host.os), number(host.cores)));
@@ -239,7 +239,7 @@ fn configurations(differences: &mut Differences, base: &Value, new: &Value) {
     paths.dedup();
     for path in paths {
         let last = path.rsplit('.').next().unwrap_or(path);
-        // These are compared as fields of the load and the manifest.
+        // These settings are compared as fields of the load and the manifest.
         if matches!(last, "rate" | "seed" | "endpoints") {
             continue;
         }
@@ -272,13 +272,13 @@ pub fn options(configuration: &Value) -> BTreeMap<String, Value> {
     let matters = |path: &str| {
         let last = path.rsplit('.').next().unwrap_or(path);
         let is_location = path == "target" || path == "agents" || path.starts_with("agents.");
-        // They follow from the options, or only change the verdict.
+        // These settings follow from the options, or only change the verdict.
         let is_derived = path.starts_with("cluster.in_force") || path.starts_with("checks.demanded");
         !is_location && !is_derived && !IRRELEVANT.contains(&last) && !NOT_OPTIONS.contains(&last)
     };
     let settings = settings(configuration);
     let allowed = settings.get(ALLOW_UNREACHABLE).and_then(|value| value.as_bool());
-    // With the permission, even a count of zero is kept: only older records have none.
+    // With `allow_unreachable`, even a count of zero is kept: only older records have none.
     let is_count = |path: &str| path == UNREACHABLE_NODES && allowed == Some(true);
     settings
         .into_iter()
@@ -294,7 +294,7 @@ pub fn differing_options<'a>(
     one: &'a BTreeMap<String, Value>,
     other: &'a BTreeMap<String, Value>,
 ) -> BTreeSet<&'a str> {
-    // Without the permission, all nodes answered.
+    // Without `allow_unreachable`, all nodes answered.
     let is_uncounted = |options: &BTreeMap<String, Value>| {
         options.contains_key(ALLOW_UNREACHABLE) && !options.contains_key(UNREACHABLE_NODES)
     };

@@ -20,7 +20,7 @@ pub enum Metric {
     Run(&'static str),
     /// A latency percentile in whole thousandths (990 for p99), of all successful operations.
     Latency(Measure, u16),
-    /// Any other latency of these operations, such as the mean or p99.99, by its name in the registry.
+    /// Any other latency of the successful operations, such as the mean or p99.99, by its name in the registry.
     OtherLatency(Measure, &'static str),
 }
 
@@ -88,7 +88,7 @@ impl Metric {
             .is_some_and(|statistic| statistic.better == Better::Higher)
     }
 
-    /// The unit of its values.
+    /// The unit of the metric's values.
     pub fn unit(self) -> ThresholdUnit {
         self.statistic()
             .map_or(ThresholdUnit::Nanoseconds, |statistic| statistic.unit)
@@ -100,7 +100,7 @@ impl Metric {
             .is_some_and(|statistic| matches!(statistic.source, Source::Faults(_)))
     }
 
-    /// Its entry in the registry, if it has the name of one.
+    /// The metric's entry in the registry, if it has the name of one.
     fn statistic(self) -> Option<&'static Statistic> {
         let (Metric::Run(name) | Metric::OtherLatency(_, name)) = self else {
             return None;
@@ -262,7 +262,7 @@ fn all_operations(load: &Load) -> Option<&OperationLoad> {
 }
 
 fn warnings(label: &str, load: &Load, doubts: &[Doubt]) -> Vec<String> {
-    // Neither makes the run unusable: overload is a result, and noise shows up as variation between trials.
+    // Neither verdict makes the run unusable: overload is a result, and noise shows up as variation between trials.
     let warning = match &load.verdict {
         LoadVerdict::Overloaded(because) => Some(format!("{label} was overloaded: {because}")),
         LoadVerdict::Noisy(because) => Some(format!("{label} was noisy: {because}")),

@@ -36,7 +36,7 @@ pub struct Detail {
 }
 
 impl Detail {
-    /// From latencies in memory. The main latency is the response time, or the service time in a closed loop.
+    /// Builds the detail from latencies in memory. The main latency is the response time, or the service time in a closed loop.
     pub fn of(latencies: &IntervalLog, closed: bool, operations: Option<Operations>) -> Detail {
         Detail {
             latencies: Slices::of(latencies, closed),

@@ -155,7 +155,7 @@ pub(crate) fn seen((invoke, end): &Operation) -> Option<Option<String>> {
         (Function::Read, EventKind::Ok, Value::One(value), _) => Some(Some(value.clone())),
         // A successful compare-and-swap saw the expected value.
         (Function::Cas, EventKind::Ok, _, Value::Pair(expected, _)) => Some(expected.clone()),
-        // A failed one reports the value that it saw.
+        // A failed compare-and-swap reports the value that it saw.
         (Function::Cas, EventKind::Fail, Value::Pair(actual, _), _)
             if end.error.as_deref().is_none_or(|error| error == MISMATCH) =>
         {

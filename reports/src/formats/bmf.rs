@@ -57,7 +57,7 @@ struct Metric {
 }
 
 impl From<f64> for Metric {
-    /// Without bounds.
+    /// A metric without bounds.
     fn from(value: f64) -> Metric {
         Metric {
             value,

@@ -70,7 +70,7 @@ pub struct Distribution {
     pub total_count: u64,
     /// Doublings of the value range.
     pub buckets: u64,
-    /// Sub-buckets of equal width in each.
+    /// Sub-buckets of equal width in each bucket.
     pub sub_buckets: u64,
 }
 
@@ -239,7 +239,7 @@ fn read_row(line: &str) -> Option<Row> {
     })
 }
 
-/// `Name = number, Name = number]`.
+/// Parses a footer: `Name = number, Name = number]`.
 fn read_footer(footer: &str, distribution: &mut Distribution) -> Option<()> {
     let (left, right) = footer.strip_suffix(']')?.split_once(',')?;
     for part in [left, right] {

@@ -70,7 +70,7 @@ fn document(judged: &JudgedRun<'_>) -> String {
     text + &others(&opening.others) + &faults(run) + &command.unwrap_or_default()
 }
 
-/// Its proof, its cause, and what the store guarantees.
+/// A finding in Markdown: its proof, its cause, and what the store guarantees.
 fn finding(finding: &Finding<'_>) -> String {
     let mut text = String::new();
     if let Some(witness) = finding.witness {

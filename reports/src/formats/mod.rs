@@ -60,7 +60,7 @@ pub trait Format: Send + Sync {
     /// Name for `--format`. Never change it.
     fn name(&self) -> &'static str;
 
-    /// Description for `--help`: what it is and which tool reads it.
+    /// Description for `--help`: what the format is and which tool reads it.
     fn about(&self) -> &'static str;
 
     /// Writes a run.
@@ -71,7 +71,7 @@ pub trait Format: Send + Sync {
         Err(FormatError::NoSuites(self.name()))
     }
 
-    /// Whether it uses [`FinishedRun::histograms`], which can be filtered by tag and time.
+    /// Whether the format uses [`FinishedRun::histograms`], which can be filtered by tag and time.
     fn has_histograms(&self) -> bool {
         false
     }
@@ -86,11 +86,11 @@ pub trait Format: Send + Sync {
 /// The data of a finished run for export.
 #[derive(Debug)]
 pub struct FinishedRun {
-    /// Its run folder. Formats read only the history from it, which may not fit in memory.
+    /// The run folder. Formats read only the history from it, which may not fit in memory.
     pub folder: RunFolder,
-    /// Its documents.
+    /// The run's documents.
     pub run: Run,
-    /// Its histograms by interval and tag; only loaded for formats that use them.
+    /// The run's histograms by interval and tag; only loaded for formats that use them.
     pub histograms: Option<IntervalLog>,
     /// The selected tag, if any.
     pub tag: Option<String>,
@@ -121,7 +121,7 @@ impl FinishedRun {
         })
     }
 
-    /// Its load results, which an interrupted run may lack.
+    /// The run's load results, which an interrupted run may lack.
     pub fn load(&self) -> Result<&Load, FormatError> {
         self.run.load.as_ref().ok_or_else(|| {
             let why = match self.folder.read_load() {
@@ -132,7 +132,7 @@ impl FinishedRun {
         })
     }
 
-    /// Its histograms.
+    /// The run's histograms.
     pub fn histograms(&self) -> Result<&IntervalLog, FormatError> {
         let missing = || self.missing("histograms were not loaded");
         self.histograms.as_ref().ok_or_else(missing)

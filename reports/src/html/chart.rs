@@ -49,7 +49,7 @@ pub(super) enum Column {
     Text(&'static str),
     /// Right-aligned, never wraps.
     Number(&'static str),
-    /// The same for a percentile of several intervals: that of the slowest one.
+    /// A number that is a percentile of several intervals: the highest of their values.
     Highest(&'static str),
 }
 

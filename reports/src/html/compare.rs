@@ -59,7 +59,7 @@ pub fn render_comparison(compared: &ComparedRuns<'_>) -> String {
 /// A note of a comparison: the name of the run with which it begins, if it is about one, and the rest of it.
 pub(crate) type Note<'a> = (Option<&'a str>, &'a str);
 
-/// For [`render_comparison`], which has only the text of a note.
+/// Splits the name of a run off a note, for [`render_comparison`], which has only the note's text.
 fn split_note<'a>(compared: &'a ComparedRuns<'_>, note: &'a str) -> Note<'a> {
     let runs = compared
         .base
@@ -75,7 +75,7 @@ fn split_note<'a>(compared: &'a ComparedRuns<'_>, note: &'a str) -> Note<'a> {
     (about, &note[about.map_or(0, str::len)..])
 }
 
-/// The page with these notes in place of those of the comparison.
+/// The page with these notes in place of the comparison's own.
 pub(crate) fn comparison_page(compared: &ComparedRuns<'_>, notes: &[Note<'_>]) -> String {
     let headline = compared.headline();
     let ComparisonHeadline {

@@ -127,7 +127,7 @@ fn events(run: &Run, traffic: Option<&Traffic<'_>>) -> String {
         sentences.push(format!("Clients attempted {attempted} on {store}."));
     }
     let faults = run.timeline.iter().flat_map(|timeline| &timeline.faults);
-    // The others were planned, but never happened.
+    // Faults that were not injected were planned, but never happened.
     let injected: Vec<&FaultWindow> = faults.filter(|fault| fault.injected.is_some()).collect();
     if let Some(fault) = injected.iter().min_by_key(|fault| fault.injecting) {
         let count = format::plural(injected.len() as u64, "fault");

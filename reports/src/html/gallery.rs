@@ -14,11 +14,11 @@ use super::{shell, tables};
 #[doc(hidden)]
 #[derive(Debug, Default, Serialize)]
 pub struct GalleryJudgement {
-    /// `None` without runs.
+    /// Whether the verdicts are as expected; `None` without runs.
     pub as_expected: Option<bool>,
     /// The first verdict that is neither the problem nor its absence, and the expected one.
     pub mismatch: Option<String>,
-    /// Runs that were added because the problem had not shown.
+    /// Runs that were added because the problem had not occurred.
     pub retries: u32,
 }
 

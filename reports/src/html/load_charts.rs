@@ -127,7 +127,7 @@ pub(super) fn throughput(
         path.ok d=(area(|s| s.counts.ok, |_| 0)) {}
         path.failed d=(area(not_unknown, |s| s.counts.ok)) {}
         path.unknown d=(area(ended, not_unknown)) {}
-        // Above the areas, which would hide them, and below the line.
+        // The fault bands lie above the areas, which would hide them, and below the line.
         (chart::fault_bands(faults, time, TOP, HEIGHT))
         @if offered { path.offered d=(steps(all, time, |s| Some(axis.y(per_second(s, s.planned))))) {} }
         // Marks for counts that are too small to be visible as an area.

@@ -78,7 +78,7 @@ impl JudgedRun<'_> {
     }
 }
 
-/// The same as a page of a site, with a link to the `index`, a relative URL.
+/// Renders the report as a page of a site, with a link to the `index`, a relative URL.
 pub(crate) fn render_in_site(run: &JudgedRun<'_>, detail: &Detail, index: &str) -> String {
     let navigation = html! { nav { a href=(index) { "All runs" } } };
     page(run, detail, RecordFiles::Unpublished, &navigation)
@@ -284,7 +284,7 @@ fn percentiles() -> String {
     shown.collect::<Vec<_>>().join("|")
 }
 
-/// Messages are only interesting if the run did not pass; they are in the run folder anyway.
+/// The diagram of the last messages, only if the run did not pass; they are in the run folder anyway.
 fn last_messages(run: &Run) -> Option<Markup> {
     let passed = run
         .verdict

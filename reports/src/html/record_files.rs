@@ -1,4 +1,4 @@
-//! Mentions of the files in the run folder. They only help readers who have it.
+//! Mentions of the files in the run folder. They only help readers who have the folder.
 
 use maud::{Markup, html};
 use record::format;

@@ -67,7 +67,7 @@ fn finding(finding: &Finding<'_>) -> Markup {
 
 /// The share of the acknowledged writes that was lost, as a bar.
 fn lost_writes((lost, all): (u64, u64)) -> Markup {
-    // A single one has to be visible.
+    // A single lost write has to be visible.
     let width = (100.0 * lost as f64 / all.max(1) as f64).clamp(0.5, 100.0);
     html! {
         svg.lost display="none" viewBox="0 0 100 1" preserveAspectRatio="none" aria-hidden="true" {

@@ -33,13 +33,13 @@ pub struct Index {
 /// Key numbers of one run.
 #[derive(Debug, Clone)]
 pub struct IndexedRun {
-    /// Its directory, relative to the index.
+    /// The run's directory, relative to the index.
     pub folder: PathBuf,
-    /// Whether its directory has a report.
+    /// Whether the run's directory has a report.
     pub has_page: bool,
-    /// Its report, relative to the index; absent if it has none.
+    /// The run's report, relative to the index; absent if it has none.
     pub page: Option<PathBuf>,
-    /// Its manifest.
+    /// The run's manifest.
     pub manifest: Manifest,
     /// The verdict in a word.
     pub word: String,

@@ -1,4 +1,4 @@
-//! What a run found, in the order and the parts in which every output lays it out.
+//! The findings of a run, ordered and structured in the same way for every output.
 
 use record::format::grouped;
 use record::{
@@ -22,7 +22,7 @@ pub struct JudgedRun<'a> {
 /// A violation, an allowed anomaly, or a check that could not decide.
 pub(crate) struct Finding<'a> {
     pub(crate) status: CheckStatus,
-    /// The first check that it fails.
+    /// The first check that fails because of the finding.
     pub(crate) check: &'a str,
     pub(crate) headline: String,
     /// The whole sentence, if the headline is only its beginning.
@@ -31,7 +31,7 @@ pub(crate) struct Finding<'a> {
     pub(crate) lost: Option<(u64, u64)>,
     pub(crate) witness: Option<&'a Witness>,
     pub(crate) cause: Option<String>,
-    /// With a label that says whether it allows the finding.
+    /// The store's guarantee, with a label that says whether it allows the finding.
     pub(crate) guarantee: Option<(&'static str, &'a Citation)>,
     pub(crate) demand: Option<String>,
 }
@@ -47,7 +47,7 @@ impl<'a> JudgedRun<'a> {
         }
     }
 
-    /// The same with the episodes that ran.
+    /// Adds the episodes that ran.
     #[doc(hidden)]
     pub fn with_episodes(self, episodes: Episodes) -> JudgedRun<'a> {
         JudgedRun { episodes, ..self }
@@ -63,7 +63,8 @@ impl<'a> JudgedRun<'a> {
         JudgedRun::new(run, Vec::new())
     }
 
-    /// The most severe first. Checks that could not decide are left out after a violation or an error, which often is the reason.
+    /// The findings, the most severe first. Checks that could not decide are left out after a violation or an error, which often is the
+    /// reason.
     pub(crate) fn findings(&self) -> Vec<Finding<'_>> {
         let Some(verdict) = &self.run.verdict else {
             return Vec::new();
@@ -80,7 +81,7 @@ impl<'a> JudgedRun<'a> {
             CheckStatus::Violation => 0,
             CheckStatus::Liveness => 1,
             CheckStatus::Inconclusive => 2,
-            // Without anomalies, it is the check that has their number.
+            // Without anomalies, this check comes first because its detail has the number of lost writes.
             _ if finding.check == CheckName::LostWrites.as_str() => 3,
             _ => 4,
         });
@@ -105,7 +106,7 @@ impl<'a> JudgedRun<'a> {
 }
 
 impl<'a> Finding<'a> {
-    /// As an entry in the list below the leading finding.
+    /// The finding as an entry in the list below the leading finding.
     pub(crate) fn listed(&self) -> String {
         match self.detail {
             Some(detail) => format!("{}: {detail}", self.check),
@@ -149,7 +150,7 @@ impl<'a> Finding<'a> {
             status: check.status,
             check: &check.name,
             headline,
-            // A witness says it better.
+            // A witness replaces the detail.
             detail: (rest.is_some() && check.witness.is_none()).then_some(&check.detail),
             lost: None,
             witness: check.witness.as_ref(),
@@ -186,7 +187,7 @@ pub(crate) struct Shortened<'a> {
 }
 
 impl<'a> Shortened<'a> {
-    /// Ends a text that is too long with a clause or a word.
+    /// Truncates a text that is too long, at the end of a clause or a word.
     fn new(text: &'a str) -> Shortened<'a> {
         let (headline, rest) = if fits(text) {
             (text.to_owned(), None)
@@ -252,7 +253,7 @@ pub(crate) fn is_number_in_proof(column: usize) -> bool {
 
 /// The operations of a witness in order of time. The last column is left out if no operation has an index.
 pub(crate) fn proof_rows(witness: &Witness) -> Vec<Vec<String>> {
-    /// A witness has a handful, unless somebody else wrote it.
+    /// Maximum number of rows. Only a witness from another tool has more operations.
     const ROWS_MAX: usize = 6;
     let mut operations: Vec<_> = witness.operations.iter().collect();
     operations.sort_by_key(|(invoke, _)| (invoke.time, invoke.process));

@@ -24,7 +24,7 @@ pub(crate) enum Tone {
 pub(crate) struct Headline {
     pub(crate) tone: Tone,
     pub(crate) word: &'static str,
-    /// The word for programs. Never change one.
+    /// The machine-readable name. Never change one.
     pub(crate) name: &'static str,
     pub(crate) reason: String,
 }
@@ -131,7 +131,7 @@ pub(crate) fn load_headline(load: &Load) -> Headline {
     after_errors(load, validity(load))
 }
 
-/// What speaks against the numbers of a run, if anything does. A run can pass all checks with an invalid load.
+/// The verdict that casts doubt on the numbers of a run, if there is one. A run can pass all checks with an invalid load.
 pub(crate) fn doubt(run: &Run) -> Option<Headline> {
     let load = run.load.as_ref().map(validity);
     let mut headlines = std::iter::once(headline(run)).chain(load);
@@ -259,7 +259,7 @@ mod tests {
             (198, 2, "Failures"),
             (199, 2, "Valid"),
             (20, 2, "Failures"),
-            // One of a few may be chance, unless there is nothing else.
+            // One failure among a few writes may be chance, unless none succeeded.
             (20, 1, "Valid"),
             (0, 1, "Failures"),
             (0, 0, "Valid"),

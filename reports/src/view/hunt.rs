@@ -41,7 +41,7 @@ pub(crate) fn frequency(find: &Find) -> String {
     format!("in {runs}, {first}after {after}")
 }
 
-/// What became of shrinking a find. An allowed anomaly is not shrunk.
+/// The result of shrinking a find. An allowed anomaly is not shrunk.
 pub(crate) fn reproduction(find: &Find) -> Option<String> {
     Some(match &find.reproduction {
         Reproduction::NotTried if find.outcome == Outcome::Pass => return None,
@@ -83,7 +83,7 @@ pub(crate) fn failover_times(hunt: &Hunt) -> Option<String> {
     })
 }
 
-/// `9 of 11`: of those that can be reached.
+/// `9 of 11`: the reached situations, out of the reachable ones.
 pub(crate) fn situations(hunt: &Hunt) -> String {
     let reached = hunt.reached().count();
     format!("{reached} of {}", reached + hunt.missed().count())

@@ -26,7 +26,7 @@ pub(crate) use notes::{missed_note, notes, notes_without_latencies};
 /// Totals of the load, from `load.json` or else from the history.
 pub(crate) struct Traffic<'a> {
     pub(crate) counts: Counts,
-    /// Absent without `load.json`.
+    /// Number of planned operations; absent without `load.json`.
     pub(crate) planned: Option<u64>,
     /// Planned operations per second; absent in a closed loop.
     pub(crate) offered: Option<f64>,
@@ -36,7 +36,7 @@ pub(crate) struct Traffic<'a> {
     pub(crate) intervals: &'a [Interval],
     /// Kind of the latencies in `intervals`.
     pub(crate) measure: Measure,
-    /// Duration and start.
+    /// Duration and start of the longest gap between acknowledged writes.
     pub(crate) longest_write_gap: Option<(Nanos, Nanos)>,
     /// Duration of the load, without the drain at its end.
     pub(crate) duration: Nanos,
@@ -71,7 +71,7 @@ impl<'a> Traffic<'a> {
             });
         }
         let history = run.history.as_ref()?;
-        // The final reads may be thousands, and are no part of the load. The interval in which they begin counts as theirs.
+        // The final reads may be thousands, and are no part of the load. The interval in which they begin is left out too.
         let final_reads_from = run
             .timeline
             .as_ref()
@@ -159,7 +159,7 @@ pub(crate) fn missed_reads(load: &Load) -> Option<(u64, u64)> {
     (missed > 0).then_some((missed, all))
 }
 
-/// The same as text: `12 of 3,000 reads found nothing`.
+/// [`missed_reads`] as text: `12 of 3,000 reads found nothing`.
 pub(crate) fn missed_reads_text(load: &Load) -> Option<String> {
     let (missed, all) = missed_reads(load)?;
     Some(format!(

@@ -50,7 +50,7 @@ pub(crate) fn notes(run: &Run) -> Vec<String> {
     notes
 }
 
-/// The same for a summary without latencies.
+/// The notes for a summary without latencies.
 pub(crate) fn notes_without_latencies(run: &Run) -> Vec<String> {
     let mut notes = notes(run);
     let source = source_note(run);
@@ -58,7 +58,7 @@ pub(crate) fn notes_without_latencies(run: &Run) -> Vec<String> {
     notes
 }
 
-/// What latencies from a history are.
+/// The note that latencies come from the history, and so are service times.
 fn source_note(run: &Run) -> Option<String> {
     let history = run.history.as_ref()?;
     Some(format!(
@@ -113,7 +113,7 @@ fn load_notes(run: &Run) -> Vec<String> {
     notes
 }
 
-/// A history also has operations that the numbers of a finished run leave out.
+/// The warning that a history includes preload or warm-up, which the numbers of a finished run leave out.
 fn unmeasured(run: &Run) -> Option<&'static str> {
     let load = run.manifest.as_ref()?.configuration.get("load")?;
     let preload = load.get("preload").and_then(|preload| preload.as_bool());
@@ -126,7 +126,7 @@ fn unmeasured(run: &Run) -> Option<&'static str> {
     }
 }
 
-/// Reads of missing keys say little about a store with data.
+/// The note on reads of missing keys, which say little about a store with data.
 pub(crate) fn missed_note(run: &Run) -> Option<String> {
     let load = run.load.as_ref()?;
     let (missed, all) = missed_reads(load)?;

@@ -336,7 +336,7 @@ fn a_write_gap_after_the_first_write_counts_as_well() {
         "  faults: 4 of 4 took effect; slowest recovery: 702 ms to the first write after kill leader n1; longest write gap: \
          3.00 s after isolate leader n2 (drop)"
     );
-    // Without faults, no recovery time would tell it.
+    // Without faults, no recovery time would show the write gap.
     run.timeline.as_mut().unwrap().faults.clear();
     let load_line = |run: &Run| brief(run, "")[2].clone();
     assert!(!load_line(&run).contains("write gap"));

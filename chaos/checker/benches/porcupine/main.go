@@ -79,7 +79,7 @@ func read(path string) ([]porcupine.Event, error) {
 			asked := request{f: line.F, key: line.Key, value: value, replacement: replacement}
 			events = append(events, porcupine.Event{Kind: porcupine.CallEvent, Value: asked, Id: id})
 		case isUnknown && line.F != "read":
-			// It may take effect at any later time, so it stays open.
+			// The operation may take effect at any later time, so it stays open.
 		default:
 			answer := response{found: value, isUnknown: isUnknown}
 			events = append(events, porcupine.Event{Kind: porcupine.ReturnEvent, Value: answer, Id: open[line.Process]})

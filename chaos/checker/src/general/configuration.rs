@@ -11,7 +11,7 @@ use super::bits::BitSet;
 /// configurations.
 const COMPARED_MAX: usize = 128;
 
-/// The maximum number of configurations in total, as a multiple of that for one state.
+/// The maximum number of configurations in total, as a multiple of the maximum for one state.
 const TOTAL_WIDTH_FACTOR: usize = 16;
 
 /// A possible state, and whether each open call has taken effect.
@@ -50,7 +50,7 @@ impl<S, const W: usize> Configuration<S, W> {
     }
 }
 
-/// Drops dominated configurations and keeps the best `width` of the others for each state. Returns whether it dropped any of those.
+/// Drops dominated configurations and keeps the best `width` of the others for each state. Returns whether it dropped an undominated one.
 pub(super) fn prune<S: Clone + Eq + Hash, const W: usize>(
     mut all: Vec<Configuration<S, W>>,
     width: usize,

@@ -11,7 +11,7 @@ use super::{Kind, Model};
 /// Calls without a slot.
 #[derive(Clone)]
 pub(super) struct Deferred<const W: usize> {
-    /// By class of equal operations, in order of invocation.
+    /// The deferred calls, by class of equal operations, in order of invocation.
     waiting: BTreeMap<u32, VecDeque<usize>>,
     /// Slots of changes of unknown outcome.
     unknown: BitSet<W>,

@@ -193,7 +193,7 @@ impl<'a, M: Model, const W: usize> Sweep<'a, M, W> {
     fn rank(&mut self, slot: usize) {
         self.earlier_equals[slot] = BitSet::EMPTY;
         let call = self.call_in[slot];
-        // By end; calls of unknown outcome by start.
+        // Calls are ordered by end, and those of unknown outcome by start.
         let rank = |number: usize| {
             let call = &self.calls[number];
             (call.end, if call.is_unknown() { call.start } else { 0 }, number)

@@ -22,7 +22,7 @@ pub struct Event<'a> {
     pub value: Value<'a>,
     /// The time in nanoseconds. Either all events of a history have a time or none; without times, the order of events is the clock.
     pub time: Option<Nanos>,
-    /// The Raft index in the response: for writes that of their entry, for reads that of the last change of the key.
+    /// The Raft index in the response: of the log entry for a write, and of the key's last change for a read.
     pub index: Option<u64>,
     /// The Raft term in the response.
     pub term: Option<u64>,
@@ -41,7 +41,7 @@ pub enum Value<'a> {
     One(Cow<'a, str>),
     /// The expected and the new value of a compare-and-swap; `None` stands for an absent key.
     Pair(Option<Cow<'a, str>>, Option<Cow<'a, str>>),
-    /// All elements of a list or set, in the order of the file. Those of a set of EDN are sorted.
+    /// All elements of a list or set, in the order of the file. The elements of an EDN set are sorted.
     List(Vec<Cow<'a, str>>),
 }
 

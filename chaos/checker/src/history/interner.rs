@@ -10,7 +10,7 @@ use hashbrown::{DefaultHashBuilder, HashTable};
 pub(crate) struct Interner {
     text: String,
     ends: Vec<u64>,
-    /// Pairs of hash and number. The hash is stored so that growing the table does not have to read the strings. It is
+    /// Pairs of hash and number. The hash is stored so that growing the table does not have to read the strings. The table is
     /// built when it is first needed.
     numbers: OnceLock<HashTable<(u32, u32)>>,
     hasher: DefaultHashBuilder,

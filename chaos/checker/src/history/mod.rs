@@ -63,11 +63,11 @@ pub struct History {
     /// The results of reads of lists and sets. The `result` of these operations is an index into it.
     lists: Vec<Box<[ValueId]>>,
     has_clock: bool,
-    /// The format of the file it was read from.
+    /// The format of the file that the history was read from.
     pub(crate) format: Option<read::Format>,
-    /// Whether it follows Jepsen's conventions, in any format: its events have no field for the key.
+    /// Whether the history follows Jepsen's conventions, in any format: its events have no field for the key.
     is_by_jepsen: bool,
-    /// Whether it has the keys and functions of porcupine's key-value text, in any format.
+    /// Whether the history has the keys and functions of porcupine's key-value text, in any format.
     is_like_porcupine: bool,
     /// Whether every failure except those of compare-and-swaps has an error. Then a compare-and-swap that failed without an error found
     /// another value than expected.
@@ -79,9 +79,9 @@ pub struct History {
 pub struct Operation {
     /// The logical client.
     pub process: u64,
-    /// When it was invoked, in nanoseconds, or the number of that event if the history has no clock.
+    /// When the operation was invoked, in nanoseconds, or the number of that event if the history has no clock.
     pub start: Nanos,
-    /// When it completed, or [`NONE`].
+    /// When the operation completed, or [`NONE`].
     end: u64,
     /// The Raft index in the response, or [`NONE`].
     index: u64,
@@ -103,7 +103,7 @@ pub struct Operation {
 }
 
 impl Operation {
-    /// When it completed; `None` if it never did, which has the same meaning as `Info`.
+    /// When the operation completed; `None` if it never did, which has the same meaning as `Info`.
     pub fn end(&self) -> Option<Nanos> {
         (self.end != NONE).then_some(self.end)
     }
@@ -188,7 +188,7 @@ impl History {
         self.all_failures_have_errors = !self.errors.is_empty() && !has_unexplained_failure;
     }
 
-    /// Whether its keys begin as empty texts, as in porcupine's model.
+    /// Whether the keys begin as empty texts, as in porcupine's model.
     pub(crate) fn begins_with_empty_texts(&self) -> bool {
         let reads_empty_text = |one: &Operation| {
             (one.f, one.outcome) == (Function::Read, EventKind::Ok)

@@ -62,7 +62,7 @@ pub(super) fn literal(spelling: &str) -> String {
     marked
 }
 
-/// Marks a number or boolean of JSON. It has one type of number, so `1`, `1.0` and `1e0` are equal.
+/// Marks a number or boolean of JSON. JSON has one type of number, so `1`, `1.0` and `1e0` are equal.
 pub(super) fn json_literal(spelling: &str) -> String {
     match Decimal::parse(spelling) {
         Some(_) if spelling.len() as i64 <= ZEROS_MAX && is_plain_integer(spelling) => literal(spelling),
@@ -118,7 +118,7 @@ pub(super) fn sequence(elements: &[impl AsRef<str>]) -> String {
     literal(&format!("[{}]", elements.join(" ")))
 }
 
-/// Whether [`sequence`] has marked this.
+/// Whether a marked value comes from [`sequence`].
 pub(super) fn is_sequence(marked: &str) -> bool {
     matches!(Scalar::of(marked), Scalar::Literal(spelling) if spelling.starts_with('['))
 }
@@ -144,7 +144,7 @@ pub(super) fn quoted(text: &str) -> String {
     serde_json::Value::from(text).to_string()
 }
 
-/// Whether this is how a number is written.
+/// Whether `spelling` is a number in EDN.
 pub(super) fn is_number(spelling: &str) -> bool {
     edn_number(spelling).is_some()
 }

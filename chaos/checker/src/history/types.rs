@@ -113,8 +113,8 @@ impl History {
 
     /// The strings that stand for values in the model of a data type, for the operations on one key.
     ///
-    /// They are the names, unless a text is put together from pieces. Pieces count with their characters. If some of them are numbers, the
-    /// history itself takes numbers for texts; otherwise no read may return one.
+    /// The strings are the values' names, unless a text is put together from pieces. Pieces count with their characters. If some of them
+    /// are numbers, the history itself takes numbers for texts; otherwise no read may return one.
     pub(crate) fn operands<'a>(
         &'a self,
         data_type: &str,
@@ -134,7 +134,7 @@ impl History {
 
     /// The name of the value that a user gave as the initial one; `None` if it stands for an absent key.
     ///
-    /// It is read like a value in the file. Where all values are texts, it needs no quotes.
+    /// `given` is parsed like a value in the file. Where all values are texts, it needs no quotes.
     pub(crate) fn initial_value(&self, given: &str) -> Option<String> {
         let types = &self.value_types;
         let is_known_text = !types.has_literals && self.values.find(given).is_some();

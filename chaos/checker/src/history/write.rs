@@ -2,9 +2,9 @@
 //!
 //! *EDN.* For Jepsen and Knossos, the order of events is the clock. So events must be in order of time, with invocations first among
 //! equal times ([`clock`] returns the sort key). With keys, values are written as `[key value]`, for `jepsen.independent`. Texts that are
-//! integers are written as numbers, unless an export knows their types. The registers of Knossos support `read`, `write` and `cas`, and ignore the result of a read if it is nil. So a
-//! delete of a register is a `write` of nil, marked with `:delete true`. A failed operation must repeat the value of its invocation, so
-//! the value that a failed compare-and-swap found is written as `:found`.
+//! integers are written as numbers, unless an export knows their types. The registers of Knossos support `read`, `write` and `cas`, and
+//! ignore the result of a read if it is nil. So a delete of a register is a `write` of nil, marked with `:delete true`. A failed operation
+//! must repeat the value of its invocation, so the value that a failed compare-and-swap found is written as `:found`.
 //!
 //! *Porcupine.* Maps with a `:key`, exactly as porcupine's parser of key-value histories expects them. It supports `get`, `put` and
 //! `append`; other events are written in the same form, and it ignores them.
@@ -71,11 +71,11 @@ pub fn clock(event: &Event<'_>) -> (Option<Nanos>, bool) {
 /// How keys and values are written in EDN.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Notation {
-    /// They have no types. Integers become numbers, which counters need, and all others texts.
+    /// Keys and values have no types. Integers become numbers, which counters need, and all others texts.
     Guessed,
-    /// They have no types, and all become texts.
+    /// Keys and values have no types, and all become texts.
     Texts,
-    /// They are marked with their types.
+    /// Keys and values are marked with their types.
     Marked,
 }
 

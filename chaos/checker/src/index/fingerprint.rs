@@ -9,7 +9,7 @@ use std::hash::{DefaultHasher, Hasher};
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub(super) struct Fingerprint(u128);
 
-/// The last byte of the fingerprint of a long string. That of a short string is its length.
+/// The last byte of the fingerprint of a long string. For a short string, that byte is its length.
 const HASHED: u8 = 0x80;
 
 impl Fingerprint {

@@ -64,7 +64,7 @@ struct WrittenValue {
     repeated: bool,
     /// The highest index returned before the first of its writes was invoked.
     floor: Floor,
-    /// The value that the compare-and-swap expects that writes this value.
+    /// If a compare-and-swap writes this value, the value that it expects.
     expected: Option<Fingerprint>,
     /// The index of the compare-and-swap that replaced this value.
     replaced: Option<u64>,
@@ -446,7 +446,7 @@ mod tests {
 
     use super::*;
 
-    /// If one of two writes of a value was dropped to save memory, a read may have returned the value of that one.
+    /// If one of two writes of a value was dropped to save memory, a read may have returned the value of the dropped write.
     #[test]
     fn a_dropped_write_of_a_repeated_value_causes_no_false_alarm() {
         let value = Fingerprint::of(Some("a"));

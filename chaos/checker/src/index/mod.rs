@@ -54,7 +54,7 @@ pub struct IndexOrder {
     unknown: usize,
     /// The initial value of every key; `None` if keys are initially absent.
     initial: Option<Fingerprint>,
-    /// The number of responses with an index. They were checked.
+    /// The number of responses with an index, all of which were checked.
     pub checked: u64,
     /// The number of responses without an index.
     pub unchecked: u64,

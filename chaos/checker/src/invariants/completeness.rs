@@ -106,7 +106,7 @@ impl Completeness {
     }
 
     /// Records committed entries of `term` at both indexes. Terms never decrease in a log, so the ranges of two terms must not overlap,
-    /// and that of the earlier term must come first.
+    /// and the range of the earlier term must come first.
     fn extend_range(
         &mut self,
         term: u64,

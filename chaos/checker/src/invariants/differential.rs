@@ -242,7 +242,7 @@ fn a_correct_cluster_passes() {
     }
 }
 
-/// The minimum and the maximum number of random clusters for each fault. It ends early once the check has caught the fault.
+/// The minimum and the maximum number of random clusters for each fault. The test ends early once the check has caught the fault.
 const CLUSTERS: (usize, usize) = (60, 2000);
 
 #[test]

@@ -16,7 +16,7 @@ pub(super) struct Leaders {
 }
 
 impl Leaders {
-    /// Whether a node names the same leader as before, but a higher term. Few stores read both at one moment, and a node learns of a term
+    /// Whether a node names the same leader as before, but a higher term. Few stores read both atomically, and a node learns of a term
     /// before it gives up its leader. So only the next sample tells whether that leader was elected again.
     fn may_be_torn(&mut self, status: &NodeSample, leader: Option<&str>) -> bool {
         let node = status.node.as_str();
@@ -36,7 +36,7 @@ impl Invariant for Leaders {
         let status = sample.status;
         // A leader reports itself; a follower reports the node whose messages it accepted in this term.
         let own = (status.role == Role::Leader).then_some(status.node.as_str());
-        // A sample with a log is of one moment.
+        // A sample with a log is taken atomically.
         if status.log.is_none() && self.may_be_torn(status, own.or(status.leader.as_deref())) {
             return Ok(());
         }

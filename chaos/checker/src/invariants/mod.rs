@@ -56,7 +56,7 @@ pub struct Invariants(Vec<Box<dyn Monitor + Send>>);
 /// A violated invariant.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct BrokenInvariant {
-    /// The name of its check.
+    /// The name of the invariant's check.
     pub check: &'static str,
     /// A sentence that describes the violation, with nodes, terms and times.
     pub sentence: String,
@@ -131,7 +131,7 @@ impl Invariants {
 
 /// An invariant, with its state from the samples so far.
 trait Invariant: Default {
-    /// The name of its check.
+    /// The name of the invariant's check.
     const NAME: CheckName;
     /// Whether the invariant needs logs. If so, samples without a log do not count.
     const NEEDS_LOG: bool = false;
@@ -149,9 +149,9 @@ trait Invariant: Default {
 
 /// Whether the samples could have shown a violation.
 enum Coverage {
-    /// They could. The text describes what was compared, and follows the number of samples.
+    /// The samples were sufficient. The text describes what was compared, and follows the number of samples.
     Enough(String),
-    /// They could not. The text describes what was missing, and precedes the number of samples.
+    /// The samples were insufficient. The text describes what was missing, and precedes the number of samples.
     Nothing(&'static str),
 }
 

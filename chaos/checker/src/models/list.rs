@@ -9,7 +9,7 @@ use super::prefixes::{DEAD_END, Descendants, EMPTY, Prefix, Prefixes};
 use super::{Interner, RecordedCall, UnsupportedOperation};
 use crate::general::{self, Call, Kind, Model, SearchResult};
 
-/// Elements are numbers.
+/// A call with its result. Elements are numbers.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub(crate) enum Op {
     Append(u32),

@@ -3,7 +3,7 @@
 use super::{Interner, RecordedCall, UnsupportedOperation};
 use crate::general::{self, Call, Model, SearchResult};
 
-/// Holders are numbers; all are equal if the history does not name them.
+/// A call on the mutex. Holders are numbers; all are equal if the history does not name them.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub(crate) enum Op {
     /// Possible if the mutex is free.

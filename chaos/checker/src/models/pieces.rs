@@ -33,7 +33,7 @@ pub(super) fn check(calls: &[Call<Op<'_>>]) -> Option<SearchResult> {
     ends.sort_unstable();
     ends.truncate(ends.partition_point(|(end, _)| *end != NEVER));
     let first = ends.partition_point(|(end, _)| pieces.explain(calls, *end).is_ok());
-    // There is one, since the whole history is not linearizable.
+    // Such an end exists, since the whole history is not linearizable.
     let (end, number) = *ends.get(first)?;
     let at_once = ends[first..].iter().take_while(|(other, _)| *other == end);
     let read = at_once
@@ -67,7 +67,7 @@ struct Pieces<'a>(Vec<(&'a [u8], usize)>);
 struct Lineage<'a> {
     /// The longest text.
     text: &'a [u8],
-    /// The call that returned it.
+    /// The call that returned the longest text.
     read: usize,
     /// The end of each piece in the text, with the register value that stands for the text up to there.
     ends: Vec<(usize, ValueId)>,
@@ -174,7 +174,7 @@ impl<'a> Pieces<'a> {
                     Some(Action::Read(value.ok_or_else(|| vec![number])?))
                 }
                 Op::Get(_) => None,
-                // No read shows it, so it writes a unique value.
+                // No read shows this piece, so the call writes a unique value.
                 Op::Put(_) | Op::Append(_) => {
                     actions.of[number].or_else(|| Some(Action::Write(actions.new_value())))
                 }

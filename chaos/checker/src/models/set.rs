@@ -10,7 +10,7 @@ use foldhash::fast::FixedState;
 use super::{Interner, RecordedCall, UnsupportedOperation};
 use crate::general::{self, Call, Kind, Model, SearchResult};
 
-/// Elements are numbers.
+/// A call with its result. Elements are numbers.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub(crate) enum Op {
     Add(u32),

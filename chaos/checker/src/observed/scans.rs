@@ -42,7 +42,7 @@ impl<'a> Scans<'a> {
         (!answers.is_empty()).then_some(Scans { answers, violation })
     }
 
-    /// The check.
+    /// The result of the check `scans`.
     pub(super) fn check(self, known: &KnownChanges<'_>) -> Check {
         if let Some(witness) = self.violation {
             return to_check(CheckName::Scans, Err(witness));
@@ -126,7 +126,7 @@ fn of_one_moment(
         return Ok(());
     }
     for (key, changes) in by_key.range::<str, _>((Bound::Included(scan.start.as_str()), end)) {
-        // Both are sorted, so a long list of changes costs little.
+        // The changes are sorted by both `index` and `since`, so a long list of changes costs little.
         let covered = changes.partition_point(|change| change.index <= scan.index);
         let known_before = changes.partition_point(|change| change.since < scan.begun);
         let Some(latest) = covered.max(known_before).checked_sub(1) else {

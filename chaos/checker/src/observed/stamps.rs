@@ -9,7 +9,7 @@ use super::known::KnownChanges;
 use super::{node_at, to_check};
 use crate::witness::display_value;
 
-/// `None` if there was no write in a session and no write took effect twice.
+/// The result of the check `exactly_once`; `None` if there was no write in a session and no write took effect twice.
 pub(super) fn check(known: &KnownChanges<'_>, observations: &[Observation]) -> Option<Check> {
     let answers: Vec<&StampedAnswer> = observations
         .iter()

@@ -358,7 +358,7 @@ const CORRUPTIONS: &[(&str, &str, &str, Corruption)] = &[
         let Some(key) = long.map(|answer| answer.entries.remove(0).key) else {
             return false;
         };
-        // A delete of unknown outcome may have removed it.
+        // A delete of unknown outcome may have removed the key.
         let loose =
             |event: &Event| event.f == Function::Delete && event.kind == EventKind::Info && event.key == key;
         !run.events.iter().any(loose)

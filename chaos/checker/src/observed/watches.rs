@@ -36,7 +36,7 @@ impl<'a> Watches<'a> {
         (!reported.as_ref().is_ok_and(Vec::is_empty)).then_some(Watches(reported))
     }
 
-    /// The check.
+    /// The result of the check `watches`.
     pub(super) fn check(self, known: &KnownChanges<'_>, settled_at: Option<Nanos>) -> Check {
         let watches = match self.0 {
             Ok(watches) => watches,

@@ -17,7 +17,7 @@ const BUCKETS_PER_DOUBLING_LOG2: u32 = 6;
 pub struct Buckets(#[doc(hidden)] pub Vec<(u32, u64)>);
 
 impl Buckets {
-    /// From a histogram of nanoseconds.
+    /// Converts a histogram of nanoseconds.
     pub fn of(histogram: &Histogram<u64>) -> Buckets {
         let mut buckets: Vec<(u32, u64)> = Vec::new();
         for step in histogram.iter_recorded() {

@@ -10,7 +10,7 @@ use crate::{Event, EventKind, Function, Nanos};
 /// Maximum number of operations in a page.
 pub const OPERATIONS_MAX: usize = 100_000;
 
-/// Maximum number of failed and unknown operations among them. The rest of the page is left to successful ones.
+/// Maximum number of failed and unknown operations in a page. The rest of the page is left to successful ones.
 const FAILURES_MAX: usize = OPERATIONS_MAX / 10 * 9;
 
 /// Resolution of times in a page, in nanoseconds.
@@ -71,7 +71,7 @@ pub struct OperationCollector {
     keys: Names,
     nodes: Names,
     rows: Rows,
-    /// How many of them have not succeeded.
+    /// How many operations in `kept` have not succeeded.
     kept_failures: usize,
     total: u64,
     one_in: u64,

@@ -9,7 +9,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use flate2::{Compression, GzBuilder};
 
-/// Most bytes that get the best compression. For more, it would take longer than all the rest of a page.
+/// The largest input that gets the best compression. Beyond it, compression would take longer than all the rest of a page.
 const THOROUGH_BYTES_MAX: usize = 32 << 10;
 
 /// Encodes integers.

@@ -31,7 +31,7 @@ pub struct Series {
 }
 
 impl Series {
-    /// `all, response`.
+    /// The name of the series, such as `all, response`.
     pub fn name(&self) -> String {
         let whose = self.operation.map_or("all", Operation::as_str);
         format!("{whose}, {}", self.measure.as_str())

@@ -62,7 +62,7 @@ pub enum HlogProblem {
     Seconds {
         /// Name of the field.
         field: &'static str,
-        /// Its text.
+        /// The field's text.
         text: String,
     },
     /// The largest value is not a number.
@@ -158,7 +158,7 @@ impl Scanner {
                 other => Err(HlogProblem::Version(other.to_owned())),
             }
         } else if let Some(rest) = field("StartTime") {
-            // The first one is the start of the log. Java lets later ones change the base of offsets.
+            // The first `StartTime` is the start of the log. Java lets later ones change the base of offsets.
             let time = time(rest)?;
             self.start.get_or_insert(time);
             Ok(())
@@ -166,7 +166,7 @@ impl Scanner {
             self.base = Some(time(rest)?);
             Ok(())
         } else if field("MaxValueDivisor").is_some() {
-            // It only scales the third field, which is redundant.
+            // The divisor only scales the third field, which is redundant.
             Ok(())
         } else {
             self.comments.push(comment.to_owned());

@@ -37,7 +37,7 @@ impl<W: Write> LogWriter<W> {
         }
         let since = start.duration_since(UNIX_EPOCH).unwrap_or_default();
         let timestamp = seconds(i64::try_from(since.as_nanos()).unwrap_or(i64::MAX));
-        // Both, because a reader with only one of them has to guess the other.
+        // Both times are written, because a reader with only one of them has to guess the other.
         writeln!(
             out,
             "#[StartTime: {timestamp} (seconds since epoch), {}]",

@@ -13,19 +13,19 @@ use crate::{Verdict, Witness};
 pub struct Anomaly {
     /// What happened.
     pub kind: AnomalyKind,
-    /// How often it is proved; what is counted depends on the kind.
+    /// The number of proved cases; what is counted depends on the kind.
     pub count: u64,
-    /// Among how many.
+    /// The total that `count` is a part of, such as all reads.
     pub of: u64,
-    /// How many of them the manual of the store allows in this run.
+    /// How many of the cases the manual of the store allows in this run.
     pub excused: u64,
-    /// Whether it leaves the exit code at 0: the manual allows all of them, and the user demands no more.
+    /// Whether the anomaly leaves the exit code at 0: the manual allows all cases, and the user demands no more.
     pub allowed: bool,
-    /// The checks that fail because of it.
+    /// The checks that fail because of the anomaly.
     pub checks: Vec<String>,
-    /// The proof of one of them.
+    /// The proof of one case.
     pub witness: Option<Witness>,
-    /// The event of the run that explains the excused ones, if they need one.
+    /// The event of the run that explains the excused cases, if they need one.
     pub cause: Option<String>,
     /// What the store guarantees, or what its manual allows.
     #[serde(rename = "promise")]
@@ -43,7 +43,7 @@ pub enum AnomalyKind {
     LostWrites,
     /// Reads missed acknowledged writes that were lost. The final reads do not show that, because the keys were written again.
     ReadsOfLostWrites,
-    /// Writes got an index that is not above that of a write which was acknowledged before they began.
+    /// Writes got an index that is not above the index of a write which was acknowledged before they began.
     WriteOrder,
     /// The indexes in the responses contradict what clients saw in another way.
     IndexOrder,
@@ -55,7 +55,7 @@ pub enum AnomalyKind {
     NonMonotonicReads,
     /// Reads returned a value that no write can have stored by then.
     ImpossibleReads,
-    /// Nodes keep different data after the load. It counts those that differ from most others.
+    /// Nodes keep different data after the load. The count is of the nodes that differ from most others.
     Divergence = 9,
     /// Writes that were reported as failed took effect: their values were seen.
     FailedWritesApplied = 10,
@@ -68,14 +68,14 @@ pub enum AnomalyKind {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct Citation {
-    /// What it says, as a sentence without a full stop.
+    /// What the manual says, as a sentence without a full stop.
     pub words: String,
     /// The address of the page, or the path of a file.
     pub source: String,
 }
 
 impl Citation {
-    /// What `source` says.
+    /// A citation of `words` from `source`.
     pub fn new(words: &str, source: &str) -> Citation {
         Citation {
             words: words.to_owned(),
@@ -162,7 +162,7 @@ impl RunFolder {
         write_document(&self.file(VERDICT_FILE), &verdict.document(anomalies))
     }
 
-    /// Reads the anomalies in `verdict.json`. Those of version 0.1.0 have none.
+    /// Reads the anomalies in `verdict.json`. Files of version 0.1.0 have none.
     #[inline]
     pub fn read_anomalies(&self) -> Result<Vec<Anomaly>, RecordError> {
         let read: Option<Anomalies> = read_document(&self.file(VERDICT_FILE))?;

@@ -41,7 +41,7 @@ pub struct HistoryDigest {
 struct Completed {
     function: Function,
     kind: EventKind,
-    /// Whether it is an acknowledged write.
+    /// Whether the operation is an acknowledged write.
     wrote: bool,
     start: Nanos,
     end: Nanos,
@@ -226,7 +226,7 @@ fn percentiles(mut values: Vec<Nanos>) -> Percentiles {
     exact.with(|millionths| supported_rank(millionths, count).map(|rank| values[rank as usize - 1]))
 }
 
-/// `start` and `end` are those of the load.
+/// The longest gap between acknowledged writes, in a load that ran from `start` to `end`.
 fn longest_write_gap(completed: &[Completed], start: Nanos, end: Nanos) -> Option<(Nanos, Nanos)> {
     let mut acknowledged: Vec<Nanos> = completed.iter().filter(|e| e.wrote).map(|e| e.end).collect();
     if acknowledged.is_empty() {

@@ -34,11 +34,11 @@ pub enum RecordError {
     FutureSchema {
         /// The file.
         path: PathBuf,
-        /// Its schema version.
+        /// The file's schema version.
         found: u64,
         /// The tool to update.
         tool: String,
-        /// Version of the tool that wrote it, if recorded.
+        /// Version of the tool that wrote the file, if recorded.
         writer_version: Option<String>,
     },
     /// The file does not have the expected format.

@@ -139,7 +139,7 @@ impl RunFolder {
         self.write_json(TIMELINE_FILE, timeline)
     }
 
-    /// The same, with the effects of its faults, and with the episodes of the run if it had any.
+    /// Writes `timeline.json` with the effects of its faults, and with the episodes of the run if it had any.
     #[doc(hidden)]
     pub fn write_timeline_with(
         &self,

@@ -1,4 +1,4 @@
-//! The results of `chaos run --gallery`: what is publicly known about stores, and whether it showed.
+//! The results of `chaos run --gallery`: publicly known problems of stores, and whether they were reproduced.
 
 use std::collections::BTreeMap;
 
@@ -9,7 +9,7 @@ use crate::{CheckName, Outcome};
 
 /// File name in the directory of a gallery.
 pub const GALLERY_FILE: &str = "gallery.json";
-/// File name of its page.
+/// File name of the gallery's page.
 pub const GALLERY_PAGE: &str = "gallery.html";
 
 /// All results.
@@ -26,23 +26,23 @@ pub struct Gallery {
 pub struct GalleryCell {
     /// Name of the scenario.
     pub scenario: String,
-    /// What happens in it.
+    /// What happens in the scenario.
     pub about: String,
     /// The store.
     pub store: String,
-    /// Its version; absent if it is not installed.
+    /// The store's version; absent if it is not installed.
     pub version: Option<String>,
-    /// Its settings, by name.
+    /// The store's settings, by name.
     pub with: BTreeMap<String, String>,
-    /// The words of the manual that allow what was found, and where they stand; absent for a violation, and if nothing was found.
+    /// The passage of the manual that allows what was found, and its source; absent for a violation, and if nothing was found.
     pub documented: Option<String>,
     /// The check that finds the problem.
     pub check: String,
-    /// Whether the problem should show.
+    /// Whether the problem should occur.
     pub expected: bool,
     /// Number of runs with a result.
     pub runs: u32,
-    /// Number of runs that found it.
+    /// Number of runs that found the problem.
     pub found: u32,
     /// Median time from the start of the load to the first proof, in seconds.
     pub seconds: Option<f64>,
@@ -50,7 +50,7 @@ pub struct GalleryCell {
     pub sentence: Option<String>,
     /// The command that repeats the first run.
     pub command: Vec<String>,
-    /// Directory of the first run, relative to that of the gallery.
+    /// Directory of the first run, relative to the gallery's directory.
     pub folder: String,
     /// Why there is no result, such as the command that installs the store.
     pub missing: Option<String>,

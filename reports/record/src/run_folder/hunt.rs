@@ -13,10 +13,10 @@ use crate::{Nanos, Outcome};
 
 /// File name in the directory of a hunt.
 pub const HUNT_FILE: &str = "hunt.json";
-/// File name of its page.
+/// File name of the hunt's page.
 pub const HUNT_PAGE: &str = "hunt.html";
 
-/// A hunt, also while it goes on.
+/// A hunt, finished or still running.
 #[derive(Debug, Clone, PartialEq, Serialize)]
 #[serde(tag = "kind", rename = "hunt")]
 pub struct Hunt {
@@ -26,35 +26,35 @@ pub struct Hunt {
     pub started_at: String,
     /// The command that was given.
     pub command: Vec<String>,
-    /// The store, with its version once a run has told it.
+    /// The store, with its version once a run has reported it.
     pub store: String,
     /// `process` or `sim`.
     pub engine: String,
-    /// What the runs were judged by: `history`, `service` or `all`.
+    /// The evidence level of the runs: `history`, `service` or `all`.
     pub evidence: String,
     /// The number of the generator, as in `faults: { episodes: 1 }`.
     pub generator: u32,
     /// The seed of the first run. Each further run has the next one.
     pub seed: u64,
-    /// The time that it was given.
+    /// The time budget of the hunt.
     pub planned: Nanos,
-    /// The time that it took.
+    /// The time that the hunt took.
     pub duration: Nanos,
-    /// Why it ended.
+    /// Why the hunt ended.
     pub end: HuntEnd,
-    /// Its verdict, which decides the exit code.
+    /// The hunt's verdict, which decides the exit code.
     pub outcome: Outcome,
     /// The reason. Its first line is the headline; each further line is another statement.
     pub reason: String,
     /// The number of runs with each outcome, without those that shrank a find.
     pub outcomes: BTreeMap<Outcome, u64>,
-    /// The episodes in them.
+    /// The number of episodes in the runs that `outcomes` counts.
     pub episodes: u64,
-    /// The acknowledged operations in them.
+    /// The number of acknowledged operations in the runs that `outcomes` counts.
     pub acknowledged: u64,
-    /// The shortest and the longest T of a run.
+    /// The shortest and the longest failover time T of a run.
     pub failover_times: Option<(Nanos, Nanos)>,
-    /// The most severe first.
+    /// The finds, the most severe first.
     pub finds: Vec<Find>,
     /// All situations that the hunt knows.
     pub situations: Vec<SituationCount>,
@@ -66,15 +66,15 @@ pub struct Hunt {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum HuntEnd {
-    /// It has not: it goes on, or it was killed.
+    /// The hunt is still running, or was killed.
     Unfinished,
-    /// Its time was over.
+    /// The time budget was spent.
     Time,
-    /// It was to stop at the first find.
+    /// The hunt stopped at the first find, as requested.
     FirstFind,
-    /// The user interrupted it.
+    /// The user interrupted the hunt.
     Interrupted,
-    /// Its runs could not be completed.
+    /// The hunt's runs could not be completed.
     Error,
 }
 
@@ -83,7 +83,7 @@ pub enum HuntEnd {
 pub struct Find {
     /// A violation of safety or of liveness; a pass for an anomaly that the manual of the store allows.
     pub outcome: Outcome,
-    /// The check.
+    /// The check that failed.
     pub check: String,
     /// The name of the episode. Absent for an allowed anomaly, and if no episode had begun.
     pub pattern: Option<String>,
@@ -91,94 +91,94 @@ pub struct Find {
     pub reason: String,
     /// The number of runs.
     pub runs: u64,
-    /// When the first one ended, from the start of the hunt.
+    /// When the first run ended, from the start of the hunt.
     pub after: Nanos,
-    /// The directory of the first one.
+    /// The directory of the first run.
     pub folder: String,
-    /// What became of shrinking it.
+    /// The result of shrinking the find.
     pub reproduction: Reproduction,
 }
 
-/// What became of shrinking a find.
+/// The result of shrinking a find.
 #[derive(Debug, Clone, PartialEq, Serialize)]
 #[serde(tag = "result", rename_all = "kebab-case")]
 pub enum Reproduction {
-    /// It was not tried, or no run came to an end.
+    /// Shrinking was not tried, or none of its runs finished.
     NotTried,
     /// The failure did not occur again.
     NotReproduced {
         /// The number of runs that tried.
         runs: u32,
     },
-    /// A scenario reproduces it.
+    /// A scenario reproduces the failure.
     Shrunk(Shrunk),
 }
 
 /// The smallest scenario that was found to reproduce a find.
 #[derive(Debug, Clone, PartialEq, Serialize)]
 pub struct Shrunk {
-    /// Its file.
+    /// The scenario's file.
     pub scenario: String,
-    /// Its size, such as `1 episode with 2 steps`.
+    /// The scenario's size, such as `1 episode with 2 steps`.
     pub size: String,
-    /// Its steps, one line each.
+    /// The scenario's steps, one line each.
     pub steps: Vec<String>,
-    /// The runs of it that reproduced the failure.
+    /// The number of the scenario's runs that reproduced the failure.
     pub shown: u32,
-    /// All runs of it that were counted.
+    /// The number of the scenario's runs that were counted.
     pub runs: u32,
     /// Whether the search came to its end, so that no single step can be removed.
     pub is_minimal: bool,
     /// The directory of a run that reproduced the failure.
     pub example: Option<String>,
-    /// The command that runs it.
+    /// The command that runs the scenario.
     pub command: Vec<String>,
 }
 
 /// How often a situation arose in the runs that reached a verdict about the store.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct SituationCount {
-    /// Its name, such as `short_leadership`.
+    /// The situation's name, such as `short_leadership`.
     pub name: String,
     /// What happened, as a sentence without a full stop.
     pub about: String,
-    /// How often it arose.
+    /// How often the situation arose.
     pub count: u64,
-    /// In how many runs.
+    /// The number of runs in which the situation arose.
     pub runs: u64,
-    /// Why this hunt cannot reach it, if it cannot.
+    /// Why this hunt cannot reach the situation, if it cannot.
     pub unreachable: Option<String>,
 }
 
 /// One run of a hunt, on a cluster of its own.
 #[derive(Debug, Clone, PartialEq, Serialize)]
 pub struct HuntRun {
-    /// Counts from 1, in the order of the starts.
+    /// The number of the run, counted from 1 in the order of the starts.
     pub number: u64,
-    /// Its seed.
+    /// The run's seed.
     pub seed: u64,
-    /// The size of its cluster.
+    /// The size of the run's cluster.
     pub nodes: u32,
     /// The settings of the store, by name.
     pub with: BTreeMap<String, String>,
-    /// T, the time that its cluster took to fail over.
+    /// T, the time that the run's cluster took to fail over.
     pub failover_time: Option<Nanos>,
-    /// The number of its episodes that began.
+    /// The number of the run's episodes that began.
     pub episodes: u64,
-    /// Its acknowledged operations.
+    /// The number of acknowledged operations.
     pub acknowledged: u64,
-    /// Its outcome.
+    /// The run's outcome.
     pub outcome: Outcome,
-    /// Whether it only passes because the manual of the store allows what was found.
+    /// Whether the run only passes because the manual of the store allows what was found.
     pub allowed_anomaly: bool,
-    /// The headline of its verdict.
+    /// The headline of the run's verdict.
     pub reason: String,
-    /// Its directory, if that was kept.
+    /// The run's directory, if that was kept.
     pub folder: Option<String>,
 }
 
 impl Default for Hunt {
-    /// One that has not begun.
+    /// A hunt that has not begun.
     fn default() -> Hunt {
         Hunt {
             schema: super::SCHEMA_VERSION,
@@ -216,18 +216,18 @@ impl Hunt {
         self.outcomes.values().sum()
     }
 
-    /// The situations that it has reached.
+    /// The situations that the hunt has reached.
     pub fn reached(&self) -> impl Iterator<Item = &SituationCount> {
         self.situations.iter().filter(|one| one.count > 0)
     }
 
-    /// Those that it could have reached, and has not.
+    /// The situations that the hunt could have reached, but has not.
     pub fn missed(&self) -> impl Iterator<Item = &SituationCount> {
         let situations = self.situations.iter();
         situations.filter(|one| one.count == 0 && one.unreachable.is_none())
     }
 
-    /// Those that it cannot reach, each with the reason.
+    /// The situations that the hunt cannot reach, each with the reason.
     pub fn unreachable(&self) -> impl Iterator<Item = (&SituationCount, &str)> {
         let never = self.situations.iter().filter(|one| one.count == 0);
         never.filter_map(|one| Some((one, one.unreachable.as_deref()?)))

@@ -29,12 +29,12 @@ pub struct LineWriter<T> {
     path: PathBuf,
     out: BufWriter<File>,
     line: Vec<u8>,
-    /// Chosen with the file, so that it is compiled in the package that creates the writer, and not in each that appends.
+    /// Writes a record as JSON. Events have a faster serializer than `serde_json`.
     serialize: fn(&mut Vec<u8>, &T) -> serde_json::Result<()>,
 }
 
 impl HistoryWriter {
-    /// Like [`LineWriter::create`], with a faster way to the same lines.
+    /// Like [`LineWriter::create`], with a faster serializer that writes the same bytes.
     pub(super) fn of_events(path: &Path) -> Result<HistoryWriter, RecordError> {
         Ok(LineWriter {
             serialize: super::event_line::write,

@@ -111,11 +111,11 @@ pub fn newest(roots: &[&Path]) -> Option<PathBuf> {
 struct Candidate {
     /// A wrong clock must not make a run the newest for ever: a start in the future counts only if the run is marked.
     is_credible: bool,
-    /// To the second.
+    /// The start time, to the second.
     started: SystemTime,
-    /// Not what is or was in the place of the link.
+    /// False for a directory that is or was in the place of the link `latest`.
     is_original: bool,
-    /// `latest` leads to it, or is a copy of it.
+    /// Whether `latest` points to the run, or is a copy of it.
     is_marked: bool,
     modified: SystemTime,
     path: PathBuf,
@@ -168,10 +168,10 @@ impl Search {
         self.add(folder, SUITE_DEPTH, named_at);
         let mut inside = self.found.split_off(first);
         if let (true, Some(started)) = (inside.is_empty(), named_at) {
-            // It ended before it wrote its manifest. An error about it is better than the results of the run before.
+            // The run ended before it wrote its manifest. An error about it is better than the results of the run before.
             inside.push(self.candidate(folder, started, None));
         }
-        // A suite knows the order of its runs. One that it does not list has not ended.
+        // A suite knows the order of its runs. A run that it does not list has not ended.
         if let Ok(Some(suite)) = Suite::read(folder) {
             let place = |run: &Candidate| {
                 let listed = suite

@@ -91,7 +91,7 @@ impl Load {
         self.rate_of(self.ok_in_time.unwrap_or(self.counts.ok))
     }
 
-    /// The same for one kind of operation; `None` if the record lacks it.
+    /// Successful operations per second for one kind of operation; `None` if the record lacks it.
     pub fn ok_per_second_of(&self, operation: Operation) -> Option<f64> {
         let load = self.operations.get(&operation)?;
         let is_all = self.ok_in_time.is_none_or(|in_time| in_time == self.counts.ok);
@@ -103,7 +103,7 @@ impl Load {
         Some(self.client_cpu? as f64 / span(&self.intervals)? as f64)
     }
 
-    /// Results by operation, after those of `all` operations together.
+    /// Results by operation, after the results of `all` operations together.
     #[doc(hidden)]
     pub fn by_operation(&self) -> impl Iterator<Item = (&'static str, &OperationLoad)> {
         let total = self.total.iter().map(|total| ("all", total));
@@ -232,9 +232,9 @@ impl OperationLoad {
 /// Operations with the same outcome.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct OutcomeLoad {
-    /// How many.
+    /// The number of operations.
     pub count: u64,
-    /// Their latency.
+    /// The latency of the operations.
     pub latency: Percentiles,
 }
 
@@ -252,11 +252,11 @@ pub struct Lag {
 /// Requests to one endpoint.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct EndpointLoad {
-    /// Its address.
+    /// The endpoint's address.
     pub endpoint: String,
     /// Id of the node, if it reported one.
     pub node: Option<String>,
-    /// Requests sent to it.
+    /// Requests sent to the endpoint.
     pub attempts: u64,
     /// Successful requests.
     pub ok: u64,
@@ -264,7 +264,7 @@ pub struct EndpointLoad {
     pub redirects: u64,
     /// Retries for any other reason.
     pub retries: u64,
-    /// Requests that it redirected to another node.
+    /// Requests that the endpoint redirected to another node.
     pub redirected_away: u64,
 }
 
@@ -288,11 +288,11 @@ pub struct TermLoad {
 /// A named stage of the schedule.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct LoadPhase {
-    /// Its name.
+    /// The stage's name.
     pub name: String,
-    /// When it begins.
+    /// When the stage begins.
     pub start: Nanos,
-    /// When it ends.
+    /// When the stage ends.
     pub end: Nanos,
 }
 
@@ -311,7 +311,7 @@ pub enum Measure {
 }
 
 impl Measure {
-    /// All of them.
+    /// All measures.
     pub const ALL: [Measure; 4] = [
         Measure::Response,
         Measure::Service,
@@ -377,13 +377,13 @@ pub struct Percentiles {
 /// A percentile without a field of its own in [`Percentiles`].
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct FurtherPercentile {
-    /// Its name, such as `p95`.
+    /// The percentile's name, such as `p95`.
     pub name: String,
     /// The quantile, such as 0.95.
     pub quantile: f64,
-    /// Nanoseconds.
+    /// The value in nanoseconds.
     pub value: Nanos,
-    /// Its 95 % confidence interval, if known.
+    /// The percentile's 95 % confidence interval, if known.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub interval: Option<(Nanos, Nanos)>,
 }
@@ -397,26 +397,26 @@ pub struct Confidence {
     /// Effective sample size for each percentile. Absent in older records, whose intervals use the one for the mean.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub effective_counts: Option<EffectiveCounts>,
-    /// Of the median.
+    /// Interval of the median.
     pub p50: Option<(Nanos, Nanos)>,
-    /// Of the 90th percentile.
+    /// Interval of the 90th percentile.
     pub p90: Option<(Nanos, Nanos)>,
-    /// Of the 99th percentile.
+    /// Interval of the 99th percentile.
     pub p99: Option<(Nanos, Nanos)>,
-    /// Of the 99.9th percentile.
+    /// Interval of the 99.9th percentile.
     pub p999: Option<(Nanos, Nanos)>,
 }
 
 /// Effective sample sizes, percentile by percentile.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct EffectiveCounts {
-    /// For the median.
+    /// Effective sample size for the median.
     pub p50: f64,
-    /// For the 90th percentile.
+    /// Effective sample size for the 90th percentile.
     pub p90: f64,
-    /// For the 99th percentile.
+    /// Effective sample size for the 99th percentile.
     pub p99: f64,
-    /// For the 99.9th percentile.
+    /// Effective sample size for the 99.9th percentile.
     pub p999: f64,
 }
 
@@ -451,15 +451,15 @@ impl From<EssRatio> for EffectiveCounts {
 /// Results of one interval.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct Interval {
-    /// When it begins.
+    /// When the interval begins.
     pub start: Nanos,
-    /// When it ends.
+    /// When the interval ends.
     pub end: Nanos,
-    /// Operations planned to start in it.
+    /// Operations planned to start in the interval.
     pub planned: u64,
-    /// Operations that ended in it.
+    /// Operations that ended in the interval.
     pub counts: Counts,
-    /// Latency of `ok` operations that were planned to start in it (response time), or in a closed loop did start in it
+    /// Latency of `ok` operations that were planned to start in the interval (response time), or in a closed loop did start in it
     /// (service time).
     pub latency: Percentiles,
 }

@@ -24,13 +24,13 @@ pub struct Manifest {
     pub seed: u64,
     /// The command that repeats the run, seed included.
     pub command: Vec<String>,
-    /// Version of the tool that ran it.
+    /// Version of the tool that made the run.
     pub tool_version: String,
-    /// Git commit of the working tree it ran in, with `-dirty` where it had changes; absent outside a checkout.
+    /// Git commit of the working tree the tool ran in, with `-dirty` where it had changes; absent outside a checkout.
     pub commit: Option<String>,
     /// SHA-256 of the executable, in hex.
     pub binary_sha256: Option<String>,
-    /// The machine that it ran on.
+    /// The machine that the tool ran on.
     pub machine: Machine,
     /// The nodes under test.
     pub nodes: Vec<NodeInfo>,
@@ -62,7 +62,7 @@ impl Manifest {
         })
     }
 
-    /// The same, with what the run has left out because its file lacks it.
+    /// Like [`Manifest::store`], followed by what the run has left out because the store file lacks it.
     #[doc(hidden)]
     pub fn store_with_lacks(&self) -> Option<String> {
         let (store, mut text) = (&self.configuration["cluster"]["store"], self.store()?);
@@ -107,9 +107,9 @@ pub struct Machine {
     /// Median latency of `fdatasync` after a 4 KiB write, in nanoseconds, on the disk of local nodes, or else of the run
     /// folder.
     pub fsync_p50: Option<Nanos>,
-    /// 99th percentile of the same.
+    /// 99th percentile of the latency of `fdatasync`.
     pub fsync_p99: Option<Nanos>,
-    /// The hosts of the nodes, in their order, if those did not run on this machine.
+    /// The hosts of the nodes, in their order, if the nodes did not run on this machine.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub hosts: Vec<HostInfo>,
 }
@@ -117,11 +117,11 @@ pub struct Machine {
 /// Another machine, or a container, on which a node ran. Values that are unknown are absent.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct HostInfo {
-    /// Name by which it was reached.
+    /// Name by which the host was reached.
     pub name: String,
-    /// Time between an order to it and the reply, in nanoseconds.
+    /// Round-trip time of a command to the host, in nanoseconds.
     pub round_trip: Nanos,
-    /// How far its clock was ahead of the one of the machine that made the load, in milliseconds; negative if it was
+    /// How far the host's clock was ahead of the clock of the machine that made the load, in milliseconds; negative if it was
     /// behind.
     pub clock_offset_ms: i64,
     /// Kernel and release.

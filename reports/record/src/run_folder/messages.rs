@@ -25,7 +25,7 @@ pub struct PassedMessage {
     pub to: String,
     /// Send time.
     pub sent: Nanos,
-    /// Delivery time; absent if it was lost.
+    /// Delivery time; absent if the message was lost.
     pub arrived: Option<Nanos>,
     /// Short description of the content.
     pub text: String,

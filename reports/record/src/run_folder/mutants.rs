@@ -41,7 +41,7 @@ pub struct MutantRuns {
     pub id: String,
     /// Short description of the bug.
     pub bug: String,
-    /// Its runs, by scenario.
+    /// The bug's runs, by scenario.
     pub scenarios: Vec<MutantTrials>,
 }
 
@@ -49,12 +49,12 @@ pub struct MutantRuns {
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Aim {
-    /// It targets no particular bug, and should find each.
+    /// The scenario targets no particular bug, and should find each.
     #[default]
     Generic,
-    /// It targets this bug, and should find it.
+    /// The scenario targets this bug, and should find it.
     Aimed,
-    /// It targets something else, and may find it.
+    /// The scenario targets something else, and may find this bug.
     Elsewhere,
     /// A generic scenario without access to the state of nodes: it only sees what clients of a real store see.
     Outside,
@@ -71,15 +71,15 @@ pub struct MutantTrials {
     pub runs: u64,
     /// Runs in which any check found the bug.
     pub caught: u64,
-    /// Number of runs in which each check found it.
+    /// Number of runs in which each check found the bug.
     pub checks: BTreeMap<String, u64>,
-    /// The first seed that found it.
+    /// The first seed that found the bug.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub seed: Option<u64>,
-    /// Operations until it was found: median of the runs that found it.
+    /// Operations until the bug was found: median of the runs that found it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub operations: Option<u64>,
-    /// Time until it was found: median of the same runs.
+    /// Time until the bug was found: median of the same runs.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub time: Option<Nanos>,
 }
@@ -118,7 +118,7 @@ impl MutantScore {
 }
 
 impl MutantRuns {
-    /// Its runs with scenarios of this aim.
+    /// The bug's runs with scenarios of this aim.
     pub fn trials(&self, aim: Aim) -> impl Iterator<Item = &MutantTrials> {
         self.scenarios.iter().filter(move |trials| trials.aim == aim)
     }

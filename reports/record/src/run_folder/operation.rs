@@ -67,7 +67,7 @@ impl Operation {
         }
     }
 
-    /// Whether it changes the store.
+    /// Whether the operation changes the store.
     pub fn is_write(self) -> bool {
         !matches!(self, Operation::Get | Operation::Scan)
     }
@@ -121,7 +121,7 @@ pub enum OutcomeKind {
     TimeoutClient,
     /// The server reported that the deadline was exceeded.
     TimeoutServer,
-    /// No node accepted it before the deadline: there was no leader, or no connection.
+    /// No node accepted the operation before the deadline: there was no leader, or no connection.
     Unavailable,
     /// Every node redirected to another one until the deadline.
     NotLeader,
@@ -129,15 +129,15 @@ pub enum OutcomeKind {
     Overloaded,
     /// The connection broke during the request.
     Transport,
-    /// Connections were refused until the deadline, so it was never sent.
+    /// Connections were refused until the deadline, so the operation was never sent.
     Refused,
-    /// The store rejected it before execution; a retry would not help.
+    /// The store rejected the operation before execution; a retry would not help.
     Rejected,
-    /// The store does not know whether it took effect.
+    /// The store does not know whether the operation took effect.
     Unsure,
     /// An error that does not say whether the operation took effect.
     Unlabelled,
-    /// The server cancelled it.
+    /// The server cancelled the operation.
     Cancelled,
     /// Planned, but never sent, because the concurrency limit was reached or the run ended.
     Shed,

@@ -77,7 +77,7 @@ pub struct ProcessUse {
     pub cores_used: Option<f64>,
     /// Maximum number of cores used between two kept samples.
     pub cores_used_max: Option<f64>,
-    /// Average core usage of its busiest thread, at most 1.
+    /// Average core usage of the process's busiest thread, at most 1.
     pub busiest_thread: Option<f64>,
     /// The busiest threads first, summed by name; at most [`THREADS_LISTED_MAX`].
     pub threads: Vec<ThreadUse>,
@@ -85,11 +85,11 @@ pub struct ProcessUse {
     pub rss_max_bytes: Option<u64>,
     /// Major page faults.
     pub major_faults: Option<u64>,
-    /// Time that its threads were runnable without a core, in nanoseconds, summed over threads.
+    /// Time that the process's threads were runnable without a core, in nanoseconds, summed over threads.
     pub run_queue_delay: Option<Nanos>,
-    /// The same for the thread with the longest delay, as a share of `span`.
+    /// The longest run-queue delay of any one thread, as a share of `span`.
     pub run_queue_share: Option<f64>,
-    /// Share of periods in which its control group (such as a container) was throttled by its CPU limit. Absent without a
+    /// Share of periods in which the process's control group (such as a container) was throttled by its CPU limit. Absent without a
     /// limit.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub cpu_limit_share: Option<f64>,
@@ -149,7 +149,7 @@ pub struct MachineUse {
     pub memory_available_min_bytes: Option<u64>,
     /// Median `fdatasync` latency before the run, in nanoseconds; see [`super::Machine::fsync_p50`].
     pub probe_fsync_p50: Option<Nanos>,
-    /// 99th percentile of the same.
+    /// 99th percentile of the `fdatasync` latency before the run.
     pub probe_fsync_p99: Option<Nanos>,
 }
 
@@ -185,7 +185,7 @@ pub struct ProcessSample {
     pub voluntary_switches: Option<u64>,
     /// Involuntary context switches.
     pub involuntary_switches: Option<u64>,
-    /// Time that its threads were runnable without a core, in nanoseconds.
+    /// Time that the process's threads were runnable without a core, in nanoseconds.
     pub run_queue_delay: Option<Nanos>,
     /// Bytes read from disk.
     pub read_bytes: Option<u64>,
@@ -193,7 +193,7 @@ pub struct ProcessSample {
     pub write_bytes: Option<u64>,
     /// Fsyncs reported by the store.
     pub fsyncs: Option<u64>,
-    /// Time spent in them, in nanoseconds.
+    /// Time spent in fsyncs, in nanoseconds.
     pub fsync_time: Option<Nanos>,
 }
 
@@ -203,11 +203,11 @@ pub struct ProcessSample {
 pub struct MachineSample {
     /// CPU time of all processors, in nanoseconds.
     pub cpu_total: Option<Nanos>,
-    /// Of which idle, including iowait.
+    /// The part of `cpu_total` that was idle, including iowait.
     pub cpu_idle: Option<Nanos>,
-    /// Of which idle while a disk request was pending.
+    /// The part of `cpu_total` that was idle while a disk request was pending.
     pub iowait: Option<Nanos>,
-    /// Of which given to other guests by the hypervisor.
+    /// The part of `cpu_total` that was given to other guests by the hypervisor.
     pub steal: Option<Nanos>,
     /// Context switches.
     pub context_switches: Option<u64>,
@@ -246,7 +246,7 @@ pub enum BottleneckKind {
     Steal,
     /// No resource was near its limit.
     None,
-    /// The samples do not show it.
+    /// The samples do not show the bottleneck.
     Unknown,
 }
 

@@ -17,7 +17,7 @@ use crate::statistics::{QUANTILE_SCALE, median};
 
 /// All statistics, in display order.
 pub const STATISTICS: &[Statistic] = &[
-    // Page, terminal and JSON show it next to the planned rate, and the live screen shows the current value.
+    // Page, terminal and JSON show the throughput next to the planned rate, and the live screen shows the current value.
     Statistic::of_run(
         "throughput",
         "throughput",
@@ -160,7 +160,7 @@ pub enum Output {
 pub struct Statistic {
     /// Name in machine-readable outputs: field, column, or part of a name.
     pub name: &'static str,
-    /// Name for people.
+    /// Human-readable name.
     pub label: &'static str,
     /// Unit.
     pub unit: ThresholdUnit,
@@ -168,7 +168,7 @@ pub struct Statistic {
     pub better: Better,
     /// Where the value comes from.
     pub source: Source,
-    /// Outputs that show it.
+    /// Outputs that show the statistic.
     pub outputs: &'static [Output],
 }
 
@@ -287,7 +287,7 @@ pub fn latencies(output: Output) -> impl Iterator<Item = (&'static Statistic, Po
     })
 }
 
-/// Those of the [`latencies`] of an output that are percentiles.
+/// The [`latencies`] of an output that are percentiles.
 pub fn percentiles_in(output: Output) -> impl Iterator<Item = (&'static Statistic, Point)> + Clone {
     latencies(output).filter(|(_, point)| matches!(point, Point::Percentile(_)))
 }

@@ -36,22 +36,22 @@ pub struct Suite {
 /// One run of a suite.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct SuiteRun {
-    /// Its directory, relative to the suite's.
+    /// The run's directory, relative to the suite's.
     #[serde(serialize_with = "super::folder::as_text")]
     pub folder: PathBuf,
-    /// Name of its scenario in [`Suite::scenarios`].
+    /// Name of the run's scenario in [`Suite::scenarios`].
     pub scenario: String,
     /// Number within the runs of that scenario, from one.
     pub number: u64,
     /// Random seed.
     pub seed: u64,
-    /// The command that repeats it.
+    /// The command that repeats the run.
     pub command: Vec<String>,
     /// Duration up to the verdict.
     pub took: Nanos,
     /// The outcome.
     pub outcome: Outcome,
-    /// Why, in a sentence.
+    /// The reason for the outcome, in a sentence.
     pub reason: String,
     /// Checks that did not pass.
     pub findings: Vec<Finding>,
@@ -83,7 +83,7 @@ fn with_allowed_anomalies<S: Serializer>(runs: &[SuiteRun], serializer: S) -> Re
 pub struct Finding {
     /// Name of the check.
     pub check: String,
-    /// What it found.
+    /// What the check found.
     pub detail: String,
 }
 
@@ -117,7 +117,7 @@ impl ScenarioRuns {
 pub struct FaultRuns {
     /// Description from the plan.
     pub fault: String,
-    /// Recovery from it.
+    /// Recovery from the fault.
     pub recovery: Recoveries,
 }
 
@@ -139,9 +139,9 @@ pub struct Recoveries {
 pub struct Median {
     /// Number of runs.
     pub runs: u64,
-    /// The median; absent if more than half of the runs never got there.
+    /// The median; absent if more than half of the runs never recovered.
     pub value: Option<u64>,
-    /// Its 95 % interval, with at least six runs; absent bounds are infinite.
+    /// The median's 95 % interval, with at least six runs; absent bounds are infinite.
     pub interval: Option<(Option<u64>, Option<u64>)>,
 }
 

@@ -9,7 +9,7 @@ use super::{Measure, Operation, OutcomeKind};
 pub struct Tag {
     /// The operation.
     pub operation: Operation,
-    /// Its outcome.
+    /// The operation's outcome.
     pub outcome: OutcomeKind,
     /// The kind of latency.
     pub measure: Measure,

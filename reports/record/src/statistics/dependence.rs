@@ -34,15 +34,15 @@ const BUCKET_BITS: u32 = 5;
 /// Effective sample size as a fraction of the sample size, for the mean and for common percentiles.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub struct EssRatio {
-    /// For the mean.
+    /// The ratio for the mean.
     pub mean: f64,
-    /// For the median.
+    /// The ratio for the median.
     pub p50: f64,
-    /// For the 90th percentile.
+    /// The ratio for the 90th percentile.
     pub p90: f64,
-    /// For the 99th percentile.
+    /// The ratio for the 99th percentile.
     pub p99: f64,
-    /// For the 99.9th percentile.
+    /// The ratio for the 99.9th percentile.
     pub p999: f64,
 }
 
@@ -53,7 +53,7 @@ impl From<f64> for EssRatio {
 }
 
 impl EssRatio {
-    /// For the mean, and for the median, the 90th, the 99th and the 99.9th percentile.
+    /// The ratios for the mean, and for the median, the 90th, the 99th and the 99.9th percentile.
     pub fn new(mean: f64, [p50, p90, p99, p999]: [f64; 4]) -> EssRatio {
         EssRatio {
             mean,
@@ -64,12 +64,12 @@ impl EssRatio {
         }
     }
 
-    /// For the percentiles, in the order of [`EssRatio::new`].
+    /// The ratios for the percentiles, in the order of [`EssRatio::new`].
     pub fn percentiles(self) -> [f64; 4] {
         [self.p50, self.p90, self.p99, self.p999]
     }
 
-    /// For any quantile: the smaller of the neighbouring values.
+    /// The ratio for any quantile: the smaller of the neighbouring values.
     pub fn at(&self, quantile: f64) -> f64 {
         match quantile {
             ..=0.5 => self.p50,
@@ -87,7 +87,7 @@ impl EssRatio {
         EssRatio::new(change(self.mean), self.percentiles().map(&change))
     }
 
-    /// For a sample in which this share of the values is infinite, because operations failed. Failures come in bursts and
+    /// The ratios for a sample in which this share of the values is infinite, because operations failed. Failures come in bursts and
     /// have a ratio of their own, `failures`. Both are weighted by their part of the values beyond a percentile; beyond an
     /// infinite one, there are only failures.
     pub fn with_failures(self, share: f64, failures: f64) -> EssRatio {
@@ -116,7 +116,7 @@ impl EssRatio {
         }
     }
 
-    /// From consecutive intervals, for a statement about the run that they come from.
+    /// Estimates the ratios from consecutive intervals, for a statement about the run that they come from.
     pub fn of_intervals<C: Counter>(slices: &[Histogram<C>]) -> EssRatio {
         let mut all = super::growing::<u64>();
         for slice in slices {
@@ -144,7 +144,7 @@ impl EssRatio {
                 split
             };
             let trials = exceedances(quantile, &slices.iter().map(split).collect::<Vec<_>>());
-            // Only the length of the slices: a growing load has no percentile that a repetition would reproduce, but it has
+            // The batch length is not doubled: a growing load has no percentile that a repetition would reproduce, but it has
             // one in this run.
             1.0 / autocorrelation_time(trials, 0)
         };
@@ -158,7 +158,7 @@ impl EssRatio {
     }
 }
 
-/// Variance of the values over that of the slices' means times their length.
+/// The ratio for the mean: variance of the values / (slice length × variance of the slices' means).
 fn mean_worth<C: Counter>(slices: &[Histogram<C>], all: &Histogram<u64>) -> f64 {
     let (mean, variance) = (all.mean(), all.stdev().powi(2));
     let (length, degrees) = (all.len() as f64 / slices.len() as f64, slices.len() as f64 - 1.0);
@@ -205,7 +205,7 @@ fn merged(mut batches: Vec<(u64, u64)>) -> Vec<(u64, u64)> {
 /// Values of a batch relative to a percentile.
 struct Split {
     below: u64,
-    /// In the bucket of the percentile.
+    /// Values in the bucket of the percentile.
     at: u64,
     above: u64,
 }
@@ -504,7 +504,7 @@ mod tests {
             trials.ess_ratio() * batches as f64 * 100.0
         };
         assert_eq!((effective(2, 100), effective(4, 100)), (0.0, 0.0));
-        // Each counts as about one value.
+        // Each burst counts as about one value.
         assert!(
             (5.0..10.0).contains(&effective(10, 100)),
             "{}",

@@ -57,7 +57,7 @@ pub struct Interval {
 }
 
 impl Interval {
-    /// Whether it contains `value`, bounds included.
+    /// Whether the interval contains `value`, bounds included.
     pub fn contains(&self, value: f64) -> bool {
         self.low <= value && value <= self.high
     }

@@ -24,7 +24,7 @@ pub fn percentile_rank(millionths: u32, total: u64) -> u64 {
     (u128::from(total) * u128::from(millionths)).div_ceil(u128::from(QUANTILE_SCALE)) as u64
 }
 
-/// The same if at least [`BEYOND_MIN`] values lie beyond it; otherwise the percentile is mostly chance.
+/// The rank of a percentile, if at least [`BEYOND_MIN`] values lie beyond it; otherwise the percentile is mostly chance.
 pub fn supported_rank(millionths: u32, total: u64) -> Option<u64> {
     let rank = percentile_rank(millionths, total);
     (rank > 0 && total - rank >= BEYOND_MIN).then_some(rank)
@@ -40,8 +40,8 @@ pub fn percentile_interval<C: Counter>(
     (interval.low.is_finite() && interval.high.is_finite()).then_some(interval)
 }
 
-/// The same for `total` values, where those missing from the histogram are infinite. A bound among those, or beyond the
-/// sample, is infinite. `None` for an effective sample size below one.
+/// Like [`percentile_interval`], for `total` values, where those missing from the histogram are infinite. A bound among those, or beyond
+/// the sample, is infinite. `None` for an effective sample size below one.
 pub fn percentile_interval_among<C: Counter>(
     sample: &Histogram<C>,
     total: u64,

@@ -20,7 +20,7 @@ pub const PAIRS_MAX: usize = 4_000_000;
 pub struct Shift {
     /// Median of all pairwise differences or ratios.
     pub estimate: f64,
-    /// Its 95 % interval; absent with too few values.
+    /// The estimate's 95 % interval; absent with too few values.
     pub interval: Option<Interval>,
 }
 

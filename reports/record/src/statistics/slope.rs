@@ -19,7 +19,7 @@ pub const POINTS_MAX: usize = 2000;
 pub struct Slope {
     /// Change of y per unit of x.
     pub estimate: f64,
-    /// Its 95 % interval; absent with too few points.
+    /// The estimate's 95 % interval; absent with too few points.
     pub interval: Option<Interval>,
 }
 

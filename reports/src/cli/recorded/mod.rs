@@ -1,6 +1,6 @@
 //! Finds recorded runs for commands.
 //!
-//! An argument is a directory, or else a name in the default directory for runs. `latest` is the newest run, whatever has become of
+//! An argument is a directory, or else a name in the default directory for runs. `latest` is the newest run, whatever the state of
 //! the link.
 
 use std::path::{Path, PathBuf};
@@ -62,7 +62,7 @@ fn mark_and_describe(run: &Path, top: &Path) -> Vec<String> {
     lines
 }
 
-/// `here` is the working directory.
+/// Like [`run_path`], with the runs in `root`. `here` is the working directory.
 fn run_path_in(given: &Path, here: &Path, root: &Path) -> PathBuf {
     let (path, named) = (here.join(given), root.join(given));
     if let Ok(rest) = given.strip_prefix(LATEST) {

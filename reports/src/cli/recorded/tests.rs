@@ -1,4 +1,4 @@
-//! `latest` is the newest run, whatever has become of the link.
+//! `latest` is the newest run, whatever the state of the link.
 
 #![allow(clippy::unwrap_used)]
 
@@ -65,7 +65,7 @@ fn write_run(folder: PathBuf, started_at: &str) -> PathBuf {
     folder
 }
 
-/// What an archive makes of a link to a run.
+/// Copies a run, as an archive does when it follows a link.
 fn copy(run: &Path, to: &Path) {
     fs::create_dir(to).unwrap();
     for file in [MANIFEST_FILE, REPORT_FILE] {
@@ -100,7 +100,7 @@ fn latest_needs_no_link() {
         here.assert_latest(&new);
         fs::remove_file(&link).unwrap();
     }
-    // As Git writes a link where there are none.
+    // Without support for symbolic links, Git writes a link as a text file.
     fs::write(&link, "z").unwrap();
     here.assert_latest(&new);
     fs::remove_file(&link).unwrap();

@@ -54,7 +54,7 @@ fn runs_without_successful_operations_rank_worst() {
     let comparison = compare(&base, &new, NOISE);
     assert_eq!(comparison.metrics.len(), 2, "{:?}", comparison.notes);
     assert_eq!(comparison.verdict, ComparisonVerdict::Regressed, "{comparison:?}");
-    // A single one may be chance.
+    // A single run without a success may be chance.
     let mut new = two_metrics(8);
     new[0] = dead();
     let comparison = compare(&base, &new, NOISE);

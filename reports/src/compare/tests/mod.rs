@@ -535,7 +535,7 @@ fn the_permission_to_start_without_nodes_matters_only_if_some_were_unreachable()
     for (one, other, is_comparable) in [
         (&usual, with(true, Some(0)), true),
         (&usual, with(true, Some(1)), false),
-        // Older records do not say whether there were any.
+        // Older records do not say whether there were unreachable nodes.
         (&usual, with(false, None), true),
         (&usual, with(true, None), false),
         (&old, with(true, None), true),

@@ -21,7 +21,7 @@ pub fn markdown(suite: &Suite) -> String {
     markdown_within(suite, SUMMARY_BYTES_MAX)
 }
 
-/// The same within this number of bytes. The table is always complete; runs that do not fit are counted.
+/// Like [`markdown()`], within this number of bytes. The table is always complete; runs that do not fit are counted.
 pub fn markdown_within(suite: &Suite, bytes_max: usize) -> String {
     let mut text = format!("### {}: {}\n\n", escaped(&suite.name), headline(suite));
     text += &format!("| scenario | passed | {} | not passed |\n", MEASURES.join(" | "));
@@ -84,7 +84,7 @@ fn details(run: &SuiteRun) -> String {
 pub(in crate::formats) fn escaped(text: &str) -> String {
     let mut escaped = String::with_capacity(text.len());
     let line = one_line(text);
-    // At the start of a line, these begin a list, a heading, or a command to GitHub Actions.
+    // At the start of a line, these prefixes begin a list, a heading, or a command to GitHub Actions.
     let starts = ["- ", "+ ", "--", "==", "::"];
     let start = line.trim_start();
     let marker = starts

@@ -1,4 +1,4 @@
-//! The summary that fits a glance: the verdict, the numbers that matter most, and everything that qualifies them.
+//! The brief summary: the verdict, the numbers that matter most, and everything that qualifies them.
 
 use std::collections::BTreeSet;
 
@@ -9,10 +9,10 @@ use super::{add_notes, effective_size_without_interval, p99_with_failures, rates
 use crate::colour::{ColorMode, Line};
 use crate::view::{self, JudgedRun, Traffic};
 
-/// A run has fewer notes, unless its record contradicts itself.
+/// Maximum number of notes. A run has fewer, unless its record contradicts itself.
 const NOTES_MAX: usize = 8;
 
-/// From here on, a time without an acknowledged write is worth mentioning.
+/// The shortest gap between acknowledged writes that the summary mentions.
 const LONG_WRITE_GAP: Nanos = 1_000_000_000;
 
 /// A mark in the table of latencies.
@@ -38,10 +38,10 @@ impl Mark {
     }
 }
 
-/// For numbers that older records lack.
+/// The placeholder for numbers that older records lack.
 const NOT_RECORDED: &str = "n/a";
 
-/// Summary of a run that fits a glance. `more` are lines that only the caller knows. The last line is the command that
+/// Brief summary of a run. `more` are lines that only the caller knows. The last line is the command that
 /// repeats the run.
 pub fn brief_summary(run: &Run, more: &[String]) -> String {
     JudgedRun::of(run).brief_summary_in(ColorMode::Never, more)
@@ -53,7 +53,7 @@ impl JudgedRun<'_> {
         self.brief_summary_in(ColorMode::Never, &[])
     }
 
-    /// The same with `more` lines, and in colours if standard output is to have them.
+    /// The brief summary with `more` lines, and in colours if standard output is to have them.
     pub fn brief_summary_in(&self, color: ColorMode, more: &[String]) -> String {
         color.joined(&summary(self, more))
     }
@@ -88,7 +88,7 @@ fn load_lines(run: &Run) -> Vec<Line> {
         lines.extend(table(run, &traffic));
         lines.extend(worse_with_failures(&traffic));
         let missed = run.load.as_ref().and_then(view::missed_reads_text);
-        // A note may say the same, with what it means.
+        // A note may already report the reads that found nothing, with an explanation.
         let missed = missed.filter(|_| view::missed_note(run).is_none());
         lines.extend(missed.map(|text| format!("  {text}")));
         lines.push(String::new());

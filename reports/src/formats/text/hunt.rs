@@ -7,7 +7,7 @@ use record::{Find, HUNT_PAGE, Hunt, REPORT_FILE, Reproduction, format};
 use crate::colour::{ColorMode, Line};
 use crate::view::hunt as view;
 
-/// Further finds are only counted; the page has all.
+/// Maximum number of listed finds. Further finds are only counted; the page has all.
 const FINDS_MAX: usize = 5;
 
 /// The verdict of a hunt, its finds, and the situations that it has not reached. `folder` is its directory.
@@ -40,7 +40,7 @@ pub fn hunt_summary(hunt: &Hunt, folder: &Path, color: ColorMode) -> String {
         );
     }
     fact("situations:", format!("{} reached", view::situations(hunt)));
-    // Without any, the list says nothing.
+    // If no situation was reached, a list of the missed ones is uninformative.
     let missed = hunt.missed().filter(|_| hunt.reached().next().is_some());
     for (number, situation) in missed.enumerate() {
         fact(

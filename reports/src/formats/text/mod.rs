@@ -1,7 +1,7 @@
 //! Summary of a run for a terminal, and as JSON.
 //!
 //! [`summary`] has at most [`LINES_MAX`] lines: the verdict comes first, the command to repeat the run last, and omitted
-//! lines are counted. [`full_summary`] omits none, and [`brief_summary`] fits a glance. Control characters from a record are
+//! lines are counted. [`full_summary`] omits none, and [`brief_summary`] has only the essentials. Control characters from a record are
 //! removed. The JSON form has a version, and fields are only added.
 
 mod brief;
@@ -96,7 +96,7 @@ const CHECKS_MAX: usize = 5;
 /// Lines below the headline of a [`summary`].
 const FACTS_MAX: usize = 4;
 
-/// The most lines of a summary, in total and of each kind.
+/// The maximum number of lines of a summary, in total and of each kind.
 struct Limits {
     lines: usize,
     checks: usize,
@@ -110,7 +110,7 @@ pub fn summary(run: &Run) -> String {
     JudgedRun::of(run).summary()
 }
 
-/// The same with all notes, checks and faults.
+/// Summary of a run with all notes, checks and faults.
 pub fn full_summary(run: &Run) -> String {
     JudgedRun::of(run).full_summary()
 }
@@ -121,7 +121,7 @@ impl JudgedRun<'_> {
         self.summary_in(ColorMode::Never)
     }
 
-    /// The same in colours, if standard output is to have them.
+    /// The summary in colours, if standard output is to have them.
     pub fn summary_in(&self, color: ColorMode) -> String {
         let limits = Limits {
             lines: LINES_MAX,
@@ -146,7 +146,7 @@ impl JudgedRun<'_> {
         self.full_summary_in(ColorMode::Never)
     }
 
-    /// The same in colours, if standard output is to have them.
+    /// The full summary in colours, if standard output is to have them.
     pub fn full_summary_in(&self, color: ColorMode) -> String {
         let limits = Limits {
             lines: usize::MAX,
@@ -155,7 +155,7 @@ impl JudgedRun<'_> {
             has_all_errors: true,
         };
         let opening = Opening {
-            // They are among the checks.
+            // The other findings are listed among the checks.
             others: Vec::new(),
             ..self.opening()
         };
@@ -177,7 +177,7 @@ impl JudgedRun<'_> {
     }
 }
 
-/// `lines` has the verdict.
+/// Appends the rest of a summary, within `limits`, to `lines`, which hold the verdict.
 fn limited_summary(run: &Run, mut lines: Vec<Line>, limits: &Limits) -> Vec<Line> {
     lines.push(description(run).into());
     let store = run.manifest.as_ref().and_then(record::Manifest::store_with_lacks);

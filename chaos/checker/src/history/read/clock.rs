@@ -1,8 +1,8 @@
 //! Decides what the clock of a history is: the order of its events, or their times.
 //!
-//! For Jepsen and its checkers it is the order. `time` can disagree with that, because it is taken before the event is added to the
+//! For Jepsen and its checkers the clock is the order. `time` can disagree with that, because it is taken before the event is added to the
 //! history, and it is -1 or missing in histories that were made without a clock. So times are increased where needed to match the order.
-//! In our own histories it is the times, and events of different processes may be in any order.
+//! In our own histories the clock is the times, and events of different processes may be in any order.
 
 use std::collections::HashMap;
 
@@ -21,19 +21,19 @@ const MIXED_TIMES: &str =
 /// What the first event says about the clock.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Trust {
-    /// It is Jepsen's.
+    /// The event is in Jepsen's style, so the order of events is the clock.
     Order,
-    /// It is like ours.
+    /// The event is in our own style, so the times are the clock.
     Times,
-    /// It may be Jepsen's, or come from a program that logs one client after another, or both events of an operation at its end. Such a
-    /// file is not in order of time.
+    /// The history may be Jepsen's, or come from a program that logs one client after another, or both events of an operation at its end.
+    /// Such a file is not in order of time.
     Either,
 }
 
 /// The clock of the events so far.
 #[derive(Debug, Default)]
 pub(super) struct Clock {
-    /// The trust in the first event, and whether it has a time.
+    /// The clock source that the first event implies, and whether that event has a time.
     first: Option<(Trust, bool)>,
     invoked: Nanos,
     completed: Option<Nanos>,
@@ -84,7 +84,7 @@ impl Clock {
             .is_some_and(|(trust, has_times)| trust != Trust::Times || given.is_some() == has_times)
     }
 
-    /// The time of the next event, whose own one the clock [accepts](Clock::accepts).
+    /// The time to use for the next event. The clock must [accept](Clock::accepts) the `given` time.
     #[inline]
     pub(super) fn accepted(&mut self, process: u64, kind: EventKind, given: Option<Nanos>) -> Option<Nanos> {
         let (trust, has_times) = self.first?;

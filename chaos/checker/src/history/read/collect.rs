@@ -86,7 +86,7 @@ impl Collector {
         }
     }
 
-    /// The map at a range that [`Collector::next`] returned.
+    /// The map between the offsets that [`Collector::next`] returned.
     pub(super) fn map(&self, (begin, end): (usize, usize)) -> Form<'_> {
         Form::map(Syntax::Edn, &self.text[begin..end], begin)
     }

@@ -60,7 +60,7 @@ impl ParseError {
         let begin: usize = lines_before.map(str::len).sum();
         // Columns are counted in bytes, from one.
         let at = text_before(text, begin + error.column().saturating_sub(1)).len();
-        // Nobody can see what is wrong with this one.
+        // A no-break space is invisible, so the error names it.
         if text[at..].starts_with('\u{a0}') {
             return ParseError::new(at, "a no-break space; replace it with a usual one");
         }

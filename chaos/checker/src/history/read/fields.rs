@@ -4,7 +4,7 @@ use super::error::ParseError;
 use super::form::{Form, Kind};
 use super::syntax::Syntax;
 
-/// A name that has a meaning.
+/// A field name that the reader recognises.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Field {
     Process,
@@ -57,14 +57,14 @@ impl Field {
         })
     }
 
-    /// Its bit in a set of fields.
+    /// The field's bit in a set of fields.
     #[inline]
     pub(super) fn bit(self) -> u32 {
         1 << self as u32
     }
 }
 
-/// The fields of an event that have a meaning. All others are skipped, whatever they hold.
+/// The recognised fields of an event. All others are skipped, whatever they hold.
 #[derive(Default)]
 pub(super) struct Fields<'a> {
     /// The offset of the event.
@@ -92,9 +92,9 @@ pub(super) struct Fields<'a> {
 impl<'a> Fields<'a> {
     /// The fields of a map.
     ///
-    /// Go capitalises names by default, and a program may name only some of its fields itself. Those that every history has are therefore
-    /// read in either spelling, each by itself. The others are not, because programs use the same words for something else: an `Index` may
-    /// number the events.
+    /// Go capitalises names by default, and a program may name only some of its fields itself. The fields that every history has are
+    /// therefore read in either spelling, each by itself. The others are not, because programs use the same words for something else: an
+    /// `Index` may number the events.
     pub(super) fn of(map: &Form<'a>) -> Result<Fields<'a>, ParseError> {
         let mut fields = Fields {
             at: map.at,
@@ -141,7 +141,7 @@ impl<'a> Fields<'a> {
                 return Err(ParseError::new(name.at, problem));
             }
         }
-        // Beside the usual names, a date is what some programs add to each line.
+        // If the required fields are in lower case, a string in `Time` is a date that the program adds to each line, and is ignored.
         let is_usual = fields.process.is_some() && fields.kind.is_some() && fields.f.is_some();
         let time = time.filter(|time| !is_usual || time.kind != Kind::Text);
         Ok(Fields {
@@ -155,7 +155,7 @@ impl<'a> Fields<'a> {
         })
     }
 
-    /// A field without which there is no event.
+    /// Returns a required field, or an error that names it.
     pub(super) fn required(&self, name: &str, field: Option<Form<'a>>) -> Result<Form<'a>, ParseError> {
         field.ok_or_else(|| ParseError::new(self.at, format!("this event has no field `{name}`")))
     }

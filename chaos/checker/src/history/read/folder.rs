@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 use super::ReadError;
 
-/// The names of histories. Jepsen writes the same one several times, so those that say the most come first.
+/// The file names of histories. Jepsen writes one history in several formats, so the most detailed formats come first.
 pub(super) const NAMES: [&str; 5] = [
     "history.jsonl",
     "history.edn",
@@ -23,7 +23,7 @@ pub fn locate(path: &Path) -> Result<PathBuf, ReadError> {
     }
     let names = NAMES.iter();
     let mut files = names.flat_map(|name| COMPRESSIONS.map(|ending| path.join(format!("{name}{ending}"))));
-    // A file that cannot be examined is not passed over: opening it says why.
+    // A file that cannot be examined is not skipped: opening it reports the error.
     let found = files.find(|file| file.try_exists().unwrap_or(true));
     found.ok_or_else(|| {
         let mut problem = format!("this directory has none of {}", NAMES.join(", "));

@@ -19,9 +19,9 @@ const DEPTH_MAX: usize = 64;
 pub(super) struct Form<'a> {
     pub(super) kind: Kind,
     pub(super) syntax: Syntax,
-    /// Its text, with quotes or brackets and without the tag.
+    /// The text of the value, with quotes or brackets and without the tag.
     pub(super) source: &'a str,
-    /// The offset of that text.
+    /// The offset of `source`.
     pub(super) at: usize,
     /// The tag, or an empty string.
     pub(super) tag: &'a str,
@@ -69,7 +69,7 @@ impl<'a> Form<'a> {
         Forms::new(self.syntax, text, at)
     }
 
-    /// `None` for `nil`.
+    /// The form, or `None` if it is `nil`.
     pub(super) fn present(self) -> Option<Form<'a>> {
         (self.kind != Kind::Nil).then_some(self)
     }
@@ -96,7 +96,7 @@ impl<'a> Form<'a> {
         text.strip_prefix(':').unwrap_or(text)
     }
 
-    /// Any form as text for people.
+    /// The form as human-readable text.
     pub(super) fn words(&self) -> Cow<'a, str> {
         match self.kind {
             Kind::Text => self.unescaped().unwrap_or(self.inside().0.into()),
@@ -110,12 +110,12 @@ impl<'a> Form<'a> {
         self.source.strip_suffix('N').unwrap_or(self.source).parse().ok()
     }
 
-    /// A key or value with its type, spelt like all that are equal to it.
+    /// The form as a key or value: marked with its type, in canonical spelling.
     pub(super) fn marked(&self) -> Result<Cow<'a, str>, ParseError> {
         self.marked_within(DEPTH_MAX)
     }
 
-    /// The marked elements of a sequence or set. Those of a set are sorted, so that equal sets have equal lists.
+    /// The marked elements of a sequence or set. A set is sorted, so that equal sets have equal lists.
     pub(super) fn elements(&self) -> Result<Vec<Cow<'a, str>>, ParseError> {
         self.elements_within(DEPTH_MAX)
     }
@@ -192,7 +192,8 @@ impl<'a> Form<'a> {
     }
 }
 
-/// Marks a value that a user gave for a history in this syntax; `None` for `nil` or `null`. What is not one value is a text.
+/// Marks a value that a user gave for a history in this syntax; `None` for `nil` or `null`. Input that does not parse as one value is a
+/// text.
 pub(in crate::history) fn given_value(syntax: Syntax, given: &str) -> Option<Cow<'_, str>> {
     let text = || Some(scalar::text(given.into()));
     let syntax = match syntax {

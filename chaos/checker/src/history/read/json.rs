@@ -44,7 +44,7 @@ pub(super) fn value_length(text: &str) -> Option<usize> {
     values.next()?.ok().map(|_| values.byte_offset())
 }
 
-/// A text for validation, in which Python's words for numbers that JSON lacks are other values of the same length.
+/// Replaces Python's `NaN` and `Infinity` with valid JSON of the same length, for validation.
 pub(super) fn standard(text: &str) -> Cow<'_, str> {
     let mut text = Cow::Borrowed(text);
     for (word, value) in [

@@ -99,7 +99,7 @@ impl Lines {
         }
     }
 
-    /// The event in the current line with what it refers to, if it is plain.
+    /// The event in the current line with its source text and scalars, if it is plain.
     pub(super) fn plain(&self) -> Option<(&PlainEvent, Source<'_>)> {
         let Chunk { text, scalars, .. } = &self.chunk;
         match &self.current()?.content {
@@ -212,7 +212,7 @@ impl Chunk {
 
     #[inline]
     fn content(&mut self, text: &str, begin: usize, end: usize) -> Content {
-        // Only the parser tells whether such bytes matter.
+        // Only the full parser can decide whether the invalid bytes matter.
         if self.has_invalid_text {
             return Content::Other;
         }

@@ -80,7 +80,8 @@ pub(super) fn fields(line: &str) -> Result<Option<Fields<'_>>, ParseError> {
     Ok(Some(fields))
 }
 
-/// The offset at which an operation would start: at the start of the line, or after the name of the logger. An error may name one too.
+/// The offset at which an operation would start: at the start of the line, or after the name of the logger. An error text may name a logger
+/// too.
 fn operation_at(line: &str) -> usize {
     // This also removes the colon of `:nemesis`, which is recognised without it.
     let skipped = |at: usize| {

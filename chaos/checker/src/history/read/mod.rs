@@ -12,9 +12,9 @@
 //!
 //! A format only finds the fields of its events. What they mean is decided in `operation`, for all formats.
 //!
-//! Memory does not grow with the file, except for JSON that is not one event per line or has no keys. Anything that is not an event is either an error
-//! with its line and column, or counted in the [`Summary`]. UTF-16, a byte order mark, empty lines and every kind of line end are
-//! accepted. A truncated last line is skipped and reported.
+//! Memory does not grow with the file, except for JSON that is not one event per line or has no keys. Anything that is not an event is
+//! either an error with its line and column, or counted in the [`Summary`]. UTF-16, a byte order mark, empty lines and every kind of line
+//! end are accepted. A truncated last line is skipped and reported.
 
 mod clock;
 mod collect;
@@ -220,7 +220,7 @@ impl Reader {
         }
     }
 
-    /// Takes a line of any content.
+    /// Parses a line of any content: the slow path.
     #[inline(never)]
     fn parse_line<E: From<ReadError>>(
         &mut self,

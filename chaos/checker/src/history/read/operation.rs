@@ -20,10 +20,10 @@ use super::subject::{Subjects, side, without_key};
 use crate::history::event::kind_named;
 use crate::history::{Event, Function, Value};
 
-/// The number of the first process that has a name instead of one. It is beyond those of other processes.
+/// The first number that is assigned to a process with a name. It is above the numbers of other processes.
 const NAMED_PROCESSES_FROM: u64 = 1_000_000_000_000;
 
-/// The maximum number of events that wait for one that shows whether their values are `[key value]`. After that, they are.
+/// The maximum number of events that are buffered until one shows whether values are `[key value]`. At the limit, that form is assumed.
 const HELD_EVENTS_MAX: usize = 10_000;
 
 /// The error for transactions.
@@ -49,9 +49,9 @@ pub(super) struct Interpreter {
 /// The conventions of a whole history.
 #[derive(Debug, Default)]
 pub(in crate::history) struct Conventions {
-    /// Whether events have a field for the key. Those of Jepsen have none.
+    /// Whether events have a field for the key. Jepsen's events have none.
     pub(in crate::history) has_key_field: bool,
-    /// Whether it has that field, and begins with `get` or `put`.
+    /// Whether events have a key field, and the history begins with `get` or `put`.
     pub(in crate::history) is_like_porcupine: bool,
     /// The start and end of every operation, if they differ from the times of its events.
     pub(in crate::history) times: Vec<(Nanos, Nanos)>,
@@ -211,7 +211,7 @@ impl Interpreter {
         Ok(())
     }
 
-    /// Whether a line in the form of our own writer means what it says, so that it needs no interpretation.
+    /// Whether a line in the form of our own writer can be used as scanned, without interpretation.
     #[inline]
     pub(super) fn takes_scanned(&self) -> bool {
         self.clock.is_times() && !self.subjects.is_versioned()
@@ -278,8 +278,8 @@ impl ParsedEvent<'_> {
     }
 }
 
-/// Whether the event is a fault. A nemesis of another name shows by what it does: it has no number, and logs `info` events of functions
-/// that no data type has.
+/// Whether the event is a fault. A nemesis of another name is recognised by its behaviour: it has no number, and logs `info` events of
+/// functions that no data type has.
 pub(super) fn is_nemesis(fields: &Fields<'_>) -> bool {
     let Some(process) = fields.process.filter(|process| process.number().is_none()) else {
         return false;
@@ -289,7 +289,7 @@ pub(super) fn is_nemesis(fields: &Fields<'_>) -> bool {
         || (is_info && fields.f.is_some_and(|f| function(&f).is_err()))
 }
 
-/// What a name stands for in any letter case. Names are rarely written in another one, so that is tried last.
+/// Looks up a name in any letter case. Nearly all names are in lower case, so the name is converted only after a miss.
 fn in_any_case<T>(name: &str, named: impl Fn(&str) -> Option<T>) -> Option<T> {
     named(name).or_else(|| named(&name.to_ascii_lowercase()))
 }

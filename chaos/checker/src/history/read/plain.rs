@@ -1,8 +1,8 @@
 //! Plain events: those that are alone in their line, with fields in any order whose values need no parser.
 //!
-//! Nearly all lines of Jepsen's histories are such, in EDN or JSON. [`super::split`] finds them on the reading thread and marks their
-//! scalars there, so that the other thread neither parses nor allocates. A plain event is never an error: whatever is in doubt takes the
-//! way through forms.
+//! Nearly all lines of Jepsen's histories are plain, in EDN or JSON. [`super::split`] finds them on the reading thread and marks their
+//! scalars there, so that the other thread neither parses nor allocates. A plain event is never an error: every doubtful line goes to the
+//! full parser.
 
 use std::borrow::Cow;
 
@@ -22,11 +22,11 @@ pub(super) struct PlainEvent {
     pub(super) index: Option<u64>,
     pub(super) raft_index: Option<u64>,
     pub(super) term: Option<u64>,
-    /// The numbers of these scalars in their [`Scalars`].
+    /// The numbers of `key` and `found` in their [`Scalars`].
     pub(super) key: Option<u32>,
     pub(super) found: Option<u32>,
     pub(super) value: Shape,
-    /// These fields as text for people.
+    /// `node` and `error` as human-readable text.
     pub(super) node: Option<Span>,
     pub(super) error: Option<Span>,
 }
@@ -44,7 +44,7 @@ pub(super) enum Shape {
     Missing,
     One(u32),
     Sequence(Span),
-    /// Its elements are sorted.
+    /// A set, with its elements sorted.
     Set(Span),
     /// A sequence of two: the scalar before this span, and a sequence or set.
     Nested {
@@ -57,16 +57,16 @@ pub(super) enum Shape {
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Scalar {
     pub(super) kind: ScalarKind,
-    /// As it is written, with quotes.
+    /// The scalar as written, with quotes.
     pub(super) source: Span,
-    /// Where its marked spelling begins in [`Scalars::literals`], unless it is nil or a text.
+    /// Where the scalar's marked spelling begins in [`Scalars::literals`], unless it is nil or a text.
     marked: u32,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum ScalarKind {
     Nil,
-    /// It has no escapes and no control characters, so it needs no mark.
+    /// A text without escapes and control characters, which therefore needs no mark.
     Text,
     Keyword,
     /// An integer or boolean in its canonical spelling.
@@ -166,7 +166,7 @@ impl<'a> Source<'a> {
         self.scalar(number).marked(self.text, &self.scalars.literals)
     }
 
-    /// The same; `None` for nil.
+    /// A scalar with its type; `None` for nil.
     #[inline]
     pub(super) fn present(self, number: u32) -> Option<&'a str> {
         (self.scalar(number).kind != ScalarKind::Nil).then(|| self.marked(number))

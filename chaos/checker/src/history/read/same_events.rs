@@ -1,4 +1,4 @@
-//! Plain events mean what they would mean as forms: random histories, with mistakes, are read in both ways.
+//! The fast path for plain events agrees with the full parser: random histories, with mistakes, are read in both ways.
 
 #![allow(clippy::unwrap_used)]
 
@@ -12,7 +12,7 @@ use super::plain::Scalars;
 use super::split::split;
 use super::*;
 
-/// Scalars of both syntaxes, of one, and of none, between bars.
+/// Scalars that are valid in both syntaxes, in one or in neither, separated by `|`.
 const UNUSUAL: &str = r#"nil|null|true|false|-1|-0|007|+1|1N|1.0|1e2|9999999999999999999|18446744073709551616|:a|:|::a|:a/b|:a'|a|-|""|"é"|":a"|"a\nb"|"\u0001"|"1"|"]"|\a|NaN|[]|[1]|[nil 1]|[1,2,3]|[[1]]|[1,[2,[3]]]|[[:r 1 nil]]|(1 2)|#{}|#{10 9 "a" nil}|{}|{:a "}"}|{"a":1}|[1}|#_1 2|#a 1|:nemesis|"nemesis"|:get|"OK""#;
 
 const NAMES: &str =
@@ -165,7 +165,7 @@ fn plain_events_agree_with_forms() {
     for seed in seed..seed + rounds {
         let mut writer = Writer::new(seed);
         let lines: Vec<String> = (0..20).map(|number| writer.line(number)).collect();
-        // A tab before a line means as little as a space, but is not plain.
+        // A leading tab is whitespace like a space, but forces the full parser.
         assert!(!lines.iter().any(|line| is_plain(&format!("\t{line}"))));
         let [fast, general] = [" ", "\t"].map(|space| read(&lines, space));
         assert_eq!(fast, general, "seed {seed}:\n{}", lines.join("\n"));

@@ -160,7 +160,7 @@ const SINGLE_OBJECTS: &[Case] = &[
     ),
 ];
 
-/// Their values are `[key, value]`.
+/// Histories whose values are `[key, value]`.
 const SEVERAL_KEYS: &[Case] = &[
     (
         "keys",
@@ -330,7 +330,7 @@ fn compressed(ending: &str, bytes: &[u8]) -> Vec<u8> {
     }
 }
 
-/// As it is, and as PowerShell's `Out-File -Encoding utf8` and `>` write it.
+/// The text in plain UTF-8, and as PowerShell's `Out-File -Encoding utf8` and `>` write it.
 fn encodings(text: &str) -> [Vec<u8>; 3] {
     let windows = format!("\u{feff}{}", text.replace('\n', "\r\n"));
     let utf16 = windows.encode_utf16().flat_map(u16::to_le_bytes).collect();

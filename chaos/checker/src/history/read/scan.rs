@@ -15,7 +15,7 @@ use crate::history::{Event, Function, NONE, Value, scalar};
 pub(super) struct ScannedEvent {
     process: u64,
     time: Nanos,
-    /// [`NONE`] if missing, like the term.
+    /// The Raft index, or [`NONE`] if it is missing. `term` uses the same marker.
     index: u64,
     term: u64,
     key: Span,

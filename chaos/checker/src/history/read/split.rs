@@ -1,7 +1,7 @@
 //! Splits a line into a [`PlainEvent`] in one pass.
 //!
-//! It takes a part of each syntax: keys and values of integers, booleans, keywords and texts without escapes, in collections up to
-//! `[key [elements]]`. Fields without a meaning and errors may hold any collection. It takes no `\r`, which ends a line.
+//! The splitter accepts a subset of each syntax: keys and values of integers, booleans, keywords and texts without escapes, in collections
+//! up to `[key [elements]]`. Unknown fields and errors may hold any collection. A `\r` is rejected, because it ends a line.
 
 use record::EventKind;
 
@@ -15,10 +15,10 @@ use crate::history::event::kind_named;
 /// Every number with this many digits fits into 64 bits.
 const DIGITS_MAX: usize = 19;
 
-/// How an event begins that Jepsen has printed as a record.
+/// The prefix of an event that Jepsen has printed as a record.
 const TAGGED: &str = "#jepsen.history.Op{";
 
-/// The bytes of keywords, and of atoms without a meaning.
+/// The bytes of keywords, and of atoms that are skipped.
 const IN_ATOM: [bool; 256] =
     table(b"abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-+_.:/?!*<>=");
 
@@ -46,7 +46,7 @@ struct Splitter<'a, const IS_JSON: bool> {
 }
 
 impl<'a, const IS_JSON: bool> Splitter<'a, IS_JSON> {
-    /// The rest of a line behind its opening brace.
+    /// Parses the rest of a line after its opening brace.
     fn event(mut self) -> Option<PlainEvent> {
         let mut event = PlainEvent {
             syntax: if IS_JSON { Syntax::Json } else { Syntax::Edn },
@@ -158,7 +158,7 @@ impl<'a, const IS_JSON: bool> Splitter<'a, IS_JSON> {
         Some(false)
     }
 
-    /// Advances if one of these spellings is next, that of this syntax.
+    /// Advances if the spelling for this syntax, `edn` or `json`, is next.
     #[inline(always)]
     fn eat_either(&mut self, edn: &str, json: &str) -> bool {
         let spelling = if IS_JSON { json } else { edn }.as_bytes();
@@ -169,10 +169,10 @@ impl<'a, const IS_JSON: bool> Splitter<'a, IS_JSON> {
         is_next
     }
 
-    /// The meaning of the next name, if it has one. Advances to its value.
+    /// Reads the next field name and advances to its value. `Some(None)` for an unknown field.
     #[inline]
     fn field(&mut self) -> Option<Option<Field>> {
-        // To compare with the names that every line has is faster than to find the end of a name.
+        // Comparing with the names that every line has is faster than finding the end of a name.
         let usual = match self.text.as_bytes().get(self.at + 1)? {
             b'i' if self.eat_either(":index ", "\"index\":") => Field::Index,
             b't' if self.eat_either(":time ", "\"time\":") => Field::Time,
@@ -305,7 +305,7 @@ impl<'a, const IS_JSON: bool> Splitter<'a, IS_JSON> {
         Some((Span { begin, end }, is_set))
     }
 
-    /// A value as text for people, unless it is nil.
+    /// A value as human-readable text, unless it is nil.
     fn words(&mut self) -> Option<Option<Span>> {
         let begin = self.at;
         if matches!(self.peek()?, b'[' | b'{') {

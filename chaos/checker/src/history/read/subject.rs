@@ -20,7 +20,7 @@ use super::form::{Form, Kind};
 use super::plain::{PlainEvent, ScalarKind, Shape, Source};
 use crate::history::{Function, Value, scalar};
 
-/// How the events so far have their keys and values.
+/// Finds keys and values, and tracks how the events so far have encoded them.
 #[derive(Debug, Default)]
 pub(super) struct Subjects {
     /// Whether values are `[key value]`; `None` before the first operation.
@@ -35,11 +35,11 @@ pub(super) struct Subjects {
     versioned: Option<bool>,
     /// The open operations without a field `key`, by process.
     open: HashMap<u64, Invocation, DefaultHashBuilder>,
-    /// Completed ones, whose memory is used again.
+    /// Completed invocations, whose memory is reused.
     spare: Vec<Invocation>,
 }
 
-/// What a completion may omit or replace.
+/// The parts of an invocation that its completion may omit or replace.
 #[derive(Debug, Default)]
 struct Invocation {
     key: String,
@@ -47,7 +47,7 @@ struct Invocation {
     word: String,
 }
 
-/// What an event is about. The key and the values are marked.
+/// The key and the value of an event, both marked with their types.
 pub(super) struct Subject<'a> {
     pub(super) key: Cow<'a, str>,
     pub(super) value: Value<'a>,
@@ -56,7 +56,7 @@ pub(super) struct Subject<'a> {
 }
 
 impl Subjects {
-    /// The subject of the next event.
+    /// The key and the value of the next event.
     pub(super) fn of<'a>(
         &mut self,
         process: u64,
@@ -71,7 +71,7 @@ impl Subjects {
             EventKind::Invoke => None,
             _ => self.open.remove(&process),
         };
-        // Of all completions, only that of a successful read has to say anything.
+        // A completion needs a value only if it is a successful read.
         let is_needed = kind == EventKind::Invoke || (kind, f) == (EventKind::Ok, Function::Read);
         let may_differ = has_failed(kind) || (!is_needed && form.is_none());
         let (key, form) = if !self.has_key_field && self.is_keyed(kind, f, form)? {
@@ -170,7 +170,7 @@ impl Subjects {
         self.versioned == Some(true)
     }
 
-    /// Whether values are `[key value]`, as far as is known with this one.
+    /// Whether values are `[key value]`, judging by the events up to this one.
     fn is_keyed(&mut self, kind: EventKind, f: Function, form: Option<Form<'_>>) -> Result<bool, ParseError> {
         if let Some(keyed) = self.keyed
             && !(self.is_uncertain && kind == EventKind::Invoke)

@@ -120,7 +120,7 @@ impl<'a> Forms<'a> {
         let text = &rest[..atom_end(rest, skipped)];
         let kind = match self.syntax {
             Syntax::Edn if first == b':' => Kind::Keyword,
-            // Lisps print it in capitals.
+            // Lisps print `nil` in capitals.
             Syntax::Edn if text.eq_ignore_ascii_case("nil") => Kind::Nil,
             Syntax::Json if text == "null" => Kind::Nil,
             _ => Kind::Atom,
@@ -218,7 +218,7 @@ const ENDS_ATOM: [bool; 256] = table(b" ,\t\r\n;\"()[]{}\xC2");
 /// Which bytes affect where a form ends.
 const DELIMITERS: [bool; 256] = table(b"\n;\"\\()[]{}");
 
-/// Which bytes are among these.
+/// A lookup table that is true for `bytes`.
 pub(super) const fn table(bytes: &[u8]) -> [bool; 256] {
     let mut table = [false; 256];
     let mut at = 0;

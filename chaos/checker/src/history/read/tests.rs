@@ -89,7 +89,7 @@ fn json_lines_from_our_writer_and_from_others() {
     assert_eq!(summary.to_string(), "4 events; skipped 1 of the nemesis");
 }
 
-/// Go capitalises names by default. Beside the usual spelling of the same name, they belong to something else.
+/// Go capitalises names by default. A capitalised field is ignored if the event also has it in lower case.
 #[test]
 fn json_with_capitalised_names() {
     let usual = "\"process\":3,\"type\":\"invoke\",\"f\":\"write\",\"key\":\"k7\",\"value\":\"c3-41\"";
@@ -107,7 +107,7 @@ fn json_with_capitalised_names() {
         "{\"Process\":3,\"Type\":\"invoke\",\"Key\":\"k7\"}",
         "history:1:1: this event has no field `f`",
     );
-    // Structs may name only some of their fields. Names are no names within texts.
+    // Structs may name only some of their fields. A field name within a string is not a field.
     for (line, event) in [
         (
             r#""Process":3,"Type":"ok","F":"write","key":"k7","value":1"#,

@@ -1,4 +1,4 @@
-//! Decompresses zstd (RFC 8878) as its own program does.
+//! Decompresses zstd (RFC 8878) as the `zstd` program does.
 //!
 //! `ruzstd` decodes the blocks of one frame. This module adds several frames in a row, skippable frames, the comparison of size and
 //! checksum, and the text of a truncated file up to its last complete block.
@@ -150,7 +150,7 @@ mod tests {
     use super::*;
 
     const TEXT: &str = "one\ntwo\ntwo\ntwo\ntwo\ntwo\ntwo\ntwo\n";
-    /// What `zstd -19` makes of it: a header of 6 bytes, one block, and a checksum of 4 bytes.
+    /// The text as compressed by `zstd -19`: a header of 6 bytes, one block, and a checksum of 4 bytes.
     const FRAME: [u8; 26] = [
         0x28, 0xb5, 0x2f, 0xfd, 0x04, 0x68, 0x6d, 0x00, 0x00, 0x38, 0x6f, 0x6e, 0x65, 0x0a, 0x74, 0x77, 0x6f,
         0x01, 0x00, 0x96, 0x6b, 0x04, 0xac, 0x5d, 0x9e, 0x50,
@@ -201,7 +201,7 @@ mod tests {
     fn damage_is_an_error() {
         let mut damaged = FRAME;
         damaged[10] ^= 1;
-        // Its header announces six bytes.
+        // The frame header announces six bytes.
         let short = [0x28, 0xb5, 0x2f, 0xfd, 0x20, 6, (5 << 3) | 0b011, 0, 0, b'a'];
         for parts in [[&damaged[..], &[]], [&short, &[]], [&FRAME, b"garbage"]] {
             assert_eq!(decoded(&parts).1, Some(ErrorKind::InvalidData));
