@@ -39,15 +39,6 @@ pub fn load(
     format: Option<Format>,
     mut progress: impl FnMut(u64, Option<u64>),
 ) -> Result<(History, Summary), LoadError> {
-    load_file(path, format, &mut progress)
-}
-
-/// Not generic, so that the loop over all lines is compiled in this crate, whatever the caller's level of optimisation.
-fn load_file(
-    path: &Path,
-    format: Option<Format>,
-    progress: &mut dyn FnMut(u64, Option<u64>),
-) -> Result<(History, Summary), LoadError> {
     let path = &read::locate(path)?;
     let mut builder = Builder::default();
     let read = Cell::new((0, None));

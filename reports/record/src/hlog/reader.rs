@@ -75,11 +75,7 @@ pub enum HlogProblem {
 
 impl IntervalLog {
     /// Reads a log.
-    pub fn read(mut input: impl Read) -> Result<IntervalLog, HlogError> {
-        IntervalLog::read_from(&mut input)
-    }
-
-    fn read_from(input: &mut dyn Read) -> Result<IntervalLog, HlogError> {
+    pub fn read(input: impl Read) -> Result<IntervalLog, HlogError> {
         let mut input = BufReader::new(input);
         let mut scanner = Scanner::default();
         let mut line = Vec::new();

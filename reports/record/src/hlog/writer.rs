@@ -93,11 +93,7 @@ impl<W: Write> LogWriter<W> {
 
 impl IntervalLog {
     /// Writes the whole log.
-    pub fn write(&self, mut out: impl Write) -> io::Result<()> {
-        self.write_to(&mut out)
-    }
-
-    fn write_to(&self, out: &mut dyn Write) -> io::Result<()> {
+    pub fn write(&self, out: impl Write) -> io::Result<()> {
         let mut writer = LogWriter::begin(out, self.start, &self.comments)?;
         for entry in &self.entries {
             writer.entry(entry)?;

@@ -163,7 +163,6 @@ impl RunFolder {
     }
 
     /// Reads the anomalies in `verdict.json`. Files of version 0.1.0 have none.
-    #[inline]
     pub fn read_anomalies(&self) -> Result<Vec<Anomaly>, RecordError> {
         let read: Option<Anomalies> = read_document(&self.file(VERDICT_FILE))?;
         Ok(read.map(|read| read.anomalies).unwrap_or_default())

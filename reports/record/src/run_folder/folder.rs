@@ -118,7 +118,6 @@ impl RunFolder {
     }
 
     /// Reads `manifest.json`, if there is one.
-    #[inline]
     pub fn read_manifest(&self) -> Result<Option<Manifest>, RecordError> {
         self.read_json(MANIFEST_FILE)
     }
@@ -129,7 +128,6 @@ impl RunFolder {
     }
 
     /// Reads `load.json`, if there is one.
-    #[inline]
     pub fn read_load(&self) -> Result<Option<Load>, RecordError> {
         self.read_json(LOAD_FILE)
     }
@@ -168,7 +166,6 @@ impl RunFolder {
 
     /// What each fault in `timeline.json` did.
     #[doc(hidden)]
-    #[inline]
     pub fn read_effects(&self) -> Result<Vec<FaultEffect>, RecordError> {
         #[derive(Default, Deserialize)]
         struct Document {
@@ -185,7 +182,6 @@ impl RunFolder {
 
     /// Reads the episodes in `timeline.json`.
     #[doc(hidden)]
-    #[inline]
     pub fn read_episodes(&self) -> Result<Episodes, RecordError> {
         #[derive(Deserialize)]
         struct Document {
@@ -197,7 +193,6 @@ impl RunFolder {
     }
 
     /// Reads `timeline.json`, if there is one.
-    #[inline]
     pub fn read_timeline(&self) -> Result<Option<Timeline>, RecordError> {
         self.read_json(TIMELINE_FILE)
     }
@@ -208,7 +203,6 @@ impl RunFolder {
     }
 
     /// Reads `verdict.json`, if there is one.
-    #[inline]
     pub fn read_verdict(&self) -> Result<Option<Verdict>, RecordError> {
         self.read_json(VERDICT_FILE)
     }
@@ -219,7 +213,6 @@ impl RunFolder {
     }
 
     /// Reads `messages.json`, if there is one.
-    #[inline]
     pub fn read_messages(&self) -> Result<Option<Messages>, RecordError> {
         self.read_json(MESSAGES_FILE)
     }
@@ -294,8 +287,6 @@ pub(super) fn write_document<T: Serialize>(path: &Path, value: &T) -> Result<(),
 }
 
 /// Reads a JSON document; `None` if it does not exist. A newer schema is an error.
-///
-/// Its callers are `#[inline]`, so that their large deserializers are compiled in the unoptimised packages that use them.
 pub(super) fn read_document<T: DeserializeOwned>(path: &Path) -> Result<Option<T>, RecordError> {
     let Some(text) = read_optional(path)? else {
         return Ok(None);

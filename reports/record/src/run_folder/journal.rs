@@ -5,6 +5,7 @@
 
 use std::fs::{File, OpenOptions};
 use std::io::{BufReader, BufWriter, Write};
+use std::marker::PhantomData;
 use std::path::{Path, PathBuf};
 
 use serde::Serialize;
@@ -98,8 +99,7 @@ pub struct LineReader<T> {
     line_number: u64,
     torn: Option<TornLine>,
     ended: bool,
-    /// Chosen with the file, so that it is compiled in the package that opens the reader, and not in each that iterates.
-    parse: fn(&[u8]) -> serde_json::Result<T>,
+    records: PhantomData<fn() -> T>,
 }
 
 /// An incomplete last line, left by a writer that was stopped.
@@ -131,7 +131,7 @@ impl<T: DeserializeOwned> LineReader<T> {
             line_number: 0,
             torn: None,
             ended: false,
-            parse: |line| serde_json::from_slice(line),
+            records: PhantomData,
         })
     }
 
@@ -151,7 +151,8 @@ impl<T: DeserializeOwned> LineReader<T> {
 
     fn read_record(&mut self) -> Result<Option<T>, RecordError> {
         loop {
-            let bytes = read_line(&mut self.input, &mut self.line, &self.path)?;
+            let bytes = edges::input::read_line(&mut self.input, &mut self.line)
+                .map_err(io_error("read", &self.path))?;
             if bytes == 0 {
                 return Ok(None);
             }
@@ -160,7 +161,7 @@ impl<T: DeserializeOwned> LineReader<T> {
             if self.line.trim_ascii().is_empty() {
                 continue;
             }
-            return match (self.parse)(&self.line) {
+            return match serde_json::from_slice(&self.line) {
                 Ok(record) => Ok(Some(record)),
                 Err(_) if !is_complete => {
                     self.torn = Some(TornLine {
@@ -177,11 +178,6 @@ impl<T: DeserializeOwned> LineReader<T> {
             };
         }
     }
-}
-
-/// Replaces `line` by the next one; returns its length.
-fn read_line(input: &mut BufReader<File>, line: &mut Vec<u8>, path: &Path) -> Result<usize, RecordError> {
-    edges::input::read_line(input, line).map_err(io_error("read", path))
 }
 
 /// Events as the text of a history file.

@@ -91,7 +91,6 @@ impl MutantScore {
     }
 
     /// Reads `mutants.json` from a directory, if it exists.
-    #[inline]
     pub fn read(folder: &Path) -> Result<Option<MutantScore>, RecordError> {
         read_document(&folder.join(MUTANTS_FILE))
     }

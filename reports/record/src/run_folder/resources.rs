@@ -296,7 +296,6 @@ impl RunFolder {
     }
 
     /// Reads `resources.json`, if there is one.
-    #[inline]
     pub fn read_resources(&self) -> Result<Option<Resources>, RecordError> {
         read_document(&self.file(RESOURCES_FILE))
     }

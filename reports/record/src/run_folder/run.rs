@@ -31,7 +31,6 @@ pub struct Run {
 
 impl Run {
     /// Reads a run folder.
-    #[inline]
     pub fn read(folder: &RunFolder) -> Result<Run, RecordError> {
         let mut run = Run {
             folder: folder.name(),

@@ -152,7 +152,6 @@ impl Suite {
     }
 
     /// Reads `suite.json` from the suite's directory, if there is one.
-    #[inline]
     pub fn read(folder: &Path) -> Result<Option<Suite>, RecordError> {
         read_document(&folder.join(SUITE_FILE))
     }
