@@ -76,7 +76,7 @@ pub(crate) struct Line {
 
 impl Line {
     /// A line with a word in the colour of a tone.
-    pub(crate) fn marked(before: &str, (word, tone): (&str, Tone), after: &str) -> Line {
+    pub(crate) fn marked(before: &str, word: &str, tone: Tone, after: &str) -> Line {
         let colour = match tone {
             Tone::Good => Some(GOOD),
             Tone::Allowed => Some(ALLOWED),
@@ -93,8 +93,8 @@ impl Line {
     }
 
     /// The first line: its word is bold too.
-    pub(crate) fn headline(word: (&str, Tone), after: &str) -> Line {
-        let mut line = Line::marked("", word, after);
+    pub(crate) fn headline(word: &str, tone: Tone, after: &str) -> Line {
+        let mut line = Line::marked("", word, tone, after);
         line.style = line.style.map(|colour| format!("1;{colour}"));
         line
     }
@@ -103,7 +103,7 @@ impl Line {
     pub(crate) fn faint(label: &str, after: &str) -> Line {
         Line {
             style: Some(FAINT.to_owned()),
-            ..Line::marked("  ", (label, Tone::Neutral), after)
+            ..Line::marked("  ", label, Tone::Neutral, after)
         }
     }
 
@@ -179,9 +179,9 @@ mod tests {
     #[test]
     fn a_line_has_the_colour_that_its_writer_gave_it_whatever_it_says() {
         let lines = [
-            Line::headline(("VIOLATION", Tone::Bad), "  lost\x1b"),
+            Line::headline("VIOLATION", Tone::Bad, "  lost\x1b"),
             Line::from(format!("  pass {NO_EFFECT} ")),
-            Line::marked("  ", ("note:", Tone::Warning), " late"),
+            Line::marked("  ", "note:", Tone::Warning, " late"),
         ];
         assert_eq!(
             ColorMode::Always.joined(&lines),

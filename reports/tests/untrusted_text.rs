@@ -86,7 +86,7 @@ fn poisoned_suite(folder: &Path) {
 }
 
 /// Finds a control character, markup or command that the consumer of a text would interpret.
-fn obeyed(text: &str, format: &str) -> Option<String> {
+fn find_injection(text: &str, format: &str) -> Option<String> {
     if serde_json::from_str::<Value>(text).is_ok() {
         return None;
     }
@@ -105,14 +105,17 @@ fn obeyed(text: &str, format: &str) -> Option<String> {
     };
     let markup: Vec<&str> = text.split('\n').filter(|line| !is_quoted(line)).collect();
     let markup = markup.join("\n");
-    let is_obeyed = |mark: &&str| {
+    let is_injected = |mark: &&str| {
         if mark.chars().count() == 1 {
             text.contains(mark)
         } else {
             markup.contains(mark)
         }
     };
-    marks.into_iter().find(is_obeyed).map(|mark| format!("{mark:?}"))
+    marks
+        .into_iter()
+        .find(is_injected)
+        .map(|mark| format!("{mark:?}"))
 }
 
 #[test]
@@ -129,7 +132,7 @@ fn every_format_keeps_the_text_of_a_store_as_text() {
             is_written |= output.status.success();
             let [text, notes] = [output.stdout, output.stderr].map(|text| String::from_utf8(text).unwrap());
             quoting.extend(text.contains("marker").then_some((format, run)));
-            let found = obeyed(&text, format).or_else(|| obeyed(&notes, "text"));
+            let found = find_injection(&text, format).or_else(|| find_injection(&notes, "text"));
             wrong.extend(found.map(|mark| format!("{format} of {run} has {mark}")));
         }
         assert!(is_written, "{format}");
@@ -142,7 +145,7 @@ fn every_format_keeps_the_text_of_a_store_as_text() {
     ] {
         let output = reports_in(here.path(), arguments);
         let text = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
-        wrong.extend(obeyed(&text, "text").map(|mark| format!("{arguments:?} has {mark}")));
+        wrong.extend(find_injection(&text, "text").map(|mark| format!("{arguments:?} has {mark}")));
     }
     assert!(wrong.is_empty(), "{wrong:#?}");
     for format in ["text", "markdown", "junit"] {

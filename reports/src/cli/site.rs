@@ -26,7 +26,7 @@ const SITE_FILE: &str = "site.json";
 /// Without this file, GitHub Pages leaves out directories whose names begin with an underscore.
 const NO_JEKYLL_FILE: &str = ".nojekyll";
 /// The repository and the domain of a site on GitHub Pages, at its top level.
-const LEFT_ALONE: [&str; 2] = [".git", "CNAME"];
+const PRESERVED: [&str; 2] = [".git", "CNAME"];
 
 /// Writes the site, or brings it up to date, and returns the path of its index.
 pub(super) fn write(site: &Path, runs: &Path, mut index: Index) -> Result<PathBuf, CommandError> {
@@ -94,7 +94,7 @@ fn listed(site: &Path) -> Result<BTreeSet<String>, CommandError> {
     serde_json::from_slice(&text).map_err(|source| RecordError::Malformed { path, source }.into())
 }
 
-/// The files that are in the directory, except for [`LEFT_ALONE`]. An unlisted file is an error.
+/// The files that are in the directory, except for [`PRESERVED`]. An unlisted file is an error.
 fn present(site: &Path, listed: &BTreeSet<String>) -> Result<Vec<PathBuf>, CommandError> {
     let is_listed = |file: &Path| listed.contains(&format::relative_url(file));
     let (mut files, mut folders) = (Vec::new(), vec![PathBuf::new()]);
@@ -107,7 +107,7 @@ fn present(site: &Path, listed: &BTreeSet<String>) -> Result<Vec<PathBuf>, Comma
         for entry in entries {
             let entry = entry.map_err(io_error("list", &path))?;
             let file = folder.join(entry.file_name());
-            if LEFT_ALONE.iter().any(|name| file == Path::new(name)) {
+            if PRESERVED.iter().any(|name| file == Path::new(name)) {
                 continue;
             }
             let kind = entry.file_type().map_err(io_error("list", &path))?;

@@ -148,7 +148,8 @@ impl ContextBuilder {
 }
 
 /// The value that an operation observed (`Some(None)` for an absent key); `None` if it observed nothing.
-pub(crate) fn seen((invoke, end): &Operation) -> Option<Option<String>> {
+pub(crate) fn seen(operation: &Operation) -> Option<Option<String>> {
+    let (invoke, end) = operation;
     let end = end.as_ref()?;
     match (invoke.f, end.kind, &end.value, &invoke.value) {
         (Function::Read, EventKind::Ok, Value::Absent, _) => Some(None),

@@ -39,17 +39,17 @@ pub fn run_markdown(run: &Run) -> String {
 }
 
 fn document(judged: &JudgedRun<'_>) -> String {
-    let (run, opening) = (judged.run, judged.opening());
-    let headline = &opening.headline;
+    let (run, verdict_view) = (judged.run, judged.verdict_view());
+    let headline = &verdict_view.headline;
     let mut text = format!(
         "### {}: {}\n\n{}\n\n",
         escaped(run.name()),
         headline.word.to_lowercase(),
         escaped(&headline.reason)
     );
-    text += &opening.leading.as_ref().map(finding).unwrap_or_default();
+    text += &verdict_view.leading.as_ref().map(finding).unwrap_or_default();
     let store = run.manifest.as_ref().and_then(record::Manifest::store_with_lacks);
-    let notes = opening.statements.iter().cloned().chain(view::notes(run));
+    let notes = verdict_view.statements.iter().cloned().chain(view::notes(run));
     for note in notes.chain(store.map(|store| format!("The store: {store}."))) {
         text += &format!("- {}\n", escaped(&note));
     }
@@ -67,7 +67,7 @@ fn document(judged: &JudgedRun<'_>) -> String {
     }
     // An indented code block cannot be closed by its content.
     let command = rerun_command(run).map(|command| format!("\n    {}\n", one_line(&command)));
-    text + &others(&opening.others) + &faults(run) + &command.unwrap_or_default()
+    text + &others(&verdict_view.others) + &faults(run) + &command.unwrap_or_default()
 }
 
 /// A finding in Markdown: its proof, its cause, and what the store guarantees.

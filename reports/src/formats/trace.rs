@@ -101,9 +101,11 @@ impl<W: Write> Events<W> {
     /// A complete event, with a duration.
     fn complete(
         &mut self,
-        (group, row): (u64, u64),
+        group: u64,
+        row: u64,
         name: &str,
-        (from, to): (Nanos, Nanos),
+        from: Nanos,
+        to: Nanos,
         arguments: Value,
     ) -> io::Result<()> {
         self.event(&json!({
@@ -116,7 +118,7 @@ impl<W: Write> Events<W> {
         let end = timeline.phases.iter().map(|phase| phase.end).max().unwrap_or(0);
         self.name("thread_name", FAULTS, 0, "phase")?;
         for phase in &timeline.phases {
-            self.complete((FAULTS, 0), &phase.name, (phase.start, phase.end), json!({}))?;
+            self.complete(FAULTS, 0, &phase.name, phase.start, phase.end, json!({}))?;
         }
         let rows = all_fault_rows(&timeline.faults);
         for (index, row) in rows.iter().enumerate() {
@@ -130,12 +132,7 @@ impl<W: Write> Events<W> {
                     "recovery": fault.recovery,
                 });
                 let until = fault.healed.unwrap_or(end).max(fault.injecting);
-                self.complete(
-                    (FAULTS, row_index),
-                    &fault.label,
-                    (fault.injecting, until),
-                    arguments,
-                )?;
+                self.complete(FAULTS, row_index, &fault.label, fault.injecting, until, arguments)?;
             }
         }
         Ok(())
@@ -150,7 +147,7 @@ impl<W: Write> Events<W> {
                 let name = format!("{}, term {}", format::role(segment.role), segment.term);
                 let arguments =
                     json!({"role": segment.role, "term": segment.term, "incarnation": segment.incarnation});
-                self.complete((NODES, row_index), &name, (segment.from, segment.to), arguments)?;
+                self.complete(NODES, row_index, &name, segment.from, segment.to, arguments)?;
             }
         }
         Ok(())
@@ -210,7 +207,7 @@ impl<W: Write> Events<W> {
             "node": end.and_then(|end| end.node.as_ref()), "term": end.and_then(|end| end.term),
             "error": end.and_then(|end| end.error.as_ref()),
         });
-        self.complete((CLIENTS, invoke.process), &name, (invoke.time, until), arguments)
+        self.complete(CLIENTS, invoke.process, &name, invoke.time, until, arguments)
     }
 }
 

@@ -26,7 +26,7 @@ pub(super) fn figure(slices: &Slices, faults: &[FaultWindow], time: &TimeAxis) -
     let (low, high) = (all.at_rank(1)?, all.at_rank(all.count())?);
     let axis = ValueAxis::log_duration(TOP, HEIGHT, low, high);
     let (from, to) = (slices.bounds.first()?.0, slices.bounds.last()?.1);
-    let columns = columns(slices, &series.slices, (from, to));
+    let columns = columns(slices, &series.slices, from, to);
     let mut points = vec![0u8; ROWS * columns.len()];
     for (x, slice) in columns.iter().enumerate() {
         paint(slice, &axis, |row, opacity| {
@@ -64,7 +64,7 @@ pub(super) fn figure(slices: &Slices, faults: &[FaultWindow], time: &TimeAxis) -
 }
 
 /// The slice of each column. Columns have equal lengths, slices may not.
-fn columns<'a>(slices: &Slices, of: &'a [Buckets], (from, to): (Nanos, Nanos)) -> Vec<Option<&'a Buckets>> {
+fn columns<'a>(slices: &Slices, of: &'a [Buckets], from: Nanos, to: Nanos) -> Vec<Option<&'a Buckets>> {
     let shortest = slices
         .bounds
         .iter()
@@ -126,7 +126,7 @@ mod tests {
                 slices: vec![one.clone(), one.clone(), one],
             }],
         };
-        let present: Vec<bool> = columns(&slices, &slices.series[0].slices, (0, 50))
+        let present: Vec<bool> = columns(&slices, &slices.series[0].slices, 0, 50)
             .iter()
             .map(Option::is_some)
             .collect();

@@ -48,7 +48,7 @@ pub use self::index::render_index;
 use self::load_charts::Slots;
 use self::record_files::RecordFiles;
 use crate::detail::{Detail, Series, Slices};
-use crate::view::{self, JudgedRun, Opening, Tone, Traffic};
+use crate::view::{self, JudgedRun, Tone, Traffic, VerdictView};
 
 /// The interactive part of a page: one script, concatenated from parts.
 const SCRIPT: &str = concat!(
@@ -85,13 +85,18 @@ pub(crate) fn render_in_site(run: &JudgedRun<'_>, detail: &Detail, index: &str) 
 }
 
 fn page(judged: &JudgedRun<'_>, detail: &Detail, files: RecordFiles, navigation: &Markup) -> String {
-    let (run, opening) = (judged.run, judged.opening());
-    let title = format!("{}: {}", opening.headline.word, run.name());
-    let content = html! { (navigation) (body(judged, detail, files, &opening)) };
+    let (run, verdict_view) = (judged.run, judged.verdict_view());
+    let title = format!("{}: {}", verdict_view.headline.word, run.name());
+    let content = html! { (navigation) (body(judged, detail, files, &verdict_view)) };
     shell::page(&title, &content, SCRIPT)
 }
 
-fn body(judged: &JudgedRun<'_>, detail: &Detail, files: RecordFiles, opening: &Opening<'_>) -> Markup {
+fn body(
+    judged: &JudgedRun<'_>,
+    detail: &Detail,
+    files: RecordFiles,
+    verdict_view: &VerdictView<'_>,
+) -> Markup {
     let run = judged.run;
     let traffic = Traffic::of(run);
     let no_timeline = Timeline::default();
@@ -100,7 +105,7 @@ fn body(judged: &JudgedRun<'_>, detail: &Detail, files: RecordFiles, opening: &O
     let checks = verdict.map(tables::checks).unwrap_or_default();
     html! {
         (title(run))
-        (verdict::section(opening))
+        (verdict::section(verdict_view))
         (explanation::section(run, traffic.as_ref()).unwrap_or_default())
         (caveats(&[view::notes(run), detail.notes.clone()].concat()))
         (key_numbers(run, traffic.as_ref()))
@@ -114,7 +119,7 @@ fn body(judged: &JudgedRun<'_>, detail: &Detail, files: RecordFiles, opening: &O
             @if let Some(slices) = &detail.latencies { (curve::section(slices).unwrap_or_default()) }
             @if let Some(slices) = &detail.latencies { (phases::section(&timeline.phases, slices).unwrap_or_default()) }
             (latency_table::section(traffic))
-            @if let Some(effort) = view::effort(run) { p.muted.after { (effort) } }
+            @if let Some(generator_cost) = view::generator_cost(run) { p.muted.after { (generator_cost) } }
             @if let Some(errors) = tables::errors(traffic, files) { (errors) }
         }
         @if let Some(resources) = &run.resources { (machine::section(resources)) }

@@ -9,7 +9,7 @@ use super::axis::{TimeAxis, px};
 use super::chart::{self, Column, Figure, Spanned, Table};
 use super::rows::{BAR, ROW, TOP, row_name, text_width};
 use crate::lanes::{Segment, role_segments};
-use crate::view::rival_leaders;
+use crate::view::conflicting_leaders;
 
 /// Maximum number of rows in the data table.
 const TABLE_ROWS_MAX: usize = 2000;
@@ -20,7 +20,7 @@ pub(super) fn figure(timeline: &Timeline, known: &[NodeInfo], time: &TimeAxis) -
     if role_segments.is_empty() {
         return None;
     }
-    let rivals: Vec<u64> = rival_leaders(&timeline.samples)
+    let rivals: Vec<u64> = conflicting_leaders(&timeline.samples)
         .into_iter()
         .map(|(term, _)| term)
         .collect();

@@ -6,22 +6,22 @@ use record::{Witness, format};
 use super::chart::{self, Column};
 use super::tables::badge;
 use super::{banner_of, tone_class};
-use crate::view::{self, Finding, Opening, PROOF_COLUMNS, Tone};
+use crate::view::{self, Finding, PROOF_COLUMNS, Tone, VerdictView};
 
 /// Maximum number of folded findings; the table of checks has all.
 const OTHERS_MAX: usize = 20;
 
-pub(super) fn section(opening: &Opening<'_>) -> Markup {
-    let headline = &opening.headline;
-    let leading = opening.leading.as_ref();
+pub(super) fn section(verdict_view: &VerdictView<'_>) -> Markup {
+    let headline = &verdict_view.headline;
+    let leading = verdict_view.leading.as_ref();
     let leading = leading.filter(|one| one.witness.is_some() || one.guarantee.is_some());
     html! {
         (banner_of(tone_class(headline.tone), icon(headline.tone), headline.word, &headline.reason))
-        @if leading.is_some() || !opening.statements.is_empty() || !opening.others.is_empty() {
+        @if leading.is_some() || !verdict_view.statements.is_empty() || !verdict_view.others.is_empty() {
             section #finding.(tone_class(headline.tone)) aria-label="Finding" {
                 @if let Some(leading) = leading { (finding(leading)) }
-                @for statement in &opening.statements { p.statement { (statement) } }
-                @for other in opening.others.iter().take(OTHERS_MAX) {
+                @for statement in &verdict_view.statements { p.statement { (statement) } }
+                @for other in verdict_view.others.iter().take(OTHERS_MAX) {
                     details.other.(tone_class(other.tone())) {
                         summary {
                             (badge(tone_class(other.tone()), icon(other.tone()), format::check_status(other.status)))
@@ -50,7 +50,7 @@ pub(super) fn icon(tone: Tone) -> &'static str {
 fn finding(finding: &Finding<'_>) -> Markup {
     html! {
         dl.facts {
-            @if let Some(lost) = finding.lost { dt { "writes" } dd { (lost_writes(lost)) } }
+            @if let Some((lost, all)) = finding.lost { dt { "writes" } dd { (lost_writes(lost, all)) } }
             @if let Some(witness) = finding.witness { dt { "proof" } dd { (proof(witness)) } }
             @for (label, text) in finding.facts() { dt { (label) } dd { (with_code(text)) } }
             @if let Some((label, guarantee)) = finding.guarantee {
@@ -66,7 +66,7 @@ fn finding(finding: &Finding<'_>) -> Markup {
 }
 
 /// The share of the acknowledged writes that was lost, as a bar.
-fn lost_writes((lost, all): (u64, u64)) -> Markup {
+fn lost_writes(lost: u64, all: u64) -> Markup {
     // A single lost write has to be visible.
     let width = (100.0 * lost as f64 / all.max(1) as f64).clamp(0.5, 100.0);
     html! {

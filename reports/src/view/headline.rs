@@ -78,7 +78,7 @@ pub(crate) fn headline(run: &Run) -> Headline {
 }
 
 /// The verdict as it is laid out: a headline of one line, and what else it states.
-pub(crate) struct Opening<'a> {
+pub(crate) struct VerdictView<'a> {
     pub(crate) headline: Headline,
     /// Further sentences of the verdict.
     pub(crate) statements: Vec<String>,
@@ -88,7 +88,7 @@ pub(crate) struct Opening<'a> {
 }
 
 impl JudgedRun<'_> {
-    pub(crate) fn opening(&self) -> Opening<'_> {
+    pub(crate) fn verdict_view(&self) -> VerdictView<'_> {
         let mut headline = headline(self.run);
         let (leading, others) = self.leading_finding();
         let mut statements = Vec::new();
@@ -117,7 +117,7 @@ impl JudgedRun<'_> {
             });
             statements.extend(lines.map(str::to_owned));
         }
-        Opening {
+        VerdictView {
             headline,
             statements,
             leading,

@@ -20,7 +20,7 @@ pub use findings::JudgedRun;
 pub(crate) use findings::{
     Finding, PROOF_COLUMNS, Shortened, is_number_in_proof, operation_text, proof_rows,
 };
-pub(crate) use headline::{ALLOWED_ANOMALY, Headline, Opening, Tone, doubt, headline, load_headline};
+pub(crate) use headline::{ALLOWED_ANOMALY, Headline, Tone, VerdictView, doubt, headline, load_headline};
 pub(crate) use notes::{missed_note, notes, notes_without_latencies};
 
 /// Totals of the load, from `load.json` or else from the history.
@@ -175,7 +175,7 @@ pub(crate) fn effective(fault: &FaultWindow) -> bool {
 }
 
 /// Terms in which more than one node reported to be the leader.
-pub(crate) fn rival_leaders(samples: &[NodeSample]) -> Vec<(u64, Vec<String>)> {
+pub(crate) fn conflicting_leaders(samples: &[NodeSample]) -> Vec<(u64, Vec<String>)> {
     let mut leaders: BTreeMap<u64, Vec<String>> = BTreeMap::new();
     for sample in samples.iter().filter(|s| s.role == Role::Leader) {
         let nodes = leaders.entry(sample.term).or_default();
@@ -367,7 +367,7 @@ fn fault_numbers(run: &Run, faults: &[FaultWindow]) -> Vec<KeyNumber> {
 }
 
 /// What the load cost the generator: retries and CPU time.
-pub(crate) fn effort(run: &Run) -> Option<String> {
+pub(crate) fn generator_cost(run: &Run) -> Option<String> {
     let load = run.load.as_ref()?;
     let mut text = format!(
         "Retries: {} after a redirect, {} for other reasons.",

@@ -2,7 +2,7 @@
 
 use record::{CheckStatus, LoadVerdict, LoopKind, Manifest, Outcome, Run, RunKind, format};
 
-use super::{effective, missed_reads, missed_reads_text, rival_leaders};
+use super::{conflicting_leaders, effective, missed_reads, missed_reads_text};
 
 /// Warnings for the reader: gaps and contradictions in the record.
 pub(crate) fn notes(run: &Run) -> Vec<String> {
@@ -183,7 +183,7 @@ fn verdict_notes(run: &Run) -> Vec<String> {
             ));
         }
     }
-    for (term, nodes) in rival_leaders(run.timeline.as_ref().map_or(&[], |t| &t.samples)) {
+    for (term, nodes) in conflicting_leaders(run.timeline.as_ref().map_or(&[], |t| &t.samples)) {
         notes.push(format!(
             "Two leaders in one term: {} each reported to lead term {term}.",
             nodes.join(", ")

@@ -21,7 +21,7 @@ pub(crate) struct Browser {
     session: String,
     number: u64,
     /// Errors and requests of the page.
-    pub(crate) complaints: Vec<String>,
+    pub(crate) problems: Vec<String>,
     _home: TempDir,
 }
 
@@ -87,7 +87,7 @@ impl Browser {
             from,
             session: String::new(),
             number: 0,
-            complaints: Vec::new(),
+            problems: Vec::new(),
             _home: home,
         };
         let target = browser.call("Target.createTarget", json!({"url": "about:blank"}));
@@ -157,21 +157,21 @@ impl Browser {
         (place[0].as_f64().unwrap(), place[1].as_f64().unwrap())
     }
 
-    pub(crate) fn mouse(&mut self, kind: &str, (x, y): (f64, f64), clicks: u32) {
+    pub(crate) fn mouse(&mut self, kind: &str, x: f64, y: f64, clicks: u32) {
         let button = if kind == "mouseMoved" { "none" } else { "left" };
         let event = json!({"type": kind, "x": x, "y": y, "button": button, "clickCount": clicks});
         self.call("Input.dispatchMouseEvent", event);
     }
 
     pub(crate) fn click(&mut self, selector: &str) {
-        let place = self.middle(selector);
-        self.mouse("mousePressed", place, 1);
-        self.mouse("mouseReleased", place, 1);
+        let (x, y) = self.middle(selector);
+        self.mouse("mousePressed", x, y, 1);
+        self.mouse("mouseReleased", x, y, 1);
     }
 
     /// Drags the mouse from one point to another.
     pub(crate) fn drag(&mut self, from: (f64, f64), to: (f64, f64)) {
-        self.mouse("mousePressed", from, 1);
+        self.mouse("mousePressed", from.0, from.1, 1);
         for part in 1..=5 {
             let part = f64::from(part) / 5.0;
             let place = (from.0 + (to.0 - from.0) * part, from.1 + (to.1 - from.1) * part);
@@ -179,7 +179,7 @@ impl Browser {
                 json!({"type": "mouseMoved", "x": place.0, "y": place.1, "button": "left", "buttons": 1});
             self.call("Input.dispatchMouseEvent", event);
         }
-        self.mouse("mouseReleased", to, 1);
+        self.mouse("mouseReleased", to.0, to.1, 1);
     }
 
     pub(crate) fn key(&mut self, key: &str) {
@@ -228,14 +228,14 @@ impl Browser {
             if answer["id"] == json!(self.number) {
                 return answer.get("result").cloned();
             }
-            self.record_complaint(&answer);
+            self.record_problem(&answer);
         }
     }
 
     /// Records errors, console output and requests, which our pages must not have.
-    fn record_complaint(&mut self, event: &Value) {
+    fn record_problem(&mut self, event: &Value) {
         let parameters = &event["params"];
-        let complaint = match event["method"].as_str() {
+        let problem = match event["method"].as_str() {
             Some("Runtime.exceptionThrown") => Some(parameters["exceptionDetails"].to_string()),
             Some("Runtime.consoleAPICalled") => Some(parameters["args"].to_string()),
             Some("Log.entryAdded") => Some(parameters["entry"]["text"].to_string()),
@@ -248,7 +248,7 @@ impl Browser {
             }
             _ => None,
         };
-        self.complaints.extend(complaint);
+        self.problems.extend(problem);
     }
 }
 

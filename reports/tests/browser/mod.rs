@@ -62,7 +62,7 @@ fn pages_load_without_errors_or_requests() {
         let paint = "performance.getEntriesByName('first-contentful-paint')[0].startTime";
         browser.until("performance.getEntriesByName('first-contentful-paint').length > 0");
         println!("{name}: first paint after {} ms", browser.value(paint));
-        assert_eq!(browser.complaints, [""; 0], "{name}");
+        assert_eq!(browser.problems, [""; 0], "{name}");
         browser.size(390, 800);
         let wider = "document.documentElement.scrollWidth > document.documentElement.clientWidth";
         assert_eq!(
@@ -132,7 +132,7 @@ fn charts_of_a_long_run_can_be_zoomed() {
     browser.key("ArrowRight");
     let tooltip = browser.value("document.querySelector('.reading').textContent");
     assert!(tooltip.as_str().unwrap().contains("ok"), "{tooltip}");
-    assert_eq!(browser.complaints, [""; 0]);
+    assert_eq!(browser.problems, [""; 0]);
 }
 
 #[test]
@@ -233,7 +233,7 @@ fn an_index_can_be_filtered() {
     );
     browser.open(&page, "#load%20valid");
     assert_eq!(browser.value(rows), json!(1));
-    assert_eq!(browser.complaints, [""; 0]);
+    assert_eq!(browser.problems, [""; 0]);
 }
 
 /// Accessibility: all rules of axe-core, whose path is in `AXE_CORE`.

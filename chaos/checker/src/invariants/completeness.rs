@@ -93,7 +93,7 @@ impl Completeness {
             let known = self.committed.get(&term);
             // By log matching, everything before this run is known as well.
             let known = known.is_some_and(|known| known.from.0 == first && known.known_from <= start);
-            self.extend_range(term, (first, end), sample)?;
+            self.extend_range(term, first, end, sample)?;
             if known {
                 return Ok(());
             }
@@ -101,18 +101,13 @@ impl Completeness {
         }
         match start {
             0 => Ok(()),
-            _ => self.extend_range(before, (start, start), sample),
+            _ => self.extend_range(before, start, start, sample),
         }
     }
 
     /// Records committed entries of `term` at both indexes. Terms never decrease in a log, so the ranges of two terms must not overlap,
     /// and the range of the earlier term must come first.
-    fn extend_range(
-        &mut self,
-        term: u64,
-        (first, last): (u64, u64),
-        sample: &Sample<'_>,
-    ) -> Result<(), String> {
+    fn extend_range(&mut self, term: u64, first: u64, last: u64, sample: &Sample<'_>) -> Result<(), String> {
         let start = sample.log.start.0;
         let range = self.committed.entry(term).or_insert_with(|| TermRange {
             from: (first, sample.source()),

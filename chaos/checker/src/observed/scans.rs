@@ -51,7 +51,7 @@ impl<'a> Scans<'a> {
         let outdated = self
             .answers
             .iter()
-            .find_map(|scan| of_one_moment(known, &by_key, scan).err());
+            .find_map(|scan| check_snapshot(known, &by_key, scan).err());
         let keys: usize = self.answers.iter().map(|answer| answer.entries.len()).sum();
         let fine = || {
             format!(
@@ -111,7 +111,7 @@ fn in_order(known: &KnownChanges<'_>, scan: &ScanAnswer) -> Result<(), Box<Witne
 
 /// Checks every key of the range against its latest change: the latest one up to the index of the scan, or the latest one reported
 /// before the request if that is newer.
-fn of_one_moment(
+fn check_snapshot(
     known: &KnownChanges<'_>,
     by_key: &ByKey<'_>,
     scan: &ScanAnswer,

@@ -79,7 +79,7 @@ fn follow<'a>(
                 None
             };
             if let Some(wrong) = wrong {
-                return Err(known.witness(&change.key, complaint(message, change, &wrong), &[]));
+                return Err(known.witness(&change.key, describe_violation(message, change, &wrong), &[]));
             }
             latest = change.index;
             changes.insert(change.index);
@@ -89,7 +89,7 @@ fn follow<'a>(
     Ok(Watch { messages, changes })
 }
 
-fn complaint(message: &WatchMessage, change: &Change, wrong: &str) -> String {
+fn describe_violation(message: &WatchMessage, change: &Change, wrong: &str) -> String {
     format!(
         "{} sent watch {} {} (index {}) {wrong}",
         node_at(&message.node, message.time),

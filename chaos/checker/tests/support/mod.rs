@@ -125,8 +125,7 @@ pub(crate) fn simulate(simulation: Simulation, seed: u64) -> Simulated {
                 let end = effect + rng.random_range(1..1_000_000);
                 match operation.kind {
                     EventKind::Fail => {}
-                    // Half of the operations of unknown outcome never take effect, and many of the others do so long after the client gave
-                    // up.
+                    // Half the operations of unknown outcome never take effect, and many others do so long after the client gave up.
                     EventKind::Info if rng.random_bool(0.5) => {}
                     EventKind::Info => {
                         let late = time + rng.random_range(1..20_000_000);

@@ -10,7 +10,7 @@ use base64::engine::general_purpose::STANDARD;
 use flate2::{Compression, GzBuilder};
 
 /// The largest input that gets the best compression. Beyond it, compression would take longer than all the rest of a page.
-const THOROUGH_BYTES_MAX: usize = 32 << 10;
+const BEST_COMPRESSION_BYTES_MAX: usize = 32 << 10;
 
 /// Encodes integers.
 #[derive(Debug, Default)]
@@ -27,7 +27,7 @@ impl Packer {
 
     /// The base64 text.
     pub(super) fn finish(self) -> String {
-        let level = if self.0.len() <= THOROUGH_BYTES_MAX {
+        let level = if self.0.len() <= BEST_COMPRESSION_BYTES_MAX {
             Compression::best()
         } else {
             Compression::new(2)

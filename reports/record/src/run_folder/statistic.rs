@@ -21,7 +21,8 @@ pub const STATISTICS: &[Statistic] = &[
     Statistic::of_run(
         "throughput",
         "throughput",
-        (ThresholdUnit::PerSecond, Better::Higher),
+        ThresholdUnit::PerSecond,
+        Better::Higher,
         |run| run.load.as_ref()?.ok_per_second(),
         &[Output::Compare],
     ),
@@ -88,7 +89,8 @@ pub const STATISTICS: &[Statistic] = &[
     Statistic::of_run(
         "client_cpu",
         "client CPU per operation",
-        (ThresholdUnit::Nanoseconds, Better::Lower),
+        ThresholdUnit::Nanoseconds,
+        Better::Lower,
         |run| {
             let load = run.load.as_ref().filter(|load| load.counts.ok > 0)?;
             Some(load.client_cpu? as f64 / load.counts.ok as f64)
@@ -98,7 +100,8 @@ pub const STATISTICS: &[Statistic] = &[
     Statistic::of_run(
         "server_cpu",
         "server CPU per operation",
-        (ThresholdUnit::Nanoseconds, Better::Lower),
+        ThresholdUnit::Nanoseconds,
+        Better::Lower,
         |run| Some(run.resources.as_ref()?.cpu_us_per_ok(ProcessRole::Server)? * 1e3),
         &[Output::Compare],
     ),
@@ -236,7 +239,8 @@ impl Statistic {
     const fn of_run(
         name: &'static str,
         label: &'static str,
-        (unit, better): (ThresholdUnit, Better),
+        unit: ThresholdUnit,
+        better: Better,
         value: fn(&Run) -> Option<f64>,
         outputs: &'static [Output],
     ) -> Statistic {

@@ -149,7 +149,7 @@ impl EssRatio {
             1.0 / autocorrelation_time(trials, 0)
         };
         EssRatio {
-            mean: mean_worth(slices, &all),
+            mean: mean_ess_ratio(slices, &all),
             p50: at(0.5),
             p90: at(0.9),
             p99: at(0.99),
@@ -159,7 +159,7 @@ impl EssRatio {
 }
 
 /// The ratio for the mean: variance of the values / (slice length × variance of the slices' means).
-fn mean_worth<C: Counter>(slices: &[Histogram<C>], all: &Histogram<u64>) -> f64 {
+fn mean_ess_ratio<C: Counter>(slices: &[Histogram<C>], all: &Histogram<u64>) -> f64 {
     let (mean, variance) = (all.mean(), all.stdev().powi(2));
     let (length, degrees) = (all.len() as f64 / slices.len() as f64, slices.len() as f64 - 1.0);
     if all.is_empty() || variance <= 0.0 || degrees < 1.0 {
@@ -347,14 +347,14 @@ impl PercentileEss {
     pub fn ess_ratio(&self, mean: f64) -> EssRatio {
         EssRatio {
             mean,
-            p50: self.worth_at(0.5),
-            p90: self.worth_at(0.9),
-            p99: self.worth_at(0.99),
-            p999: self.worth_at(0.999),
+            p50: self.ess_ratio_at(0.5),
+            p90: self.ess_ratio_at(0.9),
+            p99: self.ess_ratio_at(0.99),
+            p999: self.ess_ratio_at(0.999),
         }
     }
 
-    fn worth_at(&self, quantile: f64) -> f64 {
+    fn ess_ratio_at(&self, quantile: f64) -> f64 {
         let buckets = self.batches.iter().map(Vec::len).max().unwrap_or(0);
         let count = |bucket: usize| -> u64 {
             self.batches

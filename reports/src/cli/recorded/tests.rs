@@ -12,11 +12,11 @@ use tempfile::TempDir;
 use super::*;
 
 /// A working directory.
-struct Here(TempDir);
+struct WorkingDir(TempDir);
 
-impl Here {
-    fn new() -> Here {
-        Here(tempfile::tempdir().unwrap())
+impl WorkingDir {
+    fn new() -> WorkingDir {
+        WorkingDir(tempfile::tempdir().unwrap())
     }
 
     fn path(&self, path: &str) -> PathBuf {
@@ -79,7 +79,7 @@ fn page(run: &Path) -> String {
 
 #[test]
 fn paths_have_priority_over_names_in_the_root() {
-    let here = Here::new();
+    let here = WorkingDir::new();
     assert_eq!(here.find("latest"), here.path("latest"));
     let run = here.run("one", 1);
     assert_eq!(here.find("one"), run);
@@ -92,7 +92,7 @@ fn paths_have_priority_over_names_in_the_root() {
 
 #[test]
 fn latest_needs_no_link() {
-    let here = Here::new();
+    let here = WorkingDir::new();
     let (old, new, link) = (here.run("z", 1), here.run("a", 2), here.in_root(LATEST));
     here.assert_latest(&new);
     for target in ["z", "gone", "latest"] {
@@ -110,7 +110,7 @@ fn latest_needs_no_link() {
 
 #[test]
 fn what_an_archive_made_of_the_link_is_moved_aside() {
-    let here = Here::new();
+    let here = WorkingDir::new();
     let (link, mut before) = (here.in_root(LATEST), here.run("first", 1));
     for (second, aside) in [(2, "latest-moved"), (3, "latest-moved-2")] {
         copy(&before, &link);
@@ -136,7 +136,7 @@ fn what_an_archive_made_of_the_link_is_moved_aside() {
 
 #[test]
 fn elsewhere_a_users_own_latest_stays_and_the_failure_is_told() {
-    let here = Here::new();
+    let here = WorkingDir::new();
     let own = write_run(here.path("results/latest"), "2019-01-01T00:00:00Z");
     let (its_page, run) = (
         page(&own),
@@ -160,7 +160,7 @@ fn elsewhere_a_users_own_latest_stays_and_the_failure_is_told() {
 
 #[test]
 fn a_link_that_cannot_be_made_is_told() {
-    let run = Here::new().in_root("gone");
+    let run = WorkingDir::new().in_root("gone");
     let lines = mark_and_describe(&run, &run);
     assert!(
         lines[0].starts_with("warning: cannot create the link "),
@@ -170,7 +170,7 @@ fn a_link_that_cannot_be_made_is_told() {
 
 #[test]
 fn a_run_that_ended_before_it_was_marked_is_the_latest() {
-    let here = Here::new();
+    let here = WorkingDir::new();
     let old = here.run("old", 1);
     mark_and_describe(&old, &old);
     here.assert_latest(&here.run("killed", 2));
@@ -184,7 +184,7 @@ fn a_run_that_ended_before_it_was_marked_is_the_latest() {
 
 #[test]
 fn runs_of_the_same_second_are_told_apart() {
-    let here = Here::new();
+    let here = WorkingDir::new();
     let runs = ["a", "b", "c"].map(|name| here.run(name, 1));
     for run in &runs {
         mark_and_describe(run, run);
@@ -203,7 +203,7 @@ fn runs_of_the_same_second_are_told_apart() {
 
 #[test]
 fn runs_in_suites_count_but_trials_do_not() {
-    let here = Here::new();
+    let here = WorkingDir::new();
     here.run("alone", 1);
     let (top, last) = (
         here.in_root("suite-20200102T030402"),
@@ -233,7 +233,7 @@ fn runs_in_suites_count_but_trials_do_not() {
 
 #[test]
 fn a_link_in_the_working_directory_hides_no_later_run() {
-    let here = Here::new();
+    let here = WorkingDir::new();
     here.run("first", 1);
     let out = write_run(here.path("out"), "2020-01-02T03:04:02Z");
     mark_and_describe(&out, &out);
@@ -243,7 +243,7 @@ fn a_link_in_the_working_directory_hides_no_later_run() {
 
 #[test]
 fn a_run_from_a_wrong_clock_does_not_stay_the_latest() {
-    let here = Here::new();
+    let here = WorkingDir::new();
     let ahead = write_run(here.in_root("ahead"), "2999-01-01T00:00:00Z");
     here.assert_latest(&ahead);
     here.assert_latest(&here.run("now", 1));
@@ -251,7 +251,7 @@ fn a_run_from_a_wrong_clock_does_not_stay_the_latest() {
 
 #[test]
 fn a_suite_may_be_named_latest() {
-    let here = Here::new();
+    let here = WorkingDir::new();
     here.run("old", 1);
     let (top, run) = (here.in_root(LATEST), here.run("latest/1", 2));
     assert_eq!(mark_and_describe(&run, &top), [""; 0]);

@@ -61,7 +61,7 @@ impl JudgedRun<'_> {
 
 fn summary(judged: &JudgedRun<'_>, more: &[String]) -> Vec<Line> {
     let run = judged.run;
-    let mut lines = verdict::lines(&judged.opening());
+    let mut lines = verdict::lines(&judged.verdict_view());
     let manifest = run.manifest.as_ref();
     lines.extend(match manifest.map(|manifest| manifest.kind) {
         Some(RunKind::Chaos) => chaos_lines(run),

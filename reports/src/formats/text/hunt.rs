@@ -15,7 +15,8 @@ pub fn hunt_summary(hunt: &Hunt, folder: &Path, color: ColorMode) -> String {
     let (headline, statements) = view::headline(hunt);
     let word = headline.word.to_uppercase();
     let mut lines = vec![Line::headline(
-        (&word, headline.tone),
+        &word,
+        headline.tone,
         &format!("  {}", headline.reason),
     )];
     lines.extend(statements.iter().map(|line| Line::from(format!("  {line}"))));
@@ -64,7 +65,8 @@ fn find_lines(number: usize, find: &Find, folder: &Path) -> Vec<Line> {
     let word = headline.word.to_lowercase();
     let mut lines = vec![Line::marked(
         &format!("  {number}. "),
-        (&word, headline.tone),
+        &word,
+        headline.tone,
         &after,
     )];
     let mut details = vec![find.reason.clone()];

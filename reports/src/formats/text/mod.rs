@@ -22,7 +22,7 @@ use serde_json::{Value, json};
 use super::suite::{faults, table};
 use super::{FinishedRun, Format, FormatError};
 use crate::colour::{ColorMode, Line, NO_EFFECT};
-use crate::view::{self, JudgedRun, Opening, Tone, Traffic};
+use crate::view::{self, JudgedRun, Tone, Traffic, VerdictView};
 
 pub use brief::brief_summary;
 pub use hunt::hunt_summary;
@@ -129,12 +129,12 @@ impl JudgedRun<'_> {
             notes: 3,
             has_all_errors: false,
         };
-        let opening = self.opening();
-        let mut lines = vec![verdict::first_line(&opening)];
-        let facts = opening.leading.iter().flat_map(verdict::facts);
+        let verdict_view = self.verdict_view();
+        let mut lines = vec![verdict::first_line(&verdict_view)];
+        let facts = verdict_view.leading.iter().flat_map(verdict::facts);
         lines.extend(
             facts
-                .chain(verdict::statements(&opening))
+                .chain(verdict::statements(&verdict_view))
                 .take(FACTS_MAX)
                 .map(Line::from),
         );
@@ -154,17 +154,17 @@ impl JudgedRun<'_> {
             notes: usize::MAX,
             has_all_errors: true,
         };
-        let opening = Opening {
+        let verdict_view = VerdictView {
             // The other findings are listed among the checks.
             others: Vec::new(),
-            ..self.opening()
+            ..self.verdict_view()
         };
-        color.joined(&limited_summary(self.run, verdict::lines(&opening), &limits))
+        color.joined(&limited_summary(self.run, verdict::lines(&verdict_view), &limits))
     }
 
     /// Only the verdict, as summaries begin.
     pub fn verdict_text(&self) -> String {
-        ColorMode::Never.joined(&verdict::lines(&self.opening()))
+        ColorMode::Never.joined(&verdict::lines(&self.verdict_view()))
     }
 
     /// Like [`summary_json`].
@@ -221,7 +221,7 @@ fn limited_summary(run: &Run, mut lines: Vec<Line>, limits: &Limits) -> Vec<Line
 
 fn add_notes(lines: &mut Vec<Line>, notes: Vec<String>, max: usize) {
     limited(lines, notes, max, "note", |note| {
-        Line::marked("  ", ("note:", Tone::Warning), &format!(" {note}"))
+        Line::marked("  ", "note:", Tone::Warning, &format!(" {note}"))
     });
 }
 
@@ -241,7 +241,7 @@ fn status_line(status: CheckStatus, text: &str) -> Line {
     };
     let word = format::check_status(status);
     let padding = " ".repeat(STATUS_WIDTH.saturating_sub(word.len()));
-    Line::marked("  ", (word, tone), &format!("{padding} {text}"))
+    Line::marked("  ", word, tone, &format!("{padding} {text}"))
 }
 
 /// The command that repeats the run, quoted for a shell.
@@ -384,10 +384,10 @@ fn missed_reads(run: &Run) -> String {
 }
 
 fn fault_line(number: usize, fault: &FaultWindow) -> Line {
-    let (effect, why) = match fault.doubt() {
-        None => (("effective", Tone::Neutral), String::new()),
-        Some(_) if fault.evidence.is_empty() => (("effect not measured", Tone::Neutral), String::new()),
-        Some(why) => ((NO_EFFECT, Tone::Warning), format!(" ({why})")),
+    let (effect, tone, why) = match fault.doubt() {
+        None => ("effective", Tone::Neutral, String::new()),
+        Some(_) if fault.evidence.is_empty() => ("effect not measured", Tone::Neutral, String::new()),
+        Some(why) => (NO_EFFECT, Tone::Warning, format!(" ({why})")),
     };
     let mut parts = vec![why];
     let r = &fault.recovery;
@@ -414,7 +414,7 @@ fn fault_line(number: usize, fault: &FaultWindow) -> Line {
         fault.label,
         format::timestamp(fault.injecting)
     );
-    Line::marked(&before, effect, &parts.join(", "))
+    Line::marked(&before, effect, tone, &parts.join(", "))
 }
 
 /// Summary of a run as JSON. `schema` is [`SUMMARY_VERSION`]; times are in nanoseconds.

@@ -3,7 +3,7 @@
 use record::format;
 
 use crate::colour::Line;
-use crate::view::{Finding, Opening, PROOF_COLUMNS, is_number_in_proof, proof_rows};
+use crate::view::{Finding, PROOF_COLUMNS, VerdictView, is_number_in_proof, proof_rows};
 
 /// Minimum width of a label with its colon.
 const LABEL_WIDTH: usize = 8;
@@ -11,31 +11,32 @@ const LABEL_WIDTH: usize = 8;
 const OTHERS_MAX: usize = 5;
 
 /// The verdict and its reason.
-pub(super) fn first_line(opening: &Opening<'_>) -> Line {
-    let headline = &opening.headline;
+pub(super) fn first_line(verdict_view: &VerdictView<'_>) -> Line {
+    let headline = &verdict_view.headline;
     Line::headline(
-        (&headline.word.to_uppercase(), headline.tone),
+        &headline.word.to_uppercase(),
+        headline.tone,
         &format!("  {}", headline.reason),
     )
 }
 
 /// What the verdict states besides its headline.
-pub(super) fn statements<'a>(opening: &'a Opening<'_>) -> impl Iterator<Item = String> + 'a {
-    opening
+pub(super) fn statements<'a>(verdict_view: &'a VerdictView<'_>) -> impl Iterator<Item = String> + 'a {
+    verdict_view
         .statements
         .iter()
         .map(|statement| format!("  {statement}"))
 }
 
 /// The whole verdict, with a line for each further finding.
-pub(super) fn lines(opening: &Opening<'_>) -> Vec<Line> {
-    let mut lines = vec![first_line(opening)];
-    lines.extend(statements(opening).map(Line::from));
-    if let Some(leading) = &opening.leading {
+pub(super) fn lines(verdict_view: &VerdictView<'_>) -> Vec<Line> {
+    let mut lines = vec![first_line(verdict_view)];
+    lines.extend(statements(verdict_view).map(Line::from));
+    if let Some(leading) = &verdict_view.leading {
         lines.extend(proof(leading).into_iter().map(Line::from));
         lines.extend(facts(leading).into_iter().map(Line::from));
     }
-    let others: Vec<&Finding<'_>> = opening.others.iter().collect();
+    let others: Vec<&Finding<'_>> = verdict_view.others.iter().collect();
     super::limited(&mut lines, others, OTHERS_MAX, "finding", |finding| {
         super::status_line(finding.status, &finding.listed())
     });

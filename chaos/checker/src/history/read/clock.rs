@@ -20,7 +20,7 @@ const MIXED_TIMES: &str =
 
 /// What the first event says about the clock.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Trust {
+pub(super) enum ClockSource {
     /// The event is in Jepsen's style, so the order of events is the clock.
     Order,
     /// The event is in our own style, so the times are the clock.
@@ -34,13 +34,13 @@ pub(super) enum Trust {
 #[derive(Debug, Default)]
 pub(super) struct Clock {
     /// The clock source that the first event implies, and whether that event has a time.
-    first: Option<(Trust, bool)>,
+    first: Option<(ClockSource, bool)>,
     invoked: Nanos,
     completed: Option<Nanos>,
     undecided: Undecided,
 }
 
-/// What is needed to decide [`Trust::Either`] at the end.
+/// What is needed to decide [`ClockSource::Either`] at the end.
 #[derive(Debug, Default)]
 struct Undecided {
     /// The start and end of every operation, if the order is the clock.
@@ -57,14 +57,14 @@ impl Clock {
     /// The time of the next event.
     pub(super) fn time(
         &mut self,
-        trust: Trust,
+        clock_source: ClockSource,
         process: u64,
         kind: EventKind,
         fields: &Fields<'_>,
     ) -> Result<Option<Nanos>, ParseError> {
         let given = fields.time.and_then(|time| time.number());
-        let (trust, has_times) = *self.first.get_or_insert((trust, given.is_some()));
-        if trust == Trust::Times
+        let (clock_source, has_times) = *self.first.get_or_insert((clock_source, given.is_some()));
+        if clock_source == ClockSource::Times
             && let Some(time) = fields.time
             && given.is_none()
             && (has_times || time.source != "-1")
@@ -80,29 +80,30 @@ impl Clock {
     /// Whether there was an event, and the next one may have this time.
     #[inline]
     pub(super) fn accepts(&self, given: Option<Nanos>) -> bool {
-        self.first
-            .is_some_and(|(trust, has_times)| trust != Trust::Times || given.is_some() == has_times)
+        self.first.is_some_and(|(clock_source, has_times)| {
+            clock_source != ClockSource::Times || given.is_some() == has_times
+        })
     }
 
     /// The time to use for the next event. The clock must [accept](Clock::accepts) the `given` time.
     #[inline]
     pub(super) fn accepted(&mut self, process: u64, kind: EventKind, given: Option<Nanos>) -> Option<Nanos> {
-        let (trust, has_times) = self.first?;
-        if trust == Trust::Times || !has_times {
+        let (clock_source, has_times) = self.first?;
+        if clock_source == ClockSource::Times || !has_times {
             return given.filter(|_| has_times);
         }
         let given = given.filter(|time| *time <= TIME_MAX);
         let in_order = self.in_order(kind, given.unwrap_or(0));
-        Some(match trust {
-            Trust::Either => self.undecided.time(process, kind, given, in_order),
-            Trust::Order | Trust::Times => in_order,
+        Some(match clock_source {
+            ClockSource::Either => self.undecided.time(process, kind, given, in_order),
+            ClockSource::Order | ClockSource::Times => in_order,
         })
     }
 
     /// Whether events have times, and these are the clock.
     #[inline]
     pub(super) fn is_times(&self) -> bool {
-        matches!(self.first, Some((Trust::Times, true)))
+        matches!(self.first, Some((ClockSource::Times, true)))
     }
 
     /// The start and end of every operation, if they replace the times that [`Clock::time`] has returned; otherwise nothing.

@@ -87,12 +87,12 @@ impl Collector {
     }
 
     /// The map between the offsets that [`Collector::next`] returned.
-    pub(super) fn map(&self, (begin, end): (usize, usize)) -> Form<'_> {
+    pub(super) fn map(&self, begin: usize, end: usize) -> Form<'_> {
         Form::map(Syntax::Edn, &self.text[begin..end], begin)
     }
 
     /// The number of the line in which the latest map begins.
-    pub(super) fn line_of(&mut self, (begin, _): (usize, usize)) -> u64 {
+    pub(super) fn line_of(&mut self, begin: usize) -> u64 {
         self.line + self.lines.before(&self.text, begin)
     }
 

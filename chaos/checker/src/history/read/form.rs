@@ -97,7 +97,7 @@ impl<'a> Form<'a> {
     }
 
     /// The form as human-readable text.
-    pub(super) fn words(&self) -> Cow<'a, str> {
+    pub(super) fn display_text(&self) -> Cow<'a, str> {
         match self.kind {
             Kind::Text => self.unescaped().unwrap_or(self.inside().0.into()),
             Kind::Keyword => self.name().into(),

@@ -32,7 +32,7 @@ pub(super) fn fields(value: &str, at: usize) -> Result<Fields<'_>, ParseError> {
 /// Checks that a text is one value.
 pub(super) fn validate(text: &str) -> Result<(), ParseError> {
     let parse = |text: &str| serde_json::from_str::<IgnoredAny>(text);
-    match parse(text).or_else(|_| parse(&standard(text))) {
+    match parse(text).or_else(|_| parse(&replace_non_finite(text))) {
         Ok(_) => Ok(()),
         Err(error) => Err(ParseError::json(text, &error)),
     }
@@ -45,7 +45,7 @@ pub(super) fn value_length(text: &str) -> Option<usize> {
 }
 
 /// Replaces Python's `NaN` and `Infinity` with valid JSON of the same length, for validation.
-pub(super) fn standard(text: &str) -> Cow<'_, str> {
+pub(super) fn replace_non_finite(text: &str) -> Cow<'_, str> {
     let mut text = Cow::Borrowed(text);
     for (word, value) in [
         ("NaN", "[ ]"),

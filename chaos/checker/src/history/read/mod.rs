@@ -6,7 +6,7 @@
 //!                     ├─► scan      the events of our own writer
 //!                     ├─► split ──────► plain events ─────┐
 //!                     ├─► json ─────┐                     │
-//!                     ├─► collect ──┼─► fields of forms ──┴─► operation, with subject and clock
+//!                     ├─► collect ──┼─► fields of forms ──┴─► operation, with key_value and clock
 //!                     └─► log ──────┘
 //! ```
 //!
@@ -24,13 +24,13 @@ mod folder;
 mod form;
 mod input;
 mod json;
+mod key_value;
 mod lines;
 mod log;
 mod operation;
 mod plain;
 mod scan;
 mod split;
-mod subject;
 mod summary;
 mod syntax;
 mod zstd;
@@ -125,7 +125,7 @@ impl Reader {
 
     /// Sets whether values in a Jepsen history are `[key value]`. By default, this is detected from the first operations.
     pub fn keyed(mut self, keyed: bool) -> Reader {
-        self.interpreter.subjects.keyed = Some(keyed);
+        self.interpreter.decoder.keyed = Some(keyed);
         self
     }
 
@@ -304,7 +304,7 @@ impl Reader {
         let Some((text, first)) = self.json.take() else {
             return Ok(());
         };
-        let standard = json::standard(&text);
+        let standard = json::replace_non_finite(&text);
         let (mut values, mut lines) = (JsonValues::of(&standard), LineCounter::default());
         while let Some((begin, end)) = values
             .next()
@@ -334,13 +334,13 @@ impl Reader {
             return Err(self.malformed_map(error).into());
         }
         loop {
-            let place = match self.collector.next() {
+            let (begin, end) = match self.collector.next() {
                 Ok(Some(place)) => place,
                 Ok(None) => return Ok(()),
                 Err(error) => return Err(self.malformed_map(error).into()),
             };
-            let line = self.collector.line_of(place);
-            let parsed = Fields::of(&self.collector.map(place))
+            let line = self.collector.line_of(begin);
+            let parsed = Fields::of(&self.collector.map(begin, end))
                 .and_then(|fields| self.interpreter.event(&fields))
                 .map_err(|error| self.malformed_map(error))?;
             self.interpreter.pass_on(line, parsed, &mut self.summary, take)?;
@@ -355,7 +355,7 @@ impl Reader {
             Ok(false) => {}
             Err(error) => return Err(self.malformed_map(error)),
         }
-        if self.format == Some(Format::Edn) && self.interpreter.subjects.has_key_field {
+        if self.format == Some(Format::Edn) && self.interpreter.decoder.has_key_field {
             self.format = Some(Format::Porcupine);
         }
         self.summary.format = self.format;

@@ -1,7 +1,7 @@
 //! Turns the fields of an event into an [`Event`], in the same way for all formats.
 //!
-//! Only the process, type, function, key and value can make an event invalid, and the time where it is the clock. [`Subjects`] finds
-//! the key and the value, and [`Clock`] the time.
+//! Only the process, type, function, key and value can make an event invalid, and the time where it is the clock. [`KeyValueDecoder`]
+//! finds the key and the value, and [`Clock`] the time.
 
 use std::borrow::Cow;
 use std::char::REPLACEMENT_CHARACTER;
@@ -11,12 +11,12 @@ use record::text_file::INVALID_TEXT;
 use record::{EventKind, Nanos};
 
 use super::Summary;
-use super::clock::{Clock, Trust};
+use super::clock::{Clock, ClockSource};
 use super::error::{ParseError, excerpt};
 use super::fields::Fields;
 use super::form::{Form, Kind};
+use super::key_value::{KeyValueDecoder, side, without_key};
 use super::plain::{PlainEvent, Source};
-use super::subject::{Subjects, side, without_key};
 use crate::history::event::kind_named;
 use crate::history::{Event, Function, Value};
 
@@ -33,7 +33,7 @@ such as Elle";
 /// What is known about a history from its events so far.
 #[derive(Debug, Default)]
 pub(super) struct Interpreter {
-    pub(super) subjects: Subjects,
+    pub(super) decoder: KeyValueDecoder,
     /// Whether U+FFFD may stand for bytes that are not UTF-8. It would make different values equal.
     pub(super) has_invalid_text: bool,
     clock: Clock,
@@ -111,37 +111,38 @@ impl Interpreter {
         }
         self.has_porcupine_names
             .get_or_insert_with(|| matches!(name.name(), "get" | "put"));
-        let subject = self.subjects.of(process, kind, f, fields)?;
-        let is_ours = fields.is_json() && self.subjects.has_key_field;
+        let key_value = self.decoder.of(process, kind, f, fields)?;
+        let is_ours = fields.is_json() && self.decoder.has_key_field;
         let is_numbered = *self.is_numbered.get_or_insert_with(|| {
             let has_number = kind == EventKind::Invoke && fields.index.and_then(Form::present).is_some();
             !fields.is_json() || (has_number && !is_ours)
         });
-        let trust = match (is_ours, is_numbered) {
-            (true, _) => Trust::Times,
-            (false, true) => Trust::Order,
-            (false, false) => Trust::Either,
+        let clock_source = match (is_ours, is_numbered) {
+            (true, _) => ClockSource::Times,
+            (false, true) => ClockSource::Order,
+            (false, false) => ClockSource::Either,
         };
         let found = fields.found.filter(|_| is_numbered && kind == EventKind::Fail);
         let index = fields.index.filter(|_| !is_numbered).or(fields.raft_index);
-        let words = |field: Option<Form<'a>>| field.and_then(Form::present).map(|form| form.words());
+        let display_text =
+            |field: Option<Form<'a>>| field.and_then(Form::present).map(|form| form.display_text());
         Ok(Parsed::Event(ParsedEvent {
             process,
             kind,
             f,
-            key: subject.key,
-            value: match (subject.value, found) {
+            key: key_value.key,
+            value: match (key_value.value, found) {
                 (Value::Pair(_, new), Some(found)) => Value::Pair(side(found)?, new),
                 (value, _) => value,
             },
-            time: self.clock.time(trust, process, kind, fields)?,
+            time: self.clock.time(clock_source, process, kind, fields)?,
             // Clients may use these names for other purposes, so values of other types are ignored.
             index: index.and_then(|index| index.number()),
             term: fields.term.and_then(|term| term.number()),
-            node: words(fields.node),
-            error: words(fields.error)
-                .or(subject.error)
-                .or_else(|| words(fields.exception)),
+            node: display_text(fields.node),
+            error: display_text(fields.error)
+                .or(key_value.error)
+                .or_else(|| display_text(fields.exception)),
         }))
     }
 
@@ -153,7 +154,7 @@ impl Interpreter {
         if self.has_invalid_text || !self.clock.accepts(plain.time) {
             return None;
         }
-        let (key, mut value) = self.subjects.of_plain(plain, source)?;
+        let (key, mut value) = self.decoder.of_plain(plain, source)?;
         if let Some(found) = plain
             .found
             .filter(|_| is_numbered && plain.kind == EventKind::Fail)
@@ -188,7 +189,7 @@ impl Interpreter {
             return Ok(());
         };
         summary.events += 1;
-        if self.subjects.is_uncertain && self.held.len() < HELD_EVENTS_MAX {
+        if self.decoder.is_uncertain && self.held.len() < HELD_EVENTS_MAX {
             self.held.push((line, event.into_owned()));
             return Ok(());
         }
@@ -201,9 +202,9 @@ impl Interpreter {
         &mut self,
         take: &mut impl FnMut(u64, Event<'_>) -> Result<(), E>,
     ) -> Result<(), E> {
-        self.subjects.is_uncertain = false;
+        self.decoder.is_uncertain = false;
         for (line, mut event) in self.held.drain(..) {
-            if self.subjects.keyed == Some(false) {
+            if self.decoder.keyed == Some(false) {
                 event.value = without_key(event.kind, std::mem::take(&mut event.key), event.value);
             }
             event.with_event(|event| take(line, event))?;
@@ -214,12 +215,12 @@ impl Interpreter {
     /// Whether a line in the form of our own writer can be used as scanned, without interpretation.
     #[inline]
     pub(super) fn takes_scanned(&self) -> bool {
-        self.clock.is_times() && !self.subjects.is_versioned()
+        self.clock.is_times() && !self.decoder.is_versioned()
     }
 
     /// The conventions, after the last event.
     pub(super) fn finish(self) -> Conventions {
-        let has_key_field = self.subjects.has_key_field;
+        let has_key_field = self.decoder.has_key_field;
         Conventions {
             has_key_field,
             is_like_porcupine: has_key_field && self.has_porcupine_names == Some(true),

@@ -344,7 +344,7 @@ fn verdict(path: &Path) -> Result<(Outcome, usize), String> {
 }
 
 /// Asserts the verdict of the events in a format, and of their export, in a run folder with this file.
-fn assert_verdict((case, expected, _): Case, events: &[Event], format: Format, name: &str) {
+fn assert_verdict(case: &str, expected: Outcome, events: &[Event], format: Format, name: &str) {
     let is_invocation = |event: &&Event| event["type"] == ":invoke" && event["process"] != ":nemesis";
     let expected = Ok((expected, events.iter().filter(is_invocation).count()));
     let folder = tempfile::tempdir().unwrap();
@@ -372,14 +372,14 @@ fn assert_verdict((case, expected, _): Case, events: &[Event], format: Format, n
 #[test]
 fn every_history_has_its_verdict_in_every_form() {
     for (cases, has_keys) in [(SINGLE_OBJECTS, false), (SEVERAL_KEYS, true)] {
-        for (case, name) in cases.iter().flat_map(|case| NAMES.map(|name| (*case, name))) {
-            assert_verdict(case, &events(case.2, has_keys), format_of(name), name);
+        for ((case, expected, text), name) in cases.iter().flat_map(|case| NAMES.map(|name| (*case, name))) {
+            assert_verdict(case, expected, &events(text, has_keys), format_of(name), name);
         }
     }
-    for case in SEVERAL_KEYS.iter().chain([&PORCUPINE]) {
-        let events = with_key_fields(&events(case.2, true));
-        assert_verdict(*case, &events, Format::Porcupine, "history.txt");
-        assert_verdict(*case, &events, Format::Jsonl, "history.jsonl");
+    for &(case, expected, text) in SEVERAL_KEYS.iter().chain([&PORCUPINE]) {
+        let events = with_key_fields(&events(text, true));
+        assert_verdict(case, expected, &events, Format::Porcupine, "history.txt");
+        assert_verdict(case, expected, &events, Format::Jsonl, "history.jsonl");
     }
 }
 

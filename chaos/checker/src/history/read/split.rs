@@ -79,11 +79,11 @@ impl<'a, const IS_JSON: bool> Splitter<'a, IS_JSON> {
                 Some(Field::Key) => event.key = Some(self.scalar()?),
                 Some(Field::Value) => event.value = self.value()?,
                 Some(Field::Time) => event.time = Some(self.number()?),
-                Some(Field::Error) => event.error = self.words()?,
+                Some(Field::Error) => event.error = self.display_text()?,
                 Some(Field::Index) => event.index = Some(self.number()?),
                 Some(Field::RaftIndex) => event.raft_index = Some(self.number()?),
                 Some(Field::Term) => event.term = Some(self.number()?),
-                Some(Field::Node) => event.node = self.words()?,
+                Some(Field::Node) => event.node = self.display_text()?,
                 Some(Field::Found) => event.found = Some(self.scalar()?),
                 Some(Field::Delete) => is_delete = self.token()?.1.of(self.text) == "true",
                 Some(_) => return None,
@@ -306,7 +306,7 @@ impl<'a, const IS_JSON: bool> Splitter<'a, IS_JSON> {
     }
 
     /// A value as human-readable text, unless it is nil.
-    fn words(&mut self) -> Option<Option<Span>> {
+    fn display_text(&mut self) -> Option<Option<Span>> {
         let begin = self.at;
         if matches!(self.peek()?, b'[' | b'{') {
             self.skip_value()?;

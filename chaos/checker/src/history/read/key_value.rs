@@ -22,7 +22,7 @@ use crate::history::{Function, Value, scalar};
 
 /// Finds keys and values, and tracks how the events so far have encoded them.
 #[derive(Debug, Default)]
-pub(super) struct Subjects {
+pub(super) struct KeyValueDecoder {
     /// Whether values are `[key value]`; `None` before the first operation.
     pub(super) keyed: Option<bool>,
     /// Whether the values so far may as well be vectors of two.
@@ -48,14 +48,14 @@ struct Invocation {
 }
 
 /// The key and the value of an event, both marked with their types.
-pub(super) struct Subject<'a> {
+pub(super) struct KeyValue<'a> {
     pub(super) key: Cow<'a, str>,
     pub(super) value: Value<'a>,
     /// Older versions of Jepsen write the error of an operation in place of its value.
     pub(super) error: Option<Cow<'a, str>>,
 }
 
-impl Subjects {
+impl KeyValueDecoder {
     /// The key and the value of the next event.
     pub(super) fn of<'a>(
         &mut self,
@@ -63,7 +63,7 @@ impl Subjects {
         kind: EventKind,
         f: Function,
         fields: &Fields<'a>,
-    ) -> Result<Subject<'a>, ParseError> {
+    ) -> Result<KeyValue<'a>, ParseError> {
         let form = fields.value.and_then(Form::present);
         let key_field = fields.key.filter(|_| !self.has_key_in_value);
         self.has_key_field |= key_field.is_some();
@@ -99,15 +99,15 @@ impl Subjects {
             None => word.kind == Kind::Keyword,
         };
         let (value, error) = match word.filter(|word| has_failed(kind) && is_error(word)) {
-            Some(error) => (Value::Absent, Some(error.words())),
+            Some(error) => (Value::Absent, Some(error.display_text())),
             None if has_failed(kind) => (value(f, form).unwrap_or(Value::Absent), None),
             None => (value(f, form)?, None),
         };
-        Ok(Subject { key, value, error })
+        Ok(KeyValue { key, value, error })
     }
 
-    /// The key and value of the next event, as [`Subjects::of`] would find them. `None`, and nothing has changed, if the event might
-    /// decide something about the history, be invalid, or have an error in place of its value.
+    /// The key and value of the next event, as [`KeyValueDecoder::of`] would find them. `None`, and nothing has changed, if the event
+    /// might decide something about the history, be invalid, or have an error in place of its value.
     #[inline]
     pub(super) fn of_plain<'a>(
         &mut self,
