@@ -148,14 +148,15 @@ impl ContextBuilder {
 }
 
 /// The value that an operation observed (`Some(None)` for an absent key); `None` if it observed nothing.
-pub(crate) fn seen((invoke, end): &Operation) -> Option<Option<String>> {
+pub(crate) fn seen(operation: &Operation) -> Option<Option<String>> {
+    let (invoke, end) = operation;
     let end = end.as_ref()?;
     match (invoke.f, end.kind, &end.value, &invoke.value) {
         (Function::Read, EventKind::Ok, Value::Absent, _) => Some(None),
         (Function::Read, EventKind::Ok, Value::One(value), _) => Some(Some(value.clone())),
         // A successful compare-and-swap saw the expected value.
         (Function::Cas, EventKind::Ok, _, Value::Pair(expected, _)) => Some(expected.clone()),
-        // A failed one reports the value that it saw.
+        // A failed compare-and-swap reports the value that it saw.
         (Function::Cas, EventKind::Fail, Value::Pair(actual, _), _)
             if end.error.as_deref().is_none_or(|error| error == MISMATCH) =>
         {

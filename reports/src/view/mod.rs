@@ -20,13 +20,13 @@ pub use findings::JudgedRun;
 pub(crate) use findings::{
     Finding, PROOF_COLUMNS, Shortened, is_number_in_proof, operation_text, proof_rows,
 };
-pub(crate) use headline::{ALLOWED_ANOMALY, Headline, Opening, Tone, doubt, headline, load_headline};
+pub(crate) use headline::{ALLOWED_ANOMALY, Headline, Tone, VerdictView, doubt, headline, load_headline};
 pub(crate) use notes::{missed_note, notes, notes_without_latencies};
 
 /// Totals of the load, from `load.json` or else from the history.
 pub(crate) struct Traffic<'a> {
     pub(crate) counts: Counts,
-    /// Absent without `load.json`.
+    /// Number of planned operations; absent without `load.json`.
     pub(crate) planned: Option<u64>,
     /// Planned operations per second; absent in a closed loop.
     pub(crate) offered: Option<f64>,
@@ -36,7 +36,7 @@ pub(crate) struct Traffic<'a> {
     pub(crate) intervals: &'a [Interval],
     /// Kind of the latencies in `intervals`.
     pub(crate) measure: Measure,
-    /// Duration and start.
+    /// Duration and start of the longest gap between acknowledged writes.
     pub(crate) longest_write_gap: Option<(Nanos, Nanos)>,
     /// Duration of the load, without the drain at its end.
     pub(crate) duration: Nanos,
@@ -71,7 +71,7 @@ impl<'a> Traffic<'a> {
             });
         }
         let history = run.history.as_ref()?;
-        // The final reads may be thousands, and are no part of the load. The interval in which they begin counts as theirs.
+        // The final reads may be thousands, and are no part of the load. The interval in which they begin is left out too.
         let final_reads_from = run
             .timeline
             .as_ref()
@@ -159,7 +159,7 @@ pub(crate) fn missed_reads(load: &Load) -> Option<(u64, u64)> {
     (missed > 0).then_some((missed, all))
 }
 
-/// The same as text: `12 of 3,000 reads found nothing`.
+/// [`missed_reads`] as text: `12 of 3,000 reads found nothing`.
 pub(crate) fn missed_reads_text(load: &Load) -> Option<String> {
     let (missed, all) = missed_reads(load)?;
     Some(format!(
@@ -175,7 +175,7 @@ pub(crate) fn effective(fault: &FaultWindow) -> bool {
 }
 
 /// Terms in which more than one node reported to be the leader.
-pub(crate) fn rival_leaders(samples: &[NodeSample]) -> Vec<(u64, Vec<String>)> {
+pub(crate) fn conflicting_leaders(samples: &[NodeSample]) -> Vec<(u64, Vec<String>)> {
     let mut leaders: BTreeMap<u64, Vec<String>> = BTreeMap::new();
     for sample in samples.iter().filter(|s| s.role == Role::Leader) {
         let nodes = leaders.entry(sample.term).or_default();
@@ -367,7 +367,7 @@ fn fault_numbers(run: &Run, faults: &[FaultWindow]) -> Vec<KeyNumber> {
 }
 
 /// What the load cost the generator: retries and CPU time.
-pub(crate) fn effort(run: &Run) -> Option<String> {
+pub(crate) fn generator_cost(run: &Run) -> Option<String> {
     let load = run.load.as_ref()?;
     let mut text = format!(
         "Retries: {} after a redirect, {} for other reasons.",

@@ -2,7 +2,7 @@
 
 use record::{CheckStatus, LoadVerdict, LoopKind, Manifest, Outcome, Run, RunKind, format};
 
-use super::{effective, missed_reads, missed_reads_text, rival_leaders};
+use super::{conflicting_leaders, effective, missed_reads, missed_reads_text};
 
 /// Warnings for the reader: gaps and contradictions in the record.
 pub(crate) fn notes(run: &Run) -> Vec<String> {
@@ -50,7 +50,7 @@ pub(crate) fn notes(run: &Run) -> Vec<String> {
     notes
 }
 
-/// The same for a summary without latencies.
+/// The notes for a summary without latencies.
 pub(crate) fn notes_without_latencies(run: &Run) -> Vec<String> {
     let mut notes = notes(run);
     let source = source_note(run);
@@ -58,7 +58,7 @@ pub(crate) fn notes_without_latencies(run: &Run) -> Vec<String> {
     notes
 }
 
-/// What latencies from a history are.
+/// The note that latencies come from the history, and so are service times.
 fn source_note(run: &Run) -> Option<String> {
     let history = run.history.as_ref()?;
     Some(format!(
@@ -113,7 +113,7 @@ fn load_notes(run: &Run) -> Vec<String> {
     notes
 }
 
-/// A history also has operations that the numbers of a finished run leave out.
+/// The warning that a history includes preload or warm-up, which the numbers of a finished run leave out.
 fn unmeasured(run: &Run) -> Option<&'static str> {
     let load = run.manifest.as_ref()?.configuration.get("load")?;
     let preload = load.get("preload").and_then(|preload| preload.as_bool());
@@ -126,7 +126,7 @@ fn unmeasured(run: &Run) -> Option<&'static str> {
     }
 }
 
-/// Reads of missing keys say little about a store with data.
+/// The note on reads of missing keys, which say little about a store with data.
 pub(crate) fn missed_note(run: &Run) -> Option<String> {
     let load = run.load.as_ref()?;
     let (missed, all) = missed_reads(load)?;
@@ -183,7 +183,7 @@ fn verdict_notes(run: &Run) -> Vec<String> {
             ));
         }
     }
-    for (term, nodes) in rival_leaders(run.timeline.as_ref().map_or(&[], |t| &t.samples)) {
+    for (term, nodes) in conflicting_leaders(run.timeline.as_ref().map_or(&[], |t| &t.samples)) {
         notes.push(format!(
             "Two leaders in one term: {} each reported to lead term {term}.",
             nodes.join(", ")

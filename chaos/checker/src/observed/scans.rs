@@ -42,7 +42,7 @@ impl<'a> Scans<'a> {
         (!answers.is_empty()).then_some(Scans { answers, violation })
     }
 
-    /// The check.
+    /// The result of the check `scans`.
     pub(super) fn check(self, known: &KnownChanges<'_>) -> Check {
         if let Some(witness) = self.violation {
             return to_check(CheckName::Scans, Err(witness));
@@ -51,7 +51,7 @@ impl<'a> Scans<'a> {
         let outdated = self
             .answers
             .iter()
-            .find_map(|scan| of_one_moment(known, &by_key, scan).err());
+            .find_map(|scan| check_snapshot(known, &by_key, scan).err());
         let keys: usize = self.answers.iter().map(|answer| answer.entries.len()).sum();
         let fine = || {
             format!(
@@ -111,7 +111,7 @@ fn in_order(known: &KnownChanges<'_>, scan: &ScanAnswer) -> Result<(), Box<Witne
 
 /// Checks every key of the range against its latest change: the latest one up to the index of the scan, or the latest one reported
 /// before the request if that is newer.
-fn of_one_moment(
+fn check_snapshot(
     known: &KnownChanges<'_>,
     by_key: &ByKey<'_>,
     scan: &ScanAnswer,
@@ -126,7 +126,7 @@ fn of_one_moment(
         return Ok(());
     }
     for (key, changes) in by_key.range::<str, _>((Bound::Included(scan.start.as_str()), end)) {
-        // Both are sorted, so a long list of changes costs little.
+        // The changes are sorted by both `index` and `since`, so a long list of changes costs little.
         let covered = changes.partition_point(|change| change.index <= scan.index);
         let known_before = changes.partition_point(|change| change.since < scan.begun);
         let Some(latest) = covered.max(known_before).checked_sub(1) else {

@@ -17,11 +17,12 @@ use crate::statistics::{QUANTILE_SCALE, median};
 
 /// All statistics, in display order.
 pub const STATISTICS: &[Statistic] = &[
-    // Page, terminal and JSON show it next to the planned rate, and the live screen shows the current value.
+    // Page, terminal and JSON show the throughput next to the planned rate, and the live screen shows the current value.
     Statistic::of_run(
         "throughput",
         "throughput",
-        (ThresholdUnit::PerSecond, Better::Higher),
+        ThresholdUnit::PerSecond,
+        Better::Higher,
         |run| run.load.as_ref()?.ok_per_second(),
         &[Output::Compare],
     ),
@@ -88,7 +89,8 @@ pub const STATISTICS: &[Statistic] = &[
     Statistic::of_run(
         "client_cpu",
         "client CPU per operation",
-        (ThresholdUnit::Nanoseconds, Better::Lower),
+        ThresholdUnit::Nanoseconds,
+        Better::Lower,
         |run| {
             let load = run.load.as_ref().filter(|load| load.counts.ok > 0)?;
             Some(load.client_cpu? as f64 / load.counts.ok as f64)
@@ -98,7 +100,8 @@ pub const STATISTICS: &[Statistic] = &[
     Statistic::of_run(
         "server_cpu",
         "server CPU per operation",
-        (ThresholdUnit::Nanoseconds, Better::Lower),
+        ThresholdUnit::Nanoseconds,
+        Better::Lower,
         |run| Some(run.resources.as_ref()?.cpu_us_per_ok(ProcessRole::Server)? * 1e3),
         &[Output::Compare],
     ),
@@ -160,7 +163,7 @@ pub enum Output {
 pub struct Statistic {
     /// Name in machine-readable outputs: field, column, or part of a name.
     pub name: &'static str,
-    /// Name for people.
+    /// Human-readable name.
     pub label: &'static str,
     /// Unit.
     pub unit: ThresholdUnit,
@@ -168,7 +171,7 @@ pub struct Statistic {
     pub better: Better,
     /// Where the value comes from.
     pub source: Source,
-    /// Outputs that show it.
+    /// Outputs that show the statistic.
     pub outputs: &'static [Output],
 }
 
@@ -236,7 +239,8 @@ impl Statistic {
     const fn of_run(
         name: &'static str,
         label: &'static str,
-        (unit, better): (ThresholdUnit, Better),
+        unit: ThresholdUnit,
+        better: Better,
         value: fn(&Run) -> Option<f64>,
         outputs: &'static [Output],
     ) -> Statistic {
@@ -287,7 +291,7 @@ pub fn latencies(output: Output) -> impl Iterator<Item = (&'static Statistic, Po
     })
 }
 
-/// Those of the [`latencies`] of an output that are percentiles.
+/// The [`latencies`] of an output that are percentiles.
 pub fn percentiles_in(output: Output) -> impl Iterator<Item = (&'static Statistic, Point)> + Clone {
     latencies(output).filter(|(_, point)| matches!(point, Point::Percentile(_)))
 }

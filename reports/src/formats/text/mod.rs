@@ -1,7 +1,7 @@
 //! Summary of a run for a terminal, and as JSON.
 //!
 //! [`summary`] has at most [`LINES_MAX`] lines: the verdict comes first, the command to repeat the run last, and omitted
-//! lines are counted. [`full_summary`] omits none, and [`brief_summary`] fits a glance. Control characters from a record are
+//! lines are counted. [`full_summary`] omits none, and [`brief_summary`] has only the essentials. Control characters from a record are
 //! removed. The JSON form has a version, and fields are only added.
 
 mod brief;
@@ -22,7 +22,7 @@ use serde_json::{Value, json};
 use super::suite::{faults, table};
 use super::{FinishedRun, Format, FormatError};
 use crate::colour::{ColorMode, Line, NO_EFFECT};
-use crate::view::{self, JudgedRun, Opening, Tone, Traffic};
+use crate::view::{self, JudgedRun, Tone, Traffic, VerdictView};
 
 pub use brief::brief_summary;
 pub use hunt::hunt_summary;
@@ -96,7 +96,7 @@ const CHECKS_MAX: usize = 5;
 /// Lines below the headline of a [`summary`].
 const FACTS_MAX: usize = 4;
 
-/// The most lines of a summary, in total and of each kind.
+/// The maximum number of lines of a summary, in total and of each kind.
 struct Limits {
     lines: usize,
     checks: usize,
@@ -110,7 +110,7 @@ pub fn summary(run: &Run) -> String {
     JudgedRun::of(run).summary()
 }
 
-/// The same with all notes, checks and faults.
+/// Summary of a run with all notes, checks and faults.
 pub fn full_summary(run: &Run) -> String {
     JudgedRun::of(run).full_summary()
 }
@@ -121,7 +121,7 @@ impl JudgedRun<'_> {
         self.summary_in(ColorMode::Never)
     }
 
-    /// The same in colours, if standard output is to have them.
+    /// The summary in colours, if standard output is to have them.
     pub fn summary_in(&self, color: ColorMode) -> String {
         let limits = Limits {
             lines: LINES_MAX,
@@ -129,12 +129,12 @@ impl JudgedRun<'_> {
             notes: 3,
             has_all_errors: false,
         };
-        let opening = self.opening();
-        let mut lines = vec![verdict::first_line(&opening)];
-        let facts = opening.leading.iter().flat_map(verdict::facts);
+        let verdict_view = self.verdict_view();
+        let mut lines = vec![verdict::first_line(&verdict_view)];
+        let facts = verdict_view.leading.iter().flat_map(verdict::facts);
         lines.extend(
             facts
-                .chain(verdict::statements(&opening))
+                .chain(verdict::statements(&verdict_view))
                 .take(FACTS_MAX)
                 .map(Line::from),
         );
@@ -146,7 +146,7 @@ impl JudgedRun<'_> {
         self.full_summary_in(ColorMode::Never)
     }
 
-    /// The same in colours, if standard output is to have them.
+    /// The full summary in colours, if standard output is to have them.
     pub fn full_summary_in(&self, color: ColorMode) -> String {
         let limits = Limits {
             lines: usize::MAX,
@@ -154,17 +154,17 @@ impl JudgedRun<'_> {
             notes: usize::MAX,
             has_all_errors: true,
         };
-        let opening = Opening {
-            // They are among the checks.
+        let verdict_view = VerdictView {
+            // The other findings are listed among the checks.
             others: Vec::new(),
-            ..self.opening()
+            ..self.verdict_view()
         };
-        color.joined(&limited_summary(self.run, verdict::lines(&opening), &limits))
+        color.joined(&limited_summary(self.run, verdict::lines(&verdict_view), &limits))
     }
 
     /// Only the verdict, as summaries begin.
     pub fn verdict_text(&self) -> String {
-        ColorMode::Never.joined(&verdict::lines(&self.opening()))
+        ColorMode::Never.joined(&verdict::lines(&self.verdict_view()))
     }
 
     /// Like [`summary_json`].
@@ -177,7 +177,7 @@ impl JudgedRun<'_> {
     }
 }
 
-/// `lines` has the verdict.
+/// Appends the rest of a summary, within `limits`, to `lines`, which hold the verdict.
 fn limited_summary(run: &Run, mut lines: Vec<Line>, limits: &Limits) -> Vec<Line> {
     lines.push(description(run).into());
     let store = run.manifest.as_ref().and_then(record::Manifest::store_with_lacks);
@@ -221,7 +221,7 @@ fn limited_summary(run: &Run, mut lines: Vec<Line>, limits: &Limits) -> Vec<Line
 
 fn add_notes(lines: &mut Vec<Line>, notes: Vec<String>, max: usize) {
     limited(lines, notes, max, "note", |note| {
-        Line::marked("  ", ("note:", Tone::Warning), &format!(" {note}"))
+        Line::marked("  ", "note:", Tone::Warning, &format!(" {note}"))
     });
 }
 
@@ -241,7 +241,7 @@ fn status_line(status: CheckStatus, text: &str) -> Line {
     };
     let word = format::check_status(status);
     let padding = " ".repeat(STATUS_WIDTH.saturating_sub(word.len()));
-    Line::marked("  ", (word, tone), &format!("{padding} {text}"))
+    Line::marked("  ", word, tone, &format!("{padding} {text}"))
 }
 
 /// The command that repeats the run, quoted for a shell.
@@ -384,10 +384,10 @@ fn missed_reads(run: &Run) -> String {
 }
 
 fn fault_line(number: usize, fault: &FaultWindow) -> Line {
-    let (effect, why) = match fault.doubt() {
-        None => (("effective", Tone::Neutral), String::new()),
-        Some(_) if fault.evidence.is_empty() => (("effect not measured", Tone::Neutral), String::new()),
-        Some(why) => ((NO_EFFECT, Tone::Warning), format!(" ({why})")),
+    let (effect, tone, why) = match fault.doubt() {
+        None => ("effective", Tone::Neutral, String::new()),
+        Some(_) if fault.evidence.is_empty() => ("effect not measured", Tone::Neutral, String::new()),
+        Some(why) => (NO_EFFECT, Tone::Warning, format!(" ({why})")),
     };
     let mut parts = vec![why];
     let r = &fault.recovery;
@@ -414,7 +414,7 @@ fn fault_line(number: usize, fault: &FaultWindow) -> Line {
         fault.label,
         format::timestamp(fault.injecting)
     );
-    Line::marked(&before, effect, &parts.join(", "))
+    Line::marked(&before, effect, tone, &parts.join(", "))
 }
 
 /// Summary of a run as JSON. `schema` is [`SUMMARY_VERSION`]; times are in nanoseconds.

@@ -1,8 +1,8 @@
 //! Decides what the clock of a history is: the order of its events, or their times.
 //!
-//! For Jepsen and its checkers it is the order. `time` can disagree with that, because it is taken before the event is added to the
+//! For Jepsen and its checkers the clock is the order. `time` can disagree with that, because it is taken before the event is added to the
 //! history, and it is -1 or missing in histories that were made without a clock. So times are increased where needed to match the order.
-//! In our own histories it is the times, and events of different processes may be in any order.
+//! In our own histories the clock is the times, and events of different processes may be in any order.
 
 use std::collections::HashMap;
 
@@ -20,27 +20,27 @@ const MIXED_TIMES: &str =
 
 /// What the first event says about the clock.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Trust {
-    /// It is Jepsen's.
+pub(super) enum ClockSource {
+    /// The event is in Jepsen's style, so the order of events is the clock.
     Order,
-    /// It is like ours.
+    /// The event is in our own style, so the times are the clock.
     Times,
-    /// It may be Jepsen's, or come from a program that logs one client after another, or both events of an operation at its end. Such a
-    /// file is not in order of time.
+    /// The history may be Jepsen's, or come from a program that logs one client after another, or both events of an operation at its end.
+    /// Such a file is not in order of time.
     Either,
 }
 
 /// The clock of the events so far.
 #[derive(Debug, Default)]
 pub(super) struct Clock {
-    /// The trust in the first event, and whether it has a time.
-    first: Option<(Trust, bool)>,
+    /// The clock source that the first event implies, and whether that event has a time.
+    first: Option<(ClockSource, bool)>,
     invoked: Nanos,
     completed: Option<Nanos>,
     undecided: Undecided,
 }
 
-/// What is needed to decide [`Trust::Either`] at the end.
+/// What is needed to decide [`ClockSource::Either`] at the end.
 #[derive(Debug, Default)]
 struct Undecided {
     /// The start and end of every operation, if the order is the clock.
@@ -57,14 +57,14 @@ impl Clock {
     /// The time of the next event.
     pub(super) fn time(
         &mut self,
-        trust: Trust,
+        clock_source: ClockSource,
         process: u64,
         kind: EventKind,
         fields: &Fields<'_>,
     ) -> Result<Option<Nanos>, ParseError> {
         let given = fields.time.and_then(|time| time.number());
-        let (trust, has_times) = *self.first.get_or_insert((trust, given.is_some()));
-        if trust == Trust::Times
+        let (clock_source, has_times) = *self.first.get_or_insert((clock_source, given.is_some()));
+        if clock_source == ClockSource::Times
             && let Some(time) = fields.time
             && given.is_none()
             && (has_times || time.source != "-1")
@@ -80,29 +80,30 @@ impl Clock {
     /// Whether there was an event, and the next one may have this time.
     #[inline]
     pub(super) fn accepts(&self, given: Option<Nanos>) -> bool {
-        self.first
-            .is_some_and(|(trust, has_times)| trust != Trust::Times || given.is_some() == has_times)
+        self.first.is_some_and(|(clock_source, has_times)| {
+            clock_source != ClockSource::Times || given.is_some() == has_times
+        })
     }
 
-    /// The time of the next event, whose own one the clock [accepts](Clock::accepts).
+    /// The time to use for the next event. The clock must [accept](Clock::accepts) the `given` time.
     #[inline]
     pub(super) fn accepted(&mut self, process: u64, kind: EventKind, given: Option<Nanos>) -> Option<Nanos> {
-        let (trust, has_times) = self.first?;
-        if trust == Trust::Times || !has_times {
+        let (clock_source, has_times) = self.first?;
+        if clock_source == ClockSource::Times || !has_times {
             return given.filter(|_| has_times);
         }
         let given = given.filter(|time| *time <= TIME_MAX);
         let in_order = self.in_order(kind, given.unwrap_or(0));
-        Some(match trust {
-            Trust::Either => self.undecided.time(process, kind, given, in_order),
-            Trust::Order | Trust::Times => in_order,
+        Some(match clock_source {
+            ClockSource::Either => self.undecided.time(process, kind, given, in_order),
+            ClockSource::Order | ClockSource::Times => in_order,
         })
     }
 
     /// Whether events have times, and these are the clock.
     #[inline]
     pub(super) fn is_times(&self) -> bool {
-        matches!(self.first, Some((Trust::Times, true)))
+        matches!(self.first, Some((ClockSource::Times, true)))
     }
 
     /// The start and end of every operation, if they replace the times that [`Clock::time`] has returned; otherwise nothing.

@@ -32,7 +32,7 @@ pub(super) fn fields(value: &str, at: usize) -> Result<Fields<'_>, ParseError> {
 /// Checks that a text is one value.
 pub(super) fn validate(text: &str) -> Result<(), ParseError> {
     let parse = |text: &str| serde_json::from_str::<IgnoredAny>(text);
-    match parse(text).or_else(|_| parse(&standard(text))) {
+    match parse(text).or_else(|_| parse(&replace_non_finite(text))) {
         Ok(_) => Ok(()),
         Err(error) => Err(ParseError::json(text, &error)),
     }
@@ -44,8 +44,8 @@ pub(super) fn value_length(text: &str) -> Option<usize> {
     values.next()?.ok().map(|_| values.byte_offset())
 }
 
-/// A text for validation, in which Python's words for numbers that JSON lacks are other values of the same length.
-pub(super) fn standard(text: &str) -> Cow<'_, str> {
+/// Replaces Python's `NaN` and `Infinity` with valid JSON of the same length, for validation.
+pub(super) fn replace_non_finite(text: &str) -> Cow<'_, str> {
     let mut text = Cow::Borrowed(text);
     for (word, value) in [
         ("NaN", "[ ]"),

@@ -20,9 +20,9 @@ use super::form::{Form, Kind};
 use super::plain::{PlainEvent, ScalarKind, Shape, Source};
 use crate::history::{Function, Value, scalar};
 
-/// How the events so far have their keys and values.
+/// Finds keys and values, and tracks how the events so far have encoded them.
 #[derive(Debug, Default)]
-pub(super) struct Subjects {
+pub(super) struct KeyValueDecoder {
     /// Whether values are `[key value]`; `None` before the first operation.
     pub(super) keyed: Option<bool>,
     /// Whether the values so far may as well be vectors of two.
@@ -35,11 +35,11 @@ pub(super) struct Subjects {
     versioned: Option<bool>,
     /// The open operations without a field `key`, by process.
     open: HashMap<u64, Invocation, DefaultHashBuilder>,
-    /// Completed ones, whose memory is used again.
+    /// Completed invocations, whose memory is reused.
     spare: Vec<Invocation>,
 }
 
-/// What a completion may omit or replace.
+/// The parts of an invocation that its completion may omit or replace.
 #[derive(Debug, Default)]
 struct Invocation {
     key: String,
@@ -47,23 +47,23 @@ struct Invocation {
     word: String,
 }
 
-/// What an event is about. The key and the values are marked.
-pub(super) struct Subject<'a> {
+/// The key and the value of an event, both marked with their types.
+pub(super) struct KeyValue<'a> {
     pub(super) key: Cow<'a, str>,
     pub(super) value: Value<'a>,
     /// Older versions of Jepsen write the error of an operation in place of its value.
     pub(super) error: Option<Cow<'a, str>>,
 }
 
-impl Subjects {
-    /// The subject of the next event.
+impl KeyValueDecoder {
+    /// The key and the value of the next event.
     pub(super) fn of<'a>(
         &mut self,
         process: u64,
         kind: EventKind,
         f: Function,
         fields: &Fields<'a>,
-    ) -> Result<Subject<'a>, ParseError> {
+    ) -> Result<KeyValue<'a>, ParseError> {
         let form = fields.value.and_then(Form::present);
         let key_field = fields.key.filter(|_| !self.has_key_in_value);
         self.has_key_field |= key_field.is_some();
@@ -71,7 +71,7 @@ impl Subjects {
             EventKind::Invoke => None,
             _ => self.open.remove(&process),
         };
-        // Of all completions, only that of a successful read has to say anything.
+        // A completion needs a value only if it is a successful read.
         let is_needed = kind == EventKind::Invoke || (kind, f) == (EventKind::Ok, Function::Read);
         let may_differ = has_failed(kind) || (!is_needed && form.is_none());
         let (key, form) = if !self.has_key_field && self.is_keyed(kind, f, form)? {
@@ -99,15 +99,15 @@ impl Subjects {
             None => word.kind == Kind::Keyword,
         };
         let (value, error) = match word.filter(|word| has_failed(kind) && is_error(word)) {
-            Some(error) => (Value::Absent, Some(error.words())),
+            Some(error) => (Value::Absent, Some(error.display_text())),
             None if has_failed(kind) => (value(f, form).unwrap_or(Value::Absent), None),
             None => (value(f, form)?, None),
         };
-        Ok(Subject { key, value, error })
+        Ok(KeyValue { key, value, error })
     }
 
-    /// The key and value of the next event, as [`Subjects::of`] would find them. `None`, and nothing has changed, if the event might
-    /// decide something about the history, be invalid, or have an error in place of its value.
+    /// The key and value of the next event, as [`KeyValueDecoder::of`] would find them. `None`, and nothing has changed, if the event
+    /// might decide something about the history, be invalid, or have an error in place of its value.
     #[inline]
     pub(super) fn of_plain<'a>(
         &mut self,
@@ -170,7 +170,7 @@ impl Subjects {
         self.versioned == Some(true)
     }
 
-    /// Whether values are `[key value]`, as far as is known with this one.
+    /// Whether values are `[key value]`, judging by the events up to this one.
     fn is_keyed(&mut self, kind: EventKind, f: Function, form: Option<Form<'_>>) -> Result<bool, ParseError> {
         if let Some(keyed) = self.keyed
             && !(self.is_uncertain && kind == EventKind::Invoke)
