@@ -9,6 +9,7 @@ mod check_command;
 mod commands;
 mod controls;
 mod exit_codes;
+mod facade;
 mod hunt;
 mod kubernetes_answers;
 mod latency;

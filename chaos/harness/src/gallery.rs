@@ -7,7 +7,7 @@ use record::{Anomaly, Check, CheckName, CheckStatus, GalleryCell, Nanos, Outcome
 use reports::GalleryJudgement;
 
 use crate::controls::{Pattern, Signature, Versions};
-use crate::scenario::{Included, ScenarioError, ScenarioSpec};
+use crate::scenario::{Included, Scenario, ScenarioError};
 
 /// A problem that has not shown in so many runs is not as expected.
 const TRIES_MAX: u64 = 3;
@@ -144,12 +144,12 @@ pub(crate) struct GalleryRun<'a> {
 }
 
 impl Entry {
-    pub(crate) fn scenario(&self) -> Result<ScenarioSpec, ScenarioError> {
+    pub(crate) fn scenario(&self) -> Result<Scenario, ScenarioError> {
         self.included.load(None)
     }
 
     /// Why it cannot run with this version of the store; `None` for the version means that it is not installed.
-    pub(crate) fn obstacle(&self, scenario: &ScenarioSpec, version: Option<&str>) -> Option<String> {
+    pub(crate) fn obstacle(&self, scenario: &Scenario, version: Option<&str>) -> Option<String> {
         match (version, self.expected) {
             (None, _) => Some(scenario.cluster.target.installation()),
             (Some(version), Expected::AlwaysWith(range) | Expected::NeverWith(range)) => {
@@ -190,7 +190,7 @@ impl Entry {
     /// How often its runs have found the problem. `version` is that of the installed store.
     pub(crate) fn evaluate(
         &self,
-        scenario: &ScenarioSpec,
+        scenario: &Scenario,
         version: Option<String>,
         runs: &[GalleryRun<'_>],
     ) -> GalleryCell {

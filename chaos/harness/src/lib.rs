@@ -1,5 +1,5 @@
-//! The chaos suite of Whitewater: it loads a cluster, injects faults, and judges from the outside whether the store
-//! kept its guarantees.
+//! Internal: the working code of `chaos`. It loads a cluster, injects faults, and judges from the outside whether the store kept its
+//! guarantees.
 //!
 //! ```text
 //!  scenario ──► runner ──┬─► fault     what is injected: one file for each kind of fault
@@ -17,11 +17,10 @@
 //!   nodes.
 //! * `node`: the trait `Node`, with all operations on one node: a child process, an external one, or either behind an agent.
 //! * `agent`: the program that runs the nodes on other machines and in containers, which [`loadgen::place`] prepares,
-//!   with its protocol and its client; [`remote`] has its errors. `stalls` detects stalls of a machine.
+//!   with its protocol and its client. `stalls` detects stalls of a machine.
 //! * [`store`]: the supported stores and their features, and how each of them is started and observed.
 //! * [`clients`]: watches, scans and sessions that run beside the load.
-//! * [`history`]: reads and writes histories in several formats.
-//! * [`checker`]: pure functions from observations to checks; `verdict` combines them for a run.
+//! * `analysis`: anomalies and their excuses, recovery times and situations; `verdict` combines them with the results of the [`checker`].
 //! * [`runner`]: one run from start to verdict. It heals all faults and leaves no processes behind.
 //! * `doctor`: checks a store file against its store, step by step and before the load of every run.
 //! * [`sim`]: the same scenario on the server's own code in one thread, deterministic for each seed.
@@ -36,15 +35,15 @@
 //! run pass: its reports only select targets and reveal violations. There is one exception: no progress is required
 //! while the leader has bad links.
 //!
-//! Compatibility: every public item of a release stays, with its signature. Earlier names are deprecated and hidden from this
-//! documentation; `.github/UPGRADING.md` lists their successors.
+//! Every item may change with any release, unless the package `chaos` re-exports it. That package has the released names; [`compat`] holds
+//! only those of their parts that have to be in this crate.
 
 mod agent;
 mod analysis;
 pub mod cli;
 pub mod clients;
 pub mod cluster;
-mod compat;
+pub mod compat;
 mod controls;
 mod doctor;
 pub mod fault;
@@ -53,7 +52,6 @@ pub mod monitor;
 pub mod mutants;
 mod node;
 pub mod proxy;
-pub mod remote;
 pub mod runner;
 pub mod scenario;
 pub mod screen;
@@ -66,8 +64,3 @@ pub mod symptom;
 pub mod syntax;
 mod testbed;
 mod verdict;
-
-pub use checker;
-pub use checker::history;
-#[doc(hidden)]
-pub use compat::root::*;

@@ -143,6 +143,14 @@ impl StoreFile {
     }
 }
 
+impl PartialEq for StoreFile {
+    fn eq(&self, other: &StoreFile) -> bool {
+        (&self.path, &self.text) == (&other.path, &other.text)
+    }
+}
+
+impl Eq for StoreFile {}
+
 impl Deref for StoreFile {
     type Target = Definition;
 

@@ -112,7 +112,7 @@ pub(super) fn uploaded(store: &Store, folder: &Path) -> io::Result<Store> {
     let moved = StoreFile::parse(&mirrored(&folder.join(UPLOADS), &file.path), &file.text);
     let moved = moved.map_err(io::Error::other)?;
     fs::create_dir_all(moved.here())?;
-    Ok(Store::from_file(moved))
+    Ok(Store::File(moved))
 }
 
 /// The same path below `root`, which no `..` leaves.
@@ -159,7 +159,7 @@ mod tests {
                 .unwrap()
                 .for_each(|piece| piece.unwrap().write(agent.path()).unwrap());
         }
-        let store = uploaded(&Store::from_file(file), agent.path()).unwrap();
+        let store = uploaded(&Store::File(file), agent.path()).unwrap();
         let here = store.file().unwrap().here();
         assert!(here.starts_with(agent.path()));
         let is_there =

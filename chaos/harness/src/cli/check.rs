@@ -20,15 +20,15 @@ use reports::{JudgedRun, with_causes};
 use super::evidence::EvidenceArgs;
 use super::outputs::open_output;
 use super::{EXIT_FAILED, EXIT_USAGE, print_stdout, usage_error};
-use crate::checker::{self, Options};
-use crate::history::read::{Format, ReadError, locate};
-use crate::history::{History, LoadError, export, is_same_file, load};
 use crate::runner::SCENARIO_FILE;
-use crate::scenario::{Demands, ScenarioSpec};
+use crate::scenario::{Demands, Scenario};
 use crate::verdict::{
     Agreement, Judgement, history_options, judge_history, limit_checks, limit_history, recorded_settings,
     replicas,
 };
+use checker::history::read::{Format, ReadError, locate};
+use checker::history::{History, LoadError, export, is_same_file, load};
+use checker::{self, Options};
 
 #[derive(Debug, Args)]
 pub(super) struct CheckArgs {
@@ -127,7 +127,8 @@ pub(super) fn main(arguments: CheckArgs) -> ExitCode {
     let demands = manifest.as_ref().map(Demands::recorded).unwrap_or_default();
     let level = arguments.evidence.level.unwrap_or(demands.evidence());
     let demands = demands.or_strict(arguments.strict).with_evidence(level);
-    let scenario = recorded_scenario(&arguments.history).map(|scenario| demands.applied_to(scenario));
+    let scenario = recorded_scenario(&arguments.history)
+        .map(|scenario| scenario.demanding(demands).with_demanded_checks());
     let timeline = recorded_timeline(&arguments.history).unwrap_or_default();
     let effects = folder
         .as_ref()
@@ -152,7 +153,7 @@ pub(super) fn main(arguments: CheckArgs) -> ExitCode {
         anomalies,
     } = match &scenario {
         Some(scenario) => judge_run(
-            (scenario, &demands),
+            scenario,
             (manifest.as_ref(), folder.as_ref().and_then(recorded_divergence)),
             &timeline,
             &effects,
@@ -209,7 +210,7 @@ pub(super) fn main(arguments: CheckArgs) -> ExitCode {
 
 /// Checks the history of a run, with the excuses and the demands in its record.
 fn judge_run(
-    (scenario, demands): (&ScenarioSpec, &Demands),
+    scenario: &Scenario,
     (manifest, divergence): (Option<&Manifest>, Option<Agreement>),
     timeline: &Timeline,
     effects: &[record::effects::FaultEffect],
@@ -221,7 +222,7 @@ fn judge_run(
     let nodes: Vec<String> = nodes.map(|node| node.id.clone()).collect();
     let terms = Terms {
         guarantees,
-        demands,
+        demands: &scenario.demands,
         events: Events {
             faults: &timeline.faults,
             effects,
@@ -247,7 +248,7 @@ fn judge_run(
         }
     }
     if let Some(divergence) = divergence {
-        let divergence = divergence.limited_to(demands.evidence());
+        let divergence = divergence.limited_to(scenario.demands.evidence());
         divergence.judge(terms, &mut judged.checks, &mut judged.anomalies);
     }
     judged
@@ -324,7 +325,7 @@ fn with_recorded(
 fn check_options(
     arguments: &CheckArgs,
     history: &History,
-    scenario: Option<&ScenarioSpec>,
+    scenario: Option<&Scenario>,
     final_reads_from: Option<Nanos>,
 ) -> Result<Options, String> {
     let data_type =
@@ -458,7 +459,7 @@ fn observations(folder: &Path) -> Result<Vec<Observation>, RecordError> {
 }
 
 /// The scenario, if `folder` is a run that has one. Prints a note if it cannot be read.
-fn recorded_scenario(folder: &Path) -> Option<ScenarioSpec> {
+fn recorded_scenario(folder: &Path) -> Option<Scenario> {
     let path = folder.join(SCENARIO_FILE);
     if !path.exists() {
         return None;
@@ -467,11 +468,11 @@ fn recorded_scenario(folder: &Path) -> Option<ScenarioSpec> {
                 does not guarantee to pass them";
     // The version that ran it may have taken settings that are refused now.
     let unchecked = || {
-        let mut scenario = ScenarioSpec::unchecked(&reports::text_file::read(&path).ok()?).ok()?;
+        let mut scenario = Scenario::unchecked(&reports::text_file::read(&path).ok()?).ok()?;
         scenario.cluster.target.value = scenario.cluster.target.resolved(folder).ok()?;
         Some(scenario)
     };
-    let scenario = ScenarioSpec::load(&path).or_else(|error| unchecked().ok_or(error));
+    let scenario = Scenario::load(&path).or_else(|error| unchecked().ok_or(error));
     scenario.inspect_err(|error| say!("{note}\n{error}")).ok()
 }
 

@@ -14,7 +14,7 @@ use reports::record::{Outcome, default_run_path, unix_time_ms};
 use super::outputs::new_folder_error;
 use super::store_args::parse_setting;
 use super::{print_stdout, usage_error};
-use crate::cluster::{self, ClusterSpec};
+use crate::cluster::{self, ClusterConfig};
 use crate::doctor::{Event, Finding, Halt, Step, Teller, examine};
 use crate::store::{Settings, Store};
 
@@ -71,7 +71,7 @@ async fn doctor(arguments: &DoctorArgs, store: Store, settings: Settings) -> Res
     };
     let log = fs::create_dir_all(&folder).and_then(|()| File::create(folder.join(LOG_FILE)));
     let log = log.map_err(|error| format!("cannot write to {}: {error}", folder.display()))?;
-    let spec = ClusterSpec {
+    let spec = ClusterConfig {
         nodes: arguments.nodes.into(),
         folder: folder.clone(),
         store,

@@ -13,12 +13,12 @@ use super::session::{self, PlannedRuns, SessionResult};
 use super::{print_stderr, print_stdout};
 use crate::controls::Signature;
 use crate::gallery::{ENTRIES, Entry, GalleryRun};
-use crate::scenario::ScenarioSpec;
+use crate::scenario::Scenario;
 
 /// An entry with its parsed scenario and the version of the installed store.
 struct Selected {
     entry: &'static Entry,
-    scenario: ScenarioSpec,
+    scenario: Scenario,
     version: Option<String>,
     /// Why it cannot run.
     obstacle: Option<String>,
@@ -90,7 +90,7 @@ pub(super) fn name_errors(arguments: &RunArgs) -> Vec<String> {
         .collect()
 }
 
-fn has_target(arguments: &RunArgs, scenario: &ScenarioSpec) -> bool {
+fn has_target(arguments: &RunArgs, scenario: &Scenario) -> bool {
     let wanted = arguments.store.target.as_ref();
     wanted.is_none_or(|wanted| *wanted == scenario.cluster.target.value)
 }
@@ -121,7 +121,6 @@ fn plan(arguments: &RunArgs, one: &Selected) -> PlannedRuns {
     let source = ScenarioSource::BuiltIn(&one.entry.included);
     let selected = SelectedScenario {
         label: one.scenario.name.value.clone(),
-        demands: source.demands(),
         source,
         scenario: one.scenario.clone(),
     };

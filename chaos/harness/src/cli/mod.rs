@@ -45,7 +45,7 @@ use indicatif::{ProgressBar, ProgressStyle};
 use reports::record::Outcome;
 use reports::with_causes;
 
-use crate::scenario::ScenarioSpec;
+use crate::scenario::Scenario;
 
 const EXAMPLES: &str = "\
 Examples:
@@ -212,7 +212,7 @@ fn dispatch(command: Command) -> ExitCode {
         }
         Command::Schema { of } => {
             let schema = match of {
-                FileKind::Scenario => ScenarioSpec::schema(),
+                FileKind::Scenario => Scenario::schema(),
                 FileKind::Store => storefile::schema(),
             };
             print_stdout(format!("{schema:#}\n"));

@@ -19,7 +19,7 @@ use super::run::RunArgs;
 use super::selection::{ScenarioSource, SelectedScenario, refusal_errors};
 use super::{Cli, Command, planted, print_stderr};
 use crate::runner::{Changes, Engine, PLACE_FILE, SCENARIO_FILE};
-use crate::scenario::{Demands, STORE_FILE, ScenarioSpec, admit_here};
+use crate::scenario::{Demands, STORE_FILE, Scenario, admit_here};
 use crate::symptom::Symptom;
 
 pub(super) struct RecordedRun {
@@ -58,7 +58,7 @@ impl RecordedRun {
         if !scenario_path.is_file() {
             return Err(refuse("it has no scenario.yaml"));
         }
-        let mut scenario = ScenarioSpec::load(&scenario_path).map_err(|error| error.to_string())?;
+        let mut scenario = Scenario::load(&scenario_path).map_err(|error| error.to_string())?;
         let verdict: Option<Verdict> = folder.read_verdict().map_err(damaged)?;
         let arguments = arguments(&manifest, &folder, on)
             .ok_or_else(|| refuse("this version cannot parse the command in its manifest.json"))?;
@@ -67,10 +67,10 @@ impl RecordedRun {
             let workload = &mut scenario.workload;
             (workload.watches, workload.scans, workload.sessions) = (0.into(), 0.into(), 0.into());
         }
+        scenario.demands = Demands::recorded(&manifest);
         let place = load_place(&arguments)?;
         let scenario = SelectedScenario {
             label: scenario.name.value.clone(),
-            demands: Demands::recorded(&manifest),
             source: ScenarioSource::File(scenario_path.clone()),
             scenario,
         };
@@ -104,7 +104,7 @@ impl RecordedRun {
     pub(super) fn judged_by(mut self, evidence: EvidenceArgs) -> RecordedRun {
         if let Some(level) = evidence.level {
             self.arguments.evidence = evidence;
-            self.scenario.demands = self.scenario.demands.with_evidence(level);
+            self.scenario.scenario = self.scenario.scenario.judged_by(level);
         }
         self
     }
@@ -167,7 +167,7 @@ fn place_file(on: Option<&Path>, folder: &RunFolder, arguments: &RunArgs) -> Opt
 }
 
 /// The store file comes from the run folder, but what it names below `{here}` is used as it is today, for example after a fix.
-fn check_store_files(manifest: &Manifest, scenario: &ScenarioSpec, folder: &RunFolder) -> Result<(), String> {
+fn check_store_files(manifest: &Manifest, scenario: &Scenario, folder: &RunFolder) -> Result<(), String> {
     let Some(file) = scenario.cluster.target.file() else {
         return Ok(());
     };

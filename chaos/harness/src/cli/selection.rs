@@ -18,7 +18,7 @@ use crate::cluster::disks::check_rights;
 use crate::gallery;
 use crate::runner::Engine;
 use crate::scenario::{
-    Demands, INCLUDED, Included, Overrides, Refusal, Scale, ScenarioError, ScenarioSpec, Severity, Store,
+    Demands, INCLUDED, Included, Overrides, Refusal, Scale, Scenario, ScenarioError, Severity, Store,
     admit_here, admit_machine,
 };
 
@@ -27,9 +27,7 @@ pub(super) struct SelectedScenario {
     /// Unique name: the scenario's own, with a number if it is taken.
     pub(super) label: String,
     pub(super) source: ScenarioSource,
-    pub(super) scenario: ScenarioSpec,
-    /// The checks that it names, or all with `--strict`. A run turns them on.
-    pub(super) demands: Demands,
+    pub(super) scenario: Scenario,
 }
 
 /// Where a scenario comes from. It displays as the argument that selects it.
@@ -130,17 +128,16 @@ impl<'a> Conditions<'a> {
         }
     }
 
-    fn select(&self, label: String, source: ScenarioSource, scenario: ScenarioSpec) -> SelectedScenario {
+    fn select(&self, label: String, source: ScenarioSource, scenario: Scenario) -> SelectedScenario {
         let demands = source.demands().or_strict(self.is_strict);
         SelectedScenario {
             label,
-            demands: demands.with_evidence(self.evidence),
             source,
-            scenario,
+            scenario: scenario.demanding(demands).judged_by(self.evidence),
         }
     }
 
-    fn load(&self, source: &ScenarioSource, in_folder: bool) -> Result<ScenarioSpec, Obstacle> {
+    fn load(&self, source: &ScenarioSource, in_folder: bool) -> Result<Scenario, Obstacle> {
         let overrides = Overrides {
             store: self.store,
             settings: self.settings,
@@ -247,7 +244,7 @@ fn sources_in(folder: &Path) -> Result<Vec<ScenarioSource>, String> {
 
 /// The file of the scenario with this name in a checkout. `chaos list` shows it, and it may differ from the built-in one.
 fn checkout_file(name: &Path) -> Option<PathBuf> {
-    let name = name.to_str().filter(|name| ScenarioSpec::is_valid_name(name))?;
+    let name = name.to_str().filter(|name| Scenario::is_valid_name(name))?;
     let file = checkout_folder()?.join(format!("{name}.yaml"));
     file.is_file().then_some(file)
 }
@@ -270,11 +267,11 @@ fn unknown_scenario(path: &Path) -> String {
 }
 
 impl ScenarioSource {
-    pub(super) fn load(&self, overrides: Overrides<'_>) -> Result<ScenarioSpec, ScenarioError> {
+    pub(super) fn load(&self, overrides: Overrides<'_>) -> Result<Scenario, ScenarioError> {
         match self {
-            ScenarioSource::File(path) => ScenarioSpec::load_with(path, overrides),
+            ScenarioSource::File(path) => Scenario::load_with(path, overrides),
             ScenarioSource::BuiltIn(included) => {
-                ScenarioSpec::parse_with(Path::new(included.name), included.text, overrides)
+                Scenario::parse_with(Path::new(included.name), included.text, overrides)
             }
         }
     }

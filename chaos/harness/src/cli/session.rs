@@ -286,14 +286,7 @@ impl<'a> Session<'a> {
         let display = RunDisplay::new(&self.arguments.show, self.arguments.json, title);
         let on_event = |event| display.event(event);
         let interrupt = self.interrupt.clone();
-        let executed = runner::execute(
-            self.place,
-            (&selected.scenario, &selected.demands),
-            &options,
-            interrupt,
-            &on_event,
-        )
-        .await;
+        let executed = runner::run(self.place, &selected.scenario, &options, interrupt, &on_event).await;
         display.finish();
         self.abort_notice = executed.abort_notice;
         (options.command, executed.result.map_err(Into::into))

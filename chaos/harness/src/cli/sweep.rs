@@ -20,7 +20,7 @@ use super::run::{RunArgs, options};
 use super::selection::SelectedScenario;
 use super::{print_stderr, print_stdout};
 use crate::runner;
-use crate::sim::{Coverage, Simulated, simulate_demanding};
+use crate::sim::{Coverage, Simulated, simulate};
 
 /// Number of seeds listed for each outcome; the rest are only counted.
 const SEEDS_SHOWN_MAX: usize = 5;
@@ -134,14 +134,7 @@ fn try_seeds(
     };
     let work = |number| {
         let seed = first.wrapping_add(number);
-        (
-            seed,
-            simulate_demanding(
-                (&selected.scenario, &selected.demands),
-                seed,
-                arguments.keep_going,
-            ),
-        )
+        (seed, simulate(&selected.scenario, seed, arguments.keep_going))
     };
     runs.run(work, |one| {
         let mut stops = is_interrupted();
@@ -171,18 +164,10 @@ fn record_run(
         None => default_run_path(Path::new(DEFAULT_RUNS_ROOT), &selected.label, unix_time_ms())?,
     };
     let options = options(arguments, &selected.source, folder, seed)?;
-    let result = engine::block_on(
-        runtime,
-        runner::run_spec(
-            None,
-            (&selected.scenario, &selected.demands),
-            &options,
-            interrupt.clone(),
-            &|_| {},
-        ),
-    )?;
-    reports::cli::mark_latest_in_default_root(&result.folder);
-    Ok((result.folder.display().to_string(), result.verdict))
+    let run = runner::run(None, &selected.scenario, &options, interrupt.clone(), &|_| {});
+    let verdict = runtime.block_on(run).verdict()?;
+    reports::cli::mark_latest_in_default_root(&options.folder);
+    Ok((options.folder.display().to_string(), verdict))
 }
 
 fn to_json(selected: &SelectedScenario, first: u64, tally: &Tally, took: Duration) -> serde_json::Value {

@@ -14,7 +14,7 @@ use tokio::sync::watch;
 
 use super::store_args::parse_setting;
 use super::usage_error;
-use crate::cluster::{Cluster, ClusterSpec};
+use crate::cluster::{Cluster, ClusterConfig};
 use crate::proxy::FaultProxy;
 use crate::store::{Settings, Store};
 
@@ -152,7 +152,7 @@ async fn up_raft(arguments: &UpArgs, mut interrupt: watch::Receiver<bool>) -> Re
         .out
         .clone()
         .or(temporary.as_ref().map(|folder| folder.path().to_owned()));
-    let spec = ClusterSpec {
+    let spec = ClusterConfig {
         nodes: usize::from(arguments.nodes.unwrap_or(3)),
         folder: folder.unwrap_or_default(),
         store: Store::Raft,

@@ -16,10 +16,10 @@ use super::selection::{Conditions, SelectedScenario, select_scenarios};
 use super::session::print_warnings;
 use super::store_args::StoreArgs;
 use super::{print_stdout, usage_error};
+use crate::fault::PlannedFault;
 use crate::fault::episode::Who;
-use crate::fault::{PlannedFault, Process};
 use crate::runner::{QUOTA_PERCENT_MAX, WriteVolume, hazards, needs_trial_restarts};
-use crate::scenario::{ScenarioSpec, Target};
+use crate::scenario::{Scenario, Target};
 
 #[derive(Debug, Args)]
 pub(super) struct ValidateArgs {
@@ -120,11 +120,10 @@ impl Preview {
     fn new(selected: &SelectedScenario, place: Option<&Inventory>, seed: Option<u64>) -> Preview {
         let given = &selected.scenario;
         let seed = seed.or(given.seed).unwrap_or_else(drawn_seed);
-        let scenario =
-            given
-                .clone()
-                .within_network(place, &super::executable())
-                .for_run(&selected.demands, place, seed);
+        let scenario = given
+            .clone()
+            .within_network(place, &super::executable())
+            .for_run(place, seed);
         let nodes = scenario.cluster.nodes.value as usize;
         let (hosts, mut steps) = match place.map(|place| place.preview(nodes)) {
             Some(preview) => (preview.hosts, preview.steps),
@@ -189,7 +188,7 @@ impl Preview {
     }
 }
 
-fn steps_if_managed(scenario: &ScenarioSpec) -> Vec<String> {
+fn steps_if_managed(scenario: &Scenario) -> Vec<String> {
     let disks = scenario.needs_disks();
     let disks = disks.then(|| "mount a file system on a loop device for each node, as root".to_owned());
     let lacks = scenario.lacks_of_load();
@@ -201,7 +200,7 @@ fn steps_if_managed(scenario: &ScenarioSpec) -> Vec<String> {
     disks.into_iter().chain(others).chain(lacks).collect()
 }
 
-fn steps_if_external(scenario: &ScenarioSpec, ports: &[u16]) -> Vec<String> {
+fn steps_if_external(scenario: &Scenario, ports: &[u16]) -> Vec<String> {
     let ports: Vec<String> = ports.iter().map(u16::to_string).collect();
     let mut steps = vec![
         format!("look for the store on each host (ports: {}), and lock it against other runs", ports.join(", ")),
@@ -230,10 +229,7 @@ fn steps_if_external(scenario: &ScenarioSpec, ports: &[u16]) -> Vec<String> {
 impl FaultPreview {
     /// `hosts` are those of all nodes.
     fn new(fault: &PlannedFault, hosts: &[String]) -> FaultPreview {
-        let afterwards = match fault.action.node_effects().process {
-            Process::Ends => ", and restart",
-            Process::Paused | Process::Runs => "",
-        };
+        let afterwards = fault.kind.node_effects().healing_suffix();
         let candidates = match fault.target {
             Target::Node(number) => hosts
                 .iter()
@@ -251,7 +247,7 @@ impl FaultPreview {
     }
 
     /// One for each step of the background and of the episodes.
-    fn of_steps(scenario: &ScenarioSpec, hosts: &[String]) -> Vec<FaultPreview> {
+    fn of_steps(scenario: &Scenario, hosts: &[String]) -> Vec<FaultPreview> {
         let no_roles = BTreeMap::new();
         let episodes = scenario.episodes.iter().map(|episode| {
             let roles = episode

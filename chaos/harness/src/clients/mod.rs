@@ -5,7 +5,7 @@
 //! - A *session* client writes to its own key. It resends every write without a response, and sometimes one that had a response.
 //!
 //! They connect through the proxies, like all clients, and only record what they see. The
-//! [`checker`](crate::checker::check_observations) judges it. Their operations on single keys are part of the history.
+//! [`checker`](checker::check_observations) judges it. Their operations on single keys are part of the history.
 
 mod connected;
 
@@ -22,9 +22,6 @@ use tokio::task::JoinSet;
 use tokio::time::Instant;
 
 use self::connected::{Connected, connect};
-
-#[doc(hidden)]
-pub use crate::compat::clients::*;
 
 /// The number of clients of each kind, and their common options.
 #[derive(Debug, Clone)]

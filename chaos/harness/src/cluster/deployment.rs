@@ -11,7 +11,7 @@ use loadgen::target::{Plan, Ports};
 
 use super::hosts::at_once;
 use super::links::create_proxy;
-use super::{ClusterError, ClusterSpec, Hosts, Link, NodeProcess};
+use super::{ClusterConfig, ClusterError, Hosts, Link, NodeProcess};
 use crate::agent::{Agent, Destination, Forward, ForwardedPort, RemoteNode};
 use crate::node::{NodeAddresses, NodeConfig};
 use crate::proxy::FaultProxy;
@@ -31,7 +31,7 @@ pub(super) struct Deployment {
 
 impl Deployment {
     /// Nothing if the nodes run on this machine.
-    pub(super) fn of(spec: &ClusterSpec) -> Result<Option<Deployment>, ClusterError> {
+    pub(super) fn of(spec: &ClusterConfig) -> Result<Option<Deployment>, ClusterError> {
         let Some(hosts) = &spec.hosts else {
             return Ok(None);
         };
@@ -261,7 +261,7 @@ mod tests {
         let host = fake_host("db1", |request| ready(usual_answer(&request, "a"))).await;
         let hosts = Arc::new(Hosts::open(vec![host], None, 1).await.unwrap());
         let is_possible = |store, nodes, own_disks| {
-            let deployment = Deployment::of(&ClusterSpec {
+            let deployment = Deployment::of(&ClusterConfig {
                 nodes,
                 store,
                 own_disks,

@@ -21,7 +21,7 @@ use tonic::codegen::tokio_stream::{Stream, StreamExt, once, pending};
 use tonic::transport::Server;
 use tonic::{Response, Status, Streaming};
 
-use super::{ClusterSpec, Hosts};
+use super::{ClusterConfig, Hosts};
 use crate::agent::{Gateway, NodeReport, Request, with_version};
 use crate::node::NodeResponse;
 
@@ -92,8 +92,8 @@ fn report(response: NodeResponse) -> Value {
 }
 
 /// An etcd cluster with a node on each of these hosts.
-pub(crate) fn etcd_on(hosts: &Arc<Hosts>, folder: &Path) -> ClusterSpec {
-    ClusterSpec {
+pub(crate) fn etcd_on(hosts: &Arc<Hosts>, folder: &Path) -> ClusterConfig {
+    ClusterConfig {
         nodes: hosts.agents().len(),
         folder: folder.to_owned(),
         store: "etcd".parse().unwrap(),

@@ -76,7 +76,7 @@ pub(crate) type OnPrepared<'a> = &'a (dyn Fn(&Cluster) + Sync);
 
 /// How to start a cluster.
 #[derive(Debug, Clone)]
-pub struct ClusterSpec {
+pub struct ClusterConfig {
     /// The number of nodes; their names are `n1`, `n2` and so on.
     pub nodes: usize,
     /// The directory for data and logs; those of node `n1` go to `n1/`.
@@ -144,13 +144,13 @@ pub struct Cluster {
 
 impl Cluster {
     /// Creates all proxies and starts all nodes. After an error, nothing is left running.
-    pub async fn start(spec: &ClusterSpec, proxy: FaultProxy) -> Result<Cluster, ClusterError> {
+    pub async fn start(spec: &ClusterConfig, proxy: FaultProxy) -> Result<Cluster, ClusterError> {
         Cluster::start_watched(spec, proxy, &|_| {}).await
     }
 
     /// The same, with a look at the cluster right before its nodes are started.
     pub(crate) async fn start_watched(
-        spec: &ClusterSpec,
+        spec: &ClusterConfig,
         proxy: FaultProxy,
         on_prepared: OnPrepared<'_>,
     ) -> Result<Cluster, ClusterError> {
@@ -165,7 +165,7 @@ impl Cluster {
     }
 
     /// Chooses the ports, and creates the disks.
-    async fn prepare(spec: &ClusterSpec, proxy: FaultProxy) -> Result<Cluster, ClusterError> {
+    async fn prepare(spec: &ClusterConfig, proxy: FaultProxy) -> Result<Cluster, ClusterError> {
         let kind = spec.store.kind(NodeOptions {
             command: spec.command.clone(),
             arguments: spec.node_arguments.clone(),
@@ -220,7 +220,7 @@ impl Cluster {
 
     async fn try_start(
         &mut self,
-        spec: &ClusterSpec,
+        spec: &ClusterConfig,
         on_prepared: OnPrepared<'_>,
     ) -> Result<(), ClusterError> {
         let network = spec
@@ -272,7 +272,7 @@ impl Cluster {
     }
 
     /// What client programs have to know.
-    fn view(&self, spec: &ClusterSpec) -> ClusterView {
+    fn view(&self, spec: &ClusterConfig) -> ClusterView {
         let installed = Installed::new(spec.executable().to_owned(), None);
         ClusterView {
             prefix: self.client_prefix(),

@@ -12,7 +12,7 @@ use proxy::network::{LinkState, Network, Route};
 use tokio::net::TcpListener;
 
 use super::links::DATAGRAM_SUFFIX;
-use super::{Cluster, ClusterError, ClusterSpec, Link};
+use super::{Cluster, ClusterConfig, ClusterError, Link};
 
 /// The namespaces of a cluster: those of the nodes in their order, and then that of client programs.
 pub(super) struct Namespaces {
@@ -23,7 +23,7 @@ pub(super) struct Namespaces {
 
 impl Cluster {
     /// Creates the namespaces, the routes to the proxies of all links, and the links for datagrams.
-    pub(super) async fn create_namespaces(&mut self, spec: &ClusterSpec) -> Result<(), ClusterError> {
+    pub(super) async fn create_namespaces(&mut self, spec: &ClusterConfig) -> Result<(), ClusterError> {
         let count = u8::try_from(spec.nodes + 1).map_err(failed)?;
         let keeper = Keeper::start(spec.executable(), count).map_err(failed)?;
         let mut routes = Vec::new();
@@ -138,7 +138,7 @@ impl Cluster {
     }
 }
 
-impl ClusterSpec {
+impl ClusterConfig {
     /// The program that starts the nodes.
     pub(crate) fn executable(&self) -> &Path {
         Path::new(self.command.first().map_or("", String::as_str))

@@ -164,7 +164,7 @@ impl NodeProcess {
     }
 
     /// Sends a command for its disk or clock; [`NodeProcess::answer`] waits for the reply. The node must have
-    /// been started with [fault injection](super::ClusterSpec::obedient).
+    /// been started with [fault injection](super::ClusterConfig::obedient).
     pub async fn send_command(&mut self, command: faults::Command) -> Result<(), ClusterError> {
         Ok(self.node.send_command(command).await?)
     }

@@ -8,7 +8,7 @@ use hosts::yaml::{Problem, Spanned, nearest, parse_yaml, read_yaml, show_problem
 use serde::Deserialize;
 
 use super::{Pattern, Signature, Versions};
-use crate::scenario::{INCLUDED, Included, Overrides, ScenarioError, ScenarioSpec, Store};
+use crate::scenario::{INCLUDED, Included, Overrides, Scenario, ScenarioError, Store};
 
 /// A valid table.
 #[derive(Debug)]
@@ -28,7 +28,7 @@ pub(crate) struct Row {
     /// Those that have the settings, if not all do.
     pub(crate) versions: Option<Versions>,
     /// The built-in scenarios that the store admits.
-    pub(crate) scenarios: Vec<(&'static Included, ScenarioSpec)>,
+    pub(crate) scenarios: Vec<(&'static Included, Scenario)>,
     exceptions: Vec<Exception>,
 }
 
@@ -136,7 +136,7 @@ impl Row {
             .resolved(directory)
             .map_err(|error| wrong(error.to_string()))?;
         let name = written.name.unwrap_or_else(|| store.to_string());
-        if !ScenarioSpec::is_valid_name(&name) || others.iter().any(|other| other.name == name) {
+        if !Scenario::is_valid_name(&name) || others.iter().any(|other| other.name == name) {
             let problem = wrong(format!("this store cannot be called `{name}` in the table"));
             return Err(problem.note("give it a `name` of its own, of lower-case letters, digits and dashes"));
         }
@@ -193,7 +193,7 @@ fn parsed<T: std::str::FromStr<Err = String>>(text: &Spanned<String>) -> Result<
 fn admitted(
     store: &Store,
     settings: &BTreeMap<String, String>,
-) -> Result<Vec<(&'static Included, ScenarioSpec)>, String> {
+) -> Result<Vec<(&'static Included, Scenario)>, String> {
     let pairs: Vec<(String, String)> = settings.clone().into_iter().collect();
     let overrides = Overrides {
         store: Some(store),
@@ -201,12 +201,12 @@ fn admitted(
         ..Overrides::default()
     };
     let is_misfit = |included: &Included, error: &ScenarioError| {
-        let size_error = |own: ScenarioSpec| store.size_error(settings, own.cluster.nodes.value);
+        let size_error = |own: Scenario| store.size_error(settings, own.cluster.nodes.value);
         error.lack().is_some() || included.load(None).ok().and_then(size_error).is_some()
     };
     let mut scenarios = Vec::new();
     for included in INCLUDED {
-        match ScenarioSpec::parse_with(Path::new(included.name), included.text, overrides) {
+        match Scenario::parse_with(Path::new(included.name), included.text, overrides) {
             Ok(scenario) => scenarios.push((included, scenario)),
             Err(error) if is_misfit(included, &error) => {}
             Err(error) => return Err(format!("`{}` cannot run on this store: {error}", included.name)),

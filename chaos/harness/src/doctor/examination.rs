@@ -19,7 +19,7 @@ use super::leader::{self, Observers};
 use super::ports::PortWatch;
 use super::session::{Session, most_telling};
 use super::{Halt, Step, Teller, launcher, operations, seconds, start, wrong};
-use crate::cluster::{Cluster, ClusterSpec, ProcessGroups};
+use crate::cluster::{Cluster, ClusterConfig, ProcessGroups};
 use crate::proxy::{CutMode, FaultProxy};
 use crate::store::{Capability, Guarantees, LocalNetwork, Setup};
 use crate::syntax::Shape;
@@ -36,7 +36,7 @@ const VALUE_BYTES: usize = 64;
 
 /// A running cluster, and what is known of it.
 pub(super) struct Examination<'a> {
-    pub(super) spec: &'a ClusterSpec,
+    pub(super) spec: &'a ClusterConfig,
     pub(super) launcher: &'a Launcher,
     pub(super) testbed: &'a mut Processes,
     pub(super) tell: &'a Teller,
@@ -59,7 +59,7 @@ pub(super) enum Action {
 
 /// Goes through all steps with the store file of `spec`, up to the first that fails. Leaves nothing running.
 pub(crate) async fn examine(
-    spec: &ClusterSpec,
+    spec: &ClusterConfig,
     mut interrupt: watch::Receiver<bool>,
     tell: &Teller,
 ) -> Result<(), Halt> {
@@ -81,7 +81,7 @@ pub(crate) async fn examine(
 }
 
 async fn start_and_examine(
-    spec: &ClusterSpec,
+    spec: &ClusterConfig,
     launcher: &Launcher,
     interrupt: &mut watch::Receiver<bool>,
     tell: &Teller,

@@ -82,7 +82,7 @@ pub(crate) async fn guard(
     Ok(())
 }
 
-/// What runs the commands of a file. `node_command` is that of a [`ClusterSpec`](crate::cluster::ClusterSpec).
+/// What runs the commands of a file. `node_command` is that of a [`ClusterConfig`](crate::cluster::ClusterConfig).
 pub(crate) fn launcher(file: &'static StoreFile, settings: &Settings, node_command: &[String]) -> Launcher {
     let executable = node_command.first().cloned().unwrap_or_default();
     Launcher {

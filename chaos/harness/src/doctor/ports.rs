@@ -12,7 +12,7 @@ use tokio::task::JoinSet;
 use tokio::time::sleep;
 
 use super::finding::Finding;
-use crate::cluster::{Cluster, ClusterSpec, NodeProcess, SharedPid};
+use crate::cluster::{Cluster, ClusterConfig, NodeProcess, SharedPid};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 const DECLARE_IT: &str = "add a name to `ports`, such as `gossip`, `gossip/udp` or `gossip/tcp+udp`, and make the node listen there:\n\
@@ -50,7 +50,7 @@ impl Seen {
 
 impl PortWatch {
     /// Begins to watch nodes that are about to start. Does nothing unless they are those of a store file, on this machine.
-    pub(crate) fn follow(&self, spec: &ClusterSpec, cluster: &Cluster) {
+    pub(crate) fn follow(&self, spec: &ClusterConfig, cluster: &Cluster) {
         let Some(file) = spec.store.file().filter(|_| spec.hosts.is_none()) else {
             return;
         };

@@ -12,11 +12,15 @@ use super::attempt::name_of;
 use super::finding::{Finding, Row};
 use super::ports::PortWatch;
 use super::{Teller, seconds};
-use crate::cluster::{Cluster, ClusterError, ClusterSpec};
+use crate::cluster::{Cluster, ClusterConfig, ClusterError};
 use crate::store::NodeOptions;
 
 /// Step 1. The file itself is valid, or it would not have been read.
-pub(super) fn check_programs(spec: &ClusterSpec, launcher: &Launcher, tell: &Teller) -> Result<(), Finding> {
+pub(super) fn check_programs(
+    spec: &ClusterConfig,
+    launcher: &Launcher,
+    tell: &Teller,
+) -> Result<(), Finding> {
     let (file, client) = (launcher.file, &launcher.file.client);
     let kind = match (&client.http, &client.builtin) {
         (Some(_), _) => "HTTP".to_owned(),

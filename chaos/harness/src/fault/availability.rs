@@ -9,7 +9,6 @@ use crate::analysis::{Period, lag};
 use record::{FaultWindow, Nanos, NodeSample, Role};
 
 use super::failover::Failover;
-use super::injector::REMOVE;
 use super::latency::HARMLESS_DELAY_MAX;
 use super::{Data, Fault, Impact};
 use crate::syntax::Shape;
@@ -140,7 +139,7 @@ impl Availability {
                 healed,
                 impaired,
                 disturbed,
-                removes: window.kind == REMOVE,
+                removes: fault.node_effects().removes_member,
                 is_erratic: impact != Impact::None && !takes_away(fault),
                 joins: joins(window, fault),
             });

@@ -2,17 +2,16 @@
 //! its last snapshot.
 
 use super::fields::fields;
-use super::random::lasting;
-use super::{ClusterContext, Data, FaultKind, NodeEffects, RandomParams};
+use super::{Context, Data, FaultKind, NodeEffects, RandomParams};
 use crate::store::Capability;
-use crate::syntax::{Problem, Spanned, Target};
+use crate::syntax::{Problem, Target};
 use crate::testbed::{Injection, Result, Testbed};
 
 fields! {
-    /// Replaces a node's data directory with an earlier copy.
-    lasting BackupRestore aimed at target {
+    /// Copies the target's data directory; after `for`, kills the process and restarts it on the copy.
+    lasting BackupRestore {
         /// The node to restore.
-        pub target: Spanned<Target>,
+        target,
     }
 }
 
@@ -27,7 +26,7 @@ impl FaultKind for BackupRestore {
         }
     }
 
-    fn check_random(cluster: ClusterContext, found: &mut Vec<Problem>) {
+    fn check_random(cluster: Context, found: &mut Vec<Problem>) {
         if cluster.nodes < 3 {
             let message = "no node of this cluster can be restored from a backup";
             let note = "`backup-restore` needs three nodes";
@@ -37,7 +36,8 @@ impl FaultKind for BackupRestore {
 
     /// Always the same node, as for damaged logs, so that a majority keeps all data.
     fn random(params: &mut RandomParams<'_>) -> BackupRestore {
-        lasting!(params => BackupRestore { target: Target::Node(1).into() })
+        params.target = Target::Node(1).into();
+        BackupRestore {}
     }
 
     async fn inject(&self, testbed: &mut impl Testbed, injection: &mut Injection<'_>) -> Result {

@@ -6,23 +6,22 @@ use rand::RngExt;
 
 use super::fields::fields;
 use super::limits::RateBounds;
-use super::random::lasting;
-use super::{ClusterContext, ExclusionGroup, FaultKind, Impact, RandomParams};
+use super::{Context, ExclusionGroup, FaultKind, Impact, RandomParams};
 use crate::proxy::ToxicKind;
 use crate::store::Capability;
-use crate::syntax::{ByteRate, Links, Problem, Spanned, Target};
+use crate::syntax::{ByteRate, Links, Problem, Spanned};
 use crate::testbed::{LinkFault, Route, Symptom};
 
 fields! {
-    /// Limits the bandwidth of links.
-    lasting Bandwidth aimed at target {
+    /// Limits the bandwidth of the target's links.
+    lasting Bandwidth {
         /// The node whose links are affected.
-        pub target: Spanned<Target>,
+        target,
         /// Which of its links: to other nodes, to clients, or all.
         #[serde(default)]
-        pub links: Spanned<Links>,
+        links: Spanned<Links>,
         /// Bandwidth of each link in each direction, 1KB/s to 100MB/s.
-        pub rate: Spanned<ByteRate>,
+        rate: Spanned<ByteRate>,
     }
 }
 
@@ -61,7 +60,7 @@ impl FaultKind for Bandwidth {
         format!("{} {target} {rate}{links}", Self::NAME)
     }
 
-    fn check(&self, _: ClusterContext, found: &mut Vec<Problem>) {
+    fn check(&self, _: Context, found: &mut Vec<Problem>) {
         let bounds = RateBounds {
             stopped: "a cut",
             unlimited: "a whole link",
@@ -73,6 +72,9 @@ impl FaultKind for Bandwidth {
     fn random(params: &mut RandomParams<'_>) -> Bandwidth {
         let kilobytes: u64 = params.rng.random_range(20..400);
         let rate = ByteRate(kilobytes * 1000).into();
-        lasting!(params => Bandwidth { target: params.target, links: params.links, rate: rate })
+        Bandwidth {
+            links: params.links,
+            rate,
+        }
     }
 }

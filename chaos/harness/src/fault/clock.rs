@@ -5,10 +5,9 @@ use std::ops::RangeInclusive;
 use rand::RngExt;
 
 use super::fields::fields;
-use super::random::lasting;
-use super::{ClusterContext, FaultKind, Impact, NodeEffects, RandomParams};
+use super::{Context, FaultKind, Impact, NodeEffects, RandomParams};
 use crate::store::Capability;
-use crate::syntax::{Drift, Jump, Problem, Spanned, Target};
+use crate::syntax::{Drift, Jump, Problem, Spanned};
 use crate::testbed::{Injection, Result, Testbed};
 
 const JUMP_MS_RANGE: RangeInclusive<u64> = 100..=24 * 3600 * 1000;
@@ -16,16 +15,16 @@ const JUMP_MS_RANGE: RangeInclusive<u64> = 100..=24 * 3600 * 1000;
 const DRIFT_PERCENT_RANGE: RangeInclusive<f64> = -90.0..=200.0;
 
 fields! {
-    /// Skews a node's clock.
-    lasting Clock aimed at target {
+    /// Skews the clock that the target uses for elections, heartbeats and leases, and corrects it after `for`.
+    lasting Clock {
         /// The node whose clock is skewed.
-        pub target: Spanned<Target>,
+        target,
         /// Sets the clock forward or back, by 100ms to 24h: `5s`, `-5s`. The fault needs `jump`, `drift` or both.
         #[serde(default, skip_serializing_if = "Option::is_none")]
-        pub jump: Option<Spanned<Jump>>,
+        jump: Option<Spanned<Jump>>,
         /// Makes the clock run faster or slower, from `-90%` to `200%`.
         #[serde(default, skip_serializing_if = "Option::is_none")]
-        pub drift: Option<Spanned<Drift>>,
+        drift: Option<Spanned<Drift>>,
     }
 }
 
@@ -68,7 +67,7 @@ impl FaultKind for Clock {
         }
     }
 
-    fn check(&self, _: ClusterContext, found: &mut Vec<Problem>) {
+    fn check(&self, context: Context, found: &mut Vec<Problem>) {
         let is_out_of_range = |jump: &&Spanned<Jump>| !JUMP_MS_RANGE.contains(&jump.ms.unsigned_abs());
         if let Some(jump) = self.jump.as_ref().filter(is_out_of_range) {
             let note = "allowed: 100ms to 24h, forward or back; what is shorter cannot be shown";
@@ -82,8 +81,10 @@ impl FaultKind for Clock {
         }
         if self.jump.is_none() && self.drift.is_none() {
             let message = "a clock fault needs `jump` or `drift`";
-            found
-                .push(Problem::error(self.target.location(), message).note("add `jump: 5s` or `drift: 20%`"));
+            found.push(
+                Problem::error(context.target.and_then(|target| target.location()), message)
+                    .note("add `jump: 5s` or `drift: 20%`"),
+            );
         }
     }
 
@@ -98,7 +99,7 @@ impl FaultKind for Clock {
             let percent = if params.rng.random() { percent } else { -percent };
             drift = Some(Drift(percent.into()).into());
         }
-        lasting!(params => Clock { target: params.target, jump: jump, drift: drift })
+        Clock { jump, drift }
     }
 
     async fn inject(&self, testbed: &mut impl Testbed, injection: &mut Injection<'_>) -> Result {

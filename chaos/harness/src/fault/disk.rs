@@ -11,25 +11,24 @@ use server::faults::{DamageKind, DiskFaults};
 
 use super::fields::fields;
 use super::limits::{DELAY_MIN, RateBounds, check_min};
-use super::random::lasting;
-use super::{ClusterContext, Data, FaultKind, NodeEffects, Process, RandomParams};
+use super::{Context, Contribution, Data, FaultKind, NodeEffects, Process, RandomParams};
 use crate::store::Capability;
-use crate::syntax::{ByteRate, Problem, Span, Spanned, Target};
+use crate::syntax::{ByteRate, Problem, Spanned, Target, Time};
 use crate::testbed::{Injection, Result, Testbed};
 
 fields! {
-    /// Injects a disk fault.
-    lasting Disk aimed at target {
+    /// Makes the target's disk fail, fill up, stall, slow down or return corrupt data.
+    lasting Disk {
         /// The node whose disk is affected.
-        pub target: Spanned<Target>,
+        target,
         /// The kind of disk fault.
-        pub effect: Spanned<Effect>,
+        effect: Spanned<Effect>,
         /// Extra time for each sync and read, at least 1ms. Only for `slow`, which needs `delay`, `rate` or both.
         #[serde(default, skip_serializing_if = "Option::is_none")]
-        pub delay: Option<Spanned<Span>>,
+        delay: Option<Spanned<Time>>,
         /// The throughput of reads and writes, 1KB/s to 100MB/s. Only for `slow`.
         #[serde(default, skip_serializing_if = "Option::is_none")]
-        pub rate: Option<Spanned<ByteRate>>,
+        rate: Option<Spanned<ByteRate>>,
     }
 }
 
@@ -78,13 +77,13 @@ impl fmt::Display for Effect {
 
 impl Disk {
     /// The settings for the node's disk, for effects that do not damage the log.
-    fn trouble(&self) -> DiskFaults {
+    fn settings(&self) -> DiskFaults {
         let effect = self.effect.value;
         DiskFaults {
             io_errors: effect == Effect::IoError,
             full: effect == Effect::Full,
             stall: effect == Effect::Stall,
-            delay_us: self.delay.map_or(0, |delay| delay.0.as_micros() as u64),
+            delay_us: self.delay.map_or(0, |delay| delay.fixed().as_micros() as u64),
             bytes_per_second: self.rate.map(|rate| rate.0),
         }
     }
@@ -94,7 +93,7 @@ impl FaultKind for Disk {
     const NAME: &'static str = "disk";
     const NEEDS: &'static [Capability] = &[Capability::Disks, Capability::Corruption, Capability::SlowSyncs];
 
-    fn needs(&self) -> Vec<Capability> {
+    fn capabilities(&self) -> Vec<Capability> {
         match self.effect.corruption() {
             Some(_) => vec![Capability::Corruption],
             None if self.rate.is_none() && matches!(self.effect.value, Effect::Stall | Effect::Slow) => {
@@ -119,7 +118,9 @@ impl FaultKind for Disk {
     }
 
     fn delay(&self) -> Option<Duration> {
-        self.delay.filter(|_| self.rate.is_none()).map(|delay| delay.0)
+        self.delay
+            .filter(|_| self.rate.is_none())
+            .map(|delay| delay.fixed())
     }
 
     fn describe(&self, target: &str) -> String {
@@ -129,7 +130,7 @@ impl FaultKind for Disk {
         format!("{} {target} ({}{delay}{rate})", Self::NAME, self.effect.value)
     }
 
-    fn check(&self, _: ClusterContext, found: &mut Vec<Problem>) {
+    fn check(&self, _: Context, found: &mut Vec<Problem>) {
         let (delay, rate) = (self.delay.as_ref(), self.rate.as_ref());
         let places = [delay.map(Spanned::location), rate.map(Spanned::location)];
         match (self.effect.value, places.into_iter().flatten().next()) {
@@ -163,6 +164,18 @@ impl FaultKind for Disk {
         }
     }
 
+    fn keeps_from_serving(&self) -> bool {
+        self.effect.value != Effect::Slow
+    }
+
+    fn contribution(&self) -> Option<Contribution> {
+        match self.effect.value {
+            Effect::Stall | Effect::Slow => Some(Contribution::SlowDisk),
+            Effect::IoError | Effect::BitFlip | Effect::MisdirectedWrite => Some(Contribution::Stop),
+            Effect::Full => None,
+        }
+    }
+
     /// Logs are damaged on the same node every time, so that a majority keeps all data.
     fn random(params: &mut RandomParams<'_>) -> Disk {
         let effects = [
@@ -178,15 +191,20 @@ impl FaultKind for Disk {
         let target = effect
             .corruption()
             .map_or(params.target, |_| Target::Node(1).into());
-        let mut delay = || Span(Duration::from_millis(params.rng.random_range(2..100)));
+        let mut delay = || Time::Fixed(Duration::from_millis(params.rng.random_range(2..100)));
         let delay = (effect == Effect::Slow).then(|| delay().into());
-        lasting!(params => Disk { target: target, effect: effect.into(), delay: delay, rate: None })
+        params.target = target;
+        Disk {
+            effect: effect.into(),
+            delay,
+            rate: None,
+        }
     }
 
     async fn inject(&self, testbed: &mut impl Testbed, injection: &mut Injection<'_>) -> Result {
         match self.effect.corruption() {
             Some(corruption) => testbed.corrupt_logs(corruption, injection).await,
-            None => testbed.inject_disk_fault(self.trouble(), injection).await,
+            None => testbed.inject_disk_fault(self.settings(), injection).await,
         }
     }
 

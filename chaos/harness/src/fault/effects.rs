@@ -6,7 +6,6 @@ use record::FaultWindow;
 use record::effects::{Closes, FaultEffect, OnData, OnProcess};
 
 use super::Fault;
-use super::injector::REMOVE;
 use crate::proxy::ToxicKind;
 use crate::store::Capability;
 use crate::syntax::Links;
@@ -30,6 +29,10 @@ pub(crate) struct NodeEffects {
     pub(crate) cuts_power: bool,
     /// An extra node joins the cluster.
     pub(crate) adds_member: bool,
+    /// The node leaves the cluster, and one with empty data takes its place.
+    pub(crate) removes_member: bool,
+    /// The node comes back at another address.
+    pub(crate) changes_address: bool,
 }
 
 /// What happens to the process of a target node.
@@ -85,6 +88,15 @@ impl Impact {
 }
 
 impl NodeEffects {
+    /// How a preview says what the healing does to the node; empty if its process lives on.
+    pub(crate) fn healing_suffix(self) -> &'static str {
+        match self.process {
+            _ if self.removes_member => ", and replace",
+            Process::Ends => ", and restart",
+            Process::Paused | Process::Runs => "",
+        }
+    }
+
     /// Whether the node's process is unavailable while the fault is in force.
     pub(crate) fn is_outage(self) -> bool {
         self.process != Process::Runs
@@ -124,7 +136,7 @@ impl Fault {
         effect.closes = match self.on_links().and_then(|links| links.toxic) {
             Some(ToxicKind::LimitData { .. } | ToxicKind::ResetPeer { .. }) => Closes::AnyTime,
             // A removed node exits when it learns of its removal.
-            _ if window.kind == REMOVE => Closes::AnyTime,
+            _ if effects.removes_member => Closes::AnyTime,
             _ if only_delays => Closes::Never,
             _ => Closes::AtChanges,
         };

@@ -9,7 +9,7 @@ use std::time::Duration;
 use reports::record::{Evidence, FaultWindow, Nanos, Recovery};
 
 use super::target::{TargetPicker, needs_leader};
-use super::{Data, Fault, Hit, PlannedFault};
+use super::{Data, Fault, Hit, NodeEffects, PlannedFault};
 use crate::cluster::ClusterError;
 use crate::monitor::Monitor;
 use crate::syntax::Condition;
@@ -41,17 +41,7 @@ struct Active {
     nodes: Vec<usize>,
     /// Set if it hits other links than those of its kind.
     links: Option<LinkFault>,
-    removal: Option<Removal>,
-}
-
-/// The name of a [`Removal`].
-pub(crate) const REMOVE: &str = "remove";
-
-/// The removal of an original member, for which [`Fault`] has no variant. It is injected instead of the planned fault.
-#[derive(Debug, Clone, Copy)]
-pub(crate) struct Removal {
-    /// The node that gets the one request.
-    pub(crate) via: Option<usize>,
+    via: Option<usize>,
 }
 
 /// What a fault hits.
@@ -63,7 +53,8 @@ pub(crate) struct Aim {
     pub(crate) route: Option<Route>,
     /// Replaces the usual label.
     pub(crate) label: Option<String>,
-    pub(crate) removal: Option<Removal>,
+    /// The node through which the fault is requested.
+    pub(crate) via: Option<usize>,
 }
 
 enum Step {
@@ -88,7 +79,7 @@ impl Injector {
 
     /// Whether the target can be resolved now. Some targets need a leader.
     pub(crate) fn has_target(monitor: &Monitor, fault: &PlannedFault) -> bool {
-        !needs_leader(fault.target) || monitor.leader().is_some()
+        !(needs_leader(fault.target) || fault.via().is_some_and(needs_leader)) || monitor.leader().is_some()
     }
 
     /// Injects a fault, and returns its label. `plan_index` identifies it for [`Injector::heal`].
@@ -101,8 +92,21 @@ impl Injector {
         let nodes = self
             .target_picker
             .pick(fault, &testbed.running(), testbed.monitor());
+        let mut via = None;
+        if let Some(target) = fault.via() {
+            let monitor = testbed.monitor();
+            via = self
+                .target_picker
+                .resolve(target, (&testbed.running(), monitor.leader()), monitor)
+                .pop();
+            if via.is_none() {
+                let why = format!("no node matches `via: {target}`; nothing was done");
+                return Ok(self.give_up(testbed.now(), plan_index, (fault, None), why));
+            }
+        }
         let aim = Aim {
             nodes,
+            via,
             ..Aim::default()
         };
         self.inject_at(testbed, plan_index, fault, aim).await
@@ -123,7 +127,7 @@ impl Injector {
             mut nodes,
             route,
             label,
-            removal,
+            via,
         }: Aim,
     ) -> Result<String> {
         self.collect_proofs(testbed);
@@ -134,7 +138,7 @@ impl Injector {
             "`{fault}` is aimed at {nodes:?} of {} nodes",
             running.len()
         );
-        let names: Vec<String> = if fault.action.node_effects().adds_member {
+        let names: Vec<String> = if fault.kind.node_effects().adds_member {
             vec![testbed.next_name()]
         } else {
             nodes.iter().map(|node| testbed.name(*node)).collect()
@@ -144,11 +148,8 @@ impl Injector {
             return Ok(self.give_up(testbed.now(), plan_index, (fault, label), why));
         }
         let window = self.open(plan_index, (fault, label), names, injecting);
-        if removal.is_some() {
-            self.rename_last(REMOVE);
-        }
         nodes.retain(|&node| {
-            let Some(obstacle) = self.obstacle((&fault.action, removal), node, running[node]) else {
+            let Some(obstacle) = self.obstacle(&fault.kind, node, running[node]) else {
                 return true;
             };
             let (name, window) = (testbed.name(node), &mut self.windows[window].1);
@@ -161,13 +162,13 @@ impl Injector {
         let active = Active {
             plan_index,
             window,
-            fault: fault.action.clone(),
+            fault: fault.kind.clone(),
             length: fault.length,
             nodes,
             links: route
-                .zip(fault.action.on_links())
+                .zip(fault.kind.on_links())
                 .map(|(route, links)| LinkFault { route, ..links }),
-            removal,
+            via,
         };
         let result = self.step(testbed, &active, Step::Inject).await;
         self.windows[window].1.injected =
@@ -178,29 +179,20 @@ impl Injector {
         Ok(self.windows[window].1.label.clone())
     }
 
-    /// Sets the kind of the fault that was recorded last, since a planned fault may only stand in for a step.
-    pub(super) fn rename_last(&mut self, kind: &str) {
-        if let Some((_, window)) = self.windows.last_mut() {
-            kind.clone_into(&mut window.kind);
-        }
-    }
-
     /// Why a fault cannot hit a node now. A member can be removed while it is down, but not while its data or its address is at stake.
-    fn obstacle(
-        &self,
-        (fault, removal): (&Fault, Option<Removal>),
-        node: usize,
-        runs: bool,
-    ) -> Option<&'static str> {
-        let changes_place =
-            |fault: &Fault| fault.node_effects().data != Data::Kept || matches!(fault, Fault::Move(_));
-        let mut others = self.active.iter().filter(|other| other.nodes.contains(&node));
-        if (removal.is_some() || changes_place(fault)) && others.clone().any(|other| other.removal.is_some())
-        {
+    fn obstacle(&self, fault: &Fault, node: usize, runs: bool) -> Option<&'static str> {
+        let changes_place = |effects: NodeEffects| effects.data != Data::Kept || effects.changes_address;
+        let others = self.active.iter().filter(|other| other.nodes.contains(&node));
+        let (own, mut others) = (
+            fault.node_effects(),
+            others.map(|other| other.fault.node_effects()),
+        );
+        if (own.removes_member || changes_place(own)) && others.clone().any(|other| other.removes_member) {
             Some("was being removed")
-        } else if removal.is_some() {
-            let is_taken = others.any(|other| changes_place(&other.fault));
-            is_taken.then_some("was being damaged, restored or moved")
+        } else if own.removes_member {
+            others
+                .any(changes_place)
+                .then_some("was being damaged, restored or moved")
         } else {
             (!runs && fault.needs_running_node()).then_some("was not running")
         }
@@ -228,7 +220,7 @@ impl Injector {
         injecting: Nanos,
     ) -> usize {
         let window = FaultWindow {
-            kind: fault.action.name().to_owned(),
+            kind: fault.kind.name().to_owned(),
             label: own_label.unwrap_or_else(|| label(fault, &names)),
             targets: names,
             injecting,
@@ -247,12 +239,8 @@ impl Injector {
         testbed.act_at_once(self.acts_at_once);
         let rng = self.target_picker.rng();
         let mut injection = Injection::new(active.plan_index, &active.nodes, active.length, rng);
+        injection.via = active.via;
         let result = match (step, &active.links) {
-            (Step::Inject, None) if active.removal.is_some() => {
-                let via = active.removal.and_then(|removal| removal.via);
-                testbed.remove_original(via, &mut injection).await.map(|()| true)
-            }
-            (Step::Heal, None) if active.removal.is_some() => testbed.replace_removed(&mut injection).await,
             (Step::Inject, None) => active.fault.inject(testbed, &mut injection).await.map(|()| true),
             (Step::Inject, Some(links)) => testbed
                 .inject_link_fault(links, &mut injection)
@@ -382,7 +370,7 @@ impl Injector {
                 Some(Route::Between { first, .. }) => Some(first),
                 _ => None,
             };
-            let fault = &plan[*plan_index].action;
+            let fault = &plan[*plan_index].kind;
             (
                 *plan_index,
                 Hit {
@@ -467,9 +455,9 @@ fn label(fault: &PlannedFault, names: &[String]) -> String {
     let targets = names.join(" ");
     let asked = fault.target.to_string();
     match asked == targets || names.is_empty() {
-        true => fault.action.describe(&asked),
-        false if fault.action.node_effects().adds_member => fault.action.describe(&targets),
-        false => fault.action.describe(&format!("{asked} {targets}")),
+        true => fault.kind.describe(&asked),
+        false if fault.kind.node_effects().adds_member => fault.kind.describe(&targets),
+        false => fault.kind.describe(&format!("{asked} {targets}")),
     }
 }
 
@@ -480,7 +468,7 @@ mod tests {
     use reports::record::{NodeSample, Role};
 
     use super::*;
-    use crate::scenario::ScenarioSpec;
+    use crate::scenario::Scenario;
     use crate::testbed::fake::Fake;
     use crate::testbed::run_now;
 
@@ -488,7 +476,7 @@ mod tests {
     fn a_fault_restarts_only_the_nodes_that_it_has_ended() {
         let text = "name: kills\nduration: 20s\nfaults:\n\
                     - kill: { target: leader, at: 5s, for: 4s }\n- kill: { target: n2, at: 6s, for: 1s }\n";
-        let scenario = ScenarioSpec::parse("kills.yaml", text).unwrap_or_else(|error| panic!("{error}"));
+        let scenario = Scenario::parse("kills.yaml", text).unwrap_or_else(|error| panic!("{error}"));
         let mut testbed = Fake::new(3);
         testbed
             .monitor()

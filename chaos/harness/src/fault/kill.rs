@@ -1,17 +1,15 @@
 //! `kill`: ends a process at once (SIGKILL), so that it loses everything in memory.
 
 use super::fields::fields;
-use super::random::lasting;
 use super::{FaultKind, NodeEffects, Process, RandomParams};
 use crate::store::Capability;
-use crate::syntax::{Spanned, Target};
 use crate::testbed::{Injection, Result, Testbed};
 
 fields! {
-    /// Kills a process (SIGKILL), and restarts it on the same data.
-    lasting Kill aimed at target {
+    /// Kills the process (SIGKILL), and restarts it on the same data after `for`.
+    lasting Kill {
         /// The node to kill.
-        pub target: Spanned<Target>,
+        target,
     }
 }
 
@@ -26,8 +24,8 @@ impl FaultKind for Kill {
         }
     }
 
-    fn random(params: &mut RandomParams<'_>) -> Kill {
-        lasting!(params => Kill { target: params.target })
+    fn random(_: &mut RandomParams<'_>) -> Kill {
+        Kill {}
     }
 
     async fn inject(&self, testbed: &mut impl Testbed, injection: &mut Injection<'_>) -> Result {

@@ -6,29 +6,28 @@ use rand::RngExt;
 
 use super::fields::fields;
 use super::limits::{DELAY_MIN, check_min};
-use super::random::lasting;
-use super::{ClusterContext, ExclusionGroup, FaultKind, Impact, RandomParams};
+use super::{Context, ExclusionGroup, FaultKind, Impact, RandomParams};
 use crate::proxy::ToxicKind;
 use crate::store::Capability;
-use crate::syntax::{Links, Problem, Span, Spanned, Target};
+use crate::syntax::{Links, Problem, Span, Spanned, Time};
 use crate::testbed::{LinkFault, Route, Symptom};
 
 /// Every store must work with this much extra latency in each direction.
 pub(super) const HARMLESS_DELAY_MAX: Duration = Duration::from_millis(50);
 
 fields! {
-    /// Adds latency to links.
-    lasting Latency aimed at target {
+    /// Adds latency to the target's links.
+    lasting Latency {
         /// The node whose links are affected.
-        pub target: Spanned<Target>,
+        target,
         /// Which of its links: to other nodes, to clients, or all.
         #[serde(default)]
-        pub links: Spanned<Links>,
+        links: Spanned<Links>,
         /// Extra latency in each direction, at least 1ms.
-        pub delay: Spanned<Span>,
+        delay: Spanned<Time>,
         /// Varies the latency: each delay is uniformly distributed over `delay ± jitter`.
         #[serde(default, skip_serializing_if = "Option::is_none")]
-        pub jitter: Option<Spanned<Span>>,
+        jitter: Option<Spanned<Time>>,
     }
 }
 
@@ -38,7 +37,7 @@ impl FaultKind for Latency {
     const GROUP: ExclusionGroup = ExclusionGroup::Traffic;
 
     fn impact(&self) -> Impact {
-        if self.delay.0 + self.jitter() <= HARMLESS_DELAY_MAX {
+        if self.delay.fixed() + self.jitter() <= HARMLESS_DELAY_MAX {
             Impact::None
         } else {
             Impact::of_slow(self.links.value)
@@ -46,11 +45,11 @@ impl FaultKind for Latency {
     }
 
     fn delay(&self) -> Option<Duration> {
-        Some(self.delay.0 + self.jitter())
+        Some(self.delay.fixed() + self.jitter())
     }
 
     fn on_links(&self) -> Option<LinkFault> {
-        let (delay, jitter) = (self.delay.0, self.jitter());
+        let (delay, jitter) = (self.delay.fixed(), self.jitter());
         let least = delay.saturating_sub(jitter);
         Some(LinkFault {
             route: Route::All(self.links.value),
@@ -75,17 +74,18 @@ impl FaultKind for Latency {
         format!("{} {target} {delay}{jitter}{links}", Self::NAME)
     }
 
-    fn check(&self, _: ClusterContext, found: &mut Vec<Problem>) {
+    fn check(&self, context: Context, found: &mut Vec<Problem>) {
         check_min(&self.delay, DELAY_MIN, "a delay", found);
-        if !self.length.0.is_zero() && self.delay.0 >= self.length.0 {
+        if !context.length.is_zero() && self.delay.fixed() >= context.length {
             let message = format!(
                 "with a delay of {}, nothing would arrive during a fault of {}",
-                self.delay.value, self.length.value
+                self.delay.value,
+                Span(context.length)
             );
             let note = "let it last longer; to let nothing through, use `partition`";
             found.push(Problem::error(self.delay.location(), message).note(note));
         }
-        let exceeds_delay = |jitter: &&Spanned<Span>| jitter.0 + DELAY_MIN > self.delay.0;
+        let exceeds_delay = |jitter: &&Spanned<Time>| jitter.fixed() + DELAY_MIN > self.delay.fixed();
         if let Some(jitter) = self.jitter.as_ref().filter(exceeds_delay) {
             let message = format!(
                 "a delay of {} ± {} would be none at times",
@@ -96,16 +96,30 @@ impl FaultKind for Latency {
         }
     }
 
+    /// Whatever `T` is, the jitter leaves some of the delay.
+    fn after_scaling(&mut self) {
+        let most = self.delay.fixed().saturating_sub(DELAY_MIN);
+        if let Some(jitter) = &mut self.jitter {
+            jitter.value = Time::Fixed(jitter.fixed().min(most));
+        }
+    }
+
     fn random(params: &mut RandomParams<'_>) -> Latency {
         // A fault lasts at least 100 ms.
         let delay = Duration::from_millis(params.rng.random_range(2..100));
-        let (delay, jitter) = (Span(delay).into(), Some(Span(delay / 2).into()));
-        lasting!(params => Latency { target: params.target, links: params.links, delay: delay, jitter: jitter })
+        let (delay, jitter) = (Time::Fixed(delay).into(), Some(Time::Fixed(delay / 2).into()));
+        Latency {
+            links: params.links,
+            delay,
+            jitter,
+        }
     }
 }
 
 impl Latency {
     fn jitter(&self) -> Duration {
-        self.jitter.as_ref().map_or(Duration::ZERO, |jitter| jitter.0)
+        self.jitter
+            .as_ref()
+            .map_or(Duration::ZERO, |jitter| jitter.fixed())
     }
 }

@@ -3,23 +3,22 @@
 use rand::RngExt;
 
 use super::fields::fields;
-use super::random::lasting;
-use super::{ClusterContext, ExclusionGroup, FaultKind, Impact, RandomParams};
+use super::{Context, ExclusionGroup, FaultKind, Impact, RandomParams};
 use crate::proxy::ToxicKind;
 use crate::store::Capability;
-use crate::syntax::{Links, Problem, Spanned, Target};
+use crate::syntax::{Links, Problem, Spanned};
 use crate::testbed::{LinkFault, Route, Symptom};
 
 fields! {
-    /// Closes connections after a number of bytes.
-    lasting LimitData aimed at target {
+    /// Closes each of the target's connections after a number of bytes, even in the middle of a message.
+    lasting LimitData {
         /// The node whose links are affected.
-        pub target: Spanned<Target>,
+        target,
         /// Which of its links: to other nodes, to clients, or all.
         #[serde(default)]
-        pub links: Spanned<Links>,
+        links: Spanned<Links>,
         /// A connection is closed after this many bytes in one direction.
-        pub bytes: Spanned<u32>,
+        bytes: Spanned<u32>,
     }
 }
 
@@ -46,7 +45,7 @@ impl FaultKind for LimitData {
         format!("{} {target} {bytes}{links}", Self::NAME)
     }
 
-    fn check(&self, _: ClusterContext, found: &mut Vec<Problem>) {
+    fn check(&self, _: Context, found: &mut Vec<Problem>) {
         if self.bytes.value == 0 {
             let note = "allowed: 1 and more; to let nothing through, use `partition`";
             found.push(Problem::error(self.bytes.location(), "a limit of 0 bytes").note(note));
@@ -55,6 +54,9 @@ impl FaultKind for LimitData {
 
     fn random(params: &mut RandomParams<'_>) -> LimitData {
         let bytes: u32 = params.rng.random_range(5_000..100_000);
-        lasting!(params => LimitData { target: params.target, links: params.links, bytes: bytes.into() })
+        LimitData {
+            links: params.links,
+            bytes: bytes.into(),
+        }
     }
 }

@@ -3,7 +3,7 @@
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
-use crate::syntax::{ByteRate, Problem, Span, Spanned};
+use crate::syntax::{ByteRate, Problem, Span, Spanned, Time};
 
 /// Shorter delays are lost in normal variation.
 pub(super) const DELAY_MIN: Duration = Duration::from_millis(1);
@@ -11,11 +11,11 @@ pub(super) const DELAY_MIN: Duration = Duration::from_millis(1);
 const RATE_RANGE: RangeInclusive<u64> = 1_000..=100_000_000;
 
 /// Rejects a duration below `least`.
-pub(super) fn check_min(span: &Spanned<Span>, least: Duration, what: &str, found: &mut Vec<Problem>) {
-    if span.0 < least {
-        let message = format!("{what} of {} is too short to measure", span.value);
+pub(super) fn check_min(time: &Spanned<Time>, least: Duration, what: &str, found: &mut Vec<Problem>) {
+    if time.fixed() < least {
+        let message = format!("{what} of {} is too short to measure", time.value);
         found.push(
-            Problem::error(span.location(), message).note(format!("allowed: {} and more", Span(least))),
+            Problem::error(time.location(), message).note(format!("allowed: {} and more", Span(least))),
         );
     }
 }

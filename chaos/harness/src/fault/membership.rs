@@ -1,14 +1,13 @@
 //! `membership`: a node joins the running cluster as a voter, and is removed again.
 
 use super::fields::fields;
-use super::random::lasting;
 use super::{ExclusionGroup, FaultKind, Impact, NodeEffects, RandomParams};
 use crate::store::Capability;
 use crate::syntax::Target;
 use crate::testbed::{Injection, Result, Testbed};
 
 fields! {
-    /// Adds a node, and removes it again.
+    /// Adds a new node as a voter, and removes it after `for`.
     lasting Membership {
     }
 }
@@ -38,8 +37,8 @@ impl FaultKind for Membership {
         }
     }
 
-    fn random(params: &mut RandomParams<'_>) -> Membership {
-        lasting!(params => Membership {})
+    fn random(_: &mut RandomParams<'_>) -> Membership {
+        Membership {}
     }
 
     async fn inject(&self, testbed: &mut impl Testbed, injection: &mut Injection<'_>) -> Result {

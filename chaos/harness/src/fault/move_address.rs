@@ -1,17 +1,16 @@
 //! `move`: restarts a node at another address. Healing does not move it back.
 
 use super::fields::fields;
-use super::random::lasting;
 use super::{FaultKind, NodeEffects, Process, RandomParams};
 use crate::store::Capability;
-use crate::syntax::{Spanned, Target};
 use crate::testbed::{Injection, Result, Testbed};
 
 fields! {
-    /// Stops a process (SIGTERM), and restarts it on the same data at another address.
-    lasting Move aimed at target {
+    /// Stops the process (SIGTERM), and restarts it on the same data at another address after `for`. The other nodes are not
+    /// informed.
+    lasting Move {
         /// The node to move.
-        pub target: Spanned<Target>,
+        target,
     }
 }
 
@@ -23,12 +22,13 @@ impl FaultKind for Move {
         NodeEffects {
             process: Process::Ends,
             is_graceful: true,
+            changes_address: true,
             ..NodeEffects::default()
         }
     }
 
-    fn random(params: &mut RandomParams<'_>) -> Move {
-        lasting!(params => Move { target: params.target })
+    fn random(_: &mut RandomParams<'_>) -> Move {
+        Move {}
     }
 
     async fn inject(&self, testbed: &mut impl Testbed, injection: &mut Injection<'_>) -> Result {

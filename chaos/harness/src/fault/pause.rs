@@ -1,17 +1,15 @@
 //! `pause`: suspends a process, as a long garbage collection or a live migration does. It then continues where it was.
 
 use super::fields::fields;
-use super::random::lasting;
 use super::{FaultKind, NodeEffects, Process, RandomParams};
 use crate::store::Capability;
-use crate::syntax::{Spanned, Target};
 use crate::testbed::{Injection, Result, Testbed};
 
 fields! {
-    /// Suspends a process (SIGSTOP), and resumes it (SIGCONT).
-    lasting Pause aimed at target {
+    /// Suspends the process (SIGSTOP), and resumes it (SIGCONT) after `for`.
+    lasting Pause {
         /// The node to suspend.
-        pub target: Spanned<Target>,
+        target,
     }
 }
 
@@ -26,8 +24,8 @@ impl FaultKind for Pause {
         }
     }
 
-    fn random(params: &mut RandomParams<'_>) -> Pause {
-        lasting!(params => Pause { target: params.target })
+    fn random(_: &mut RandomParams<'_>) -> Pause {
+        Pause {}
     }
 
     async fn inject(&self, testbed: &mut impl Testbed, injection: &mut Injection<'_>) -> Result {

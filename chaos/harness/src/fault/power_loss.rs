@@ -6,21 +6,19 @@
 use rand::RngExt;
 
 use super::fields::fields;
-use super::random::lasting;
 use super::{FaultKind, NodeEffects, Process, RandomParams};
 use crate::store::Capability;
-use crate::syntax::{Spanned, Target};
 use crate::testbed::{Injection, Result, Testbed};
 
 fields! {
-    /// Cuts the power of a node.
-    lasting PowerLoss aimed at target {
+    /// Cuts the target's power: the process ends and unsynced writes are lost. It is restarted after `for`.
+    lasting PowerLoss {
         /// The node that loses power.
-        pub target: Spanned<Target>,
+        target,
         /// Whether some unsynced sectors survive. By default, all unsynced data is lost. Only the reference store
         /// supports this.
         #[serde(default)]
-        pub torn: bool,
+        torn: bool,
     }
 }
 
@@ -30,7 +28,7 @@ impl FaultKind for PowerLoss {
     /// For other stores, the rights to mount disks may be missing, and a schedule must not depend on that.
     const DEFAULT_MIX_NEEDS: &'static [Capability] = &[Capability::TornWrites];
 
-    fn needs(&self) -> Vec<Capability> {
+    fn capabilities(&self) -> Vec<Capability> {
         let torn = self.torn.then_some(Capability::TornWrites);
         Self::NEEDS.iter().copied().chain(torn).collect()
     }
@@ -51,7 +49,7 @@ impl FaultKind for PowerLoss {
 
     fn random(params: &mut RandomParams<'_>) -> PowerLoss {
         let torn = params.rng.random::<bool>() && params.store.offers(Capability::TornWrites);
-        lasting!(params => PowerLoss { target: params.target, torn: torn })
+        PowerLoss { torn }
     }
 
     async fn inject(&self, testbed: &mut impl Testbed, injection: &mut Injection<'_>) -> Result {

@@ -13,7 +13,7 @@ use rand::seq::IndexedRandom;
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::SeedableRng;
 
-use super::{Fault, RandomKind};
+use super::{ListedFault, RandomKind, Timing};
 use crate::store::{Capability, Store};
 use crate::syntax::{Links, Span, Spanned, Target};
 
@@ -26,43 +26,11 @@ const SCHEDULE_RNG_STREAM: u64 = 1;
 /// The number of kinds in a plain `random`.
 const DEFAULT_KIND_COUNT: usize = 16;
 
-/// A fault with a duration that happens once, with these fields of its own.
-macro_rules! lasting {
-    ($params:ident => $kind:ident { $($field:ident: $value:expr),* }) => {
-        $kind {
-            at: $params.at,
-            length: $params.length,
-            $($field: $value,)*
-            until: None,
-            every: None,
-            times: None,
-            when: None,
-        }
-    };
-}
-
-/// A fault without a duration that happens once, with these fields of its own.
-macro_rules! immediate {
-    ($params:ident => $kind:ident { $($field:ident: $value:expr),* }) => {
-        $kind {
-            at: $params.at,
-            $($field: $value,)*
-            every: None,
-            times: None,
-            when: None,
-        }
-    };
-}
-
-pub(super) use {immediate, lasting};
-
 /// The common parameters of a random fault.
 pub(crate) struct RandomParams<'a> {
     /// The number of nodes in the cluster.
     pub(super) nodes: u32,
     pub(super) store: &'a Store,
-    pub(super) at: Spanned<Span>,
-    pub(super) length: Spanned<Span>,
     /// Mostly one node, often the leader; sometimes so many that the cluster loses its quorum, since they come back.
     pub(super) target: Spanned<Target>,
     /// Mostly the links between nodes, unless there is only one node.
@@ -160,7 +128,7 @@ impl<'a> FaultProfile<'a> {
     }
 
     /// Random faults until `end`. A fault starts only after all earlier faults of its group have ended.
-    pub(crate) fn faults(mut self, end: Duration) -> Vec<Spanned<Fault>> {
+    pub(crate) fn faults(mut self, end: Duration) -> Vec<Spanned<ListedFault>> {
         let mut faults = Vec::new();
         let mut free_from = [
             (ExclusionGroup::Members, WARM_UP),
@@ -232,7 +200,7 @@ impl<'a> FaultProfile<'a> {
         *candidates.choose(&mut self.rng).expect("the list is not empty")
     }
 
-    fn fault(&mut self, kind: RandomKind, at: Duration, length: Duration) -> Fault {
+    fn fault(&mut self, kind: RandomKind, at: Duration, length: Duration) -> ListedFault {
         let (target, links) = (self.target(), self.links());
         // Clients talk to the leader only, so a fault on other client links would have no effect.
         let target = match (kind.group(), links) {
@@ -241,14 +209,18 @@ impl<'a> FaultProfile<'a> {
             }
             _ => target,
         };
-        kind.random(&mut RandomParams {
+        let mut params = RandomParams {
             nodes: self.nodes,
             store: self.store,
-            at: Span(at).into(),
-            length: Span(length).into(),
             target: target.into(),
             links: links.into(),
             rng: &mut self.rng,
-        })
+        };
+        let kind = kind.random(&mut params);
+        ListedFault {
+            target: kind.has_target().then_some(params.target),
+            timing: Timing::once(Span(at).into(), kind.is_lasting().then(|| Span(length).into())),
+            kind,
+        }
     }
 }

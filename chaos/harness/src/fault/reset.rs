@@ -1,21 +1,20 @@
 //! `reset`: links that reset every connection.
 
 use super::fields::fields;
-use super::random::lasting;
 use super::{ExclusionGroup, FaultKind, Impact, RandomParams};
 use crate::proxy::ToxicKind;
 use crate::store::Capability;
-use crate::syntax::{Links, Spanned, Target};
+use crate::syntax::{Links, Spanned};
 use crate::testbed::{LinkFault, Route, Symptom};
 
 fields! {
-    /// Resets connections.
-    lasting Reset aimed at target {
+    /// Resets the target's connections (TCP RST) as soon as anything is sent over them.
+    lasting Reset {
         /// The node whose links are affected.
-        pub target: Spanned<Target>,
+        target,
         /// Which of its links: to other nodes, to clients, or all.
         #[serde(default)]
-        pub links: Spanned<Links>,
+        links: Spanned<Links>,
     }
 }
 
@@ -40,7 +39,11 @@ impl FaultKind for Reset {
         format!("{} {target}{}", Self::NAME, self.links.suffix())
     }
 
+    fn keeps_from_serving(&self) -> bool {
+        true
+    }
+
     fn random(params: &mut RandomParams<'_>) -> Reset {
-        lasting!(params => Reset { target: params.target, links: params.links })
+        Reset { links: params.links }
     }
 }

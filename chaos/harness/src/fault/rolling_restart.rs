@@ -2,45 +2,64 @@
 //!
 //! It is planned as one `stop` for each node.
 
-use schemars::JsonSchema;
-use serde::{Deserialize, Serialize};
-
 use super::fields::Fields;
-use super::{Fault, FaultKind, Stop, Timing};
+use super::stop::Stop;
+use super::{Fault, FaultKind, ListedFault, Timing};
 use crate::store::Capability;
-use crate::syntax::{Span, Spanned, Target};
+use crate::syntax::{Span, Spanned, Target, Time};
 
 /// Restarts all nodes, one after the other.
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
-#[serde(deny_unknown_fields)]
+#[derive(Debug, Clone, PartialEq)]
 pub struct RollingRestart {
-    /// When the first node is stopped.
-    pub at: Spanned<Span>,
-    /// How long each node is down.
-    #[serde(rename = "for")]
-    pub length: Spanned<Span>,
-    /// Time from one node's start to the next node's stop.
-    pub between: Spanned<Span>,
+    between: Spanned<Span>,
+}
+
+/// Not made by `fields!`, because a rolling restart neither repeats nor waits for a condition.
+pub(super) mod listed {
+    use super::{Fault, ListedFault, Span, Spanned, Timing};
+
+    /// Restarts all nodes, one after the other.
+    #[derive(serde::Serialize, serde::Deserialize, schemars::JsonSchema)]
+    #[serde(deny_unknown_fields)]
+    pub struct RollingRestart {
+        /// When the first node is stopped.
+        pub at: Spanned<Span>,
+        /// How long each node is down.
+        #[serde(rename = "for")]
+        pub length: Spanned<Span>,
+        /// Time from one node's start to the next node's stop.
+        pub between: Spanned<Span>,
+    }
+
+    impl RollingRestart {
+        pub(crate) fn read(self, wrap: fn(super::RollingRestart) -> Fault) -> ListedFault {
+            ListedFault {
+                kind: wrap(super::RollingRestart {
+                    between: self.between,
+                }),
+                target: None,
+                timing: Timing::once(self.at, Some(self.length)),
+            }
+        }
+
+        pub(crate) fn write(kind: &super::RollingRestart, entry: &ListedFault) -> Self {
+            RollingRestart {
+                at: entry.timing.at,
+                length: entry.timing.length.unwrap_or_default(),
+                between: kind.between,
+            }
+        }
+    }
 }
 
 impl Fields for RollingRestart {
-    fn timing(&self) -> Timing<'_> {
-        Timing {
-            at: &self.at,
-            length: Some(&self.length),
-            every: None,
-            times: None,
-            when: None,
-            until: None,
-        }
-    }
+    const ABOUT: &'static str = "Restarts all nodes in order: each is stopped gracefully and started again after `for`; the next one \
+                                 follows after `between`.";
+    const HAS_TARGET: bool = false;
+    const IS_LASTING: bool = true;
 
-    fn target(&self) -> Option<&Spanned<Target>> {
-        None
-    }
-
-    fn target_mut(&mut self) -> Option<&mut Target> {
-        None
+    fn times_mut(&mut self) -> Vec<&mut Spanned<Time>> {
+        Vec::new()
     }
 }
 
@@ -48,19 +67,16 @@ impl FaultKind for RollingRestart {
     const NAME: &'static str = "rolling-restart";
     const NEEDS: &'static [Capability] = &[Capability::Stop, Capability::Restart];
 
-    fn steps(&self, nodes: u8) -> Option<Vec<Fault>> {
-        let step = self.length.0 + self.between.0;
-        let stop = |(n, node)| {
-            Fault::Stop(Stop {
-                target: Target::Node(node).into(),
-                at: Span(self.at.0 + step * n).into(),
-                length: self.length,
-                until: None,
-                every: None,
-                times: None,
-                when: None,
-            })
+    fn parts(&self, timing: &Timing, nodes: u8) -> Option<Vec<ListedFault>> {
+        let interval = timing.length() + self.between.0;
+        let stop = |node: u8| ListedFault {
+            kind: Fault::Stop(Stop {}),
+            target: Some(Target::Node(node).into()),
+            timing: Timing::once(
+                Span(timing.at.0 + interval * u32::from(node - 1)).into(),
+                timing.length,
+            ),
         };
-        Some((0u32..).zip(1..=nodes).map(stop).collect())
+        Some((1..=nodes).map(stop).collect())
     }
 }

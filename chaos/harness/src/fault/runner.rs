@@ -233,7 +233,7 @@ impl FaultRunner {
 
     /// Repeats a transfer of the plan if it has failed without a reason. That delays the rest of the plan.
     async fn repeat_listed_transfer(&self, testbed: &mut impl Testbed, number: usize) {
-        if matches!(self.faults[number].action, Fault::Transfer(_)) && self.is_calm(testbed.now()) {
+        if matches!(self.faults[number].kind, Fault::Transfer(_)) && self.is_calm(testbed.now()) {
             self.repeat_request(testbed, number..number + 1).await;
         }
     }
@@ -285,9 +285,8 @@ impl FaultRunner {
                     .await;
                 (FaultAction::Inject, next, result.map(Some))
             }
-            Order::Skip(fault, (kind, label), why) => {
+            Order::Skip(fault, label, why) => {
                 let label = self.injector.give_up(from, next, (&fault, Some(label)), why);
-                self.injector.rename_last(kind);
                 self.faults.push(fault);
                 (FaultAction::GiveUp, next, Ok(Some(label)))
             }
@@ -419,7 +418,7 @@ fn elapsed(testbed: &impl Testbed, begin: Nanos) -> Duration {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::scenario::ScenarioSpec;
+    use crate::scenario::Scenario;
     use crate::testbed::fake::Fake;
     use crate::testbed::run_now;
 
@@ -428,7 +427,7 @@ mod tests {
         let text = format!(
             "name: two\nduration: 20s\nfaults:\n- {fault} target: n1, at: 2s, for: 1s }}\n- kill: {{ target: n2, at: 8s, for: 1s }}\n"
         );
-        let scenario = ScenarioSpec::parse("two.yaml", &text).unwrap_or_else(|error| panic!("{error}"));
+        let scenario = Scenario::parse("two.yaml", &text).unwrap_or_else(|error| panic!("{error}"));
         let mut testbed = Fake {
             failing,
             ..Fake::new(3)

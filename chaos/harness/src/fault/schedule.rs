@@ -156,11 +156,11 @@ mod tests {
     use std::cell::Cell;
 
     use super::*;
-    use crate::scenario::ScenarioSpec;
+    use crate::scenario::Scenario;
 
     fn plan(faults: &str) -> Vec<PlannedFault> {
         let text = format!("name: test\nduration: 30s\nfaults:\n{faults}");
-        ScenarioSpec::parse("test.yaml", &text)
+        Scenario::parse("test.yaml", &text)
             .unwrap_or_else(|error| panic!("{error}"))
             .expand()
     }

@@ -7,31 +7,30 @@ use rand::RngExt;
 
 use super::fields::fields;
 use super::limits::check_min;
-use super::random::lasting;
-use super::{ClusterContext, ExclusionGroup, FaultKind, Impact, RandomParams};
+use super::{Context, ExclusionGroup, FaultKind, Impact, RandomParams};
 use crate::proxy::ToxicKind;
 use crate::store::Capability;
-use crate::syntax::{Links, Problem, Span, Spanned, Target};
+use crate::syntax::{Links, Problem, Spanned, Time};
 use crate::testbed::{LinkFault, Route, Symptom};
 
 /// Larger pieces would be split up anyway.
 const SLICE_BYTES_RANGE: RangeInclusive<u32> = 1..=16_384;
-pub(super) const PAUSE_MIN: Duration = Duration::from_micros(100);
+const PAUSE_MIN: Duration = Duration::from_micros(100);
 /// Slices in a probe's request: enough for the pauses between them to show.
 const PROBED_SLICES: u32 = 20;
 
 fields! {
-    /// Splits data into small pieces.
-    lasting Slice aimed at target {
+    /// Splits everything sent over the target's links into small pieces.
+    lasting Slice {
         /// The node whose links are affected.
-        pub target: Spanned<Target>,
+        target,
         /// Which of its links: to other nodes, to clients, or all.
         #[serde(default)]
-        pub links: Spanned<Links>,
+        links: Spanned<Links>,
         /// Average size of a piece in bytes, 1 to 16,384; sizes vary by half of this.
-        pub size: Spanned<u32>,
+        size: Spanned<u32>,
         /// Pause between two pieces, at least 100us.
-        pub pause: Spanned<Span>,
+        pause: Spanned<Time>,
     }
 }
 
@@ -39,6 +38,7 @@ impl FaultKind for Slice {
     const NAME: &'static str = "slice";
     const NEEDS: &'static [Capability] = &[Capability::ClientLinks, Capability::PeerLinks];
     const GROUP: ExclusionGroup = ExclusionGroup::Traffic;
+    const RESOLUTION: Duration = PAUSE_MIN;
 
     fn impact(&self) -> Impact {
         Impact::of_slow(self.links.value)
@@ -46,11 +46,11 @@ impl FaultKind for Slice {
 
     fn throughput(&self) -> Option<u64> {
         // Timers have a resolution of a millisecond.
-        Some(u64::from(self.size.value) * 1000 / (self.pause.0.as_millis() as u64 + 1))
+        Some(u64::from(self.size.value) * 1000 / (self.pause.fixed().as_millis() as u64 + 1))
     }
 
     fn on_links(&self) -> Option<LinkFault> {
-        let (size, pause) = (self.size.value, self.pause.0);
+        let (size, pause) = (self.size.value, self.pause.fixed());
         Some(LinkFault {
             route: Route::All(self.links.value),
             toxic: Some(ToxicKind::Slicer {
@@ -73,7 +73,7 @@ impl FaultKind for Slice {
         format!("{} {target} {size} every {pause}{links}", Self::NAME)
     }
 
-    fn check(&self, _: ClusterContext, found: &mut Vec<Problem>) {
+    fn check(&self, _: Context, found: &mut Vec<Problem>) {
         if !SLICE_BYTES_RANGE.contains(&self.size.value) {
             let message = format!("pieces of {} bytes", self.size.value);
             let note = format!(
@@ -87,8 +87,12 @@ impl FaultKind for Slice {
     }
 
     fn random(params: &mut RandomParams<'_>) -> Slice {
-        let pause = Span(Duration::from_millis(params.rng.random_range(1..4))).into();
+        let pause = Time::Fixed(Duration::from_millis(params.rng.random_range(1..4))).into();
         let size: u32 = params.rng.random_range(20..200);
-        lasting!(params => Slice { target: params.target, links: params.links, size: size.into(), pause: pause })
+        Slice {
+            links: params.links,
+            size: size.into(),
+            pause,
+        }
     }
 }

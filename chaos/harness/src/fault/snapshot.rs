@@ -1,17 +1,16 @@
 //! `snapshot`: requests a snapshot, after which the log is compacted.
 
 use super::fields::fields;
-use super::random::immediate;
 use super::{FaultKind, Impact, RandomParams};
 use crate::store::Capability;
-use crate::syntax::{Spanned, Target};
+use crate::syntax::Target;
 use crate::testbed::{Injection, Result, Testbed};
 
 fields! {
-    /// Requests a snapshot.
-    immediate Snapshot aimed at target {
+    /// Makes the target take a snapshot and compact its log.
+    immediate Snapshot {
         /// The node that takes it.
-        pub target: Spanned<Target>,
+        target,
     }
 }
 
@@ -24,7 +23,8 @@ impl FaultKind for Snapshot {
     }
 
     fn random(params: &mut RandomParams<'_>) -> Snapshot {
-        immediate!(params => Snapshot { target: Target::All.into() })
+        params.target = Target::All.into();
+        Snapshot {}
     }
 
     async fn inject(&self, testbed: &mut impl Testbed, injection: &mut Injection<'_>) -> Result {

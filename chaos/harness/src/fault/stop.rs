@@ -1,17 +1,15 @@
 //! `stop`: stops a process gracefully (SIGTERM).
 
 use super::fields::fields;
-use super::random::lasting;
 use super::{FaultKind, NodeEffects, Process, RandomParams};
 use crate::store::Capability;
-use crate::syntax::{Spanned, Target};
 use crate::testbed::{Injection, Result, Testbed};
 
 fields! {
-    /// Stops a process (SIGTERM), and restarts it on the same data.
-    lasting Stop aimed at target {
+    /// Stops the process gracefully (SIGTERM), and restarts it on the same data after `for`.
+    lasting Stop {
         /// The node to stop.
-        pub target: Spanned<Target>,
+        target,
     }
 }
 
@@ -27,8 +25,8 @@ impl FaultKind for Stop {
         }
     }
 
-    fn random(params: &mut RandomParams<'_>) -> Stop {
-        lasting!(params => Stop { target: params.target })
+    fn random(_: &mut RandomParams<'_>) -> Stop {
+        Stop {}
     }
 
     async fn inject(&self, testbed: &mut impl Testbed, injection: &mut Injection<'_>) -> Result {

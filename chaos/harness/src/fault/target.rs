@@ -27,15 +27,15 @@ impl TargetPicker {
     /// The nodes that a fault hits now; their order matters to some partitions. Empty if no node matches, or if the fault adds its own
     /// node. `runs` tells for each node whether its process is running.
     pub(crate) fn pick(&mut self, fault: &PlannedFault, runs: &[bool], monitor: &Monitor) -> Vec<usize> {
-        let route = fault.action.on_links().map(|links| links.route);
+        let route = fault.kind.on_links().map(|links| links.route);
         if matches!(route, Some(Route::Cut(shape)) if shape.involves_all()) {
             return self.shuffled(runs.len());
         }
-        if fault.action.node_effects().adds_member {
+        if fault.kind.node_effects().adds_member {
             Vec::new()
         } else {
             self.resolve(
-                fault.action.effective_target(fault.target),
+                fault.kind.effective_target(fault.target),
                 (runs, monitor.leader()),
                 monitor,
             )

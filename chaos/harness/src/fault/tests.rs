@@ -8,33 +8,28 @@ use rand_chacha::rand_core::SeedableRng;
 
 use super::*;
 use crate::store::Store;
-use crate::syntax::Span;
 use crate::testbed::fake::Fake;
-use crate::testbed::run_now;
+use crate::testbed::{Injection, run_now};
 
 /// Faults of every kind for the reference store, with the variety of random schedules.
-pub(crate) fn samples() -> Vec<Fault> {
+pub(crate) fn samples() -> Vec<ListedFault> {
     let drawn = RandomKind::ALL.iter().flat_map(|kind| {
         (0..10).flat_map(|seed| {
             FaultProfile::draw(5, &Store::Raft, Some(&[*kind]), seed).faults(Duration::from_secs(120))
         })
     });
-    let second = Span(Duration::from_secs(1)).into();
-    let listed = Fault::RollingRestart(RollingRestart {
-        at: second,
-        length: second,
-        between: second,
-    });
-    drawn.map(|fault| fault.value).chain([listed]).collect()
+    let others = "[rolling-restart: { at: 1s, for: 1s, between: 1s }, remove: { target: n1, via: n2, at: 1s, for: 1s }]";
+    let others: Vec<ListedFault> = serde_saphyr::from_str(others).expect("these are faults");
+    drawn.map(|fault| fault.value).chain(others).collect()
 }
 
 /// The capabilities of the operations that inject and heal a fault.
-fn used_by(fault: &Fault) -> BTreeSet<Capability> {
+fn used_by(fault: &ListedFault) -> BTreeSet<Capability> {
     let (mut testbed, mut rng) = (Fake::new(1), ChaCha8Rng::seed_from_u64(0));
-    for step in fault.steps(1).unwrap_or_else(|| vec![fault.clone()]) {
+    for part in fault.parts(1) {
         let mut injection = Injection::new(0, &[0], Duration::ZERO, &mut rng);
-        assert!(run_now(step.inject(&mut testbed, &mut injection)).is_ok());
-        assert!(run_now(step.heal(&mut testbed, &mut injection)).is_ok());
+        assert!(run_now(part.kind.inject(&mut testbed, &mut injection)).is_ok());
+        assert!(run_now(part.kind.heal(&mut testbed, &mut injection)).is_ok());
     }
     testbed.used
 }
@@ -44,8 +39,8 @@ fn a_fault_declares_what_it_uses_and_a_kind_what_its_faults_use() {
     let mut by_kind = BTreeMap::<&str, BTreeSet<Capability>>::new();
     for fault in samples() {
         let used = used_by(&fault);
-        assert_eq!(BTreeSet::from_iter(fault.capabilities()), used, "{fault:?}");
-        by_kind.entry(fault.name()).or_default().extend(used);
+        assert_eq!(BTreeSet::from_iter(fault.kind.capabilities()), used, "{fault:?}");
+        by_kind.entry(fault.kind.name()).or_default().extend(used);
     }
     for kind in RandomKind::ALL {
         let declared = kind.needs().iter().chain(kind.default_mix_needs());
@@ -59,13 +54,37 @@ fn a_fault_declares_what_it_uses_and_a_kind_what_its_faults_use() {
 
 #[test]
 fn every_kind_has_a_sample() {
-    let schema = schemars::schema_for!(Fault).to_value();
-    let names: BTreeSet<&str> = samples().iter().map(Fault::name).collect();
+    let schema = schemars::schema_for!(ListedFault).to_value();
+    let names: BTreeSet<&str> = samples().iter().map(|fault| fault.kind.name()).collect();
     assert_eq!(
         schema["oneOf"].as_array().map(Vec::len),
         Some(names.len()),
         "{names:?}"
     );
+}
+
+#[test]
+fn a_kind_has_the_same_fields_in_a_list_and_in_a_step() {
+    for fault in samples().iter().flat_map(|fault| fault.parts(1)) {
+        let mut written = serde_json::to_value(&fault).expect("a fault is JSON");
+        assert_eq!(ListedFault::deserialize(&written).ok().as_ref(), Some(&fault));
+        let fields = written[fault.kind.name()].as_object_mut();
+        fields.expect("a fault is written below its name").remove("at");
+        let step = Step::deserialize(&written).unwrap_or_else(|error| panic!("{written}: {error}"));
+        assert_eq!(step.kind, fault.kind);
+        assert_eq!(serde_json::to_value(&step).ok(), Some(written));
+    }
+}
+
+#[test]
+fn a_list_takes_neither_roles_nor_multiples_of_the_failover_time() {
+    for fields in [
+        "latency: { target: n1, delay: 0.1T",
+        "remove: { target: n1, via: old",
+    ] {
+        assert!(serde_saphyr::from_str::<Step>(&format!("{fields}, for: 1s }}")).is_ok());
+        assert!(serde_saphyr::from_str::<ListedFault>(&format!("{fields}, at: 1s, for: 1s }}")).is_err());
+    }
 }
 
 /// A fault that was in force from `at` until `healed`, without evidence.

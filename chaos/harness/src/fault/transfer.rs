@@ -1,17 +1,17 @@
 //! `transfer`: requests a leadership transfer, as before planned maintenance.
 
+use super::episode::Nodes;
 use super::fields::fields;
-use super::random::immediate;
-use super::{ClusterContext, FaultKind, Impact, RandomParams};
+use super::{Context, FaultKind, Impact, RandomParams};
 use crate::store::Capability;
 use crate::syntax::{Problem, Spanned, Target};
 use crate::testbed::{Injection, Result, Testbed};
 
 fields! {
-    /// Requests a leadership transfer.
-    immediate Transfer aimed at target {
+    /// Asks the leader to transfer leadership to the target.
+    immediate Transfer {
         /// The node that should become leader.
-        pub target: Spanned<Target>,
+        target,
     }
 }
 
@@ -31,16 +31,29 @@ impl FaultKind for Transfer {
         }
     }
 
-    fn check(&self, _: ClusterContext, found: &mut Vec<Problem>) {
-        if matches!(self.target.value, Target::All | Target::Majority) {
-            let message = format!("leadership cannot be transferred to {}", self.target.value);
+    fn check(&self, context: Context, found: &mut Vec<Problem>) {
+        if let Some(target) = context.target
+            && matches!(target.value, Target::All | Target::Majority)
+        {
+            let message = format!("leadership cannot be transferred to {}", target.value);
             let note = "allowed: follower, most-up-to-date, most-behind, random, or a node by name";
-            found.push(Problem::error(self.target.location(), message).note(note));
+            found.push(Problem::error(target.location(), message).note(note));
         }
     }
 
+    fn check_group(&self, group: &Spanned<Nodes>, size: usize, found: &mut Vec<Problem>) {
+        let message = format!(
+            "leadership cannot be transferred to `{}`, which may be {size} nodes",
+            group.value
+        );
+        found.push(
+            Problem::error(group.location(), message).note("allowed: a role or a target that is one node"),
+        );
+    }
+
     fn random(params: &mut RandomParams<'_>) -> Transfer {
-        immediate!(params => Transfer { target: Target::Random.into() })
+        params.target = Target::Random.into();
+        Transfer {}
     }
 
     async fn inject(&self, testbed: &mut impl Testbed, injection: &mut Injection<'_>) -> Result {

@@ -20,9 +20,6 @@ use crate::syntax::{Condition, Occurrence, Quantity};
 pub(crate) use crate::analysis::events::{Awaited, ClusterEvent, ClusterEvents};
 pub use record::sample_log::{OnSample, SAMPLE_INTERVAL};
 
-#[doc(hidden)]
-pub use crate::compat::monitor::*;
-
 /// Upper bound for two polls of a node, with or without a response.
 const TWO_POLLS_TIMEOUT: Duration = Duration::from_secs(10);
 type Observers = Vec<Option<Box<dyn Observer>>>;

@@ -152,7 +152,7 @@ mod tests {
     use std::path::Path;
 
     use super::*;
-    use crate::scenario::ScenarioSpec;
+    use crate::scenario::Scenario;
 
     #[test]
     fn every_bug_has_a_card_and_every_card_a_bug_or_a_reason() {
@@ -196,7 +196,7 @@ mod tests {
             assert_eq!(card.scenario.is_some(), needs_scenario, "{}", card.id);
             assert_eq!(card.checks.is_empty(), !needs_scenario, "{}", card.id);
             if let Some(name) = &card.scenario {
-                let scenario = ScenarioSpec::load(&folder.join(format!("{name}.yaml")));
+                let scenario = Scenario::load(&folder.join(format!("{name}.yaml")));
                 assert!(scenario.is_ok(), "{}: {name}", card.id);
             }
         }

@@ -8,7 +8,7 @@ use serde::Serialize;
 use server::simulation::Bug;
 
 use super::card::{Card, Class, Marks};
-use crate::scenario::{Demands, ScenarioSpec};
+use crate::scenario::Scenario;
 use crate::sim::{as_simulated, symptoms_by_evidence};
 
 /// Which runs there are.
@@ -102,18 +102,18 @@ struct Subject {
 
 /// Runs one scenario on all stores. Any number of threads may share it: the score does not depend on their order.
 pub(crate) struct LevelBench {
-    scenario: ScenarioSpec,
+    scenario: Scenario,
     limits: Limits,
     subjects: Vec<Subject>,
     /// Indexes of subjects, each with the number of a run and the level that needs it. In case the time runs out, the early runs of all
     /// come first, and the late ones that only `history` needs come last.
     tasks: Vec<(usize, u64, EvidenceLevel)>,
     /// What the first seeds have drawn, which is the same for all subjects.
-    drawn: Vec<OnceLock<ScenarioSpec>>,
+    drawn: Vec<OnceLock<Scenario>>,
 }
 
 impl LevelBench {
-    pub(crate) fn new(scenario: ScenarioSpec, cards: &[Card], limits: Limits) -> LevelBench {
+    pub(crate) fn new(scenario: Scenario, cards: &[Card], limits: Limits) -> LevelBench {
         let subject = |mutant, set, runs_max| Subject {
             mutant,
             set,
@@ -175,7 +175,7 @@ impl LevelBench {
             return;
         }
         let seed = self.limits.first_seed.wrapping_add(run);
-        let draw = || as_simulated(&self.scenario, &Demands::default(), seed);
+        let draw = || as_simulated(&self.scenario, seed);
         let scenario = self
             .drawn
             .get(run as usize)
@@ -309,13 +309,13 @@ mod tests {
 
     use super::*;
     use crate::mutants::cards;
-    use crate::sim::simulate_demanding;
+    use crate::sim::simulate;
 
     #[test]
     fn one_run_tells_what_the_runs_of_all_levels_find() {
         let text = "name: a\nduration: 3s\nworkload: { rate: 100/s }\nchecks: { recovers_within: false }\n\
                     faults: [partition: { shape: isolate, target: leader, at: 1s, for: 1s }]";
-        let scenario = ScenarioSpec::parse("a.yaml", text).unwrap();
+        let scenario = Scenario::parse("a.yaml", text).unwrap();
         // Clients see the first, and only the simulator sees the second here. The third keeps a cluster from starting.
         let mut cards = cards();
         cards.retain(|card| ["M45", "M32", "M43"].contains(&card.id.as_str()));
@@ -334,11 +334,9 @@ mod tests {
         for (card, runs) in cards.iter().zip(&score.bugs) {
             Bug::plant_here(&[card.bug().unwrap()]);
             for level in EvidenceLevel::LEVELS {
-                let demands = Demands::default().with_evidence(level);
+                let scenario = scenario.clone().judged_by(level);
                 let fails = |seed: &u64| {
-                    let outcome = simulate_demanding((&scenario, &demands), *seed, false)
-                        .verdict
-                        .outcome;
+                    let outcome = simulate(&scenario, *seed, false).verdict.outcome;
                     matches!(outcome, Outcome::Violation | Outcome::Liveness)
                 };
                 let first = runs.found.get(level.as_str()).map(|found| found.seed);

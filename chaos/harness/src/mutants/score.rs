@@ -4,8 +4,8 @@ use record::{Aim, CheckName, MutantRuns, MutantTrials, Nanos};
 use server::mutants::{Mutant, plant_here};
 
 use super::card::{Card, Class};
-use crate::scenario::{Demands, Scenario, ScenarioSpec};
-use crate::sim::simulate_demanding;
+use crate::scenario::Scenario;
+use crate::sim::simulate;
 use crate::symptom::Symptom;
 
 /// Scenarios designed for other bugs get fewer runs, by this factor.
@@ -31,7 +31,7 @@ struct Trials {
 
 /// All stores under test, and the results so far.
 pub struct Bench {
-    scenarios: Vec<ScenarioSpec>,
+    scenarios: Vec<Scenario>,
     subjects: Vec<Subject>,
 }
 
@@ -57,12 +57,6 @@ impl Bench {
     /// Plans the runs. Each bug is tried with the scenario on its card and with the one called `generic`, which is not designed for any
     /// bug. The correct store and correct changes are tried with all of these. With `everywhere`, all stores get all scenarios.
     pub fn new(scenarios: Vec<Scenario>, generic: &str, cards: &[Card], everywhere: bool) -> Bench {
-        let scenarios = scenarios.into_iter().map(ScenarioSpec::from).collect();
-        Bench::of(scenarios, generic, cards, everywhere)
-    }
-
-    /// Like [`Bench::new`], for any scenarios.
-    pub(crate) fn of(scenarios: Vec<ScenarioSpec>, generic: &str, cards: &[Card], everywhere: bool) -> Bench {
         let aims = |card: Option<&Card>, name: &str| -> &[Aim] {
             let names_it = |card: &Card| card.scenario.as_deref() == Some(name);
             let is_bug = card.is_some_and(|card| card.class != Class::Equivalent);
@@ -131,11 +125,7 @@ impl Bench {
         let trials = &subject.trials[task.trials];
         let scenario = &self.scenarios[trials.scenario];
         plant_here(subject.mutant.as_slice());
-        let run = simulate_demanding(
-            (scenario, &Demands::default()),
-            task.seed,
-            trials.result.aim == Aim::Outside,
-        );
+        let run = simulate(scenario, task.seed, trials.result.aim == Aim::Outside);
         plant_here(&[]);
         let symptom = Symptom::of(&run.verdict);
         let is_caught = symptom.is_violation();

@@ -41,8 +41,7 @@ impl Finished {
         let (Judgement { verdict, anomalies }, record) = match ended {
             Ok(mut record) => {
                 (run.on_event)(RunEvent::Judging);
-                let (judgement, timeline) =
-                    verdict::judge((run.scenario, run.demands), folder, &mut manifest, &mut record)?;
+                let (judgement, timeline) = verdict::judge(run.scenario, folder, &mut manifest, &mut record)?;
                 results.timeline = Some(timeline);
                 (judgement, Some(record))
             }

@@ -5,7 +5,7 @@ use std::fmt;
 use record::format::{self, plural};
 
 use crate::fault::{PlannedFault, Process};
-use crate::scenario::{Mix, Pace, ScenarioSpec};
+use crate::scenario::{Mix, Pace, Scenario};
 
 /// What a store keeps of a write besides its value: the key, revisions, and the headers of its pages.
 const WRITE_OVERHEAD_BYTES: u64 = 100;
@@ -20,7 +20,7 @@ pub(crate) struct WriteVolume {
 
 impl WriteVolume {
     /// Every compare-and-swap counts, although some will fail, and so does every write of a pool, although its node may refuse it.
-    pub(crate) fn of(scenario: &ScenarioSpec) -> WriteVolume {
+    pub(crate) fn of(scenario: &Scenario) -> WriteVolume {
         let (workload, nodes) = (&scenario.workload, scenario.cluster.nodes.value);
         let groups = workload.groups.iter();
         let groups = groups.map(|group| (group.mix.value, group.rate.0 * f64::from(group.pools(nodes))));
@@ -69,17 +69,17 @@ impl fmt::Display for WriteVolume {
 
 /// Whether the command that starts a node has to be tried on each host before the faults. If it fails during a run, the nodes that are down
 /// then stay down, and with these faults, that could cost the majority. The faults have to be drawn.
-pub(crate) fn needs_trial_restarts(scenario: &ScenarioSpec) -> bool {
+pub(crate) fn needs_trial_restarts(scenario: &Scenario) -> bool {
     // The steps of an episode may overlap in any way.
     if scenario
         .steps()
-        .any(|step| step.action.kind().node_effects().process == Process::Ends)
+        .any(|step| step.kind.node_effects().process == Process::Ends)
     {
         return true;
     }
     let nodes = scenario.cluster.nodes.value as usize;
     let mut plan = scenario.expand();
-    plan.retain(|fault| fault.action.node_effects().process == Process::Ends);
+    plan.retain(|fault| fault.kind.node_effects().process == Process::Ends);
     // One that waits for a condition may begin at any time from then on.
     let may_last_at =
         |fault: &PlannedFault, time| fault.at <= time && (fault.when.is_some() || time < fault.end());
@@ -99,9 +99,9 @@ pub(crate) fn needs_trial_restarts(scenario: &ScenarioSpec) -> bool {
 mod tests {
     use super::*;
 
-    fn scenario(rest: &str) -> ScenarioSpec {
+    fn scenario(rest: &str) -> Scenario {
         let text = format!("name: example\nduration: 30s\n{rest}\n");
-        ScenarioSpec::parse("example.yaml", &text).unwrap_or_else(|error| panic!("{error}"))
+        Scenario::parse("example.yaml", &text).unwrap_or_else(|error| panic!("{error}"))
     }
 
     #[test]

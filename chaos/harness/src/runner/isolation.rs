@@ -33,7 +33,7 @@ pub(super) fn needs_majority(guarantees: &Guarantees, nodes: usize) -> bool {
 /// the events are in the order of time.
 pub(super) fn check(windows: &mut [FaultWindow], plan: &[PlannedFault], nodes: &[String], events: &[Event]) {
     for (window, fault) in windows.iter_mut().zip(plan) {
-        let route = fault.action.on_links().map(|links| links.route);
+        let route = fault.kind.on_links().map(|links| links.route);
         let (Some(Route::Cut(Shape::Isolate | Shape::Split)), Some(from), Some(until)) =
             (route, window.injected, window.healing)
         else {
@@ -80,7 +80,7 @@ mod tests {
     use reports::record::{Recovery, Value};
 
     use super::*;
-    use crate::scenario::ScenarioSpec;
+    use crate::scenario::Scenario;
 
     /// The doubt about a partition from 10 to 20, if a node acknowledges a write that lasts for this period.
     fn doubt(
@@ -92,7 +92,7 @@ mod tests {
         let text = format!(
             "name: cut\nduration: 20s\nfaults: [{{ partition: {{ {partition}, at: 5s, for: 1s }} }}]\n"
         );
-        let scenario = ScenarioSpec::parse("cut.yaml", &text).unwrap_or_else(|error| panic!("{error}"));
+        let scenario = Scenario::parse("cut.yaml", &text).unwrap_or_else(|error| panic!("{error}"));
         let mut windows = [FaultWindow {
             kind: "partition".to_owned(),
             label: "partition".to_owned(),

@@ -11,7 +11,7 @@ use hosts::proc::ProcessStat;
 use reports::record::{MANIFEST_FILE, RecordError, RunFolder};
 use serde::{Deserialize, Serialize};
 
-use crate::cluster::{ClusterSpec, DiskError, ProcessGroups, disks, link_names};
+use crate::cluster::{ClusterConfig, DiskError, ProcessGroups, disks, link_names};
 use crate::proxy::{FaultProxy, ProxyError};
 
 /// In the run folder, until the run ends.
@@ -75,7 +75,7 @@ impl Leftovers {
     pub(super) fn write(
         folder: &RunFolder,
         toxiproxy: Option<&String>,
-        cluster: &ClusterSpec,
+        cluster: &ClusterConfig,
     ) -> Result<(), RecordError> {
         let pid = std::process::id() as i32;
         let leftovers = Leftovers {

@@ -16,7 +16,7 @@ use super::keys::Keys;
 use super::leftovers::Leftovers;
 use super::quota::QuotaGuard;
 use super::{NODES, Run, RunEvent, adapter, hosts, store_record};
-use crate::cluster::{Cluster, ClusterSpec, Hosts};
+use crate::cluster::{Cluster, ClusterConfig, Hosts};
 use crate::doctor::PortWatch;
 use crate::proxy::FaultProxy;
 use crate::scenario::Reads;
@@ -196,9 +196,9 @@ async fn serve_api(proxy: &FaultProxy, address: Option<SocketAddr>) -> Result<Op
 }
 
 /// The cluster that the scenario needs.
-fn cluster_spec(run: &Run<'_>, hosts: Option<Arc<Hosts>>) -> ClusterSpec {
+fn cluster_spec(run: &Run<'_>, hosts: Option<Arc<Hosts>>) -> ClusterConfig {
     let (scenario, options) = (run.scenario, run.options);
-    ClusterSpec {
+    ClusterConfig {
         nodes: scenario.cluster.nodes.value as usize,
         folder: run.folder.path().join(NODES),
         store: scenario.cluster.target.value.clone(),

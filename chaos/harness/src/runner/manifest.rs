@@ -6,10 +6,10 @@ use reports::record::{Machine, Manifest, RunFolder, RunKind, SCHEMA_VERSION};
 use reports::record::{git_commit, own_sha256, rfc3339, unix_time_ms};
 
 use super::RunOptions;
-use crate::scenario::ScenarioSpec;
+use crate::scenario::Scenario;
 
 /// The manifest at the start of a run.
-pub(super) fn begin(scenario: &ScenarioSpec, options: &RunOptions, folder: &RunFolder) -> Manifest {
+pub(super) fn begin(scenario: &Scenario, options: &RunOptions, folder: &RunFolder) -> Manifest {
     Manifest {
         schema: SCHEMA_VERSION,
         kind: RunKind::Chaos,

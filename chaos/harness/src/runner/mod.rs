@@ -42,7 +42,7 @@ use reports::record::{Manifest, Outcome, RecordError, RunFolder, Verdict};
 use tokio::sync::watch;
 
 use self::failure::Failure;
-use crate::scenario::{Demands, Refusal, RunOption, Scenario, ScenarioSpec, admit_here, admit_options};
+use crate::scenario::{Refusal, RunOption, Scenario, admit_here, admit_options};
 use crate::verdict::RunRecord;
 
 pub(crate) use self::cleanup::remove_data;
@@ -75,7 +75,7 @@ pub struct RunOptions {
     /// The command that repeats the run.
     pub command: Vec<String>,
     /// Executable and first arguments of a node of the reference store; see
-    /// [`ClusterSpec`](crate::cluster::ClusterSpec).
+    /// [`ClusterConfig`](crate::cluster::ClusterConfig).
     pub node_command: Vec<String>,
     /// Extra arguments for every node.
     pub node_arguments: Vec<String>,
@@ -89,15 +89,6 @@ pub struct RunOptions {
     pub keep_going: bool,
 }
 
-/// The result of a run.
-#[derive(Debug)]
-pub struct RunResult {
-    /// Directory with the record of the run.
-    pub folder: PathBuf,
-    /// Outcome, reason and checks.
-    pub verdict: Verdict,
-}
-
 /// Why a run could not start. A run that started and then failed has a verdict instead.
 #[derive(Debug, thiserror::Error)]
 pub enum RunError {
@@ -107,20 +98,26 @@ pub enum RunError {
 }
 
 /// How a run has ended.
-pub(crate) struct Executed {
+pub struct Executed {
     pub(crate) result: Result<Finished, RunError>,
     /// Why it was aborted, and which members of an external cluster it has left down, one per line. No further run may follow it then.
     /// It is there even if the results could not be written.
     pub(crate) abort_notice: Option<String>,
 }
 
+impl Executed {
+    /// The verdict of the run, or why it could not start.
+    pub fn verdict(self) -> Result<Verdict, RunError> {
+        Ok(self.result?.verdict().clone())
+    }
+}
+
 /// A run that has started.
 pub(crate) struct Run<'a> {
     /// With all random choices drawn.
-    scenario: &'a ScenarioSpec,
+    scenario: &'a Scenario,
     /// The same with the failover time, once that has been measured.
-    timed: OnceLock<ScenarioSpec>,
-    demands: &'a Demands,
+    timed: OnceLock<Scenario>,
     options: &'a RunOptions,
     /// Where real nodes run, if not on this machine.
     place: Option<&'a Inventory>,
@@ -169,65 +166,6 @@ impl Run<'_> {
     }
 }
 
-/// Runs `scenario`. When `interrupt` turns true, the load stops, all faults are healed, and the data collected so far
-/// is checked.
-pub async fn run(
-    scenario: &Scenario,
-    options: &RunOptions,
-    interrupt: watch::Receiver<bool>,
-    on_event: &(dyn Fn(RunEvent) + Send + Sync),
-) -> Result<RunResult, RunError> {
-    run_in(None, scenario, options, interrupt, on_event).await
-}
-
-/// Like [`run()`], but real nodes run in `place` if one is given. The options `toxiproxy` and `proxy_api` then
-/// have no effect.
-pub async fn run_in(
-    place: Option<&Inventory>,
-    scenario: &Scenario,
-    options: &RunOptions,
-    interrupt: watch::Receiver<bool>,
-    on_event: &(dyn Fn(RunEvent) + Send + Sync),
-) -> Result<RunResult, RunError> {
-    run_demanding(
-        place,
-        (scenario, &Demands::default()),
-        options,
-        interrupt,
-        on_event,
-    )
-    .await
-}
-
-/// Like [`run_in`], but the run also fails if it does not meet the demands, such as the checks that the file of the scenario
-/// [names](Demands::named_in).
-pub async fn run_demanding(
-    place: Option<&Inventory>,
-    (scenario, demands): (&Scenario, &Demands),
-    options: &RunOptions,
-    interrupt: watch::Receiver<bool>,
-    on_event: &(dyn Fn(RunEvent) + Send + Sync),
-) -> Result<RunResult, RunError> {
-    run_spec(place, (&scenario.spec(), demands), options, interrupt, on_event).await
-}
-
-/// Like [`run_demanding`], for any scenario.
-pub async fn run_spec(
-    place: Option<&Inventory>,
-    scenario: (&ScenarioSpec, &Demands),
-    options: &RunOptions,
-    interrupt: watch::Receiver<bool>,
-    on_event: &(dyn Fn(RunEvent) + Send + Sync),
-) -> Result<RunResult, RunError> {
-    let finished = execute(place, scenario, options, interrupt, on_event)
-        .await
-        .result?;
-    Ok(RunResult {
-        folder: options.folder.clone(),
-        verdict: finished.verdict().clone(),
-    })
-}
-
 /// The options without those that have no effect in a place: the proxies run beside the nodes there.
 fn effective_options(place: Option<&Inventory>, options: &RunOptions) -> RunOptions {
     match place {
@@ -248,7 +186,7 @@ impl RunOptions {
 }
 
 /// The first reason not to start a run. The command line has asked before, but not everybody comes from there.
-fn refusal(place: Option<&Inventory>, scenario: &ScenarioSpec, options: &RunOptions) -> Option<Refusal> {
+fn refusal(place: Option<&Inventory>, scenario: &Scenario, options: &RunOptions) -> Option<Refusal> {
     let given = [
         place.map(|_| RunOption::On),
         options.node_arguments.first().map(|_| RunOption::NodeArguments),
@@ -263,20 +201,21 @@ fn refusal(place: Option<&Inventory>, scenario: &ScenarioSpec, options: &RunOpti
 /// The scenario with all random choices of a seed, among what is possible in this place. `executable` starts the nodes.
 pub(crate) fn as_drawn(
     place: Option<&Inventory>,
-    (scenario, demands): (&ScenarioSpec, &Demands),
+    scenario: &Scenario,
     executable: &std::path::Path,
     seed: u64,
-) -> ScenarioSpec {
+) -> Scenario {
     scenario
         .clone()
         .within_network(place, executable)
-        .for_run(demands, place, seed)
+        .for_run(place, seed)
 }
 
-/// Like [`run_spec`], with all results.
-pub(crate) async fn execute(
+/// Runs `scenario`, with real nodes in `place` if one is given. When `interrupt` turns true, the load stops, all faults are healed, and
+/// the data collected so far is checked.
+pub async fn run(
     place: Option<&Inventory>,
-    (scenario, demands): (&ScenarioSpec, &Demands),
+    scenario: &Scenario,
     options: &RunOptions,
     interrupt: watch::Receiver<bool>,
     on_event: &(dyn Fn(RunEvent) + Send + Sync),
@@ -284,10 +223,10 @@ pub(crate) async fn execute(
     let options = &effective_options(place, options);
     let refusal = refusal(place, scenario, options);
     // The record contains all random choices, so that the run can be repeated as it is.
-    let scenario = &as_drawn(place, (scenario, demands), options.executable(), options.seed)
+    let scenario = &as_drawn(place, scenario, options.executable(), options.seed)
         .with_clients_of(options.engine)
         .timed_for(options.engine);
-    let (folder, mut manifest) = match begin_record(place, (scenario, demands), options) {
+    let (folder, mut manifest) = match begin_record(place, scenario, options) {
         Ok(begun) => begun,
         Err(error) => {
             return Executed {
@@ -300,7 +239,6 @@ pub(crate) async fn execute(
     let run = Run {
         scenario,
         timed: OnceLock::new(),
-        demands,
         options,
         place,
         folder: &folder,
@@ -320,15 +258,15 @@ pub(crate) async fn execute(
 /// Creates the run folder, with all that is known before the run.
 fn begin_record(
     place: Option<&Inventory>,
-    (scenario, demands): (&ScenarioSpec, &Demands),
+    scenario: &Scenario,
     options: &RunOptions,
 ) -> Result<(RunFolder, Manifest), RecordError> {
     let folder = RunFolder::create(&options.folder)?;
     let mut manifest = manifest::begin(scenario, options, &folder);
-    demands.record(&mut manifest);
+    scenario.demands.record(&mut manifest);
     store_record::begin(scenario, &mut manifest);
     folder.write_manifest(&manifest)?;
-    store_scenario(&folder, (scenario, demands), options)?;
+    store_scenario(&folder, scenario, options)?;
     if let Some(place) = place {
         folder.write_file(PLACE_FILE, place.text().as_bytes())?;
     }
@@ -336,12 +274,8 @@ fn begin_record(
 }
 
 /// Writes the scenario into the run folder, and seals it.
-fn store_scenario(
-    folder: &RunFolder,
-    (scenario, demands): (&ScenarioSpec, &Demands),
-    options: &RunOptions,
-) -> Result<(), RecordError> {
-    scenario.write_to(folder, demands)?;
+fn store_scenario(folder: &RunFolder, scenario: &Scenario, options: &RunOptions) -> Result<(), RecordError> {
+    scenario.write_to(folder)?;
     origin::seal(
         folder,
         &hazards(scenario, &options.node_arguments, options.toxiproxy.as_deref()),
@@ -374,20 +308,13 @@ mod tests {
     use super::*;
 
     async fn simulated(folder: PathBuf, rest: &str) -> Finished {
-        let scenario = ScenarioSpec::parse("a.yaml", &format!("name: a\nduration: 3s\n{rest}\n")).unwrap();
+        let scenario = Scenario::parse("a.yaml", &format!("name: a\nduration: 3s\n{rest}\n")).unwrap();
         let options = RunOptions {
             engine: Engine::Sim,
             ..RunOptions::in_folder(folder)
         };
         let (_sender, interrupt) = watch::channel(false);
-        let executed = execute(
-            None,
-            (&scenario, &Demands::default()),
-            &options,
-            interrupt,
-            &|_| {},
-        )
-        .await;
+        let executed = run(None, &scenario, &options, interrupt, &|_| {}).await;
         executed.result.unwrap()
     }
 
@@ -435,9 +362,8 @@ mod tests {
     fn the_abort_notice_survives_results_that_cannot_be_written() {
         let root = tempfile::tempdir().unwrap();
         let options = RunOptions::in_folder(root.path().join("run"));
-        let scenario = ScenarioSpec::parse("a.yaml", "name: a\nduration: 5s\n").unwrap();
-        let demands = Demands::default();
-        let (folder, manifest) = begin_record(None, (&scenario, &demands), &options).unwrap();
+        let scenario = Scenario::parse("a.yaml", "name: a\nduration: 5s\n").unwrap();
+        let (folder, manifest) = begin_record(None, &scenario, &options).unwrap();
         // Not even root can write below a file.
         std::fs::remove_dir_all(folder.path()).unwrap();
         std::fs::write(folder.path(), "").unwrap();
@@ -445,7 +371,6 @@ mod tests {
         let run = Run {
             scenario: &scenario,
             timed: OnceLock::new(),
-            demands: &demands,
             options: &options,
             place: None,
             folder: &folder,

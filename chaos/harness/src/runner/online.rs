@@ -14,9 +14,9 @@ use loadgen::{EventWatch, RunClock};
 use reports::record::{Event, Halt, Nanos};
 use tokio::sync::watch;
 
-use crate::checker::{IndexOrder, Invariants};
 use crate::monitor::OnSample;
 use crate::testbed::{Freeze, wait_for_interrupt};
+use checker::{IndexOrder, Invariants};
 
 /// The checker of one run. Clones share their state.
 #[derive(Clone)]
@@ -143,7 +143,7 @@ mod tests {
     use reports::record::{EventKind, Function, NodeSample, Role, Value};
 
     use super::*;
-    use crate::checker;
+    use checker;
 
     fn leader(node: &str, time: Nanos) -> NodeSample {
         NodeSample {

@@ -14,7 +14,7 @@ use storefile::model::Text;
 use storefile::{StoreFile, template};
 
 use super::SCENARIO_FILE;
-use crate::scenario::ScenarioSpec;
+use crate::scenario::Scenario;
 
 const SEAL_FILE: &str = "seal";
 /// Settings with such a word in their name take a program, which may be a single word too.
@@ -24,7 +24,7 @@ const PROGRAM_WORDS: [&str; 10] = [
 
 /// What a run obeys that can start a program, name a file or reach another machine, one phrase for each.
 pub(crate) fn hazards(
-    scenario: &ScenarioSpec,
+    scenario: &Scenario,
     node_arguments: &[String],
     toxiproxy: Option<&str>,
 ) -> Vec<String> {

@@ -11,7 +11,7 @@ use crate::verdict::RunRecord;
 /// Simulates a run on a thread of its own, because the simulation never yields and signals have to be handled.
 pub(super) async fn run(run: &Run<'_>, manifest: &mut Manifest) -> Result<RunRecord, Failure> {
     manifest.nodes = sim::nodes(run.scenario);
-    let stops = sim::Stops::of(run.demands, run.options.keep_going);
+    let stops = sim::Stops::of(&run.scenario.demands, run.options.keep_going);
     let settings = (run.options.seed, stops);
     let (scenario, folder, interrupt) = (run.scenario.clone(), run.folder.clone(), run.interrupt.clone());
     let simulated = spawn_blocking(move || sim::simulate_and_record(&scenario, settings, &folder, interrupt));
@@ -43,8 +43,8 @@ mod tests {
         let scenario = Scenario::parse("long.yaml", text).unwrap_or_else(|error| panic!("{error}"));
         let (sender, interrupt) = watch::channel(false);
         let on_event = |_: RunEvent| {};
-        let run = run(&scenario, &options, interrupt, &on_event);
+        let run = run(None, &scenario, &options, interrupt, &on_event);
         let (result, _) = tokio::join!(run, async { sender.send_replace(true) });
-        assert_eq!(result.unwrap().verdict.outcome, Outcome::Interrupted);
+        assert_eq!(result.verdict().unwrap().outcome, Outcome::Interrupted);
     }
 }

@@ -10,12 +10,12 @@ use tokio::task::spawn_blocking;
 use super::failure::Failure;
 use super::{Run, RunEvent};
 use crate::cluster::Hosts;
-use crate::scenario::ScenarioSpec;
+use crate::scenario::Scenario;
 use crate::store::{Capability, companions};
 use crate::testbed::wait_for_interrupt;
 
 /// Records the name of the store, what it lacks, and a hash of each file beside its store file that it names.
-pub(super) fn begin(scenario: &ScenarioSpec, manifest: &mut Manifest) {
+pub(super) fn begin(scenario: &Scenario, manifest: &mut Manifest) {
     let store = &scenario.cluster.target;
     let Some(file) = store.file() else { return };
     let named = companions(file, &scenario.cluster.settings(), &[]);
@@ -79,7 +79,7 @@ pub(crate) struct Changes {
 
 impl Changes {
     /// `scenario` is the one in the run folder.
-    pub(crate) fn since(manifest: &Manifest, scenario: &ScenarioSpec) -> Changes {
+    pub(crate) fn since(manifest: &Manifest, scenario: &Scenario) -> Changes {
         let mut changes = Changes::default();
         let hashes = manifest.configuration["cluster"]["store"]["files"].as_object();
         let Some((file, hashes)) = scenario.cluster.target.file().zip(hashes) else {

@@ -9,7 +9,7 @@ use reports::record::{Manifest, RunFolder};
 use serde_json::json;
 
 use super::parse::Written;
-use super::{ChecksSpec, LostWrites, ScenarioSpec};
+use super::{Checks, LostWrites, Scenario};
 
 /// The checks that a manual may excuse, each with its line in a scenario that demands it.
 const CHECKS: [(CheckName, &str); 3] = [
@@ -23,8 +23,7 @@ const ALL: &str = "all";
 /// The checks that fail a run even if the manual of the store allows what they find. By default there are none.
 /// Beside them, what a run may judge by: by default, everything.
 ///
-/// A check that a scenario file names is a demand. A [`ScenarioSpec`] does not tell that from a default, so demands are
-/// passed beside it.
+/// A check that a scenario file names is a demand.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Demands {
     checks: BTreeSet<CheckName>,
@@ -105,18 +104,8 @@ impl Demands {
         manifest.configuration["checks"]["evidence"] = json!(self.evidence.as_str());
     }
 
-    /// A scenario in which all demanded checks are on.
-    pub(crate) fn applied_to(&self, mut scenario: ScenarioSpec) -> ScenarioSpec {
-        if self.is_strict {
-            let checks = &mut scenario.checks;
-            (checks.linearizable, checks.one_leader_per_term) = (true, true);
-            checks.lost_writes = LostWrites::None;
-        }
-        scenario
-    }
-
     /// The checks that are on without being demanded. A file must not name them.
-    pub(super) fn implied_in(&self, checks: &ChecksSpec) -> Vec<CheckName> {
+    pub(super) fn implied_in(&self, checks: &Checks) -> Vec<CheckName> {
         let all = [
             (CheckName::Linearizable, checks.linearizable),
             (CheckName::LostWrites, checks.lost_writes == LostWrites::None),
@@ -130,6 +119,30 @@ impl Demands {
 
     fn names(&self, check: CheckName) -> bool {
         self.checks.contains(&check)
+    }
+}
+
+impl Scenario {
+    /// The scenario with these demands in the place of its own.
+    #[must_use]
+    pub fn demanding(self, demands: Demands) -> Scenario {
+        Scenario { demands, ..self }
+    }
+
+    /// The scenario for a run that may judge only by this evidence.
+    pub(crate) fn judged_by(mut self, evidence: EvidenceLevel) -> Scenario {
+        self.demands.evidence = evidence;
+        self
+    }
+
+    /// The scenario with all demanded checks turned on.
+    pub(crate) fn with_demanded_checks(mut self) -> Scenario {
+        if self.demands.is_strict {
+            let checks = &mut self.checks;
+            (checks.linearizable, checks.one_leader_per_term) = (true, true);
+            checks.lost_writes = LostWrites::None;
+        }
+        self
     }
 }
 
@@ -166,13 +179,13 @@ mod tests {
         ] {
             let text = format!("name: a\nduration: 5s\n{checks}\n");
             let (scenario, demands) = (
-                ScenarioSpec::parse("a.yaml", &text).unwrap(),
+                Scenario::parse("a.yaml", &text).unwrap(),
                 Demands::named_in(&text),
             );
             assert_eq!(Vec::from_iter(demands.checks.clone()), expected, "{checks}");
-            let written = scenario.to_yaml_with(&demands);
+            let written = scenario.to_yaml();
             assert_eq!(Demands::named_in(&written), demands, "{written}");
-            assert_eq!(ScenarioSpec::parse("a.yaml", &written).unwrap(), scenario);
+            assert_eq!(Scenario::parse("a.yaml", &written).unwrap(), scenario);
         }
     }
 
@@ -180,7 +193,7 @@ mod tests {
     #[test]
     fn a_written_scenario_lacks_only_the_lines_of_checks_that_are_not_demanded() {
         for included in INCLUDED {
-            let scenario = ScenarioSpec::parse(included.name, included.text).unwrap();
+            let scenario = Scenario::parse(included.name, included.text).unwrap();
             let mut bytes = Vec::new();
             let mut writer = serde_yaml::Serializer::new(&mut bytes);
             serde_yaml::with::singleton_map_recursive::serialize(&scenario, &mut writer).unwrap();

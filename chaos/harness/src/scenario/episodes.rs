@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::{Fault, ScenarioSpec, Spanned};
+use super::{Scenario, Spanned};
 use crate::fault::episode::{EpisodePlan, Step};
 use crate::fault::{NodeEffects, Obligations, Tolerance};
 use crate::store::Store;
@@ -12,7 +12,7 @@ const NOMINAL_FAILOVER_TIME: Duration = Duration::from_secs(1);
 /// Far more than the last episode and the wait after it can take.
 const OVERTIME_MAX: Duration = Duration::from_secs(3600);
 
-impl ScenarioSpec {
+impl Scenario {
     /// Its episodes for a run with this seed, if it has any. The failover time has to be known if they refer to it.
     pub(crate) fn episode_plan(&self, seed: u64) -> Option<EpisodePlan> {
         let failover_time = self.failover_time_or_nominal();
@@ -27,7 +27,7 @@ impl ScenarioSpec {
 
     /// Whether it has episodes, or is going to draw some.
     pub(super) fn has_episodes(&self) -> bool {
-        !self.episodes.is_empty() || matches!(self.faults, super::FaultsSpec::Episodes(_))
+        !self.episodes.is_empty() || matches!(self.faults, super::Faults::Episodes(_))
     }
 
     /// Whether its run takes the deadlines that are not written from the times of its store. With episodes on a built-in store, they follow
@@ -81,8 +81,8 @@ impl ScenarioSpec {
 
     /// Whether any fault, listed or in a step, has such effects. Random faults have to be drawn.
     pub(crate) fn has_fault(&self, is_meant: impl Fn(NodeEffects) -> bool) -> bool {
-        let listed = self.faults.iter().map(|fault| Fault::node_effects(fault));
-        let in_steps = self.steps().map(|step| step.action.kind().node_effects());
+        let listed = self.faults.iter().map(|fault| fault.kind.node_effects());
+        let in_steps = self.steps().map(|step| step.kind.node_effects());
         listed.chain(in_steps).any(is_meant)
     }
 

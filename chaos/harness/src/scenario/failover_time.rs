@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::{ScenarioSpec, Span};
+use super::{Scenario, Span};
 use crate::fault::FAILOVERS_PER_DEADLINE;
 use crate::store::Store;
 use crate::syntax::Within;
@@ -13,10 +13,10 @@ const DEADLINE_MIN: Duration = Duration::from_secs(5);
 /// The same for other built-in stores, which have timeouts of several seconds besides those of elections.
 const OTHER_STORE_DEADLINE_MIN: Duration = Duration::from_secs(20);
 
-impl ScenarioSpec {
+impl Scenario {
     /// The scenario for a store with this failover time.
-    pub(crate) fn with_failover_time(&self, failover_time: Duration) -> ScenarioSpec {
-        let timed = ScenarioSpec {
+    pub(crate) fn with_failover_time(&self, failover_time: Duration) -> Scenario {
+        let timed = Scenario {
             failover_time: Some(Span(failover_time).into()),
             ..self.clone()
         };
@@ -25,7 +25,7 @@ impl ScenarioSpec {
 
     /// The scenario with the failover time that it lacks, if that is known without a measurement. In the simulator, it follows from the
     /// election timeout: a follower waits for up to twice as long, and the first one to stand needs a few round trips.
-    pub(crate) fn timed_for(self, engine: Engine) -> ScenarioSpec {
+    pub(crate) fn timed_for(self, engine: Engine) -> Scenario {
         if engine != Engine::Sim || !self.lacks_failover_time() {
             return self.with_deadlines();
         }
@@ -37,7 +37,7 @@ impl ScenarioSpec {
 
     /// Sets the deadlines that a scenario with episodes leaves to the run. Those of a store file also depend on its other times, and are
     /// set later.
-    fn with_deadlines(mut self) -> ScenarioSpec {
+    fn with_deadlines(mut self) -> Scenario {
         if self.episodes.is_empty() || self.lacks_failover_time() || self.cluster.target.file().is_some() {
             return self;
         }
@@ -65,14 +65,14 @@ impl ScenarioSpec {
 mod tests {
     use super::*;
 
-    fn scenario(rest: &str) -> ScenarioSpec {
+    fn scenario(rest: &str) -> Scenario {
         let episodes = "episodes: [{ name: one, steps: [{ kill: { target: n1, for: 1T } }] }]";
         let text = format!("name: a\nduration: 20s\n{episodes}\n{rest}\n");
-        ScenarioSpec::parse("a.yaml", &text).unwrap_or_else(|error| panic!("{error}"))
+        Scenario::parse("a.yaml", &text).unwrap_or_else(|error| panic!("{error}"))
     }
 
     /// `T` and both deadlines, in milliseconds.
-    fn times(scenario: &ScenarioSpec) -> [Option<u128>; 3] {
+    fn times(scenario: &Scenario) -> [Option<u128>; 3] {
         let checks = &scenario.checks;
         let failover_time = scenario.failover_time.map(|time| time.0);
         [

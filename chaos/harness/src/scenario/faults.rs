@@ -9,15 +9,14 @@ use serde::de::{self, MapAccess, SeqAccess, Unexpected, Visitor};
 use serde::ser::SerializeMap;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-use super::{Fault, Generator, RandomKind, Spanned};
+use super::{Generator, ListedFault, RandomKind, Spanned};
 
 /// The faults of a scenario. Derefs to the list, which is empty for random faults until they are drawn.
 #[derive(Debug, Clone, PartialEq)]
-#[non_exhaustive]
-pub enum FaultsSpec {
+pub enum Faults {
     /// A list, in any order.
-    Listed(Vec<Spanned<Fault>>),
-    /// Drawn from the seed: see [`ScenarioSpec::drawn`](super::ScenarioSpec::drawn).
+    Listed(Vec<Spanned<ListedFault>>),
+    /// Drawn from the seed: see [`Scenario::drawn`](super::Scenario::drawn).
     Random,
     /// Drawn from the seed, from these kinds only.
     RandomOf(Vec<Spanned<RandomKind>>),
@@ -28,65 +27,65 @@ pub enum FaultsSpec {
 const RANDOM: &str = "random";
 const EPISODES: &str = "episodes";
 
-impl Default for FaultsSpec {
+impl Default for Faults {
     fn default() -> Self {
-        FaultsSpec::Listed(Vec::new())
+        Faults::Listed(Vec::new())
     }
 }
 
-impl Deref for FaultsSpec {
-    type Target = [Spanned<Fault>];
+impl Deref for Faults {
+    type Target = [Spanned<ListedFault>];
 
-    fn deref(&self) -> &[Spanned<Fault>] {
+    fn deref(&self) -> &[Spanned<ListedFault>] {
         match self {
-            FaultsSpec::Listed(faults) => faults,
-            FaultsSpec::Random | FaultsSpec::RandomOf(_) | FaultsSpec::Episodes(_) => &[],
+            Faults::Listed(faults) => faults,
+            Faults::Random | Faults::RandomOf(_) | Faults::Episodes(_) => &[],
         }
     }
 }
 
-impl Serialize for FaultsSpec {
+impl Serialize for Faults {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         match self {
-            FaultsSpec::Listed(faults) => faults.serialize(serializer),
-            FaultsSpec::Random => serializer.serialize_str(RANDOM),
-            FaultsSpec::RandomOf(kinds) => {
+            Faults::Listed(faults) => faults.serialize(serializer),
+            Faults::Random => serializer.serialize_str(RANDOM),
+            Faults::RandomOf(kinds) => {
                 let mut map = serializer.serialize_map(Some(1))?;
                 map.serialize_entry(RANDOM, kinds)?;
                 map.end()
             }
-            FaultsSpec::Episodes(generator) => serializer.collect_map([(EPISODES, generator.version())]),
+            Faults::Episodes(generator) => serializer.collect_map([(EPISODES, generator.version())]),
         }
     }
 }
 
-impl<'de> Deserialize<'de> for FaultsSpec {
+impl<'de> Deserialize<'de> for Faults {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         struct FaultsVisitor;
 
         impl<'de> Visitor<'de> for FaultsVisitor {
-            type Value = FaultsSpec;
+            type Value = Faults;
 
             fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
                 f.write_str("a list of faults, `random`, `random: [kill, …]`, or `episodes: 1`")
             }
 
-            fn visit_str<E: de::Error>(self, text: &str) -> Result<FaultsSpec, E> {
+            fn visit_str<E: de::Error>(self, text: &str) -> Result<Faults, E> {
                 match text {
-                    RANDOM => Ok(FaultsSpec::Random),
+                    RANDOM => Ok(Faults::Random),
                     _ => Err(E::invalid_value(Unexpected::Str(text), &self)),
                 }
             }
 
-            fn visit_seq<A: SeqAccess<'de>>(self, mut list: A) -> Result<FaultsSpec, A::Error> {
+            fn visit_seq<A: SeqAccess<'de>>(self, mut list: A) -> Result<Faults, A::Error> {
                 let mut faults = Vec::new();
                 while let Some(fault) = list.next_element()? {
                     faults.push(fault);
                 }
-                Ok(FaultsSpec::Listed(faults))
+                Ok(Faults::Listed(faults))
             }
 
-            fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<FaultsSpec, A::Error> {
+            fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<Faults, A::Error> {
                 let (mut kinds, mut version) = (None, None);
                 while let Some(key) = map.next_key::<String>()? {
                     match key.as_str() {
@@ -99,8 +98,8 @@ impl<'de> Deserialize<'de> for FaultsSpec {
                     (Some(_), Some(_)) => {
                         Err(de::Error::custom("`random` and `episodes` exclude each other"))
                     }
-                    (None, Some(version)) => Ok(FaultsSpec::Episodes(Generator::new(version))),
-                    (Some(kinds), None) if !kinds.is_empty() => Ok(FaultsSpec::RandomOf(kinds)),
+                    (None, Some(version)) => Ok(Faults::Episodes(Generator::new(version))),
+                    (Some(kinds), None) if !kinds.is_empty() => Ok(Faults::RandomOf(kinds)),
                     _ => Err(de::Error::custom("`random` needs at least one kind of fault")),
                 }
             }
@@ -110,7 +109,7 @@ impl<'de> Deserialize<'de> for FaultsSpec {
     }
 }
 
-impl JsonSchema for FaultsSpec {
+impl JsonSchema for Faults {
     fn schema_name() -> Cow<'static, str> {
         "Faults".into()
     }
@@ -142,7 +141,7 @@ impl JsonSchema for FaultsSpec {
                     "required": [EPISODES],
                     "additionalProperties": false,
                 },
-                generator.subschema_for::<Vec<Spanned<Fault>>>(),
+                generator.subschema_for::<Vec<Spanned<ListedFault>>>(),
             ],
         })
     }

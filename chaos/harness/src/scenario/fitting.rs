@@ -2,12 +2,12 @@
 
 use storefile::model::Operation;
 
-use super::{FaultsSpec, Group, Mix, ScenarioSpec, Target};
+use super::{Faults, Group, Mix, Scenario, Target};
 use crate::fault::episode::Who;
 use crate::fault::needs_leader;
 use crate::store::Capability;
 
-impl ScenarioSpec {
+impl Scenario {
     /// The operations and the auxiliary clients that no load on its store has. Empty unless a user's file describes the store.
     pub(crate) fn lacks_of_load(&self) -> Vec<&'static str> {
         let store = &self.cluster.target;
@@ -71,7 +71,7 @@ impl ScenarioSpec {
 
     /// What a user has to know if faults that aim at a role are going to hit a random node.
     pub(crate) fn note_on_roles(&self) -> Option<String> {
-        let listed = self.faults.iter().filter_map(|fault| Some(fault.target()?.value));
+        let listed = self.faults.iter().filter_map(|fault| Some(fault.target?.value));
         let roles = self
             .episodes
             .iter()
@@ -93,7 +93,7 @@ impl ScenarioSpec {
     }
 
     /// The scenario as its store can run it. Its record then claims nothing that was not done.
-    pub(super) fn fitted(mut self) -> ScenarioSpec {
+    pub(super) fn fitted(mut self) -> Scenario {
         if self.workload.groups.is_empty() {
             self.workload.mix.value = self.offered(self.workload.mix.value);
         }
@@ -109,9 +109,11 @@ impl ScenarioSpec {
             self.about = format!("{} {addition}", self.about).trim_start().to_owned();
         }
         if self.ignores_roles()
-            && let FaultsSpec::Listed(faults) = &mut self.faults
+            && let Faults::Listed(faults) = &mut self.faults
         {
-            let targets = faults.iter_mut().filter_map(|fault| fault.value.target_mut());
+            let targets = faults
+                .iter_mut()
+                .filter_map(|fault| Some(&mut fault.value.target.as_mut()?.value));
             for target in targets.filter(|target| needs_leader(**target)) {
                 *target = Target::Random;
             }
@@ -129,14 +131,14 @@ mod tests {
     use storefile::StoreFile;
 
     use super::*;
-    use crate::scenario::{Demands, INCLUDED, Store};
+    use crate::scenario::{INCLUDED, Store};
 
     /// A store that only reads and writes, with this last argument.
     fn bare(argument: &str) -> Store {
         let text = format!(
             "name: bare\nports: [api]\nnode: {{ command: [bare, '{{api}}', '{argument}'] }}\nclient: {{ command: [client] }}\n"
         );
-        Store::from_file(StoreFile::parse(Path::new("/bare.yaml"), &text).unwrap())
+        Store::File(StoreFile::parse(Path::new("/bare.yaml"), &text).unwrap())
     }
 
     /// The built-in scenarios that this store cannot run.
@@ -146,14 +148,14 @@ mod tests {
             match included.load(Some(store)) {
                 Err(error) if error.lack().is_some() => skipped.push(included.name),
                 loaded => {
-                    let run = loaded.unwrap().for_run(&Demands::default(), None, 1);
+                    let run = loaded.unwrap().for_run(None, 1);
                     let groups = run.workload.groups.iter().map(|group| group.mix.value);
                     for mix in groups.chain(run.workload.groups.is_empty().then_some(run.workload.mix.value))
                     {
                         assert_eq!((mix.cas, mix.delete), (0, 0));
                     }
                     assert!(!run.expand().iter().any(|fault| needs_leader(fault.target)));
-                    assert_eq!(ScenarioSpec::parse(included.name, &run.to_yaml()).unwrap(), run);
+                    assert_eq!(Scenario::parse(included.name, &run.to_yaml()).unwrap(), run);
                 }
             }
         }
@@ -184,7 +186,7 @@ mod tests {
     #[test]
     fn no_seed_aims_at_a_role_that_the_store_does_not_report() {
         let text = "name: a\nduration: 60s\nfaults: random";
-        let scenario = ScenarioSpec::parse_for("a", text, Some(&bare("{data}"))).unwrap();
+        let scenario = Scenario::parse_for("a", text, Some(&bare("{data}"))).unwrap();
         for seed in 0..100 {
             let plan = scenario.drawn(seed).expand();
             assert!(
@@ -196,9 +198,8 @@ mod tests {
 
     #[test]
     fn what_is_left_out_is_named() {
-        let load = |rest: &str| {
-            ScenarioSpec::parse_for("a", &format!("name: a\nduration: 9s\n{rest}"), Some(&bare("")))
-        };
+        let load =
+            |rest: &str| Scenario::parse_for("a", &format!("name: a\nduration: 9s\n{rest}"), Some(&bare("")));
         let scenario =
             load("workload: { watches: 2 }\nfaults: [kill: { target: leader, at: 1s, for: 1s }]").unwrap();
         let lacks = ["cas", "create", "delete", "watches", "scans", "sessions"];

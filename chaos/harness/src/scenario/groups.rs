@@ -8,7 +8,7 @@ use serde::de::{self, Unexpected, Visitor};
 use serde::ser::SerializeStruct;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-use super::{Mix, Rate, Spanned, Target, WorkloadSpec};
+use super::{Mix, Rate, Spanned, Target, Workload};
 use crate::syntax::Time;
 
 /// The number of keys that `hot` stands for.
@@ -103,7 +103,7 @@ impl GroupKeys {
     }
 }
 
-impl WorkloadSpec {
+impl Workload {
     /// The number of keys that are written again and again. Write-once keys follow them.
     pub(crate) fn shared_keys(&self) -> u32 {
         if self.groups.is_empty() {
@@ -115,7 +115,7 @@ impl WorkloadSpec {
 }
 
 /// Groups replace the fields of the single load, which are left out then.
-impl Serialize for WorkloadSpec {
+impl Serialize for Workload {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         let single = 4 + usize::from(self.rate.is_some()) + usize::from(self.fresh_keys.is_some());
         let length = 6 + if self.groups.is_empty() { single } else { 1 };

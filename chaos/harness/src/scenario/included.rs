@@ -1,6 +1,6 @@
 //! The built-in scenarios: the files of `chaos/scenarios`, which the program has with it wherever it runs.
 
-use super::{ScenarioError, ScenarioSpec, Store};
+use super::{Scenario, ScenarioError, Store};
 
 /// A built-in scenario.
 #[derive(Debug)]
@@ -71,8 +71,8 @@ impl Included {
     }
 
     /// Parses it; `store` replaces the one that it names.
-    pub(crate) fn load(&self, store: Option<&Store>) -> Result<ScenarioSpec, ScenarioError> {
-        ScenarioSpec::parse_for(self.name, self.text, store)
+    pub(crate) fn load(&self, store: Option<&Store>) -> Result<Scenario, ScenarioError> {
+        Scenario::parse_for(self.name, self.text, store)
     }
 }
 

@@ -6,12 +6,12 @@ use engine::groups;
 use loadgen::{Arrivals, LoadConfig, Mix, Rate, Workload, WorkloadConfig, WorkloadError};
 use reports::record::{Function, Operation};
 
-use super::{At, Pace, ScenarioSpec, Share};
+use super::{At, Pace, Scenario, Share};
 
 /// The load may start operations this much late: that is little compared to the effect of a fault.
 const LATENESS_LIMIT: Duration = Duration::from_millis(20);
 
-impl ScenarioSpec {
+impl Scenario {
     /// The groups of clients, with their times in figures. The failover time has to be known if they refer to it.
     pub(crate) fn client_groups(&self) -> Vec<groups::Group> {
         let failover_time = self.failover_time_or_nominal();

@@ -1,7 +1,7 @@
 //! Scenario files: the cluster, the workload, the faults and the checks of a run.
 //!
-//! A scenario is a YAML file. Parsing gives a [`ScenarioSpec`] that is valid and has every default filled in. A file with a
-//! mistake is rejected with line, column, the line itself and the allowed values. [`ScenarioSpec::expand`] turns the list
+//! A scenario is a YAML file. Parsing gives a [`Scenario`] that is valid and has every default filled in. A file with a
+//! mistake is rejected with line, column, the line itself and the allowed values. [`Scenario::expand`] turns the list
 //! of faults into single injections, ordered by time.
 //!
 //! This example has most fields, but not every kind of fault: see [`Fault`]. `chaos/docs/episodes.md` explains `episodes`, `background`
@@ -76,9 +76,6 @@ mod plan;
 mod random;
 mod scale;
 
-#[doc(hidden)]
-pub use crate::compat::scenario::*;
-pub use crate::compat::{Checks, Faults, NeedsSpec, Scenario, Workload};
 pub use crate::fault::*;
 pub use crate::store::{Feature, Placeholder, Store};
 pub use crate::syntax::{
@@ -87,13 +84,13 @@ pub use crate::syntax::{
 };
 pub(crate) use admit::{Refusal, RunOption, admit, admit_here, admit_machine, admit_options};
 pub use demands::Demands;
-pub use faults::FaultsSpec;
+pub use faults::Faults;
 pub use generator::Generator;
 pub(crate) use groups::{At, Group};
 pub(crate) use included::{INCLUDED, Included};
 pub(crate) use latency::{LatencyLimit, LatencyLimits};
 pub use loadgen::Reads;
-pub use model::{ChecksSpec, Cluster, LostWrites, Mix, Pace, ScenarioSpec, Setting, WorkloadSpec};
+pub use model::{Checks, Cluster, LostWrites, Mix, Pace, Scenario, Setting, Workload};
 pub(crate) use parse::Overrides;
 pub(crate) use scale::Scale;
 

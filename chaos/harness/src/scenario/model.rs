@@ -8,15 +8,14 @@ use loadgen::Reads;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::{FaultsSpec, Group, LatencyLimits, Rate, Share, Span, Spanned, Store, Within};
+use super::{Demands, Faults, Group, LatencyLimits, Rate, Share, Span, Spanned, Store, Within};
 use crate::fault::episode::{Episode, Step};
 use crate::store::{Capability, Guarantees, Settings, Setup};
 
 /// A run of a cluster under load and faults, and the checks that it must pass.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
-#[serde(rename = "Scenario", deny_unknown_fields)]
-#[non_exhaustive]
-pub struct ScenarioSpec {
+#[serde(deny_unknown_fields)]
+pub struct Scenario {
     /// Name of the scenario and of its run folder: lower-case letters, digits and hyphens.
     pub name: Spanned<String>,
     /// What the scenario tests, in one sentence.
@@ -27,7 +26,7 @@ pub struct ScenarioSpec {
     pub cluster: Cluster,
     /// The operations of the clients.
     #[serde(default)]
-    pub workload: WorkloadSpec,
+    pub workload: Workload,
     /// How long the load lasts. With `episodes`, the time in which they have to fit: the load ends when they and a quiet phase are over.
     pub duration: Spanned<Span>,
     /// The seed of everything random. By default, each run draws one.
@@ -38,7 +37,7 @@ pub struct ScenarioSpec {
     pub(crate) failover_time: Option<Spanned<Span>>,
     /// The faults to inject.
     #[serde(default)]
-    pub faults: FaultsSpec,
+    pub faults: Faults,
     /// Faults that are in force during all episodes.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) background: Vec<Spanned<Step>>,
@@ -47,7 +46,10 @@ pub struct ScenarioSpec {
     pub(crate) episodes: Vec<Episode>,
     /// What the run must satisfy.
     #[serde(default)]
-    pub checks: ChecksSpec,
+    pub checks: Checks,
+    /// The checks that its file names, and what the command line demands besides.
+    #[serde(skip)]
+    pub demands: Demands,
 }
 
 /// The cluster to start.
@@ -83,9 +85,9 @@ pub enum Setting {
 
 /// The operations of the clients.
 #[derive(Debug, Clone, PartialEq, Deserialize, JsonSchema)]
-#[serde(rename = "Workload", deny_unknown_fields, default)]
+#[serde(deny_unknown_fields, default)]
 #[non_exhaustive]
-pub struct WorkloadSpec {
+pub struct Workload {
     /// Relative frequency of each operation.
     pub mix: Spanned<Mix>,
     /// Number of keys.
@@ -138,9 +140,9 @@ pub struct Mix {
 
 /// What the run must satisfy.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
-#[serde(rename = "Checks", deny_unknown_fields, default)]
+#[serde(deny_unknown_fields, default)]
 #[non_exhaustive]
-pub struct ChecksSpec {
+pub struct Checks {
     /// The history is linearizable: one order of all operations explains every response and respects real time. Writing `true`
     /// demands it, whatever the store's documentation allows.
     pub linearizable: bool,
@@ -165,7 +167,7 @@ pub struct ChecksSpec {
     pub effective_faults: Option<Share>,
 }
 
-impl ScenarioSpec {
+impl Scenario {
     /// What the name of a scenario consists of.
     pub(crate) const NAME_RULE: &str = "lower-case letters, digits and hyphens";
 
@@ -199,7 +201,7 @@ impl ScenarioSpec {
     /// Whether nodes lose what they have not synced.
     pub(crate) fn cuts_power(&self) -> bool {
         let may_draw =
-            matches!(&self.faults, FaultsSpec::RandomOf(kinds) if kinds.iter().any(|kind| kind.cuts_power()));
+            matches!(&self.faults, Faults::RandomOf(kinds) if kinds.iter().any(|kind| kind.cuts_power()));
         may_draw || self.has_fault(|effects| effects.cuts_power)
     }
 
@@ -228,7 +230,7 @@ pub enum Pace {
     Closed,
 }
 
-impl WorkloadSpec {
+impl Workload {
     /// The default rate of an open loop.
     pub(super) const DEFAULT_RATE: Rate = Rate(400.0);
 
@@ -333,7 +335,7 @@ impl fmt::Display for Setting {
     }
 }
 
-impl Default for WorkloadSpec {
+impl Default for Workload {
     fn default() -> Self {
         Self {
             mix: Mix {
@@ -360,7 +362,7 @@ impl Default for WorkloadSpec {
     }
 }
 
-impl Default for ChecksSpec {
+impl Default for Checks {
     fn default() -> Self {
         Self {
             linearizable: true,

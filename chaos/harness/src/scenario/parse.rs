@@ -14,8 +14,8 @@ use serde_json::Value;
 use storefile::FileError;
 
 use super::{
-    ChecksSpec, Demands, INCLUDED, LostWrites, Problem, SCENARIO_FILE, STORE_FILE, Scale, ScenarioError,
-    ScenarioSpec, Setting, Severity, Spanned, Store, Within, WorkloadSpec, lint,
+    Checks, Demands, INCLUDED, LostWrites, Problem, SCENARIO_FILE, STORE_FILE, Scale, Scenario,
+    ScenarioError, Setting, Severity, Spanned, Store, Within, Workload, lint,
 };
 
 /// What a command line changes in a scenario.
@@ -28,14 +28,14 @@ pub(crate) struct Overrides<'a> {
     pub(crate) scale: Scale,
 }
 
-impl ScenarioSpec {
+impl Scenario {
     /// Reads and validates a scenario file.
-    pub fn load(path: &Path) -> Result<ScenarioSpec, ScenarioError> {
+    pub fn load(path: &Path) -> Result<Scenario, ScenarioError> {
         Self::load_for(path, None)
     }
 
-    /// Like [`ScenarioSpec::load`], but replaces the store if one is given.
-    pub fn load_for(path: &Path, store: Option<&Store>) -> Result<ScenarioSpec, ScenarioError> {
+    /// Like [`Scenario::load`], but replaces the store if one is given.
+    pub fn load_for(path: &Path, store: Option<&Store>) -> Result<Scenario, ScenarioError> {
         Self::load_with(
             path,
             Overrides {
@@ -45,7 +45,7 @@ impl ScenarioSpec {
         )
     }
 
-    pub(crate) fn load_with(path: &Path, overrides: Overrides<'_>) -> Result<ScenarioSpec, ScenarioError> {
+    pub(crate) fn load_with(path: &Path, overrides: Overrides<'_>) -> Result<Scenario, ScenarioError> {
         let file = path.display().to_string();
         match read_yaml(path, |text| Self::parse_with(path, text, overrides)) {
             Ok(parsed) => parsed,
@@ -54,12 +54,12 @@ impl ScenarioSpec {
     }
 
     /// Parses and validates a scenario; `file` is its name in messages, and the path of a store file starts at its directory.
-    pub fn parse(file: &str, text: &str) -> Result<ScenarioSpec, ScenarioError> {
+    pub fn parse(file: &str, text: &str) -> Result<Scenario, ScenarioError> {
         Self::parse_for(file, text, None)
     }
 
-    /// Like [`ScenarioSpec::parse`], but replaces the store if one is given.
-    pub fn parse_for(file: &str, text: &str, store: Option<&Store>) -> Result<ScenarioSpec, ScenarioError> {
+    /// Like [`Scenario::parse`], but replaces the store if one is given.
+    pub fn parse_for(file: &str, text: &str, store: Option<&Store>) -> Result<Scenario, ScenarioError> {
         Self::parse_with(
             Path::new(file),
             text,
@@ -74,13 +74,13 @@ impl ScenarioSpec {
         path: &Path,
         text: &str,
         overrides: Overrides<'_>,
-    ) -> Result<ScenarioSpec, ScenarioError> {
+    ) -> Result<Scenario, ScenarioError> {
         let invalid = |problems| ScenarioError::Wrong {
             file: path.display().to_string(),
             text: text.to_owned(),
             problems,
         };
-        let mut scenario = ScenarioSpec::unchecked(text).map_err(|problem| invalid(vec![problem]))?;
+        let mut scenario = Scenario::unchecked(text).map_err(|problem| invalid(vec![problem]))?;
         let cluster = &mut scenario.cluster;
         if let Some(store) = overrides.store {
             cluster.target = store.clone().into();
@@ -127,7 +127,7 @@ impl ScenarioSpec {
         }
         let workload = &mut scenario.workload;
         if workload.rate.is_none() && !workload.closed.value && workload.groups.is_empty() {
-            workload.rate = Some(Spanned::from(WorkloadSpec::DEFAULT_RATE));
+            workload.rate = Some(Spanned::from(Workload::DEFAULT_RATE));
         }
         let store = &scenario.cluster.target;
         scenario
@@ -137,8 +137,9 @@ impl ScenarioSpec {
     }
 
     /// Parses a scenario without validating it, as for a run that has happened already. A store file that it names is not read.
-    pub(crate) fn unchecked(text: &str) -> Result<ScenarioSpec, Problem> {
-        let mut scenario: ScenarioSpec = parse_yaml(text)?;
+    pub(crate) fn unchecked(text: &str) -> Result<Scenario, Problem> {
+        let mut scenario: Scenario = parse_yaml(text)?;
+        scenario.demands = Demands::named_in(text);
         if !scenario.cluster.with.is_empty() {
             for (name, text) in Written::parse(text)?.cluster.with {
                 let setting = scenario.cluster.with.entry(name);
@@ -153,7 +154,7 @@ impl ScenarioSpec {
     pub fn schema() -> Value {
         let schema = SchemaSettings::draft07()
             .into_generator()
-            .into_root_schema_for::<ScenarioSpec>();
+            .into_root_schema_for::<Scenario>();
         schema.to_value()
     }
 
@@ -165,24 +166,18 @@ impl ScenarioSpec {
             .collect()
     }
 
-    /// Writes the scenario with every default, except for the checks that would be [`Demands`] then. Parsing the result gives an equal
-    /// value.
-    pub fn to_yaml(&self) -> String {
-        self.to_yaml_with(&Demands::default())
-    }
-
     /// Writes it into a run folder, with a copy of its store file. Returns its path.
-    pub(crate) fn write_to(&self, folder: &RunFolder, demands: &Demands) -> Result<PathBuf, RecordError> {
+    pub(crate) fn write_to(&self, folder: &RunFolder) -> Result<PathBuf, RecordError> {
         let (mut scenario, store) = (self.clone(), &self.cluster.target);
         if let Some(file) = store.file() {
             folder.write_file(STORE_FILE, file.text.as_bytes())?;
         }
         scenario.cluster.target = store.with_copy(STORE_FILE).into();
-        folder.write_file(SCENARIO_FILE, scenario.to_yaml_with(demands).as_bytes())
+        folder.write_file(SCENARIO_FILE, scenario.to_yaml().as_bytes())
     }
 
-    /// The text with the checks that these demands name.
-    pub(super) fn to_yaml_with(&self, demands: &Demands) -> String {
+    /// Writes the scenario with every default, except for the checks that would become [`Demands`] by being named.
+    pub fn to_yaml(&self) -> String {
         // Write a fault as a map with one entry. By default the library would use a YAML tag, `!kill {…}`.
         let mut document =
             serde_yaml::with::singleton_map_recursive::serialize(self, serde_yaml::value::Serializer)
@@ -190,14 +185,14 @@ impl ScenarioSpec {
         let checks = document["checks"]
             .as_mapping_mut()
             .expect("the checks are a struct");
-        for check in demands.implied_in(&self.checks) {
+        for check in self.demands.implied_in(&self.checks) {
             checks.shift_remove(check.as_str());
         }
         serde_yaml::to_string(&document).expect("writing to memory cannot fail")
     }
 }
 
-/// What a [`ScenarioSpec`] does not keep of its file: the spelling of settings, and which checks are named.
+/// What a [`Scenario`] does not keep of its file: the spelling of settings, and which checks are named.
 #[derive(Default, Deserialize)]
 #[serde(default)]
 pub(super) struct Written {
@@ -220,7 +215,7 @@ pub(super) struct NamedChecks {
     recovers_within: Option<Within>,
 }
 
-impl ChecksSpec {
+impl Checks {
     /// For a scenario with episodes: marks the deadlines that its text does not name.
     fn leave_to_the_failover_time(&mut self, text: &str) {
         let named = Written::parse(text).unwrap_or_default().checks;

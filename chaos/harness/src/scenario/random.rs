@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use super::included::Included;
-use super::{FaultsSpec, RandomKind, ScenarioSpec, Share, Within};
+use super::{Faults, RandomKind, Scenario, Share, Within};
 use crate::fault::{FaultProfile, WARM_UP};
 
 /// Minimum time between the last fault and the end of the run.
@@ -13,21 +13,21 @@ const QUIET_PHASE_MIN: Duration = Duration::from_secs(5);
 /// node to act on.
 const EFFECTIVE_FAULTS_DEFAULT: Share = Share(70);
 
-impl ScenarioSpec {
+impl Scenario {
     /// Whether the faults depend on the seed.
     pub fn has_random_faults(&self) -> bool {
-        !matches!(self.faults, FaultsSpec::Listed(_))
+        !matches!(self.faults, Faults::Listed(_))
     }
 
     /// The scenario with its random faults or episodes drawn from this seed. Only their targets are still chosen during the run.
-    pub fn drawn(&self, seed: u64) -> ScenarioSpec {
+    pub fn drawn(&self, seed: u64) -> Scenario {
         let mut scenario = self.clone();
         scenario.seed = Some(seed);
         let named: Option<Vec<RandomKind>> = match &self.faults {
-            FaultsSpec::Listed(_) => return scenario,
-            FaultsSpec::Episodes(generator) => return scenario.drawn_by(generator, seed),
-            FaultsSpec::Random => None,
-            FaultsSpec::RandomOf(kinds) => Some(kinds.iter().map(|kind| kind.value).collect()),
+            Faults::Listed(_) => return scenario,
+            Faults::Episodes(generator) => return scenario.drawn_by(generator, seed),
+            Faults::Random => None,
+            Faults::RandomOf(kinds) => Some(kinds.iter().map(|kind| kind.value).collect()),
         };
         let end = self.duration.0.saturating_sub(self.quiet_phase());
         scenario
@@ -36,7 +36,7 @@ impl ScenarioSpec {
             .get_or_insert(EFFECTIVE_FAULTS_DEFAULT);
         let cluster = &self.cluster;
         let profile = FaultProfile::draw(cluster.nodes.value, &cluster.target, named.as_deref(), seed);
-        scenario.faults = FaultsSpec::Listed(profile.faults(end));
+        scenario.faults = Faults::Listed(profile.faults(end));
         scenario
     }
 
@@ -66,10 +66,10 @@ mod tests {
 
     use super::*;
 
-    fn random(nodes: u32, store: &str) -> ScenarioSpec {
+    fn random(nodes: u32, store: &str) -> Scenario {
         let cluster = format!("cluster: {{ nodes: {nodes}, target: {store} }}");
         let text = format!("name: mix\nduration: 40s\n{cluster}\nfaults: random\n");
-        ScenarioSpec::parse("mix.yaml", &text).unwrap_or_else(|error| panic!("{error}"))
+        Scenario::parse("mix.yaml", &text).unwrap_or_else(|error| panic!("{error}"))
     }
 
     #[test]
@@ -101,8 +101,8 @@ mod tests {
             );
             let drawn = scenario.drawn(seed);
             let text = drawn.to_yaml();
-            let reparsed = ScenarioSpec::parse("drawn.yaml", &text)
-                .unwrap_or_else(|error| panic!("seed {seed}: {error}"));
+            let reparsed =
+                Scenario::parse("drawn.yaml", &text).unwrap_or_else(|error| panic!("seed {seed}: {error}"));
             assert_eq!(reparsed, drawn, "seed {seed}");
             assert_eq!(drawn, scenario.drawn(seed), "seed {seed}");
             let plan = drawn.expand();
@@ -111,7 +111,7 @@ mod tests {
                 "seed {seed}:\n{text}"
             );
             empty_plans += u32::from(plan.is_empty());
-            seen.extend(plan.iter().map(|fault| fault.action.name()));
+            seen.extend(plan.iter().map(|fault| fault.kind.name()));
         }
         assert_eq!(seen.len(), RandomKind::default_kinds().len(), "{seen:?}");
         assert_eq!(empty_plans, 0);
@@ -120,7 +120,7 @@ mod tests {
     /// A recorded seed must keep producing the same run.
     #[test]
     fn a_seed_keeps_drawing_the_same_faults() {
-        let scenario = ScenarioSpec::parse("mix.yaml", "name: mix\nduration: 25s\nfaults: random\n").unwrap();
+        let scenario = Scenario::parse("mix.yaml", "name: mix\nduration: 25s\nfaults: random\n").unwrap();
         let plan = scenario.drawn(2).expand();
         let plan: Vec<String> = plan.iter().map(ToString::to_string).collect();
         let expected = [
@@ -139,7 +139,7 @@ mod tests {
             let parse = |faults: &str| {
                 let text =
                     format!("name: mix\nduration: 25s\ncluster: {{ target: {store} }}\nfaults: {faults}\n");
-                ScenarioSpec::parse("mix.yaml", &text).unwrap()
+                Scenario::parse("mix.yaml", &text).unwrap()
             };
             let plan = parse("random").drawn(2).expand();
             let plan: Vec<String> = plan.iter().map(ToString::to_string).collect();
@@ -150,9 +150,9 @@ mod tests {
                 "pause random at 10936ms for 445ms",
             ];
             assert_eq!(plan, expected);
-            let has_link_faults = |scenario: ScenarioSpec| {
+            let has_link_faults = |scenario: Scenario| {
                 let mut faults = (0..50).flat_map(|seed| scenario.drawn(seed).expand());
-                faults.any(|fault| fault.action.on_links().is_some())
+                faults.any(|fault| fault.kind.on_links().is_some())
             };
             assert!(!has_link_faults(parse("random")));
             assert!(has_link_faults(parse("{ random: [kill, partition] }")));
@@ -163,21 +163,18 @@ mod tests {
     fn only_the_given_kinds_are_drawn() {
         let read = |store: &str, kinds: &str| {
             let head = format!("name: mix\nduration: 40s\ncluster: {{ target: {store} }}\n");
-            ScenarioSpec::parse("mix.yaml", &format!("{head}faults: {{ random: [{kinds}] }}\n"))
+            Scenario::parse("mix.yaml", &format!("{head}faults: {{ random: [{kinds}] }}\n"))
         };
         let scenario = read("raft", "move, backup-restore").unwrap();
         assert_eq!(
-            ScenarioSpec::parse("again.yaml", &scenario.to_yaml()).unwrap(),
+            Scenario::parse("again.yaml", &scenario.to_yaml()).unwrap(),
             scenario
         );
         let mut seen = BTreeSet::new();
         for seed in 0..50 {
             let drawn = scenario.drawn(seed);
-            assert_eq!(
-                ScenarioSpec::parse("drawn.yaml", &drawn.to_yaml()).unwrap(),
-                drawn
-            );
-            seen.extend(drawn.expand().iter().map(|fault| fault.action.name()));
+            assert_eq!(Scenario::parse("drawn.yaml", &drawn.to_yaml()).unwrap(), drawn);
+            seen.extend(drawn.expand().iter().map(|fault| fault.kind.name()));
         }
         assert_eq!(seen, BTreeSet::from(["backup-restore", "move"]));
         for (store, kinds, expected) in [
@@ -199,16 +196,13 @@ mod tests {
     #[test]
     fn other_stores_lose_their_power_at_random_only_if_the_scenario_names_it() {
         let text = "name: mix\nduration: 40s\ncluster: { target: nats }\nfaults: { random: [power-loss] }\n";
-        let named = ScenarioSpec::parse("mix.yaml", text).unwrap();
+        let named = Scenario::parse("mix.yaml", text).unwrap();
         assert!(named.needs_disks());
         for seed in 0..50 {
             let drawn = named.drawn(seed);
             assert!(drawn.needs_disks(), "seed {seed}");
             // Torn writes would be refused.
-            assert_eq!(
-                ScenarioSpec::parse("drawn.yaml", &drawn.to_yaml()).unwrap(),
-                drawn
-            );
+            assert_eq!(Scenario::parse("drawn.yaml", &drawn.to_yaml()).unwrap(), drawn);
             assert!(!random(3, "nats").drawn(seed).needs_disks(), "seed {seed}");
         }
     }
@@ -216,7 +210,7 @@ mod tests {
     #[test]
     fn a_run_too_short_for_random_faults_is_rejected() {
         let text = "name: mix\nduration: 12s\nfaults: random\n";
-        let error = ScenarioSpec::parse("mix.yaml", text)
+        let error = Scenario::parse("mix.yaml", text)
             .map(drop)
             .unwrap_err()
             .to_string();

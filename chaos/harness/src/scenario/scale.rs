@@ -1,6 +1,6 @@
 //! `--duration`, `--nodes` and `--rate`: the same scenario at another scale.
 
-use super::{FaultsSpec, Generator, Pace, Problem, Rate, ScenarioSpec, Span, Spanned, WorkloadSpec, lint};
+use super::{Faults, Generator, Pace, Problem, Rate, Scenario, Span, Spanned, Workload, lint};
 
 /// The lowest rate of a load or a pool, in operations per second. Scaled rates are multiples of it.
 const RATE_STEP: f64 = 0.001;
@@ -47,7 +47,7 @@ impl Scale {
     }
 
     /// A scenario, as it was written, at this scale.
-    pub(super) fn applied_to(self, written: &ScenarioSpec) -> ScenarioSpec {
+    pub(super) fn applied_to(self, written: &Scenario) -> Scenario {
         let mut scenario = written.clone();
         if let Some(duration) = self.duration {
             scenario.duration = Spanned::from_command_line(duration);
@@ -56,7 +56,7 @@ impl Scale {
             scenario.cluster.nodes = Spanned::from_command_line(nodes);
         }
         if let Some(rate) = self.rate {
-            let is_drawn = matches!(scenario.faults, FaultsSpec::Episodes(_));
+            let is_drawn = matches!(scenario.faults, Faults::Episodes(_));
             let workload = &mut scenario.workload;
             // The generator may draw the groups, and the number of their pools.
             workload.rate_when_drawn = is_drawn.then_some(rate);
@@ -79,7 +79,7 @@ impl Scale {
     }
 
     /// Names the flags without which a scenario, as it was written, would not have these problems.
-    pub(super) fn blame(self, written: &ScenarioSpec, problems: &mut [Problem]) {
+    pub(super) fn blame(self, written: &Scenario, problems: &mut [Problem]) {
         for ([flag, value], others) in self.flags() {
             let without = lint::problems(&others.applied_to(written));
             for problem in problems.iter_mut() {
@@ -97,9 +97,9 @@ impl Scale {
     }
 }
 
-impl ScenarioSpec {
+impl Scenario {
     /// Draws its episodes, and gives what is drawn the rate of the command line.
-    pub(super) fn drawn_by(mut self, generator: &Generator, seed: u64) -> ScenarioSpec {
+    pub(super) fn drawn_by(mut self, generator: &Generator, seed: u64) -> Scenario {
         let Some(rate) = self.workload.rate_when_drawn.take() else {
             return generator.draw(self, seed).fitted();
         };
@@ -136,7 +136,7 @@ impl ScenarioSpec {
     /// Groups keep their shares of the rate. A closed loop becomes an open one.
     fn set_rate(&mut self, rate: Rate) {
         let factor = self.total_rate().map_or(1.0, |before| rate.0 / before);
-        let WorkloadSpec {
+        let Workload {
             groups,
             rate: single,
             closed,
@@ -161,7 +161,7 @@ mod tests {
     use std::path::Path;
 
     use super::*;
-    use crate::scenario::{Demands, INCLUDED, Overrides, ScenarioError};
+    use crate::scenario::{INCLUDED, Overrides, ScenarioError};
 
     fn scale(duration: &str, nodes: Option<u32>, rate: &str) -> Scale {
         let (duration, rate) = (duration.parse().ok(), rate.parse().ok());
@@ -172,8 +172,8 @@ mod tests {
         }
     }
 
-    fn parse(text: &str, scale: Scale) -> Result<ScenarioSpec, ScenarioError> {
-        ScenarioSpec::parse_with(
+    fn parse(text: &str, scale: Scale) -> Result<Scenario, ScenarioError> {
+        Scenario::parse_with(
             Path::new("a.yaml"),
             text,
             Overrides {
@@ -184,14 +184,10 @@ mod tests {
     }
 
     /// The run of this seed has the scale, also when it is read from its folder.
-    fn check_run(scenario: &ScenarioSpec, seed: u64, scale: Scale) -> ScenarioSpec {
-        let run = scenario.for_run(&Demands::default(), None, seed);
+    fn check_run(scenario: &Scenario, seed: u64, scale: Scale) -> Scenario {
+        let run = scenario.for_run(None, seed);
         let name = format!("{}, seed {seed}", *run.name);
-        assert_eq!(
-            ScenarioSpec::parse("a.yaml", &run.to_yaml()).unwrap(),
-            run,
-            "{name}"
-        );
+        assert_eq!(Scenario::parse("a.yaml", &run.to_yaml()).unwrap(), run, "{name}");
         assert!(scale.duration.is_none_or(|span| span == *run.duration), "{name}");
         assert!(
             scale.nodes.is_none_or(|nodes| nodes == *run.cluster.nodes),

@@ -8,11 +8,12 @@ use std::time::Duration;
 use serde_json::{Map, Value};
 
 use super::{Injection, Plan};
-use crate::scenario::{PlannedFault, Scenario, ScenarioSpec, Span};
+use crate::scenario::{Demands, ListedFault, PlannedFault, Scenario, Span};
 
 /// A scenario whose faults can be removed and moved.
 pub struct Schedule {
     scenario: Value,
+    demands: Demands,
     /// Each injection as a separate fault. Plans refer to them by index.
     faults: Vec<Value>,
 }
@@ -20,10 +21,6 @@ pub struct Schedule {
 impl Schedule {
     /// Splits a scenario into its faults and their times.
     pub fn of(scenario: &Scenario) -> (Schedule, Plan) {
-        Schedule::of_spec(&scenario.spec())
-    }
-
-    pub(crate) fn of_spec(scenario: &ScenarioSpec) -> (Schedule, Plan) {
         let written = serde_json::to_value(scenario).expect("a scenario can be serialized as JSON");
         let planned = scenario.expand();
         let injection = |(what, fault): (usize, &PlannedFault)| Injection {
@@ -36,8 +33,12 @@ impl Schedule {
             duration: scenario.duration.0,
         };
         let schedule = Schedule {
-            faults: planned.iter().map(single).collect(),
+            faults: planned
+                .iter()
+                .map(|fault| single(&scenario.source_of(fault)))
+                .collect(),
             scenario: written,
+            demands: scenario.demands.clone(),
         };
         (schedule, plan)
     }
@@ -45,10 +46,6 @@ impl Schedule {
     /// The scenario with the times of this plan. Returns nothing if it is invalid, for example because a fault needs a process
     /// that another has killed.
     pub fn scenario(&self, plan: &Plan, about: &str) -> Option<Scenario> {
-        self.spec(plan, about)?.try_into().ok()
-    }
-
-    pub(crate) fn spec(&self, plan: &Plan, about: &str) -> Option<ScenarioSpec> {
         let mut written = self.scenario.clone();
         let faults = plan.faults.iter().map(|fault| {
             let mut line = self.faults[fault.what].clone();
@@ -64,15 +61,16 @@ impl Schedule {
         written["faults"] = faults.collect();
         written["duration"] = time(plan.duration);
         written["about"] = about.into();
-        let scenario: ScenarioSpec = serde_json::from_value(written).ok()?;
+        let scenario: Scenario = serde_json::from_value(written).ok()?;
         // Parsing validates it, as for a scenario file.
-        ScenarioSpec::parse("the smaller scenario", &scenario.to_yaml()).ok()
+        let scenario = Scenario::parse("the smaller scenario", &scenario.to_yaml()).ok()?;
+        Some(scenario.demanding(self.demands.clone()))
     }
 }
 
 /// A single injection of a fault that may have several.
-fn single(fault: &PlannedFault) -> Value {
-    let mut line = serde_json::to_value(&fault.action).expect("a fault can be serialized as JSON");
+fn single(fault: &ListedFault) -> Value {
+    let mut line = serde_json::to_value(fault).expect("a fault can be serialized as JSON");
     if let Some(fields) = fields(&mut line) {
         fields.remove("every");
         fields.remove("times");
@@ -97,11 +95,11 @@ mod tests {
 
     use super::*;
 
-    fn shipped() -> Vec<ScenarioSpec> {
+    fn shipped() -> Vec<Scenario> {
         let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../scenarios");
         let files = std::fs::read_dir(folder).unwrap();
         files
-            .map(|file| ScenarioSpec::load(&file.unwrap().path()).unwrap().drawn(7))
+            .map(|file| Scenario::load(&file.unwrap().path()).unwrap().drawn(7))
             .collect()
     }
 
@@ -110,9 +108,9 @@ mod tests {
         let shipped = shipped();
         assert!(shipped.len() >= 5);
         for scenario in shipped {
-            let (schedule, plan) = Schedule::of_spec(&scenario);
-            let again = schedule.spec(&plan, &scenario.about).unwrap();
-            let lines = |scenario: &ScenarioSpec| -> Vec<String> {
+            let (schedule, plan) = Schedule::of(&scenario);
+            let again = schedule.scenario(&plan, &scenario.about).unwrap();
+            let lines = |scenario: &Scenario| -> Vec<String> {
                 scenario.expand().iter().map(ToString::to_string).collect()
             };
             assert_eq!(lines(&again), lines(&scenario));
@@ -136,17 +134,17 @@ mod tests {
     #[test]
     fn an_invalid_plan_gives_no_scenario() {
         let text = "name: two\nduration: 20s\nfaults:\n- kill: { target: n1, at: 1s, for: 2s, every: 4s, times: 2 }\n";
-        let (schedule, mut plan) = Schedule::of_spec(&ScenarioSpec::parse("two.yaml", text).unwrap());
+        let (schedule, mut plan) = Schedule::of(&Scenario::parse("two.yaml", text).unwrap());
         assert_eq!(plan.faults.len(), 2);
         plan.faults[1].at = Duration::from_secs(3);
         plan.duration = Duration::from_secs(6);
-        let smaller = schedule.spec(&plan, "smaller").unwrap();
+        let smaller = schedule.scenario(&plan, "smaller").unwrap();
         assert_eq!(smaller.expand()[1].to_string(), "kill n1 at 3s for 2s");
         assert_eq!(
             (smaller.about.as_str(), smaller.duration.0),
             ("smaller", plan.duration)
         );
         plan.faults[1].at = Duration::from_secs(2);
-        assert!(schedule.spec(&plan, "").is_none(), "n1 is already down");
+        assert!(schedule.scenario(&plan, "").is_none(), "n1 is already down");
     }
 }

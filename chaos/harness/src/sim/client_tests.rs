@@ -17,20 +17,20 @@ const CUT: &str = "faults: [partition: { shape: isolate, mode: drop, target: lea
 const PAUSE: &str = "faults: [pause: { target: leader, at: 500ms, for: 1500ms }]\n";
 const LEASES: &str = "cluster: { with: { lease-reads: true } }\n";
 
-fn scenario(parts: &[&str]) -> ScenarioSpec {
+fn scenario(parts: &[&str]) -> Scenario {
     let text = format!(
         "name: a\nduration: 4s\nchecks: {{ recovers_within: 1500ms }}\n{}",
         parts.concat()
     );
-    ScenarioSpec::parse("a.yaml", &text).unwrap_or_else(|problems| panic!("{problems}"))
+    Scenario::parse("a.yaml", &text).unwrap_or_else(|problems| panic!("{problems}"))
 }
 
 /// A run that is judged as one of real processes.
-fn from_outside(scenario: &ScenarioSpec, seed: u64) -> Simulated {
-    simulate_demanding((scenario, &Demands::default()), seed, true)
+fn from_outside(scenario: &Scenario, seed: u64) -> Simulated {
+    simulate(scenario, seed, true)
 }
 
-fn record_of(scenario: &ScenarioSpec) -> RunRecord {
+fn record_of(scenario: &Scenario) -> RunRecord {
     Run::new(
         scenario,
         (testkit::seed_or(1), Stops::of(&Demands::default(), false)),
@@ -45,7 +45,7 @@ fn status(run: &Simulated, name: CheckName) -> Option<CheckStatus> {
     checks.find(|check| check.name == name).map(|check| check.status)
 }
 
-fn some_run(scenario: &ScenarioSpec, shows: impl Fn(&Simulated) -> bool) -> bool {
+fn some_run(scenario: &Scenario, shows: impl Fn(&Simulated) -> bool) -> bool {
     (testkit::seed_or(1)..)
         .take(30)
         .any(|seed| shows(&from_outside(scenario, seed)))
@@ -57,7 +57,7 @@ const AUXILIARY: [CheckName; 3] = [CheckName::Watches, CheckName::Scans, CheckNa
 fn the_correct_store_passes_with_all_clients_and_a_seed_repeats_the_run() {
     let seed = testkit::seed_or(1);
     for scenario in [scenario(&[GROUPS, CUT]), scenario(&[GROUPS, PAUSE, LEASES])] {
-        let run = simulate_demanding((&scenario, &Demands::default()), seed, false);
+        let run = simulate(&scenario, seed, false);
         assert_eq!(run.verdict.outcome, Outcome::Pass, "{:#?}", run.verdict);
         assert_eq!(
             AUXILIARY.map(|check| status(&run, check)),
@@ -143,7 +143,7 @@ fn a_read_under_an_expired_lease_is_reported_only_if_it_is_stale() {
         LEASES,
     ]);
     for seed in (testkit::seed_or(1)..).take(6) {
-        let run = simulate_demanding((&early_reads, &Demands::default()), seed, false);
+        let run = simulate(&early_reads, seed, false);
         assert_eq!(run.inside, None, "seed {seed}: {}", run.verdict.reason);
     }
     assert!(some_run(&scenario(&[GROUPS, PAUSE, LEASES]), |run| run

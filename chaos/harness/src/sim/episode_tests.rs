@@ -7,16 +7,16 @@ use server::simulation::Bug;
 
 use super::*;
 
-fn scenario(episodes: &str) -> ScenarioSpec {
+fn scenario(episodes: &str) -> Scenario {
     let groups = "[{ at: each-node, mix: { get: 1 }, timeout: 4T }, { at: each-node, mix: { put: 1 }, rate: 50/s, timeout: 1T }]";
     let text = format!(
         "name: a\nduration: 60s\nfailover_time: 300ms\nworkload: {{ groups: {groups} }}\nepisodes:\n{episodes}"
     );
-    ScenarioSpec::parse("a.yaml", &text).unwrap_or_else(|error| panic!("{error}"))
+    Scenario::parse("a.yaml", &text).unwrap_or_else(|error| panic!("{error}"))
 }
 
-fn simulated(scenario: &ScenarioSpec, seed: u64) -> Simulated {
-    simulate_demanding((scenario, &Demands::default()), seed, true)
+fn simulated(scenario: &Scenario, seed: u64) -> Simulated {
+    simulate(scenario, seed, true)
 }
 
 #[test]

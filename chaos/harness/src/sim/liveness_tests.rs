@@ -5,14 +5,14 @@
 use record::{CheckName, Outcome, Verdict};
 use server::mutants::{Mutant, plant_here};
 
-use super::simulate_demanding;
-use crate::scenario::{Demands, ScenarioSpec};
+use super::simulate;
+use crate::scenario::Scenario;
 
 fn verdict(rest: &str) -> Verdict {
     let text =
         format!("name: short\nduration: 7s\nchecks: {{ recovers_within: 3s, converges: 3s }}\n{rest}\n");
-    let scenario = ScenarioSpec::parse("short.yaml", &text).unwrap_or_else(|error| panic!("{error}"));
-    simulate_demanding((&scenario, &Demands::default()), testkit::seed_or(1), true).verdict
+    let scenario = Scenario::parse("short.yaml", &text).unwrap_or_else(|error| panic!("{error}"));
+    simulate(&scenario, testkit::seed_or(1), true).verdict
 }
 
 fn episode(steps: &str) -> Verdict {
@@ -46,8 +46,8 @@ fn clients_that_write_too_seldom_or_wait_too_briefly_accuse_no_store() {
         (impatient, "raise their `timeout`"),
     ] {
         let text = format!("name: blind\nchecks: {{ recovers_within: 3s }}\n{rest}\n");
-        let scenario = ScenarioSpec::parse("blind.yaml", &text).unwrap_or_else(|error| panic!("{error}"));
-        let verdict = simulate_demanding((&scenario, &Demands::default()), 1, true).verdict;
+        let scenario = Scenario::parse("blind.yaml", &text).unwrap_or_else(|error| panic!("{error}"));
+        let verdict = simulate(&scenario, 1, true).verdict;
         assert_eq!(verdict.outcome, Outcome::Inconclusive, "{verdict:#?}");
         let mut checks = verdict.checks.iter();
         assert!(checks.any(|check| check.detail.contains(remedy)), "{verdict:#?}");

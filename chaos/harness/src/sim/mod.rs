@@ -40,7 +40,7 @@ use tokio::sync::watch;
 use self::testbed::SimulatedCluster;
 use crate::fault::{FaultRunner, PlannedFault};
 use crate::monitor::Monitor;
-use crate::scenario::{Demands, Reads, Refusal, Scenario, ScenarioSpec, admit};
+use crate::scenario::{Demands, Reads, Refusal, Scenario, admit};
 use crate::symptom::Symptom;
 use crate::syntax::Within;
 use crate::testbed::{Engine, run_now};
@@ -84,7 +84,7 @@ impl Stops {
 
 /// Why the simulator cannot run this scenario, one sentence for each reason.
 pub fn refusals(scenario: &Scenario) -> Vec<String> {
-    admit(&scenario.spec(), None, Engine::Sim)
+    admit(scenario, None, Engine::Sim)
         .iter()
         .map(Refusal::why)
         .collect()
@@ -93,15 +93,6 @@ pub fn refusals(scenario: &Scenario) -> Vec<String> {
 /// Simulates a scenario with one seed. The run ends at the first broken invariant. With `keep_going` it ignores them, and is judged only
 /// by the checks for real processes. After a [refusal](refusals), the outcome is an error.
 pub fn simulate(scenario: &Scenario, seed: u64, keep_going: bool) -> Simulated {
-    simulate_demanding((&scenario.spec(), &Demands::default()), seed, keep_going)
-}
-
-/// Like [`simulate`], for any scenario, and with the checks that are demanded.
-pub fn simulate_demanding(
-    (scenario, demands): (&ScenarioSpec, &Demands),
-    seed: u64,
-    keep_going: bool,
-) -> Simulated {
     if let Some(refusal) = admit(scenario, None, Engine::Sim).first() {
         return Simulated {
             verdict: Verdict {
@@ -116,7 +107,7 @@ pub fn simulate_demanding(
             acknowledged: 0,
         };
     }
-    let (_, record, summary, verdict) = judged((scenario, demands), seed, keep_going);
+    let (_, record, summary, verdict) = judged(scenario, seed, keep_going);
     let trace = summary.trace(&record.events);
     Simulated {
         verdict,
@@ -129,22 +120,23 @@ pub fn simulate_demanding(
 }
 
 /// The scenario as the simulator runs it with this seed.
-pub(crate) fn as_simulated(scenario: &ScenarioSpec, demands: &Demands, seed: u64) -> ScenarioSpec {
+pub(crate) fn as_simulated(scenario: &Scenario, seed: u64) -> Scenario {
     scenario
-        .for_run(demands, None, seed)
+        .for_run(None, seed)
         .with_clients_of(Engine::Sim)
         .timed_for(Engine::Sim)
 }
 
 /// What runs with `--evidence service` and with `--evidence all` find, from a single run of a scenario [`as_simulated`]. Up to its first
 /// violation, the second is the same run as the first.
-pub(crate) fn symptoms_by_evidence(scenario: &ScenarioSpec, seed: u64) -> (Symptom, Symptom) {
-    let (all, names) = (Demands::default(), names(scenario));
-    let service = all.clone().with_evidence(EvidenceLevel::Service);
-    let (mut record, summary) = Run::new(scenario, (seed, Stops::of(&service, false)), None).finish();
+pub(crate) fn symptoms_by_evidence(scenario: &Scenario, seed: u64) -> (Symptom, Symptom) {
+    let [all, service] =
+        [EvidenceLevel::All, EvidenceLevel::Service].map(|level| scenario.clone().judged_by(level));
+    let names = names(scenario);
+    let (mut record, summary) = Run::new(scenario, (seed, Stops::of(&service.demands, false)), None).finish();
     let measured = measure(scenario, &names, &mut record);
-    let found = |demands| {
-        let verdict = verdict((scenario, demands), &names, &record, &measured).verdict;
+    let found = |scenario| {
+        let verdict = verdict(scenario, &names, &record, &measured).verdict;
         let has_failed =
             |check: &&Check| matches!(check.status, CheckStatus::Violation | CheckStatus::Liveness);
         let failed = verdict.checks.iter().filter(has_failed);
@@ -161,14 +153,10 @@ pub(crate) fn symptoms_by_evidence(scenario: &ScenarioSpec, seed: u64) -> (Sympt
 }
 
 /// Simulates a scenario that was admitted, without a record. It does so on a thread of its own, because the simulation never yields.
-pub(crate) async fn explore(
-    scenario: &ScenarioSpec,
-    demands: &Demands,
-    (seed, keep_going): (u64, bool),
-) -> (Verdict, Exploration) {
-    let (scenario, demands) = (scenario.clone(), demands.clone());
+pub(crate) async fn explore(scenario: &Scenario, seed: u64, keep_going: bool) -> (Verdict, Exploration) {
+    let scenario = scenario.clone();
     let explored = tokio::task::spawn_blocking(move || {
-        let (scenario, record, _, verdict) = judged((&scenario, &demands), seed, keep_going);
+        let (scenario, record, _, verdict) = judged(&scenario, seed, keep_going);
         let exploration = Exploration::of(&scenario, &nodes(&scenario), &record, &verdict);
         (verdict, exploration)
     });
@@ -178,24 +166,21 @@ pub(crate) async fn explore(
 }
 
 /// Simulates and judges a scenario, and also returns it as it ran.
-fn judged(
-    (scenario, demands): (&ScenarioSpec, &Demands),
-    seed: u64,
-    keep_going: bool,
-) -> (ScenarioSpec, RunRecord, Summary, Verdict) {
-    let ran = as_simulated(scenario, demands, seed);
+fn judged(scenario: &Scenario, seed: u64, keep_going: bool) -> (Scenario, RunRecord, Summary, Verdict) {
+    let ran = as_simulated(scenario, seed);
     let scenario = &ran;
     let names = names(scenario);
-    let (mut record, summary) = Run::new(scenario, (seed, Stops::of(demands, keep_going)), None).finish();
+    let (mut record, summary) =
+        Run::new(scenario, (seed, Stops::of(&scenario.demands, keep_going)), None).finish();
     let measured: Measured = measure(scenario, &names, &mut record);
-    let verdict = verdict((scenario, demands), &names, &record, &measured).verdict;
+    let verdict = verdict(scenario, &names, &record, &measured).verdict;
     (ran, record, summary, verdict)
 }
 
 /// Simulates a scenario whose random choices are already drawn. Writes the history, the last messages and the disks of all nodes to
 /// the run folder. The load ends early if `interrupt` turns true. The caller computes the verdict.
 pub(crate) fn simulate_and_record(
-    scenario: &ScenarioSpec,
+    scenario: &Scenario,
     (seed, stops): (u64, Stops),
     folder: &RunFolder,
     interrupt: watch::Receiver<bool>,
@@ -233,7 +218,7 @@ pub(crate) fn simulate_and_record(
 }
 
 /// The nodes of a simulated run.
-pub(crate) fn nodes(scenario: &ScenarioSpec) -> Vec<NodeInfo> {
+pub(crate) fn nodes(scenario: &Scenario) -> Vec<NodeInfo> {
     let node = |id| NodeInfo {
         id,
         endpoint: "simulated".to_owned(),
@@ -241,7 +226,7 @@ pub(crate) fn nodes(scenario: &ScenarioSpec) -> Vec<NodeInfo> {
     names(scenario).into_iter().map(node).collect()
 }
 
-fn names(scenario: &ScenarioSpec) -> Vec<String> {
+fn names(scenario: &Scenario) -> Vec<String> {
     (1..=scenario.cluster.nodes.value)
         .map(|number| format!("n{number}"))
         .collect()
@@ -258,7 +243,7 @@ struct Run {
 impl Run {
     /// Runs a scenario. Only a recorded run has an `interrupt`, and keeps its last messages.
     fn new(
-        scenario: &ScenarioSpec,
+        scenario: &Scenario,
         (seed, stops): (u64, Stops),
         interrupt: Option<watch::Receiver<bool>>,
     ) -> Run {

@@ -76,7 +76,7 @@ fn the_same_seed_gives_the_same_run_and_another_seed_another() {
 
 /// The faults of a run, with their evidence.
 fn windows(faults: &str) -> Vec<FaultWindow> {
-    let scenario = scenario(faults).spec().with_clients_of(Engine::Sim);
+    let scenario = scenario(faults).with_clients_of(Engine::Sim);
     let (record, _) = Run::new(
         &scenario,
         (testkit::seed_or(1), Stops::of(&Demands::default(), false)),
@@ -201,8 +201,8 @@ fn episode(steps: &str, seed: u64) -> Simulated {
         "name: short\nfailover_time: 250ms\nduration: 20s\nworkload: {{ rate: 150/s }}\nepisodes:\n\
          - {{ name: removal, times: 2, roles: {{ old: leader, a: follower }}, steps: [{steps}] }}\n"
     );
-    let scenario = ScenarioSpec::parse("short.yaml", &text).unwrap_or_else(|problems| panic!("{problems}"));
-    simulate_demanding((&scenario, &Demands::default()), seed, false)
+    let scenario = Scenario::parse("short.yaml", &text).unwrap_or_else(|problems| panic!("{problems}"));
+    simulate(&scenario, seed, false)
 }
 
 #[test]

@@ -33,8 +33,8 @@ mod tests {
             ..RunOptions::in_folder(folder.path().join("run"))
         };
         let (_sender, interrupt) = watch::channel(false);
-        let result = runner::run(&scenario, &options, interrupt, &|_| {}).await;
-        result.unwrap().verdict
+        let result = runner::run(None, &scenario, &options, interrupt, &|_| {}).await;
+        result.verdict().unwrap()
     }
 
     #[tokio::test]

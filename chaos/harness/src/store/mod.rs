@@ -32,6 +32,10 @@ macro_rules! stores {
             /// Any program that implements the suite's protocol, with its arguments. The placeholders `{id}`, `{port}`, `{data}`,
             /// `{peers}` and `{members}` are replaced for each node.
             Command(Vec<String>),
+            /// The store that a user's file describes.
+            File(&'static storefile::StoreFile),
+            /// A store file that is not read yet.
+            Unread(file::Reference),
         }
 
         impl Store {
@@ -45,7 +49,8 @@ macro_rules! stores {
             pub(crate) fn info(&self) -> &'static StoreInfo {
                 match self {
                     $($(#[cfg($only)])? Store::$name => info_of($word),)*
-                    Store::Command(_) => self.file().map_or(&stores::command::INFO, stores::declared::info),
+                    Store::File(file) => stores::declared::info(file),
+                    Store::Command(_) | Store::Unread(_) => &stores::command::INFO,
                 }
             }
         }

@@ -50,8 +50,8 @@ impl Store {
             || lower.ends_with(".yml")
             || (word.contains('/') && !word.contains("://"))
         {
-            return Ok(Store::unread(Reference {
-                path: word,
+            return Ok(Store::Unread(Reference {
+                path: word.to_owned(),
                 copy: None,
             }));
         }
@@ -71,10 +71,10 @@ impl Store {
 impl fmt::Display for Store {
     /// Its name, or the path of a file that is not read yet.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(
-            self.reference()
-                .map_or_else(|| self.info().name, |file| file.path),
-        )
+        f.write_str(match self {
+            Store::Unread(file) => &file.path,
+            _ => self.info().name,
+        })
     }
 }
 
@@ -91,25 +91,23 @@ impl FromStr for Store {
 impl Serialize for Store {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         let index = Store::NAMED.len() as u32;
-        let recorded = match (self.file(), self.reference(), self.own_command()) {
-            (Some(file), ..) => Recorded {
+        let recorded = match self {
+            Store::File(file) => Recorded {
                 path: file.path.to_string_lossy().into_owned(),
                 copy: None,
                 text: Some(file.text.clone()),
             },
-            (
-                _,
-                Some(Reference {
-                    path,
-                    copy: Some(copy),
-                }),
-                _,
-            ) => Recorded {
+            Store::Unread(Reference {
+                path,
+                copy: Some(copy),
+            }) => Recorded {
                 path: path.to_owned(),
                 copy: Some(copy.to_owned()),
                 text: None,
             },
-            (.., Some(words)) => return serializer.serialize_newtype_variant("Store", index, COMMAND, words),
+            Store::Command(words) => {
+                return serializer.serialize_newtype_variant("Store", index, COMMAND, words);
+            }
             _ => return serializer.collect_str(self),
         };
         serializer.serialize_newtype_variant("Store", index + 1, RECORDED, &recorded)
@@ -147,17 +145,14 @@ impl<'de> Visitor<'de> for StoreVisitor {
                     path,
                     copy,
                     text: None,
-                } => Ok(Store::unread(Reference {
-                    path: &path,
-                    copy: copy.as_deref(),
-                })),
+                } => Ok(Store::Unread(Reference { path, copy })),
                 Recorded {
                     path,
                     copy: None,
                     text: Some(text),
                 } => {
                     let file = StoreFile::parse(Path::new(&path), &text);
-                    file.map(Store::from_file).map_err(de::Error::custom)
+                    file.map(Store::File).map_err(de::Error::custom)
                 }
                 _ => Err(de::Error::custom("give either `copy` or `text`")),
             },
@@ -231,7 +226,7 @@ mod tests {
     #![allow(clippy::unwrap_used)]
 
     use super::*;
-    use crate::scenario::ScenarioSpec;
+    use crate::scenario::Scenario;
 
     const TINY: &str = include_str!("../../../tests/cluster/own_store/tiny.yaml");
 
@@ -245,7 +240,7 @@ mod tests {
         let (file, path) = (folder.path().join("tiny.yaml"), folder.path().join("a.yaml"));
         std::fs::write(&file, TINY).unwrap();
         std::fs::write(&path, scenario("tiny.yaml")).unwrap();
-        let scenario = ScenarioSpec::load(&path).unwrap();
+        let scenario = Scenario::load(&path).unwrap();
         let store = &scenario.cluster.target.value;
         assert_eq!(file.to_str().unwrap().parse().as_ref(), Ok(store));
         folder.close().unwrap();
@@ -254,18 +249,17 @@ mod tests {
             ("tiny", &file)
         );
         assert_eq!(
-            ScenarioSpec::parse("again.yaml", &scenario.to_yaml()).unwrap(),
+            Scenario::parse("again.yaml", &scenario.to_yaml()).unwrap(),
             scenario
         );
         let json = serde_json::to_string(store).unwrap();
         assert_eq!(serde_json::from_str::<Store>(&json).unwrap(), *store);
-        assert!(!json.contains("u0000") && !scenario.to_yaml().contains("\\0"));
     }
 
     #[test]
-    fn a_command_cannot_pose_as_a_store_file() {
-        let text = scenario(r#"{ command: ["\0unread-store-file", tiny.yaml] }"#);
-        let error = ScenarioSpec::parse("a.yaml", &text).unwrap_err().to_string();
+    fn a_command_with_a_nul_is_refused() {
+        let text = scenario(r#"{ command: ["my\0store", tiny.yaml] }"#);
+        let error = Scenario::parse("a.yaml", &text).unwrap_err().to_string();
         assert!(error.contains("can have a NUL"), "{error}");
     }
 
@@ -274,7 +268,7 @@ mod tests {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("a.yaml");
         std::fs::write(&path, scenario("tiny.yaml")).unwrap();
-        let error = || ScenarioSpec::load(&path).unwrap_err().to_string();
+        let error = || Scenario::load(&path).unwrap_err().to_string();
         assert!(
             error().contains("cannot read the store file") && error().contains("a.yaml:3:20"),
             "{}",
@@ -287,6 +281,6 @@ mod tests {
             error()
         );
         // It is not needed then.
-        assert!(ScenarioSpec::load_for(&path, Some(&Store::Etcd)).is_ok());
+        assert!(Scenario::load_for(&path, Some(&Store::Etcd)).is_ok());
     }
 }

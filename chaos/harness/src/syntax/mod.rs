@@ -19,6 +19,3 @@ pub use links::{Links, Mode, Shape};
 pub use target::Target;
 pub(crate) use time::Time;
 pub use units::{ByteRate, Drift, Jump, Rate, Share, Span, Within};
-
-#[doc(hidden)]
-pub use crate::compat::syntax::*;

@@ -38,6 +38,11 @@ impl Time {
         self == Time::ZERO || self == Time::Relative(0)
     }
 
+    /// The duration; zero for a multiple of `T`, which has no length until it is scaled.
+    pub(crate) fn fixed(self) -> Duration {
+        self.at(Duration::ZERO)
+    }
+
     /// Its length for a store with this failover time.
     pub(crate) fn at(self, failover_time: Duration) -> Duration {
         match self {

@@ -52,6 +52,8 @@ pub(crate) struct Injection<'a> {
     pub(crate) number: usize,
     /// The target nodes, counted from 0.
     pub(crate) nodes: &'a [usize],
+    /// The node through which the fault is requested, if the scenario names one.
+    pub(crate) via: Option<usize>,
     /// How long the fault is to last.
     pub(crate) length: Duration,
     /// For all random choices of the fault.
@@ -73,6 +75,7 @@ impl<'a> Injection<'a> {
         Injection {
             number,
             nodes,
+            via: None,
             length,
             rng,
             evidence: Vec::new(),

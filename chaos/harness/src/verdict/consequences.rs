@@ -7,7 +7,7 @@ use record::{Check, CheckName, CheckStatus, FaultWindow, Function, Nanos, Role};
 use stores::store::Ending;
 
 use super::{Measured, RunRecord, invariants, liveness};
-use crate::scenario::ScenarioSpec;
+use crate::scenario::Scenario;
 
 /// The moment at which the faults broke the cluster.
 struct Breakage {
@@ -19,7 +19,7 @@ struct Breakage {
 
 /// Makes the checks inconclusive that have only failed after the faults broke the cluster.
 pub(super) fn withdraw(
-    scenario: &ScenarioSpec,
+    scenario: &Scenario,
     record: &RunRecord,
     measured: &Measured,
     terms: Terms<'_>,
@@ -117,7 +117,7 @@ fn outage_after_altered_files(record: &RunRecord, measured: &Measured, terms: Te
 
 /// Some clusters wait for an operator once a process has ended and no majority was left.
 fn total_outage(
-    scenario: &ScenarioSpec,
+    scenario: &Scenario,
     record: &RunRecord,
     measured: &Measured,
     terms: Terms<'_>,

@@ -6,7 +6,7 @@ use record::{CheckName, CheckStatus, Nanos};
 
 use super::{Judgement, RunRecord};
 use crate::fault::Deadline;
-use crate::scenario::ScenarioSpec;
+use crate::scenario::Scenario;
 use crate::testbed::{Stall, stalled};
 
 /// A load that lasts less than this longer than planned has only waited for its last operations.
@@ -22,7 +22,7 @@ pub(crate) struct Deadlines {
 
 impl RunRecord {
     /// The deadline of `recovers_within`; absent if that check is off.
-    pub(crate) fn recovery_limit(&self, scenario: &ScenarioSpec) -> Option<Duration> {
+    pub(crate) fn recovery_limit(&self, scenario: &Scenario) -> Option<Duration> {
         let written = scenario.checks.recovers_within.deadline()?;
         Some(
             self.deadlines
@@ -32,7 +32,7 @@ impl RunRecord {
     }
 
     /// The deadline of `converges`; absent if that check is off.
-    pub(crate) fn convergence_limit(&self, scenario: &ScenarioSpec) -> Option<Duration> {
+    pub(crate) fn convergence_limit(&self, scenario: &Scenario) -> Option<Duration> {
         let written = scenario.checks.converges.deadline()?;
         Some(
             self.deadlines

@@ -2,8 +2,8 @@
 
 use record::{Check, CheckName, CheckStatus, EvidenceLevel};
 
-use crate::checker::Options;
-use crate::checker::history::History;
+use checker::Options;
+use checker::history::History;
 
 /// Removes the indexes from a history, unless the level includes them: `linearizable` and `lost_writes` would use them too. Returns
 /// the check that is left out then.
@@ -50,7 +50,7 @@ mod tests {
     use record::Outcome;
 
     use super::*;
-    use crate::checker;
+    use checker;
 
     #[test]
     fn a_failed_check_decides_from_its_level_on_and_is_named_below_it() {

@@ -8,7 +8,7 @@ use record::{CheckStatus, EpisodeRun, FaultWindow, Function, Halt, Nanos, NodeIn
 
 use super::RunRecord;
 use crate::fault::PlannedFault;
-use crate::scenario::ScenarioSpec;
+use crate::scenario::Scenario;
 
 /// The default is that of a run without episodes.
 #[derive(Debug, Clone, Default)]
@@ -27,7 +27,7 @@ pub(crate) struct Exploration {
 impl Exploration {
     /// `scenario` is the one that ran, with its failover time.
     pub(crate) fn of(
-        scenario: &ScenarioSpec,
+        scenario: &Scenario,
         nodes: &[NodeInfo],
         record: &RunRecord,
         verdict: &Verdict,
@@ -65,7 +65,7 @@ impl Exploration {
 /// What a fault did to each node. Nothing, if it was not injected, or if it has been shown to have had no effect.
 fn node_faults<'a>(nodes: &'a [String], window: &'a FaultWindow, fault: &PlannedFault) -> Vec<NodeFault<'a>> {
     let is_refuted = window.evidence.iter().any(|one| !one.effective && !one.neutral);
-    let effect = fault.action.situation_effect(window);
+    let effect = fault.kind.contribution();
     let Some(effect) = effect.filter(|_| window.injected.is_some() && !is_refuted) else {
         return Vec::new();
     };

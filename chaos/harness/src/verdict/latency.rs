@@ -7,11 +7,11 @@ use record::statistics::{BEYOND_MIN, QUANTILE_SCALE, percentile_rank, supported_
 use record::{Check, CheckName, CheckStatus, LoadVerdict, Nanos};
 
 use super::RunRecord;
-use crate::scenario::{LatencyLimit, ScenarioSpec};
+use crate::scenario::{LatencyLimit, Scenario};
 use crate::testbed::stalled;
 
 /// `None` if the scenario has no limits.
-pub(super) fn check(scenario: &ScenarioSpec, record: &RunRecord) -> Option<Check> {
+pub(super) fn check(scenario: &Scenario, record: &RunRecord) -> Option<Check> {
     let limits = scenario.checks.latency.as_ref()?.each();
     let results: Vec<(CheckStatus, String)> = limits.map(|limit| judge(limit, record)).collect();
     let status = [CheckStatus::Liveness, CheckStatus::Inconclusive]
@@ -94,7 +94,7 @@ mod tests {
     /// A load of ten seconds with so many operations of 1 ms, of 100 ms, and that failed.
     fn judged(limits: &str, [fast, slow, failed]: [u64; 3], change: fn(&mut RunRecord)) -> Check {
         let text = format!("name: a\nduration: 10s\nchecks: {{ latency: {{ {limits} }} }}");
-        let scenario = ScenarioSpec::parse("a.yaml", &text).unwrap();
+        let scenario = Scenario::parse("a.yaml", &text).unwrap();
         let mut record = empty_record(&scenario);
         let period = &mut record.load;
         for (operations, time) in [(fast, MS), (slow, 100 * MS)] {

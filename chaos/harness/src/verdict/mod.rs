@@ -41,12 +41,12 @@ pub(crate) use self::nodes::{convergence_check, invariants};
 use self::nodes::{invariant_checks, node_checks};
 pub(crate) use self::own_store::{Agreement, ClientBreak, OwnStore};
 pub(crate) use self::reason::Judgement;
-use crate::checker::history::History;
-use crate::checker::{self, Options};
 use crate::fault::{Availability, Hit, PlannedFault, Process};
-use crate::scenario::{Demands, LostWrites, ScenarioSpec, Target};
+use crate::scenario::{LostWrites, Scenario, Target};
 use crate::store::{Guarantees, Settings};
 use crate::testbed::{RunErrors, Stall, evidence_of, neutral_evidence};
+use checker::history::History;
+use checker::{self, Options};
 
 /// With fewer answered scans, the check is inconclusive.
 const SCANS_MIN: usize = 10;
@@ -112,7 +112,7 @@ pub(crate) struct Measured {
 
 /// Writes the record, checks it, and returns the verdict with the timeline.
 pub(crate) fn judge(
-    (scenario, demands): (&ScenarioSpec, &Demands),
+    scenario: &Scenario,
     folder: &RunFolder,
     manifest: &mut Manifest,
     record: &mut RunRecord,
@@ -145,12 +145,12 @@ pub(crate) fn judge(
         halt: record.halt.clone(),
     };
     folder.write_timeline_with(&timeline, &record.effects(scenario), &record.episodes)?;
-    let judgement = verdict((scenario, demands), &nodes, record, &measured);
+    let judgement = verdict(scenario, &nodes, record, &measured);
     Ok((judgement, timeline))
 }
 
 /// The settings in force during a recorded run.
-pub(crate) fn recorded_settings(scenario: &ScenarioSpec, manifest: Option<&Manifest>) -> Settings {
+pub(crate) fn recorded_settings(scenario: &Scenario, manifest: Option<&Manifest>) -> Settings {
     let recorded = manifest.map(|manifest| manifest.configuration["cluster"]["in_force"].clone());
     let recorded = recorded.and_then(|settings| serde_json::from_value(settings).ok());
     recorded.unwrap_or_else(|| scenario.given_settings(&[]))
@@ -173,7 +173,7 @@ pub(crate) fn replicas(nodes: &[String], guarantees: &Guarantees, samples: &[Nod
 }
 
 /// The members beside the `replicas`.
-fn without_data(scenario: &ScenarioSpec, replicas: &[String], record: &RunRecord) -> Vec<String> {
+fn without_data(scenario: &Scenario, replicas: &[String], record: &RunRecord) -> Vec<String> {
     if scenario.guarantees(&record.settings_in_force).replicas.is_none() {
         return Vec::new();
     }
@@ -186,13 +186,13 @@ fn without_data(scenario: &ScenarioSpec, replicas: &[String], record: &RunRecord
 }
 
 /// Measures the recovery from each fault.
-pub(crate) fn measure(scenario: &ScenarioSpec, nodes: &[String], record: &mut RunRecord) -> Measured {
+pub(crate) fn measure(scenario: &Scenario, nodes: &[String], record: &mut RunRecord) -> Measured {
     let writes = Writes::from_events(&record.events);
     let end = record.load.ended;
     let faults = record.windows.iter().zip(&record.plan);
     let faults = faults.map(|(window, planned)| Hit {
         window,
-        fault: &planned.action,
+        fault: &planned.kind,
         first_side: None,
     });
     let mut faults: Vec<Hit<'_>> = faults.collect();
@@ -239,7 +239,7 @@ pub(crate) fn measure(scenario: &ScenarioSpec, nodes: &[String], record: &mut Ru
 
 /// Runs all checks. The verdict only depends on the record, whether it comes from processes or the simulator.
 pub(crate) fn verdict(
-    (scenario, demands): (&ScenarioSpec, &Demands),
+    scenario: &Scenario,
     nodes: &[String],
     record: &RunRecord,
     measured: &Measured,
@@ -247,7 +247,7 @@ pub(crate) fn verdict(
     let writes = &measured.writes;
     let terms = Terms {
         guarantees: &scenario.guarantees(&record.settings_in_force),
-        demands,
+        demands: &scenario.demands,
         events: Events {
             faults: &record.windows,
             effects: &record.effects(scenario),
@@ -255,7 +255,7 @@ pub(crate) fn verdict(
             replicas: nodes,
         },
     };
-    let level = demands.evidence();
+    let level = scenario.demands.evidence();
     let (Guarded { judged, notes, .. }, coverage) = history_checks(scenario, record, terms, level);
     let Judged {
         mut checks,
@@ -323,7 +323,7 @@ pub(crate) fn verdict(
 }
 
 /// The checks of the history that the scenario asks for.
-pub(crate) fn history_options(scenario: &ScenarioSpec, final_reads_from: Option<Nanos>) -> Options {
+pub(crate) fn history_options(scenario: &Scenario, final_reads_from: Option<Nanos>) -> Options {
     let lost = scenario.checks.lost_writes == LostWrites::None;
     Options {
         linearizable: scenario.checks.linearizable,
@@ -335,7 +335,7 @@ pub(crate) fn history_options(scenario: &ScenarioSpec, final_reads_from: Option<
 
 /// Checks the history of a run. The client of a user's store file is not taken at its word.
 pub(crate) fn judge_history(
-    scenario: &ScenarioSpec,
+    scenario: &Scenario,
     history: &History,
     options: &Options,
     terms: Terms<'_>,
@@ -348,7 +348,7 @@ pub(crate) fn judge_history(
 
 /// Checks of the history and the observations, and the [`coverage()`] of a pass.
 fn history_checks(
-    scenario: &ScenarioSpec,
+    scenario: &Scenario,
     record: &RunRecord,
     terms: Terms<'_>,
     level: EvidenceLevel,
@@ -400,7 +400,7 @@ fn history_checks(
 }
 
 /// Inconclusive checks for watches, scans and sessions that got no responses, or too few.
-fn unobserved(scenario: &ScenarioSpec, record: &RunRecord) -> Vec<Check> {
+fn unobserved(scenario: &Scenario, record: &RunRecord) -> Vec<Check> {
     if record.halt.is_some() || record.interrupted {
         return Vec::new();
     }
@@ -475,7 +475,7 @@ fn leaders_replaced(windows: &mut [FaultWindow], plan: &[PlannedFault], samples:
     let leaders = Leaders::from_samples(samples);
     let begins: Vec<Nanos> = windows.iter().map(|window| window.injecting).collect();
     for (window, fault) in windows.iter_mut().zip(plan) {
-        if fault.target != Target::Leader || fault.action.node_effects().process != Process::Ends {
+        if fault.target != Target::Leader || fault.kind.node_effects().process != Process::Ends {
             continue;
         }
         let Some(injected) = window.injected else { continue };

@@ -7,15 +7,15 @@ use crate::analysis::history::{self, Terms, is_violation};
 use record::{Check, CheckName, CheckStatus, Nanos, NodeSample, Role};
 
 use super::{RunRecord, damage, reason};
-use crate::checker::{self, Invariants};
 use crate::fault::{Data, PlannedFault};
 use crate::node::Cause;
-use crate::scenario::ScenarioSpec;
+use crate::scenario::Scenario;
 use crate::store::Capability;
 use crate::testbed::{RunErrors, Stall, stalled};
+use checker::{self, Invariants};
 
 /// The invariants of Raft. A node that may lose what it has not synced breaks them across that moment, but at no other.
-pub(super) fn invariant_checks(scenario: &ScenarioSpec, record: &RunRecord, terms: Terms<'_>) -> Vec<Check> {
+pub(super) fn invariant_checks(scenario: &Scenario, record: &RunRecord, terms: Terms<'_>) -> Vec<Check> {
     let samples = damage::binding_samples(record, terms);
     let judge = |samples: &[NodeSample]| invariants(scenario, &record.unsupported_checks).judge(samples);
     let mut checks = judge(&samples);
@@ -53,7 +53,7 @@ pub(super) fn invariant_checks(scenario: &ScenarioSpec, record: &RunRecord, term
 
 /// Checks of convergence and of node crashes.
 pub(super) fn node_checks(
-    scenario: &ScenarioSpec,
+    scenario: &Scenario,
     terms: Terms<'_>,
     record: &RunRecord,
     is_external: bool,
@@ -193,7 +193,7 @@ fn converges_or_catches_up(samples: &[NodeSample], nodes: &[String], from: Nanos
 
 /// Whether every node that read corrupted data reported it. Otherwise it may serve that data, or vote based on it.
 pub(super) fn damage_noticed(record: &RunRecord) -> Option<Check> {
-    let causes_damage = |fault: &&PlannedFault| fault.action.node_effects().data == Data::Damaged;
+    let causes_damage = |fault: &&PlannedFault| fault.kind.node_effects().data == Data::Damaged;
     let count = record.plan.iter().filter(causes_damage).count();
     let (status, detail) = match &record.unreported_damage[..] {
         [] => (
@@ -207,7 +207,7 @@ pub(super) fn damage_noticed(record: &RunRecord) -> Option<Check> {
 
 /// The Raft invariants to check, during the run and after it.
 pub(crate) fn invariants(
-    scenario: &ScenarioSpec,
+    scenario: &Scenario,
     unsupported_checks: &[(CheckName, &'static str)],
 ) -> Invariants {
     let nodes = scenario.cluster.nodes.value as usize;

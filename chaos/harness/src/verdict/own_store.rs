@@ -9,7 +9,7 @@ use record::{
 use stores::store::Allows;
 
 use super::{Judgement, RunRecord};
-use crate::checker::Invariants;
+use checker::Invariants;
 
 /// The checks that a client which does not work may fail, or leave undecided.
 const OF_CLIENTS: [CheckName; 6] = [

@@ -8,7 +8,7 @@ use record::effects::FaultEffect;
 use super::{LoadPeriod, RunRecord};
 use crate::fault::FaultRunner;
 use crate::fault::episode::Series;
-use crate::scenario::ScenarioSpec;
+use crate::scenario::Scenario;
 use crate::store::Settings;
 use crate::testbed::RunErrors;
 
@@ -56,7 +56,7 @@ impl RunRecord {
     }
 
     /// What each fault did.
-    pub(super) fn effects(&self, scenario: &ScenarioSpec) -> Vec<FaultEffect> {
+    pub(super) fn effects(&self, scenario: &Scenario) -> Vec<FaultEffect> {
         /// The key of an operation, and the framing of a protocol.
         const OVERHEAD_BYTES: u64 = 128;
         let bytes =
@@ -64,7 +64,7 @@ impl RunRecord {
         let seconds = Duration::from_nanos(self.load.ended.saturating_sub(self.load.started)).as_secs();
         let faults = self.windows.iter().zip(&self.plan);
         faults
-            .map(|(window, planned)| planned.action.effect(window, bytes / seconds.max(1)))
+            .map(|(window, planned)| planned.kind.effect(window, bytes / seconds.max(1)))
             .collect()
     }
 

@@ -9,16 +9,17 @@ use super::*;
 use crate::cluster::ClusterError;
 use crate::fault::tests::window;
 use crate::node::Cause;
+use crate::scenario::Demands;
 use crate::testbed::RunErrors;
 
-fn scenario(faults: &str) -> ScenarioSpec {
+fn scenario(faults: &str) -> Scenario {
     let text = format!(
         "name: test\nduration: 30s\nworkload: {{ watches: 2, scans: 1, sessions: 1 }}\nfaults:\n{faults}\n"
     );
-    ScenarioSpec::parse("test.yaml", &text).unwrap_or_else(|error| panic!("{error}"))
+    Scenario::parse("test.yaml", &text).unwrap_or_else(|error| panic!("{error}"))
 }
 
-pub(super) fn empty_record(scenario: &ScenarioSpec) -> RunRecord {
+pub(super) fn empty_record(scenario: &Scenario) -> RunRecord {
     RunRecord {
         events: Vec::new(),
         observations: Vec::new(),
@@ -65,13 +66,7 @@ fn errors_replace_only_an_outage_that_they_may_explain() {
         record.final_write_acknowledged = Some(false);
         add_errors(&mut record.errors);
         let measured = measure(&scenario, &["n1".to_owned()], &mut record);
-        let verdict = verdict(
-            (&scenario, &Demands::default()),
-            &["n1".to_owned()],
-            &record,
-            &measured,
-        )
-        .verdict;
+        let verdict = verdict(&scenario, &["n1".to_owned()], &record, &measured).verdict;
         (verdict.outcome, verdict.reason)
     };
     let (outcome, outage) = judged(|_| {});
@@ -103,13 +98,7 @@ fn a_note_changes_only_the_reason() {
         let mut record = empty_record(&scenario);
         record.errors.notes = notes;
         let measured = measure(&scenario, &["n1".to_owned()], &mut record);
-        verdict(
-            (&scenario, &Demands::default()),
-            &["n1".to_owned()],
-            &record,
-            &measured,
-        )
-        .verdict
+        verdict(&scenario, &["n1".to_owned()], &record, &measured).verdict
     };
     let plain = judged(Vec::new());
     let noted = judged(vec!["the log of n1 is missing".to_owned()]);
@@ -133,13 +122,7 @@ fn unreported_corruption_is_a_violation() {
     );
     // The verdict reports it too, although nothing else was observed.
     let measured = measure(&scenario, &["n1".to_owned()], &mut record);
-    let verdict = verdict(
-        (&scenario, &Demands::default()),
-        &["n1".to_owned()],
-        &record,
-        &measured,
-    )
-    .verdict;
+    let verdict = verdict(&scenario, &["n1".to_owned()], &record, &measured).verdict;
     assert_eq!(verdict.outcome, Outcome::Violation);
 }
 
@@ -349,7 +332,7 @@ fn every_exit_is_named_and_only_one_that_a_fault_explains_passes() {
 
 /// The status of a check after a run on etcd, whose n1 is damaged from time 100 to 200.
 fn with_damage(name: CheckName, is_strict: bool, fill: impl Fn(&mut RunRecord)) -> CheckStatus {
-    let scenario = ScenarioSpec::parse(
+    let scenario = Scenario::parse(
         "test.yaml",
         "name: test\nduration: 30s\ncluster: { target: etcd }",
     )
@@ -362,7 +345,7 @@ fn with_damage(name: CheckName, is_strict: bool, fill: impl Fn(&mut RunRecord)) 
         measure(&scenario, &nodes, &mut record),
         Demands::default().or_strict(is_strict),
     );
-    let checks = verdict((&scenario, &demands), &nodes, &record, &measured)
+    let checks = verdict(&scenario.clone().demanding(demands), &nodes, &record, &measured)
         .verdict
         .checks;
     checks.iter().find(|check| check.name == name).unwrap().status
@@ -419,7 +402,7 @@ fn a_restore_explains_a_lasting_outage_only_without_an_intact_majority() {
              - backup-restore: {{ target: n1, at: 3s, for: 97s }}\n- kill: {{ target: n3, at: 5s, for: {}s }}",
             kill_ends - 5
         );
-        let scenario = ScenarioSpec::parse("a.yaml", &text).unwrap();
+        let scenario = Scenario::parse("a.yaml", &text).unwrap();
         let mut record = empty_record(&scenario);
         record.windows = vec![
             window(&["n1"], 3 * SECOND, 100 * SECOND),
@@ -428,7 +411,7 @@ fn a_restore_explains_a_lasting_outage_only_without_an_intact_majority() {
         record.final_write_acknowledged = Some(false);
         let measured = measure(&scenario, &nodes, &mut record);
         let demands = Demands::default().or_strict(is_strict);
-        let checks = verdict((&scenario, &demands), &nodes, &record, &measured)
+        let checks = verdict(&scenario.clone().demanding(demands), &nodes, &record, &measured)
             .verdict
             .checks;
         let check = checks
@@ -444,7 +427,7 @@ fn damage_explains_a_later_outage_only_if_the_cluster_has_lost_writes_to_it() {
     const SECOND: Nanos = 1_000_000_000;
     let nodes = ["n1", "n2", "n3"].map(str::to_owned);
     let text = "name: a\nduration: 200s\ncluster: { target: etcd }\nfaults: [disk: { target: n1, effect: bit-flip, at: 3s, for: 1s }]";
-    let scenario = ScenarioSpec::parse("a.yaml", text).unwrap();
+    let scenario = Scenario::parse("a.yaml", text).unwrap();
     for (in_the_end, expected) in [
         (None, CheckStatus::Inconclusive),
         (Some("a"), CheckStatus::Liveness),
@@ -467,9 +450,7 @@ fn damage_explains_a_later_outage_only_if_the_cluster_has_lost_writes_to_it() {
         record.final_reads_from = Some(200 * SECOND);
         record.final_write_acknowledged = Some(false);
         let measured = measure(&scenario, &nodes, &mut record);
-        let checks = verdict((&scenario, &Demands::default()), &nodes, &record, &measured)
-            .verdict
-            .checks;
+        let checks = verdict(&scenario, &nodes, &record, &measured).verdict.checks;
         let check = checks.iter().find(|check| check.name == CheckName::ServesAgain);
         assert_eq!(check.unwrap().status, expected, "{checks:#?}");
     }
@@ -488,7 +469,7 @@ fn a_quorum_has_a_majority_of_the_replicas_and_of_all_members() {
         let text = format!(
             "name: a\nduration: 30s\ncluster: {{ target: nats, nodes: 5 }}\nfaults: [{fault}, at: 3s, for: 1s }}]"
         );
-        let scenario = ScenarioSpec::parse("a.yaml", &text).unwrap();
+        let scenario = Scenario::parse("a.yaml", &text).unwrap();
         let members = ["n1", "n2", "n3", "n4", "n5"].map(str::to_owned);
         let mut record = empty_record(&scenario);
         record.samples = members

@@ -6,7 +6,7 @@ use record::format::count_all;
 use record::{Check, CheckName, CheckStatus, FaultWindow, LoadVerdict, Nanos, Phase};
 
 use super::RunRecord;
-use crate::scenario::{ScenarioSpec, Span};
+use crate::scenario::{Scenario, Span};
 
 /// Minimum number of acknowledged operations, unless the scenario sets another.
 const ACKNOWLEDGED_MIN: u64 = 100;
@@ -24,7 +24,7 @@ const TAIL_MAX: Nanos = 500_000_000;
 const INSTANT_FAULT_LENGTH: Nanos = 1_000_000_000;
 
 /// Whether every fault took effect, or the share that the scenario requires.
-pub(super) fn faults_effective(scenario: &ScenarioSpec, record: &RunRecord) -> Check {
+pub(super) fn faults_effective(scenario: &Scenario, record: &RunRecord) -> Check {
     if let Some(why) = untested_episodes(scenario, record) {
         return CheckName::FaultsEffective.check(CheckStatus::Inconclusive, why);
     }
@@ -67,7 +67,7 @@ pub(super) fn faults_effective(scenario: &ScenarioSpec, record: &RunRecord) -> C
 }
 
 /// Why the episodes of a scenario have not tested what they should.
-fn untested_episodes(scenario: &ScenarioSpec, record: &RunRecord) -> Option<String> {
+fn untested_episodes(scenario: &Scenario, record: &RunRecord) -> Option<String> {
     if let Some(wait) = record.episodes.waits.iter().find(|wait| !wait.has_ended) {
         let who = match &wait.not_serving[..] {
             [] => "the cluster".to_owned(),
@@ -86,12 +86,7 @@ fn untested_episodes(scenario: &ScenarioSpec, record: &RunRecord) -> Option<Stri
 }
 
 /// Whether there was enough traffic before, during and after the faults.
-pub(super) fn traffic(
-    scenario: &ScenarioSpec,
-    record: &RunRecord,
-    phases: &[Phase],
-    writes: &Writes,
-) -> Check {
+pub(super) fn traffic(scenario: &Scenario, record: &RunRecord, phases: &[Phase], writes: &Writes) -> Check {
     let counts = record.load.load.counts;
     let required = scenario.checks.min_acknowledged.unwrap_or(ACKNOWLEDGED_MIN);
     let inconclusive = |detail| CheckName::Traffic.check(CheckStatus::Inconclusive, detail);

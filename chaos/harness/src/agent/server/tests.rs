@@ -91,7 +91,7 @@ async fn start_node(client: &mut Client, script: &str) -> i32 {
     let node = json!({ "command": ["sh", "-c", script], "single_process": true });
     let text = json!({ "name": "script", "ports": ["api"], "node": node, "client": { "builtin": "raft" } });
     let config = NodeConfig {
-        store: Store::from_file(StoreFile::parse(Path::new("/script.yaml"), &text.to_string()).unwrap()),
+        store: Store::File(StoreFile::parse(Path::new("/script.yaml"), &text.to_string()).unwrap()),
         arguments: Vec::new(),
         fault_injection: false,
         settings: BTreeMap::new(),

@@ -8,7 +8,7 @@ use sha2::{Digest, Sha256};
 use crate::cluster::disks::check_rights;
 use crate::controls::{Expectation, Inputs, Row, Table};
 use crate::runner::Engine;
-use crate::scenario::{INCLUDED, Included, Refusal, ScenarioSpec, admit_here, admit_machine};
+use crate::scenario::{INCLUDED, Included, Refusal, Scenario, admit_here, admit_machine};
 use crate::store::NodeOptions;
 
 #[derive(Debug, Args)]
@@ -38,7 +38,7 @@ pub(super) struct PartArgs {
 pub(super) struct Cell<'a> {
     pub(super) row: &'a Row,
     pub(super) included: &'static Included,
-    pub(super) scenario: &'a ScenarioSpec,
+    pub(super) scenario: &'a Scenario,
     pub(super) inputs: Inputs,
     pub(super) expected: Expectation<'a>,
     /// Why its store cannot start here.
@@ -135,7 +135,7 @@ fn cells_of(row: &Row, seed: u64) -> impl Iterator<Item = Cell<'_>> {
         seed,
     };
     // A store file may rule out link faults on every machine.
-    let is_admitted = |scenario: &ScenarioSpec| {
+    let is_admitted = |scenario: &Scenario| {
         row.store.file().is_none() || !matches!(refusals(scenario)[..], [Refusal::NoProxies(_, _, None), ..])
     };
     row.scenarios
@@ -151,7 +151,7 @@ fn cells_of(row: &Row, seed: u64) -> impl Iterator<Item = Cell<'_>> {
         })
 }
 
-fn refusals(scenario: &ScenarioSpec) -> Vec<Refusal> {
+fn refusals(scenario: &Scenario) -> Vec<Refusal> {
     admit_here(scenario, None, Engine::Process, &crate::cli::executable())
 }
 

@@ -16,7 +16,6 @@ use tokio::sync::watch;
 use self::cells::{Cell, PartArgs};
 use self::report::{Origin, Report};
 use super::outputs::folder_error;
-use super::selection::ScenarioSource;
 use super::usage_error;
 use crate::controls::{CellFolder, CellRun, Results, Signature, Table};
 use crate::runner::{self, Engine, RunOptions};
@@ -202,15 +201,7 @@ impl Controls<'_> {
             keep_going: false,
         };
         let (started, started_at) = (Instant::now(), rfc3339(unix_time_ms()));
-        let demands = ScenarioSource::BuiltIn(cell.included).demands();
-        let executed = runner::execute(
-            None,
-            (cell.scenario, &demands),
-            &options,
-            self.interrupt.clone(),
-            &|_| {},
-        )
-        .await;
+        let executed = runner::run(None, cell.scenario, &options, self.interrupt.clone(), &|_| {}).await;
         let finished = executed.result?;
         if *self.interrupt.borrow() && finished.verdict().outcome != Outcome::Violation {
             return Ok(None);

@@ -15,7 +15,7 @@ use super::super::shrink::{Effort, Shrinking, remove, shrink_run};
 use super::Hunter;
 use super::ledger::{Ended, Entry, headline};
 use crate::runner::{self, Engine, SCENARIO_FILE, as_drawn};
-use crate::scenario::{ScenarioSpec, Span};
+use crate::scenario::{Scenario, Span};
 use crate::shrink::episodes;
 use crate::sim;
 use crate::symptom::Symptom;
@@ -32,21 +32,16 @@ const TRIES_ON_PROCESSES: u32 = 2;
 const TRIES_IN_SIMULATOR: u32 = 6;
 
 /// The scenario of a seed, with the episodes for [`RUN_LENGTH`]. Its run ends with them, however long `T` turns out to be.
-pub(super) fn draw(selected: &SelectedScenario, place: Option<&Inventory>, seed: u64) -> ScenarioSpec {
+pub(super) fn draw(selected: &SelectedScenario, place: Option<&Inventory>, seed: u64) -> Scenario {
     let unit = selected.scenario.failover_time_or_nominal();
-    let scenario = ScenarioSpec {
+    let scenario = Scenario {
         failover_time: Some(Span(unit).into()),
         duration: Span(unit * RUN_LENGTH).into(),
         ..selected.scenario.clone()
     };
-    ScenarioSpec {
+    Scenario {
         failover_time: None,
-        ..as_drawn(
-            place,
-            (&scenario, &selected.demands),
-            &super::super::executable(),
-            seed,
-        )
+        ..as_drawn(place, &scenario, &super::super::executable(), seed)
     }
 }
 
@@ -68,7 +63,7 @@ impl Hunter<'_> {
             let Some((number, seed)) = self.ledger().next_run() else {
                 break;
             };
-            let scenario = ScenarioSpec {
+            let scenario = Scenario {
                 duration: Span(load).into(),
                 ..draw(&self.selected, self.place.as_ref(), seed)
             };
@@ -77,7 +72,7 @@ impl Hunter<'_> {
             let started = Instant::now();
             let (verdict, exploration) = match self.arguments.engine {
                 Engine::Process => self.execute(&scenario, seed, &folder).await?,
-                Engine::Sim => sim::explore(&scenario, &self.selected.demands, (seed, false)).await,
+                Engine::Sim => sim::explore(&scenario, seed, false).await,
             };
             let entry = self.ledger().add(Ended {
                 number,
@@ -129,7 +124,7 @@ impl Hunter<'_> {
     /// Runs a scenario with its record. A run that was aborted to spare its cluster ends the hunt.
     async fn execute(
         &self,
-        scenario: &ScenarioSpec,
+        scenario: &Scenario,
         seed: u64,
         folder: &Path,
     ) -> Result<(Verdict, Exploration), Box<dyn Error>> {
@@ -144,9 +139,7 @@ impl Hunter<'_> {
             Engine::Process => self.stop.subscribe(),
             Engine::Sim => tokio::sync::watch::channel(false).1,
         };
-        let demands = &self.selected.demands;
-        let executed =
-            runner::execute(self.place.as_ref(), (scenario, demands), &options, stop, &|_| {}).await;
+        let executed = runner::run(self.place.as_ref(), scenario, &options, stop, &|_| {}).await;
         if let Some(notice) = executed.abort_notice {
             self.ledger().fail(notice);
         }
@@ -160,7 +153,7 @@ impl Hunter<'_> {
     /// Simulates a run again to record it, since the same seed gives the same run.
     async fn record_simulation(
         &self,
-        scenario: &ScenarioSpec,
+        scenario: &Scenario,
         (seed, verdict): (u64, &Verdict),
         folder: &Path,
     ) -> Result<(), Box<dyn Error>> {

@@ -6,7 +6,7 @@ use std::time::Duration;
 use record::format::{count, plural};
 use record::{CheckName, CheckStatus, Find, Hunt, HuntEnd, HuntRun, Nanos, Outcome, Reproduction, Verdict};
 
-use crate::scenario::ScenarioSpec;
+use crate::scenario::Scenario;
 use crate::symptom::Symptom;
 use crate::verdict::Exploration;
 
@@ -38,7 +38,7 @@ pub(super) struct Ledger {
 pub(super) struct Ended<'a> {
     pub(super) number: u64,
     pub(super) seed: u64,
-    pub(super) scenario: &'a ScenarioSpec,
+    pub(super) scenario: &'a Scenario,
     pub(super) verdict: &'a Verdict,
     pub(super) exploration: &'a Exploration,
     /// Its directory, if it is kept.
@@ -413,7 +413,7 @@ mod tests {
         ledger.add(Ended {
             number,
             seed,
-            scenario: &ScenarioSpec::parse("a.yaml", &text).unwrap(),
+            scenario: &Scenario::parse("a.yaml", &text).unwrap(),
             verdict: &Verdict {
                 outcome,
                 reason: format!("{}\ndetail", outcome.name()),

@@ -272,7 +272,7 @@ fn new_record(arguments: &HuntArgs, selected: &SelectedScenario, place: Option<&
             .file()
             .map_or_else(|| store.to_string(), |file| file.name.to_string()),
         engine: arguments.engine.to_string(),
-        evidence: selected.demands.evidence().to_string(),
+        evidence: selected.scenario.demands.evidence().to_string(),
         generator: Generator::NEWEST,
         seed: arguments.seed.unwrap_or_else(record::drawn_seed),
         planned: arguments.time.0.as_nanos() as u64,

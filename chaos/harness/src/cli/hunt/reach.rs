@@ -37,7 +37,7 @@ pub(super) fn situations(selected: &SelectedScenario, place: Option<&Inventory>)
             break;
         }
         let drawn = draw(selected, place, seed);
-        effects.extend(drawn.steps().filter_map(|step| step.action.situation_effect()));
+        effects.extend(drawn.steps().filter_map(|step| step.kind.contribution()));
         nodes = nodes.max(drawn.cluster.nodes.value);
     }
     let count = |situation: &Situation| SituationCount {

@@ -272,7 +272,7 @@ fn run(
         let mut known = mutants.to_vec();
         known.retain(|card| !Marks::of(card).held_out);
         let others = others.into_iter().map(|one| one.scenario).collect();
-        let bench = Bench::of(others, GENERIC_SCENARIO, &known, arguments.everywhere);
+        let bench = Bench::new(others, GENERIC_SCENARIO, &known, arguments.everywhere);
         scenarios::run(session, bench, &mut results.scenarios);
         outcomes.push(scenarios::outcome(&results.scenarios));
     }

@@ -12,7 +12,7 @@ use crate::cli::recorded_run::parse;
 use crate::cli::run::options;
 use crate::cli::selection::SelectedScenario;
 use crate::mutants::ProcessRuns;
-use crate::runner::execute;
+use crate::runner;
 use crate::symptom::Symptom;
 
 /// Runs the scenario with each bug in turn, until each is found or the budget is spent. Only the folders of finds are kept.
@@ -45,17 +45,13 @@ fn run_once(
     let planted = format!("--node-arg=--mutant={}", bug.id);
     let words = ["chaos", "run", &selected.label, "--evidence", "service", &planted];
     let arguments = parse(&words.map(str::to_owned)).expect("these are options of `chaos run`");
-    let demands = selected.demands.clone();
-    let demands = demands.with_evidence(arguments.evidence.level.unwrap_or_default());
+    let scenario = selected
+        .scenario
+        .clone()
+        .judged_by(arguments.evidence.level.unwrap_or_default());
     let folder = default_run_path(&session.arguments.out, &bug.id, unix_time_ms())?;
     let options = options(&arguments, &selected.source, folder.clone(), seed)?;
-    let run = execute(
-        None,
-        (&selected.scenario, &demands),
-        &options,
-        session.interrupt.clone(),
-        &|_| {},
-    );
+    let run = runner::run(None, &scenario, &options, session.interrupt.clone(), &|_| {});
     let finished = session.runtime.block_on(run).result?;
     let (verdict, symptom) = (finished.verdict(), Symptom::of(finished.verdict()));
     print_stderr(&format!("{} on real processes, seed {seed}: {symptom}", bug.id));

@@ -12,7 +12,7 @@ use clap::builder::PossibleValuesParser;
 use edges::say;
 
 use super::{EXIT_FAILED, print_stdout, usage_error};
-use crate::scenario::{INCLUDED, Included, ScenarioSpec};
+use crate::scenario::{INCLUDED, Included, Scenario};
 use store::{ClientKind, Draft};
 
 #[derive(Debug, Args)]
@@ -44,10 +44,10 @@ pub(super) struct NewArgs {
 const STORE_OPTIONS: [&str; 2] = ["store", "store_from"];
 
 fn parse_name(text: &str) -> Result<String, String> {
-    if ScenarioSpec::is_valid_name(text) {
+    if Scenario::is_valid_name(text) {
         Ok(text.to_owned())
     } else {
-        Err(format!("allowed: {}", ScenarioSpec::NAME_RULE))
+        Err(format!("allowed: {}", Scenario::NAME_RULE))
     }
 }
 
@@ -136,11 +136,7 @@ mod tests {
                 let text = renamed(original, name);
                 let mut expected = original.load(None).unwrap();
                 expected.name = name.to_owned().into();
-                assert_eq!(
-                    ScenarioSpec::parse("new.yaml", &text).unwrap(),
-                    expected,
-                    "{text}"
-                );
+                assert_eq!(Scenario::parse("new.yaml", &text).unwrap(), expected, "{text}");
                 let pairs = text.lines().zip(original.text.lines());
                 let changed: Vec<&str> = pairs
                     .filter(|(new, old)| new != old)

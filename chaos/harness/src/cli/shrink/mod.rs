@@ -77,7 +77,7 @@ pub(super) fn main(arguments: ShrinkArgs) -> ExitCode {
 /// Returns the run with its failure, or an error message if it did not fail.
 fn require_violation(recorded: RecordedRun) -> Result<(RecordedRun, Symptom), String> {
     let run = recorded.folder.path().display();
-    let level = recorded.scenario.demands.evidence();
+    let level = recorded.scenario.scenario.demands.evidence();
     let is_left_out = |symptom: &Symptom| {
         let needed = symptom.checks.iter().map(|check| EvidenceLevel::of_check(check));
         needed.min().is_some_and(|needed| needed > level)

@@ -12,7 +12,7 @@ use tokio::time::Instant;
 use super::super::recorded_run::RecordedRun;
 use super::super::run::options;
 use super::trials::{Example, TrialRunner};
-use crate::scenario::ScenarioSpec;
+use crate::scenario::Scenario;
 use crate::shrink::{Answer, Plan, Rule, Schedule, episodes, smallest};
 use crate::symptom::{Rate, Symptom};
 
@@ -44,7 +44,7 @@ pub(in crate::cli) enum Shrinking {
 
 /// The smallest scenario that was found.
 pub(in crate::cli) struct Smallest {
-    pub(in crate::cli) scenario: ScenarioSpec,
+    pub(in crate::cli) scenario: Scenario,
     /// Reproduction rates of the recorded scenario and of the smallest one.
     pub(in crate::cli) rates: (Rate, Rate),
     /// Why the search stopped early, if it did.
@@ -59,7 +59,7 @@ pub(in crate::cli) struct Smallest {
 
 /// A scenario that reproduced the failure, and a run that did.
 struct Candidate {
-    scenario: ScenarioSpec,
+    scenario: Scenario,
     example: Option<Example>,
 }
 
@@ -105,7 +105,7 @@ pub(in crate::cli) async fn shrink_run(
     } = result.smallest;
     let seed = example.as_ref().map_or(trials.seed, |example| example.seed);
     scenario.seed = scenario.seed.map(|_| seed);
-    let path = scenario.write_to(&folder, &trials.demands)?;
+    let path = scenario.write_to(&folder)?;
     let command = options(trials.arguments(), path.display(), folder.path().to_owned(), seed)?.command;
     let document = json!({
         "schema": 1,
@@ -133,7 +133,7 @@ pub(in crate::cli) async fn shrink_run(
 /// Finds a scenario to begin with and its reproduction rate, searches for smaller ones, and measures the result. Returns nothing if the
 /// failure does not occur again.
 async fn search(
-    original: &ScenarioSpec,
+    original: &Scenario,
     about: &str,
     effort: Effort,
     trials: &mut TrialRunner,
@@ -151,7 +151,7 @@ async fn search(
     let mut accepted = vec![first];
     let mut failure = None;
     let (violation_at, suspect) = (trials.violation_at, trials.suspect);
-    let mut reproduces = async |scenario: ScenarioSpec| {
+    let mut reproduces = async |scenario: Scenario| {
         let tried = try_scenario(trials, scenario, tries, rule, search_end, &mut accepted).await;
         tried.unwrap_or_else(|error| {
             failure = Some(error);
@@ -159,9 +159,9 @@ async fn search(
         })
     };
     if scenario.episodes.is_empty() {
-        let (schedule, plan) = Schedule::of_spec(&scenario);
+        let (schedule, plan) = Schedule::of(&scenario);
         smallest(plan, violation_at, async |plan: &Plan| {
-            match schedule.spec(plan, about) {
+            match schedule.scenario(plan, about) {
                 Some(scenario) => reproduces(scenario).await,
                 None => Answer::No,
             }
@@ -169,7 +169,7 @@ async fn search(
         .await;
     } else {
         let scenario = with_about(&scenario, about);
-        episodes::smallest(scenario, suspect, async |smaller: &ScenarioSpec| {
+        episodes::smallest(scenario, suspect, async |smaller: &Scenario| {
             reproduces(smaller.clone()).await
         })
         .await;
@@ -205,7 +205,7 @@ async fn search(
 /// The first scenario that reproduces the failure, among the recorded one and its suspected episode alone. Also returns the rule for smaller
 /// ones, and the number of runs that it rests on.
 async fn first_reproduction(
-    original: &ScenarioSpec,
+    original: &Scenario,
     about: &str,
     effort: Effort,
     trials: &mut TrialRunner,
@@ -240,8 +240,8 @@ async fn first_reproduction(
     Ok(None)
 }
 
-fn with_about(scenario: &ScenarioSpec, about: &str) -> ScenarioSpec {
-    ScenarioSpec {
+fn with_about(scenario: &Scenario, about: &str) -> Scenario {
+    Scenario {
         about: about.to_owned(),
         ..scenario.clone()
     }
@@ -282,7 +282,7 @@ async fn confirm(
 /// Runs a smaller scenario until the rule can decide, and adds it to the accepted ones if it reproduces the failure.
 async fn try_scenario(
     trials: &mut TrialRunner,
-    scenario: ScenarioSpec,
+    scenario: Scenario,
     tries: u32,
     rule: Rule,
     until: Instant,
@@ -304,7 +304,7 @@ async fn try_scenario(
 }
 
 /// `2 faults in 12s`, or `1 episode with 3 steps`.
-pub(super) fn describe(scenario: &ScenarioSpec) -> String {
+pub(super) fn describe(scenario: &Scenario) -> String {
     if !scenario.episodes.is_empty() {
         return episodes::size(scenario);
     }
@@ -315,7 +315,7 @@ pub(super) fn describe(scenario: &ScenarioSpec) -> String {
     }
 }
 
-fn summary(scenario: &ScenarioSpec, rate: Rate) -> serde_json::Value {
+fn summary(scenario: &Scenario, rate: Rate) -> serde_json::Value {
     let duration: Duration = scenario.duration.0;
     let mut summary =
         json!({ "faults": scenario.expand().len(), "duration": duration.as_nanos() as u64, "shows": rate });

@@ -18,8 +18,8 @@ use super::super::recorded_run::RecordedRun;
 use super::super::run::{RunArgs, options};
 use super::super::{print_stderr, print_timed, progress_bar};
 use super::search::Effort;
-use crate::runner::{Engine, Finished, RunEvent, SCENARIO_FILE, execute};
-use crate::scenario::{Demands, ScenarioSpec, Span};
+use crate::runner::{self, Engine, Finished, RunEvent, SCENARIO_FILE};
+use crate::scenario::{Scenario, Span};
 use crate::shrink::Rule;
 use crate::symptom::{Rate, Symptom};
 use crate::verdict::suspect;
@@ -43,7 +43,6 @@ pub(super) struct Example {
 
 pub(super) struct TrialRunner {
     arguments: RunArgs,
-    pub(super) demands: Demands,
     place: Option<Inventory>,
     /// That of the recorded run.
     pub(super) seed: u64,
@@ -86,7 +85,6 @@ impl TrialRunner {
                 .as_ref()
                 .and_then(|timeline| recorded_suspect(&recorded.folder, timeline)),
             arguments: recorded.arguments,
-            demands: recorded.scenario.demands,
             place: recorded.place,
             seed: recorded.seed,
             symptom,
@@ -105,7 +103,7 @@ impl TrialRunner {
     /// reproduction if the rule accepts the scenario, or if there is no rule.
     pub(super) async fn measure(
         &mut self,
-        scenario: &ScenarioSpec,
+        scenario: &Scenario,
         runs: u32,
         rule: Option<Rule>,
         until: Instant,
@@ -127,8 +125,7 @@ impl TrialRunner {
                 };
                 let seed = self.seed.wrapping_add(skipped.into());
                 self.show_progress(&format!("seed {seed}"));
-                let (verdict, explored) =
-                    sim::explore(scenario, &self.demands, (seed, self.arguments.keep_going)).await;
+                let (verdict, explored) = sim::explore(scenario, seed, self.arguments.keep_going).await;
                 (Example { seed, folder: None }, verdict, explored.suspect, None)
             } else {
                 let folder = self.folder.join(TRIALS_FOLDER).join(self.runs.to_string());
@@ -163,7 +160,7 @@ impl TrialRunner {
     /// Keeps only this run of this scenario, and returns its new directory.
     pub(super) async fn finish(
         self,
-        scenario: &ScenarioSpec,
+        scenario: &Scenario,
         example: Option<Example>,
     ) -> Result<Option<PathBuf>, Box<dyn Error>> {
         let kept = self.folder.join(EXAMPLE_FOLDER);
@@ -204,7 +201,7 @@ impl TrialRunner {
     /// Runs a scenario once, and stops early when time runs out.
     async fn run_one(
         &self,
-        scenario: &ScenarioSpec,
+        scenario: &Scenario,
         (folder, seed): (&Path, u64),
         until: Instant,
     ) -> Result<Finished, Box<dyn Error>> {
@@ -229,7 +226,7 @@ impl TrialRunner {
             }
         };
         let executed = tokio::select! {
-            executed = execute(self.place.as_ref(), (scenario, &self.demands), &options, stopped, &on_event) => executed,
+            executed = runner::run(self.place.as_ref(), scenario, &options, stopped, &on_event) => executed,
             never = stopping => match never {},
         };
         match (executed.result, executed.abort_notice) {

@@ -3,7 +3,6 @@
 //!
 //! [`Series`] and `steps` only decide what is due, as the schedule of a list does. The runner injects and heals it.
 
-mod action;
 mod nodes;
 mod order;
 mod roles;
@@ -20,11 +19,11 @@ use std::time::Duration;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-pub(crate) use self::action::Action;
 pub(crate) use self::nodes::{Nodes, Who};
 pub(super) use self::order::{Faults, Order, Wakeup};
 pub(crate) use self::series::{EpisodePlan, Series};
 pub(crate) use self::trigger::Trigger;
+use super::Fault;
 use crate::syntax::{Spanned, Time};
 
 /// An election that needs several rounds fits into this.
@@ -56,10 +55,10 @@ fn yes() -> bool {
     true
 }
 
-/// One fault of an episode, or of the background. `action.rs` documents the fields, and how they are written.
+/// One fault of an episode, or of the background. `fault/fields.rs` documents the fields, and how they are written.
 #[derive(Debug, Clone, PartialEq)]
 pub(crate) struct Step {
-    pub(crate) action: Action,
+    pub(crate) kind: Fault,
     pub(crate) id: Option<Spanned<String>>,
     pub(crate) target: Option<Spanned<Nodes>>,
     /// Two sides.
@@ -145,15 +144,16 @@ impl Step {
 
     /// Whether any of its times depends on `T`.
     pub(crate) fn uses_failover_time(&self) -> bool {
-        let times = [self.length, self.within, self.offset]
+        let mut times = [self.length, self.within, self.offset]
             .into_iter()
-            .chain(self.action.delays());
-        times.flatten().any(|time| time.is_relative())
+            .flatten()
+            .chain(self.kind.times());
+        times.any(|time| time.is_relative())
     }
 
     /// Whether it lasts until the other steps are over.
     pub(crate) fn is_open_ended(&self) -> bool {
-        self.length.is_none() && self.action.is_lasting()
+        self.length.is_none() && self.kind.is_lasting()
     }
 
     /// How long it waits for its event, or for its nodes.

@@ -49,7 +49,21 @@ impl Who {
     }
 }
 
+impl From<Target> for Nodes {
+    fn from(target: Target) -> Nodes {
+        Nodes(vec![Who::Target(target)])
+    }
+}
+
 impl Nodes {
+    /// The target, if these nodes are named as in a list of faults.
+    pub(crate) fn as_target(&self) -> Option<Target> {
+        match self.0[..] {
+            [Who::Target(target)] => Some(target),
+            _ => None,
+        }
+    }
+
     /// Its names, with the members of each role in the place of that. No role may contain itself.
     pub(crate) fn members<'a>(&'a self, roles: &'a BTreeMap<String, Spanned<Nodes>>) -> Vec<&'a Who> {
         let members = |who: &'a Who| match who {

@@ -11,8 +11,8 @@ use crate::testbed::Awaited;
 pub(crate) enum Order {
     /// Inject this as the next fault of the run, with this seed for its random choices.
     Inject(PlannedFault, Aim, u64),
-    /// Record it as the next fault, with its name and label, and why nothing was done.
-    Skip(PlannedFault, (&'static str, String), String),
+    /// Record it as the next fault, with its label, and why nothing was done.
+    Skip(PlannedFault, String, String),
     /// Heal the fault with this number, and add what has ended it to its evidence.
     Heal(usize, Option<Evidence>),
 }

@@ -11,9 +11,9 @@ use record::{EpisodeRun, Nanos, StepRun};
 use super::order::{Faults, Order, Wakeup};
 use super::roles::{Choice, Missing, Roles, named};
 use super::{Episode, Nodes, Relation, Step, Trigger, Who};
-use crate::fault::injector::{Aim, HEAL_TIMEOUT, Removal};
+use crate::fault::PlannedFault;
+use crate::fault::injector::{Aim, HEAL_TIMEOUT};
 use crate::fault::target::TargetPicker;
-use crate::fault::{Fault, PlannedFault};
 use crate::syntax::{Occurrence, Shape, Spanned, Target};
 use crate::testbed::{Awaited, ClusterEvent, Route, Testbed, neutral_evidence};
 
@@ -157,7 +157,7 @@ impl Steps {
                 since: progress.began.map_or(0, |began| began + 1),
                 nodes: progress.nodes.clone(),
             };
-            let is_in_process = step.action.kind().node_effects().needs_fault_injection;
+            let is_in_process = step.kind.node_effects().needs_fault_injection;
             if is_in_process && progress.state == State::InForce(None) && testbed.happened(&restart).is_some()
             {
                 (progress.state, progress.is_renewed) = (State::Ending(false), true);
@@ -242,8 +242,8 @@ impl Steps {
     ) -> Option<Wish> {
         let (now, episode) = (testbed.now(), Arc::clone(&self.episode));
         let step = &episode.steps[index].value;
-        let is_outage = || step.action.kind().node_effects().is_outage();
-        let is_strike = || is_outage() || step.action.kind().on_links().is_some();
+        let is_outage = || step.kind.node_effects().is_outage();
+        let is_strike = || is_outage() || step.kind.on_links().is_some();
         let heal = || if is_outage() { Wish::Restore } else { Wish::Heal };
         loop {
             self.progress[index].state = match self.progress[index].state {
@@ -418,8 +418,8 @@ impl Steps {
             picker: &mut TargetPicker::new(self.progress[index].seed),
             source: self.progress[index].source.map(|event| event.node),
         };
-        let (kind, mut sides) = (step.action.kind(), Sides::new());
-        let via = step.action.via().map(|via| (&via.value, true));
+        let (kind, mut sides) = (&step.kind, Sides::new());
+        let via = step.kind.via().map(|via| (&via.value, true));
         for (names, is_via) in step.sides().map(|names| (names, false)).chain(via) {
             let effective = names.0.iter().map(|who| match who {
                 Who::Target(target) => Who::Target(kind.effective_target(*target)),
@@ -461,11 +461,11 @@ impl Steps {
 
     fn inject(&mut self, index: usize, mut sides: Sides, testbed: &impl Testbed, number: usize) -> Order {
         let (step, size) = (&self.episode.steps[index], testbed.running().len());
-        let via = step.action.via().and_then(|_| sides.pop()?.pop());
+        let via = step.kind.via().and_then(|_| sides.pop()?.pop());
         let names = |nodes: &Vec<usize>| nodes.iter().map(|node| testbed.name(*node)).collect::<Vec<_>>();
         let names: Vec<Vec<String>> = sides.iter().map(names).collect();
         let mut nodes = sides.concat();
-        let route = step.action.kind().on_links().map(|links| links.route);
+        let route = step.kind.on_links().map(|links| links.route);
         if matches!(route, Some(Route::Cut(shape)) if shape.involves_all()) {
             let mut others: Vec<usize> = (0..size).filter(|node| !nodes.contains(node)).collect();
             others.shuffle(self.picker.rng());
@@ -484,7 +484,7 @@ impl Steps {
                 first: sides[0].len(),
                 is_one_way: route == Some(Route::Cut(Shape::OneWay)),
             }),
-            removal: step.action.is_removal().then_some(Removal { via }),
+            via,
             nodes,
         };
         let between = if step.between.is_some() { names } else { Vec::new() };
@@ -511,7 +511,7 @@ impl Steps {
         let label = self.label(&self.episode.steps[index], &[]);
         Order::Skip(
             self.planned(index, Target::Random, testbed.now()),
-            (self.episode.steps[index].action.name(), label),
+            label,
             format!("skipped: {why}"),
         )
     }
@@ -543,17 +543,16 @@ impl Steps {
         } else {
             step.length_at(self.failover_time)
         };
-        let mut action = step.action.fault(target, (at, length), self.failover_time);
-        if let (Fault::Partition(partition), Some(_)) = (&mut action, &step.between) {
-            // As in a bridge, both sides may still reach the others.
-            partition.shape = Shape::Bridge.into();
+        let mut kind = step.kind.scaled(self.failover_time);
+        if step.between.is_some() {
+            kind.limit_to_two_sides();
         }
         PlannedFault {
             at,
             length,
             when: None,
             until: None,
-            action,
+            kind,
             target,
             fault: self.first_line.0 + index,
             repetition: self.first_line.1,

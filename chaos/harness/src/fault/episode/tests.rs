@@ -5,7 +5,7 @@
 use record::{Episodes, FaultWindow, Nanos, NodeSample, Role};
 
 use crate::fault::FaultRunner;
-use crate::scenario::ScenarioSpec;
+use crate::scenario::Scenario;
 use crate::syntax::Occurrence::{self, Acknowledgement, Election, Restart};
 use crate::testbed::fake::Fake;
 use crate::testbed::{ClusterEvent, Testbed, run_now};
@@ -41,11 +41,8 @@ fn run_on(mut testbed: Fake, rest: &str, seed: u64) -> Ran {
     let text = format!(
         "name: a\nduration: 3s\nfailover_time: 100ms\nchecks: {{ recovers_within: 1s, converges: 1s }}\n{rest}"
     );
-    let scenario = ScenarioSpec::parse("a.yaml", &text).unwrap_or_else(|error| panic!("{error}"));
-    assert_eq!(
-        ScenarioSpec::parse("a.yaml", &scenario.to_yaml()).unwrap(),
-        scenario
-    );
+    let scenario = Scenario::parse("a.yaml", &text).unwrap_or_else(|error| panic!("{error}"));
+    assert_eq!(Scenario::parse("a.yaml", &scenario.to_yaml()).unwrap(), scenario);
     let mut runner = FaultRunner::new(seed)
         .with_obligations(scenario.obligations())
         .with_episodes(scenario.episode_plan(seed));

@@ -10,7 +10,7 @@ use loadgen::{Client, ClientOptions};
 use record::NodeInfo;
 
 use super::{Driver, Failure, client_options, connect, connect_with};
-use crate::scenario::{Reads, ScenarioSpec};
+use crate::scenario::{Reads, Scenario};
 use crate::testbed::Service;
 use crate::verdict::replicas;
 
@@ -79,7 +79,7 @@ impl Driver<'_> {
 
 /// A client that asks one node, once.
 pub(super) fn node_client(
-    scenario: &ScenarioSpec,
+    scenario: &Scenario,
     service: &Service,
     node: &NodeInfo,
     (target, reads): (Arc<dyn Target>, Reads),

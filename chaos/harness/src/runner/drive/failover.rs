@@ -15,7 +15,7 @@ use super::{Failure, Run, RunEvent, attempt_timeout, probe_value, wait_until_rea
 use crate::fault::Process;
 use crate::monitor::SAMPLE_INTERVAL;
 use crate::runner::store_scenario;
-use crate::scenario::{Reads, ScenarioSpec};
+use crate::scenario::{Reads, Scenario};
 use crate::store::Capability;
 use crate::syntax::Span;
 use crate::testbed::{Injection, Processes, Testbed};
@@ -32,7 +32,7 @@ const LEADER_TIMEOUT: Duration = Duration::from_secs(3);
 const ATTEMPT_INTERVAL_MIN: Duration = Duration::from_millis(10);
 
 /// Whether the others go on if one node fails.
-fn fails_over(scenario: &ScenarioSpec) -> bool {
+fn fails_over(scenario: &Scenario) -> bool {
     scenario.cluster.nodes.value > 2 && scenario.tolerance().fails_over
 }
 
@@ -251,7 +251,7 @@ pub(super) fn adopt(run: &Run<'_>, failover_time: Duration) -> Result<(), Failur
     let scenario = run
         .timed
         .get_or_init(|| run.scenario.with_failover_time(failover_time));
-    Ok(store_scenario(run.folder, (scenario, run.demands), run.options)?)
+    Ok(store_scenario(run.folder, scenario, run.options)?)
 }
 
 #[cfg(test)]

@@ -43,7 +43,7 @@ use crate::clients::{Clients, ClientsConfig};
 use crate::doctor::PortWatch;
 use crate::fault::{Data, FaultProgress, FaultRunner, Pacer};
 use crate::monitor::{Monitor, SAMPLE_INTERVAL};
-use crate::scenario::{Reads, ScenarioSpec};
+use crate::scenario::{Reads, Scenario};
 use crate::store::{Capability, Guarantees, Settings};
 use crate::testbed::{Abort, Processes, Service, StallMonitor, Testbed, wait_for_interrupt};
 use crate::verdict::{LoadPeriod, OwnStore, RunRecord, invariants};
@@ -123,8 +123,9 @@ pub(super) async fn drive(
     // It goes by indexes and samples, and does not know which nodes are damaged.
     let may_differ = !scenario.cluster.target.offers(Capability::Disks)
         && scenario.has_fault(|effects| effects.data == Data::Damaged);
-    let may_stop =
-        !may_differ && !run.options.keep_going && run.demands.evidence() == record::EvidenceLevel::All;
+    let may_stop = !may_differ
+        && !run.options.keep_going
+        && run.scenario.demands.evidence() == record::EvidenceLevel::All;
     let online = OnlineChecker::new(
         testbed.freezer(),
         clock,
@@ -508,7 +509,7 @@ async fn prepare(run: &Run<'_>, testbed: &mut Processes, client: &Client, key: &
 
 /// Waits until the nodes agree on who leads, and accept a write to this key. An error is the time that was not enough.
 async fn wait_until_ready(
-    scenario: &ScenarioSpec,
+    scenario: &Scenario,
     testbed: &Processes,
     client: &Client,
     key: &str,
@@ -525,7 +526,7 @@ async fn wait_until_ready(
 }
 
 /// Connects a client to the cluster, through the proxies.
-pub(super) fn connect(scenario: &ScenarioSpec, service: &Service, reads: Reads) -> Result<Client, Failure> {
+pub(super) fn connect(scenario: &Scenario, service: &Service, reads: Reads) -> Result<Client, Failure> {
     connect_with(
         service.target.clone(),
         service,
@@ -542,7 +543,7 @@ fn connect_with(
     Ok(Client::of(target, &endpoints, options)?)
 }
 
-fn client_options(scenario: &ScenarioSpec, service: &Service, reads: Reads) -> ClientOptions {
+fn client_options(scenario: &Scenario, service: &Service, reads: Reads) -> ClientOptions {
     ClientOptions {
         timeout: scenario.workload.timeout.0,
         // A joining node may become leader, but is not among the endpoints.
@@ -562,14 +563,14 @@ fn client_options(scenario: &ScenarioSpec, service: &Service, reads: Reads) -> C
 }
 
 /// The time for one attempt of [`write_once`].
-fn attempt_timeout(scenario: &ScenarioSpec) -> Duration {
+fn attempt_timeout(scenario: &Scenario) -> Duration {
     let usual = Duration::from_secs(1);
     let file = scenario.cluster.target.file();
     file.map_or(usual, |_| usual.max(scenario.workload.timeout.0))
 }
 
 /// Writes a key until a write is acknowledged. Returns its index, or nothing after `limit`.
-async fn write_once(scenario: &ScenarioSpec, client: &Client, key: &str, limit: Duration) -> Option<u64> {
+async fn write_once(scenario: &Scenario, client: &Client, key: &str, limit: Duration) -> Option<u64> {
     write_value(scenario, client, (key, &probe_value()), limit).await
 }
 
@@ -580,7 +581,7 @@ fn probe_value() -> String {
 }
 
 async fn write_value(
-    scenario: &ScenarioSpec,
+    scenario: &Scenario,
     client: &Client,
     (key, value): (&str, &str),
     limit: Duration,

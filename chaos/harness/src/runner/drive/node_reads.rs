@@ -17,7 +17,7 @@ use super::agreement::{ERRORS_MAX, READ_TIMEOUT, ROUND_PAUSE};
 use super::connections::node_client;
 use super::settle::{CONVERGE_TIMEOUT, LAST_VALUE};
 use super::{Driver, Failure};
-use crate::scenario::{Reads, ScenarioSpec};
+use crate::scenario::{Reads, Scenario};
 use crate::testbed::{DamageLog, Service};
 use crate::verdict::RunRecord;
 
@@ -35,7 +35,7 @@ enum Response {
 }
 
 /// A client for each node, which asks no other one. The followers of built-in stores answer only reads of their own data.
-pub(super) fn clients(scenario: &ScenarioSpec, service: &Service) -> Result<Vec<(String, Client)>, Failure> {
+pub(super) fn clients(scenario: &Scenario, service: &Service) -> Result<Vec<(String, Client)>, Failure> {
     let reads = scenario
         .cluster
         .target
@@ -65,7 +65,7 @@ pub(super) async fn count_serving(clients: &[(String, Client)], key: &str) -> us
 }
 
 /// The nodes of a store file that respond to a probe. Those of built-in stores all answer reads.
-pub(super) async fn responding(scenario: &ScenarioSpec, clients: &[(String, Client)]) -> Vec<String> {
+pub(super) async fn responding(scenario: &Scenario, clients: &[(String, Client)]) -> Vec<String> {
     let mut nodes = Vec::new();
     for (node, client) in clients {
         if scenario.cluster.target.file().is_some() && responds(client).await {

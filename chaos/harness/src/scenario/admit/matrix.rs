@@ -23,12 +23,11 @@ fn rows() -> Vec<(String, BTreeSet<Vec<Capability>>)> {
     let mut faults = BTreeMap::<String, BTreeSet<_>>::new();
     for fault in samples() {
         faults
-            .entry(format!("`{}`", fault.name()))
+            .entry(format!("`{}`", fault.kind.name()))
             .or_default()
-            .insert(fault.capabilities());
+            .insert(fault.kind.capabilities());
     }
     let others = [
-        ("`remove`", Capability::Removal),
         ("`target: leader`, `follower` …", Capability::Leader),
         ("`watches`", Capability::Watches),
         ("`scans`", Capability::Scans),
@@ -77,7 +76,7 @@ fn tables() -> String {
         include_str!("../../../../tests/cluster/own_store/operators.fragment")
     );
     let file = StoreFile::parse(Path::new("/tiny.yaml"), text).unwrap();
-    stores.push(("store file", Store::from_file(file)));
+    stores.push(("store file", Store::File(file)));
     let by_store = stores
         .iter()
         .map(|(name, store)| -> Column<'_> { (name, Box::new(|need| store.offers(need))) });

@@ -20,7 +20,7 @@ mod tests;
 
 use hosts::place::{ExternalNodes, Inventory};
 
-use super::{Demands, FaultsSpec, RandomKind, ScenarioSpec, Spanned};
+use super::{Faults, RandomKind, Scenario, Spanned};
 use crate::fault::episode::Trigger;
 use crate::fault::needs_leader;
 use crate::store::{Capability, Store};
@@ -57,7 +57,7 @@ pub(crate) enum RunOption {
 
 /// Why a scenario cannot run with its store, in this place and on this engine; empty if it can. Without a place, the nodes run on this
 /// machine.
-pub(crate) fn admit(scenario: &ScenarioSpec, place: Option<&Inventory>, engine: Engine) -> Vec<Refusal> {
+pub(crate) fn admit(scenario: &Scenario, place: Option<&Inventory>, engine: Engine) -> Vec<Refusal> {
     let store = &scenario.cluster.target.value;
     let external = place.and_then(Inventory::running);
     if !engine.runs(store) {
@@ -116,12 +116,12 @@ pub(crate) fn admit_options(
 
 /// The part of admission that depends on this machine, which the caller probes. It is asked for the scenarios of a directory, which are
 /// skipped; a scenario that is named starts, and fails when its disks are created.
-pub(crate) fn admit_machine(scenario: &ScenarioSpec, can_create_disks: &dyn Fn() -> bool) -> Option<Refusal> {
+pub(crate) fn admit_machine(scenario: &Scenario, can_create_disks: &dyn Fn() -> bool) -> Option<Refusal> {
     (scenario.needs_disks() && !can_create_disks()).then_some(Refusal::NoDisks)
 }
 
 /// The part of [`admit`] that depends on the scenario alone: all that it needs, and its store does not offer.
-pub(super) fn by_store(scenario: &ScenarioSpec) -> Vec<Refusal> {
+pub(super) fn by_store(scenario: &Scenario) -> Vec<Refusal> {
     let store = &scenario.cluster.target.value;
     let mut needs = scenario.needs();
     needs.retain(|need| !store.offers(need.capability));
@@ -151,7 +151,7 @@ fn first_missing(needs: &[Need], is_offered: &dyn Fn(Capability) -> bool) -> Vec
 }
 
 /// Why a managed cluster cannot be started on the hosts of a place.
-fn by_hosts(scenario: &ScenarioSpec, place: &Inventory) -> Vec<Refusal> {
+fn by_hosts(scenario: &Scenario, place: &Inventory) -> Vec<Refusal> {
     let (store, nodes) = (
         &scenario.cluster.target.value,
         scenario.cluster.nodes.value as usize,
@@ -174,7 +174,7 @@ fn by_hosts(scenario: &ScenarioSpec, place: &Inventory) -> Vec<Refusal> {
 }
 
 /// Why the external cluster in a place is not the one of the scenario.
-fn by_external_cluster(scenario: &ScenarioSpec, place: &Inventory, external: &ExternalNodes) -> Vec<Refusal> {
+fn by_external_cluster(scenario: &Scenario, place: &Inventory, external: &ExternalNodes) -> Vec<Refusal> {
     let (store, nodes) = (
         &scenario.cluster.target.value,
         scenario.cluster.nodes.value as usize,
@@ -190,8 +190,8 @@ fn by_external_cluster(scenario: &ScenarioSpec, place: &Inventory, external: &Ex
     refusals.into_iter().flatten().collect()
 }
 
-impl ScenarioSpec {
-    /// What it needs. Defaults need nothing, and neither does a plain `random`: they are [limited](ScenarioSpec::for_run) to what is offered.
+impl Scenario {
+    /// What it needs. Defaults need nothing, and neither does a plain `random`: they are [limited](Scenario::for_run) to what is offered.
     fn needs(&self) -> Vec<Need> {
         let mut needs = Vec::new();
         let mut add = |capabilities: &[Capability], subject, target, location| {
@@ -211,26 +211,31 @@ impl ScenarioSpec {
                 add(&[capability], field, None, count.location());
             }
         }
-        if let FaultsSpec::RandomOf(kinds) = &self.faults {
+        if let Faults::RandomOf(kinds) = &self.faults {
             for kind in kinds {
                 add(kind.needs(), kind.name(), None, kind.location());
             }
         }
         for fault in self.faults.iter() {
-            add(&fault.capabilities(), fault.name(), None, fault.location());
+            add(
+                &fault.kind.capabilities(),
+                fault.kind.name(),
+                None,
+                fault.location(),
+            );
             if self.ignores_roles() {
                 // A random node can stand in for a target, but not in a condition.
-                for (field, condition) in [("when", fault.timing().when), ("until", fault.timing().until)] {
+                for (field, condition) in [("when", fault.timing.when), ("until", fault.timing.until)] {
                     if let Some(condition) =
                         condition.filter(|one| matches!(one.value, Condition::Leader { .. }))
                     {
                         add(&[Capability::Leader], field, None, condition.location());
                     }
                 }
-            } else if let Some(target) = fault.target().filter(|target| needs_leader(target.value)) {
+            } else if let Some(target) = fault.target.filter(|target| needs_leader(target.value)) {
                 add(
                     &[Capability::Leader],
-                    fault.name(),
+                    fault.kind.name(),
                     Some(target.value),
                     target.location(),
                 );
@@ -238,12 +243,7 @@ impl ScenarioSpec {
         }
         // Where a store reports no roles, the seed chooses the nodes of a step.
         for step in self.steps() {
-            add(
-                &step.action.capabilities(),
-                step.action.name(),
-                None,
-                step.location(),
-            );
+            add(&step.kind.capabilities(), step.kind.name(), None, step.location());
             for (field, trigger) in [("on", &step.on), ("until", &step.until)] {
                 if let Some(trigger) = trigger
                     && matches!(trigger.value, Trigger::Holds(Condition::Leader { .. }))
@@ -275,7 +275,7 @@ impl ScenarioSpec {
 
     /// A scenario whose faults are drawn, with the auxiliary clients that run on this engine. Without groups and episodes, the simulator
     /// runs only those that the scenario names, so that its seeds keep their runs.
-    pub(crate) fn with_clients_of(mut self, engine: Engine) -> ScenarioSpec {
+    pub(crate) fn with_clients_of(mut self, engine: Engine) -> Scenario {
         if engine == Engine::Sim && self.workload.groups.is_empty() && self.episodes.is_empty() {
             self.workload.drop_default_clients();
         }
@@ -284,30 +284,31 @@ impl ScenarioSpec {
 
     /// The scenario as it runs: a plain `random` is limited to what the place offers, and the rest to what the store does; the faults are
     /// drawn, and the demanded checks are on.
-    pub(crate) fn for_run(&self, demands: &Demands, place: Option<&Inventory>, seed: u64) -> ScenarioSpec {
+    pub(crate) fn for_run(&self, place: Option<&Inventory>, seed: u64) -> Scenario {
         let limited = self.limited_to(Site::of(place));
-        demands.applied_to(match limited.faults {
+        let drawn = match limited.faults {
             // The generator has to see which fields are open, and fits what it draws.
-            FaultsSpec::Episodes(_) => limited.drawn(seed),
+            Faults::Episodes(_) => limited.drawn(seed),
             _ => limited.fitted().drawn(seed),
-        })
+        };
+        drawn.with_demanded_checks()
     }
 
     /// The scenario, in which a plain `random` and the generator draw only what a site offers. If that is all that it would draw, a seed keeps its faults.
-    fn limited_to(&self, site: Site) -> ScenarioSpec {
+    fn limited_to(&self, site: Site) -> Scenario {
         let store: &Store = &self.cluster.target;
         let is_offered = |kind: &RandomKind| kind.needs().iter().all(|need| site.offers(*need, store));
         let kinds = RandomKind::default_kinds().iter().copied();
         let mut limited = self.clone();
-        if let FaultsSpec::Episodes(generator) = &mut limited.faults {
+        if let Faults::Episodes(generator) = &mut limited.faults {
             generator.limit_to(site);
         }
-        if self.faults == FaultsSpec::Random
+        if self.faults == Faults::Random
             && kinds
                 .clone()
                 .any(|kind| kind.is_default_for(store) && !is_offered(&kind))
         {
-            limited.faults = FaultsSpec::RandomOf(kinds.filter(is_offered).map(Spanned::from).collect());
+            limited.faults = Faults::RandomOf(kinds.filter(is_offered).map(Spanned::from).collect());
         }
         limited
     }

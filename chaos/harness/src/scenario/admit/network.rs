@@ -5,7 +5,7 @@ use std::path::Path;
 use hosts::netns::Unavailable;
 use hosts::place::Inventory;
 
-use super::{FaultsSpec, RandomKind, Refusal, ScenarioSpec, Spanned, admit, first_missing};
+use super::{Faults, RandomKind, Refusal, Scenario, Spanned, admit, first_missing};
 use crate::cluster::disks::check_rights;
 use crate::node::tracer;
 use crate::store::{Capability, LocalNetwork};
@@ -13,7 +13,7 @@ use crate::testbed::Engine;
 
 /// [`admit`] for a run that starts from this machine. `executable` is the program that would make network namespaces.
 pub(crate) fn admit_here(
-    scenario: &ScenarioSpec,
+    scenario: &Scenario,
     place: Option<&Inventory>,
     engine: Engine,
     executable: &Path,
@@ -42,12 +42,12 @@ pub(crate) fn admit_here(
     refusals
 }
 
-impl ScenarioSpec {
+impl Scenario {
     /// The scenario, in which a plain `random` and the generator draw no link faults if the nodes would connect directly. Nor does the
     /// generator draw faults of disks for which this user lacks the rights.
-    pub(crate) fn within_network(mut self, place: Option<&Inventory>, executable: &Path) -> ScenarioSpec {
+    pub(crate) fn within_network(mut self, place: Option<&Inventory>, executable: &Path) -> Scenario {
         let store = &self.cluster.target.value;
-        if self.faults == FaultsSpec::Random
+        if self.faults == Faults::Random
             && store.draws_link_faults()
             && self.connects_directly(place, executable).is_some()
         {
@@ -55,7 +55,7 @@ impl ScenarioSpec {
                 kind.is_default_for(store) && !kind.needs().contains(&Capability::PeerLinks)
             };
             let kinds = RandomKind::default_kinds().iter().copied().filter(is_possible);
-            self.faults = FaultsSpec::RandomOf(kinds.map(Spanned::from).collect());
+            self.faults = Faults::RandomOf(kinds.map(Spanned::from).collect());
         }
         let has_proxies = || self.connects_directly(place, executable).is_none();
         // The reference store disturbs its own disk.

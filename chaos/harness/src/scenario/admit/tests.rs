@@ -5,9 +5,9 @@ use std::collections::BTreeSet;
 use super::site::Control;
 use super::*;
 
-fn scenario(rest: &str) -> ScenarioSpec {
+fn scenario(rest: &str) -> Scenario {
     let text = format!("name: example\nduration: 40s\n{rest}\n");
-    ScenarioSpec::parse("example.yaml", &text).unwrap_or_else(|error| panic!("{error}"))
+    Scenario::parse("example.yaml", &text).unwrap_or_else(|error| panic!("{error}"))
 }
 
 /// The refusals for an external cluster on three hosts, one per line.
@@ -340,7 +340,7 @@ fn a_plain_random_is_limited_to_what_a_site_offers() {
     for (control, can_pause) in [(Control::NoCommand, true), (Control::Pod, false)] {
         let (limited, mut drawn) = (etcd.limited_to(Site::External(control)), BTreeSet::new());
         for seed in 0..50 {
-            drawn.extend(limited.drawn(seed).faults.iter().map(|fault| fault.name()));
+            drawn.extend(limited.drawn(seed).faults.iter().map(|fault| fault.kind.name()));
         }
         assert!(!drawn.contains("kill") && !drawn.contains("stop"), "{drawn:?}");
         assert_eq!(drawn.contains("pause"), can_pause, "{drawn:?}");

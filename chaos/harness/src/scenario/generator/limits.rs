@@ -5,13 +5,13 @@ use storefile::model::Episodes;
 use super::Generator;
 use crate::fault::episode::{Episode, Step, Who};
 use crate::fault::{Data, Impact, Process};
-use crate::scenario::{ScenarioSpec, Spanned, Target, lint};
+use crate::scenario::{Scenario, Spanned, Target, lint};
 use crate::store::Capability;
 
 /// Decides which episodes a run may have.
 pub(super) struct Limits<'a> {
     /// With its size and its settings, and without episodes.
-    pub(super) scenario: &'a ScenarioSpec,
+    pub(super) scenario: &'a Scenario,
     pub(super) generator: &'a Generator,
     pub(super) store: &'a Episodes,
     /// A run either removes members or damages a node: together, they could leave no majority that has all data.
@@ -48,7 +48,7 @@ impl Limits<'_> {
     }
 
     fn is_survivable(&self, step: &Step) -> bool {
-        match step.action.kind().node_effects().data {
+        match step.kind.node_effects().data {
             Data::Kept => true,
             Data::Damaged => self.store.survives_damage && !self.removes,
             // Unless a node that is up has witnessed the lost writes, nothing shows that a copy is old.
@@ -76,9 +76,8 @@ impl Limits<'_> {
 
     /// Whether no process ends, or else a majority is neither ended nor otherwise disturbed.
     fn leaves_a_majority(&self, episode: &Episode) -> bool {
-        let ends = |step: &Spanned<Step>| step.action.kind().node_effects().process == Process::Ends;
-        let disturbs =
-            |step: &&Spanned<Step>| !matches!(step.action.kind().impact(), Impact::None | Impact::Leader);
+        let ends = |step: &Spanned<Step>| step.kind.node_effects().process == Process::Ends;
+        let disturbs = |step: &&Spanned<Step>| !matches!(step.kind.impact(), Impact::None | Impact::Leader);
         if !episode.steps.iter().any(ends) {
             return true;
         }

@@ -26,7 +26,7 @@ use storefile::model::Episodes;
 use self::library::{Background, Library};
 use self::limits::Limits;
 use super::admit::Site;
-use super::{FaultsSpec, Problem, ScenarioSpec, Share, Spanned, Store};
+use super::{Faults, Problem, Scenario, Share, Spanned, Store};
 use crate::fault::episode::{Episode, Step};
 use crate::store::Capability;
 
@@ -78,7 +78,7 @@ impl Generator {
     }
 
     /// Reports why nothing can be drawn for a scenario.
-    pub(super) fn check(&self, scenario: &ScenarioSpec, problems: &mut Vec<Problem>) {
+    pub(super) fn check(&self, scenario: &Scenario, problems: &mut Vec<Problem>) {
         let place = self.version.location();
         if self.version() != Generator::NEWEST {
             let message = format!(
@@ -98,8 +98,8 @@ impl Generator {
     }
 
     /// The scenario with everything drawn.
-    pub(super) fn draw(&self, mut scenario: ScenarioSpec, seed: u64) -> ScenarioSpec {
-        scenario.faults = FaultsSpec::default();
+    pub(super) fn draw(&self, mut scenario: Scenario, seed: u64) -> Scenario {
+        scenario.faults = Faults::default();
         // The linter has reported it.
         let Ok(library) = Library::get() else {
             return scenario;
@@ -144,14 +144,10 @@ impl Library {
     }
 }
 
-impl ScenarioSpec {
+impl Scenario {
     /// The scenario whose generator, if it has one, draws nothing that needs this capability, unless this machine `has_it`.
-    pub(crate) fn drawing_if(
-        mut self,
-        capability: Capability,
-        has_it: impl FnOnce() -> bool,
-    ) -> ScenarioSpec {
-        if let FaultsSpec::Episodes(generator) = &mut self.faults
+    pub(crate) fn drawing_if(mut self, capability: Capability, has_it: impl FnOnce() -> bool) -> Scenario {
+        if let Faults::Episodes(generator) = &mut self.faults
             && !has_it()
         {
             generator.lacks.push(capability);

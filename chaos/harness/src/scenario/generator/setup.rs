@@ -4,7 +4,7 @@ use crate::analysis::drawing::{Topic, Weighted, decide};
 use storefile::model::Episodes;
 
 use super::library::{Auxiliary, Load, Runs};
-use crate::scenario::{Cluster, Problem, ScenarioSpec, Setting, Spanned, WorkloadSpec, lint};
+use crate::scenario::{Cluster, Problem, Scenario, Setting, Spanned, Workload, lint};
 use crate::store::Settings;
 
 /// Whether a field has its default because nobody has chosen a value.
@@ -12,7 +12,7 @@ fn is_open<T: PartialEq>(field: &Spanned<T>, default: &Spanned<T>) -> bool {
     field.location().is_none() && field == default
 }
 
-impl ScenarioSpec {
+impl Scenario {
     /// Takes the first size that the rest of the scenario fits.
     pub(super) fn draw_size(&mut self, runs: &Runs, store: &Episodes, seed: u64) {
         let given = self.cluster.nodes;
@@ -87,7 +87,7 @@ impl ScenarioSpec {
 
     /// Fills in the parts of the workload that the user has left open.
     pub(super) fn draw_load(&mut self, runs: &Runs, seed: u64) {
-        let (rng, default) = (&mut Topic::Load.rng(seed, 0), WorkloadSpec::default());
+        let (rng, default) = (&mut Topic::Load.rng(seed, 0), Workload::default());
         let workload = &mut self.workload;
         if let Ok(Auxiliary {
             watches,
@@ -114,7 +114,7 @@ impl ScenarioSpec {
             && is_open(&workload.closed, &default.closed)
             && workload
                 .rate
-                .is_none_or(|rate| is_open(&rate, &WorkloadSpec::DEFAULT_RATE.into()));
+                .is_none_or(|rate| is_open(&rate, &Workload::DEFAULT_RATE.into()));
         if !has_no_load {
             return;
         }

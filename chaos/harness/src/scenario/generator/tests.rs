@@ -8,9 +8,9 @@ use super::*;
 use crate::fault::Data;
 use crate::scenario::admit::Site;
 
-fn parse(rest: &str) -> Result<ScenarioSpec, String> {
+fn parse(rest: &str) -> Result<Scenario, String> {
     let text = format!("name: a\nduration: 4s\nfaults: {{ episodes: 1 }}\n{rest}\n");
-    ScenarioSpec::parse("a.yaml", &text).map_err(|error| error.to_string())
+    Scenario::parse("a.yaml", &text).map_err(|error| error.to_string())
 }
 
 #[test]
@@ -25,7 +25,7 @@ fn a_drawn_scenario_is_valid_for_every_store_and_needs_no_generator() {
         for seed in [1, testkit::seed()] {
             let drawn = scenario.drawn(seed);
             let text = drawn.to_yaml();
-            let again = ScenarioSpec::parse("drawn.yaml", &text).unwrap_or_else(|error| panic!("{error}"));
+            let again = Scenario::parse("drawn.yaml", &text).unwrap_or_else(|error| panic!("{error}"));
             assert_eq!(again.to_yaml(), text, "{store}, seed {seed}");
             assert!(!again.has_random_faults() && !again.episodes.is_empty(), "{text}");
             assert!(!again.workload.groups.is_empty(), "{text}");
@@ -36,7 +36,7 @@ fn a_drawn_scenario_is_valid_for_every_store_and_needs_no_generator() {
 /// A recorded seed must keep drawing the same run. A change needs a new version, once this one is released.
 #[test]
 fn a_hundred_seeds_keep_drawing_the_same_runs() {
-    let scenario = ScenarioSpec::parse("a.yaml", "name: a\nduration: 2s\nfaults: { episodes: 1 }").unwrap();
+    let scenario = Scenario::parse("a.yaml", "name: a\nduration: 2s\nfaults: { episodes: 1 }").unwrap();
     let mut hash = Sha256::new();
     let (mut sizes, mut names) = (BTreeSet::new(), BTreeSet::new());
     for seed in 1..=100 {
@@ -93,7 +93,7 @@ fn what_the_user_has_written_is_kept() {
     let given = "cluster: { nodes: 3, with: { snapshot-entries: 7 } }\nworkload: { keys: 16, value_size: 64, scans: 1 }";
     let scenario = parse(given).unwrap();
     for seed in 1..=6 {
-        let ScenarioSpec {
+        let Scenario {
             cluster, workload, ..
         } = scenario.drawn(seed);
         assert_eq!(cluster.nodes.value, 3);
@@ -107,7 +107,7 @@ fn what_the_user_has_written_is_kept() {
 #[test]
 fn nothing_is_drawn_that_the_place_lacks_or_that_a_correct_store_need_not_survive() {
     let mut scenario = parse("cluster: { target: etcd }").unwrap();
-    if let FaultsSpec::Episodes(generator) = &mut scenario.faults {
+    if let Faults::Episodes(generator) = &mut scenario.faults {
         generator.limit_to(Site::OtherHosts);
     }
     let scenario = scenario.drawing_if(Capability::PeerLinks, || false);
@@ -139,7 +139,7 @@ fn a_store_that_needs_an_operator_after_an_outage_loses_no_process_beside_anothe
         let text = format!(
             "name: a\nduration: 60s\nepisodes: [{{ name: e, roles: {{ a: follower, b: follower }}, steps: [{steps}] }}]"
         );
-        let scenario = ScenarioSpec::parse("a.yaml", &text).unwrap();
+        let scenario = Scenario::parse("a.yaml", &text).unwrap();
         let limits = Limits {
             scenario: &scenario,
             generator: &Generator::new(1.into()),
@@ -184,7 +184,7 @@ fn mistakes_are_named() {
         ("{ episodes: 2 }", "there is no version 2"),
         ("{ episodes: 1, random: [kill] }", "exclude each other"),
     ] {
-        let error = ScenarioSpec::parse("a.yaml", &format!("name: a\nduration: 60s\nfaults: {faults}"));
+        let error = Scenario::parse("a.yaml", &format!("name: a\nduration: 60s\nfaults: {faults}"));
         let error = error.unwrap_err().to_string();
         assert!(error.contains(expected), "{error}");
     }

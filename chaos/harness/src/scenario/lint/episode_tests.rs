@@ -2,7 +2,7 @@
 
 #![allow(clippy::unwrap_used)]
 
-use crate::scenario::{Scenario, ScenarioError, ScenarioSpec};
+use crate::scenario::{Scenario, ScenarioError};
 
 /// The steps follow a cut of the leader, with the id `cut`.
 fn with_steps(steps: &str) -> String {
@@ -19,7 +19,7 @@ fn text(line: &str) -> String {
 /// Asserts that the first problem is at the `^` in this line, and has these words.
 #[track_caller]
 fn assert_refused(marked: &str, words: &str) {
-    let error = ScenarioSpec::parse("a.yaml", &text(&marked.replace('^', ""))).unwrap_err();
+    let error = Scenario::parse("a.yaml", &text(&marked.replace('^', ""))).unwrap_err();
     let ScenarioError::Wrong { problems, .. } = &error else {
         panic!("{error}");
     };
@@ -103,7 +103,7 @@ fn mistakes_around_steps_are_marked() {
         (with_steps("kill: { for: 1T }"), "`kill` needs a target"),
         (with_steps("kill: { target: a, for: 2 }"), "such as 1.5T"),
     ] {
-        let error = ScenarioSpec::parse("a.yaml", &text(&rest))
+        let error = Scenario::parse("a.yaml", &text(&rest))
             .unwrap_err()
             .to_string();
         assert!(error.contains("a.yaml:3:") && error.contains(words), "{error}");
@@ -115,17 +115,15 @@ fn steps_may_pile_up_on_one_node_and_count_like_listed_faults() {
     let steps = "pause: { target: old, with: cut, for: 1T }, disk: { id: slow, target: a, effect: slow, delay: 0.1T, for: 2T }, \
                  power-loss: { target: a, during: slow, for: 1T }, disk: { target: d, effect: bit-flip, after: cut, for: 1T }";
     let text = text(&with_steps(steps));
-    let scenario = ScenarioSpec::parse("a.yaml", &text).unwrap_or_else(|error| panic!("{error}"));
+    let scenario = Scenario::parse("a.yaml", &text).unwrap_or_else(|error| panic!("{error}"));
     assert!(scenario.cuts_power() && scenario.lacks_failover_time());
-    let narrowed = Scenario::parse("a.yaml", &text).unwrap_err().to_string();
-    assert!(narrowed.contains("cannot hold `episodes`"), "{narrowed}");
 }
 
 #[test]
 fn a_store_has_to_offer_what_a_step_needs() {
     let parse = |steps: &str| {
         let text = text(&with_steps(steps)) + "cluster: { target: redis }";
-        ScenarioSpec::parse("a.yaml", &text)
+        Scenario::parse("a.yaml", &text)
     };
     assert!(
         parse("clock: { target: a, jump: 1s }")
@@ -140,7 +138,7 @@ fn a_store_has_to_offer_what_a_step_needs() {
 fn a_listed_restart_of_a_single_node_during_a_change_of_members_gets_a_warning() {
     let text = "name: a\nduration: 20s\ncluster: { nodes: 1 }\n\
                 faults: [membership: { at: 2s, for: 5s }, kill: { target: n1, at: 3s, for: 1s }]";
-    let warnings = ScenarioSpec::parse("a.yaml", text).unwrap().warnings();
+    let warnings = Scenario::parse("a.yaml", text).unwrap().warnings();
     assert!(
         format!("{warnings:?}").contains("may restart a single node"),
         "{warnings:?}"

@@ -5,23 +5,23 @@ use std::time::Duration;
 
 use hosts::yaml::nearest;
 
-use super::super::{Links, Location, Problem, ScenarioSpec, Shape, Span, Spanned, Target};
+use super::super::{Links, Location, Problem, Scenario, Shape, Span, Spanned, Target};
 use super::faults::check_target;
 use super::overlaps::{RESTART_NOTE, restart_while_growing};
 use super::positive;
-use crate::fault::episode::{Action, Episode, Nodes, Relation, Step, Trigger, Who};
-use crate::fault::{ClusterContext, Fault, INJECTIONS_MAX, Impact};
+use crate::fault::episode::{Episode, Nodes, Relation, Step, Trigger, Who};
+use crate::fault::{Context, Fault, INJECTIONS_MAX, Impact};
 use crate::testbed::Route;
 
 /// The steps of one episode or of the background, with what they may refer to.
 struct Scope<'a> {
-    scenario: &'a ScenarioSpec,
+    scenario: &'a Scenario,
     roles: &'a BTreeMap<String, Spanned<Nodes>>,
     steps: &'a [Spanned<Step>],
     problems: &'a mut Vec<Problem>,
 }
 
-pub(super) fn check_episodes(scenario: &ScenarioSpec, problems: &mut Vec<Problem>) {
+pub(super) fn check_episodes(scenario: &Scenario, problems: &mut Vec<Problem>) {
     if let Some(time) = &scenario.failover_time {
         positive(time, "a failover", problems);
     }
@@ -44,7 +44,7 @@ pub(super) fn check_episodes(scenario: &ScenarioSpec, problems: &mut Vec<Problem
 }
 
 /// Checks that the episodes fit into the run, if their lengths are known.
-pub(super) fn check_fit(scenario: &ScenarioSpec, problems: &mut Vec<Problem>) {
+pub(super) fn check_fit(scenario: &Scenario, problems: &mut Vec<Problem>) {
     if scenario.lacks_failover_time() {
         return;
     }
@@ -79,7 +79,7 @@ impl Scope<'_> {
     fn check_background(&mut self) {
         let episodes = &self.scenario.episodes;
         for step in self.steps {
-            let (fault, place) = (step.action.kind(), step.location());
+            let (fault, place) = (&step.kind, step.location());
             let times = [step.length, step.within, step.offset].into_iter().flatten();
             let mut timing = (times.map(|time| time.location()))
                 .chain(step.triggers().map(Spanned::location))
@@ -98,10 +98,10 @@ impl Scope<'_> {
                     "a step of the background has no start or end of its own",
                     note,
                 );
-            } else if !step.action.is_lasting() {
+            } else if !step.kind.is_lasting() {
                 let message = format!("`{}` has no duration, so it cannot stay in force", fault.name());
                 self.error(place, message, "move it into an episode");
-            } else if step.action.keeps_from_serving() && episodes.iter().any(|episode| episode.wait) {
+            } else if step.kind.keeps_from_serving() && episodes.iter().any(|episode| episode.wait) {
                 let message =
                     "this fault keeps a node from serving, and the episodes would wait for that in vain";
                 self.error(
@@ -117,12 +117,12 @@ impl Scope<'_> {
 
     fn check_episode(&mut self, episode: &Episode) {
         let name = &episode.name;
-        if !ScenarioSpec::is_valid_name(name) {
+        if !Scenario::is_valid_name(name) {
             let message = format!("`{}` is not a valid name for an episode", name.value);
             self.error(
                 name.location(),
                 message,
-                format!("allowed: {}", ScenarioSpec::NAME_RULE),
+                format!("allowed: {}", Scenario::NAME_RULE),
             );
         }
         if let Some(times) = episode
@@ -158,9 +158,9 @@ impl Scope<'_> {
             self.check_start(step, &self.steps[..index]);
             self.check_end(step);
             self.check_fault(step);
-            let (nodes, fault) = (self.nodes(), step.action.kind());
-            let mut others = self.steps.iter().map(|other| other.action.kind());
-            if let Some(message) = others.find_map(|other| restart_while_growing(&other, &fault, nodes)) {
+            let (nodes, fault) = (self.nodes(), &step.kind);
+            let mut others = self.steps.iter().map(|other| &other.kind);
+            if let Some(message) = others.find_map(|other| restart_while_growing(other, fault, nodes)) {
                 self.error(step.location(), message, RESTART_NOTE);
             }
         }
@@ -178,8 +178,8 @@ impl Scope<'_> {
                     format!("`{name}` has a meaning of its own, so no role can have this name"),
                     note,
                 );
-            } else if !ScenarioSpec::is_valid_name(name) {
-                let note = format!("allowed: {}", ScenarioSpec::NAME_RULE);
+            } else if !Scenario::is_valid_name(name) {
+                let note = format!("allowed: {}", Scenario::NAME_RULE);
                 self.error(place, format!("`{name}` is not a valid name for a role"), note);
             }
             self.check_names(&nodes.0, place, false);
@@ -272,15 +272,15 @@ impl Scope<'_> {
                     "give it a `for`",
                 );
             }
-            Relation::During if !anchor.action.is_lasting() => {
+            Relation::During if !anchor.kind.is_lasting() => {
                 self.error(place, format!("`{id}` has no duration"), "use `after`");
             }
             Relation::With if !is_at_once => {}
             Relation::With | Relation::During => {
-                let (fault, other) = (step.action.kind(), anchor.action.kind());
+                let (fault, other) = (&step.kind, &anchor.kind);
                 if other.node_effects().is_outage()
                     && fault.needs_running_node()
-                    && !(step.action.is_removal() || anchor.action.is_removal())
+                    && !(fault.node_effects().removes_member || other.node_effects().removes_member)
                     && self.always_meet(step, anchor)
                 {
                     let message = format!("this step needs a process that `{id}` has taken away");
@@ -327,8 +327,8 @@ impl Scope<'_> {
         }
         let until = step.until.as_ref().map(Spanned::location);
         match (step.length.map(|length| length.location()), until) {
-            (Some(place), _) | (_, Some(place)) if !step.action.is_lasting() => {
-                let message = format!("`{}` has no duration", step.action.kind().name());
+            (Some(place), _) | (_, Some(place)) if !step.kind.is_lasting() => {
+                let message = format!("`{}` has no duration", step.kind.name());
                 self.error(place, message, "leave out `for` and `until`");
             }
             (None, Some(place)) => {
@@ -362,22 +362,15 @@ impl Scope<'_> {
                 self.check_names(&side.0, sides.location(), has_event);
             }
         }
-        if let Some(via) = step.action.via() {
+        if let Some(via) = step.kind.via() {
             self.check_names(&via.0, via.location(), has_event);
         }
         if self.problems.len() == before {
             self.check_aim(step);
-            self.check_removal(step);
+            self.check_groups(step);
         }
-        // A target that its kind accepts: a step may aim any shape at any group.
-        let target = match step.action {
-            Action::Partition {
-                shape: Some(shape), ..
-            } if shape.value == Shape::Split => Target::Minority,
-            _ => Target::Random,
-        };
         let failover_time = self.scenario.failover_time_or_nominal();
-        let delay = step.action.delays()[0];
+        let delay = step.kind.times().first().copied();
         let is_comparable = self.scenario.failover_time.is_some()
             || delay
                 .zip(step.length)
@@ -387,27 +380,24 @@ impl Scope<'_> {
         } else {
             Duration::ZERO
         };
-        let cluster = ClusterContext {
+        let cluster = Context {
             nodes: self.scenario.cluster.nodes.value,
             place: step.location(),
+            target: None,
+            length,
         };
         let mut found = Vec::new();
-        step.action
-            .fault(target, (Duration::ZERO, length), failover_time)
-            .check(cluster, &mut found);
+        step.kind.scaled(failover_time).check(cluster, &mut found);
         for mut problem in found {
-            problem.place = problem
-                .place
-                .or(delay.and_then(|delay| delay.location()))
-                .or(step.location());
+            problem.place = problem.place.or(step.location());
             self.problems.push(problem);
         }
     }
 
     /// Checks that a step has the nodes that its kind needs.
     fn check_aim(&mut self, step: &Spanned<Step>) {
-        let fault = step.action.kind();
-        let (name, route) = (step.action.name(), fault.on_links().map(|links| links.route));
+        let fault = &step.kind;
+        let (name, route) = (step.kind.name(), fault.on_links().map(|links| links.route));
         if route == Some(Route::All(Links::Peers)) && self.nodes() < 2 {
             let message = "this fault acts on links between nodes, and the cluster has only one node";
             return self.error(step.location(), message, "add nodes, or `links: clients`");
@@ -418,29 +408,16 @@ impl Scope<'_> {
                 "`between` replaces `target`",
                 "leave one of them out",
             ),
-            (None, Some(sides)) => self.check_between(sides, &fault),
-            (Some(target), None) if fault.target().is_none() => {
+            (None, Some(sides)) => self.check_between(sides, fault),
+            (Some(target), None) if !fault.has_target() => {
                 self.error(
                     target.location(),
                     format!("`{name}` has no target"),
                     "leave out `target`",
                 );
             }
-            (Some(target), None) => {
-                let most = target.count_max(self.roles, self.nodes());
-                if step.action == (Action::Transfer {}) && most > 1 {
-                    let message = format!(
-                        "leadership cannot be transferred to `{}`, which may be {most} nodes",
-                        target.value
-                    );
-                    self.error(
-                        target.location(),
-                        message,
-                        "allowed: a role or a target that is one node",
-                    );
-                }
-            }
-            (None, None) if fault.target().is_none() || fault.impact() == Impact::Cluster => {}
+            (Some(_), None) => {}
+            (None, None) if !fault.has_target() || fault.impact() == Impact::Cluster => {}
             (None, None) => {
                 let note =
                     "add `target`: a role of the episode, a target such as `leader`, or a list of these";
@@ -449,29 +426,12 @@ impl Scope<'_> {
         }
     }
 
-    fn check_removal(&mut self, step: &Spanned<Step>) {
-        if !step.action.is_removal() {
-            return;
-        }
-        if self.nodes() < 2 {
-            self.error(
-                step.location(),
-                "the only member of a cluster cannot be removed",
-                "add nodes, or leave the step out",
-            );
-        }
-        for nodes in step.target.iter().chain(step.action.via()) {
-            let most = nodes.count_max(self.roles, self.nodes());
-            if most > 1 {
-                let message = format!(
-                    "a removal is about one node and goes to one, but `{}` may be {most}",
-                    nodes.value
-                );
-                self.error(
-                    nodes.location(),
-                    message,
-                    "write a step for each node; they may overlap",
-                );
+    /// Lets the kind of a step refuse names that may stand for several nodes.
+    fn check_groups(&mut self, step: &Step) {
+        for group in step.target.iter().chain(step.kind.via()) {
+            let size = group.count_max(self.roles, self.nodes());
+            if size > 1 {
+                step.kind.check_group(group, size, self.problems);
             }
         }
     }

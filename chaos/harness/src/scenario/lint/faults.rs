@@ -1,39 +1,46 @@
 //! Checks of a single fault that apply to every kind.
 
-use super::super::{Fault, Links, Location, Problem, ScenarioSpec, Spanned, Target, Timing};
+use super::super::{Links, ListedFault, Location, Problem, Scenario, Spanned, Target, Timing};
 use super::positive;
-use crate::fault::{ClusterContext, INJECTIONS_MAX};
+use crate::fault::{Context, INJECTIONS_MAX};
 use crate::testbed::Route;
 
 /// Checks one fault.
-pub(super) fn check_fault(scenario: &ScenarioSpec, fault: &Spanned<Fault>, problems: &mut Vec<Problem>) {
-    check_repetition(scenario, fault.timing(), problems);
+pub(super) fn check_fault(scenario: &Scenario, fault: &Spanned<ListedFault>, problems: &mut Vec<Problem>) {
+    check_repetition(scenario, fault.timing, problems);
     let before = problems.len();
-    let cluster = ClusterContext {
+    let cluster = Context {
         nodes: scenario.cluster.nodes.value,
         place: fault.location(),
+        target: fault.target,
+        length: fault.timing.length(),
     };
-    fault.check(cluster, problems);
-    let route = fault.on_links().map(|links| links.route);
+    fault.kind.check(cluster, problems);
+    let route = fault.kind.on_links().map(|links| links.route);
     if route == Some(Route::All(Links::Peers)) && cluster.nodes < 2 {
         let message = "this fault acts on links between nodes, and the cluster has only one node";
         return problems
             .push(Problem::error(fault.location(), message).note("add nodes, or `links: clients`"));
     }
+    if let Some(via) = fault.kind.via()
+        && let Some(target) = via.as_target()
+    {
+        problems.extend(check_target(scenario, target, via.location()));
+    }
     // Skip the target if the fault's own check has already rejected it.
-    let Some(target) = fault.target() else { return };
+    let Some(target) = fault.target else { return };
     let concerns_target = |problem: &Problem| problem.place.is_some() && problem.place == target.location();
     if !problems[before..].iter().any(concerns_target) {
         problems.extend(check_target(scenario, target.value, target.location()));
     }
 }
 
-fn check_repetition(scenario: &ScenarioSpec, timing: Timing<'_>, problems: &mut Vec<Problem>) {
+fn check_repetition(scenario: &Scenario, timing: Timing, problems: &mut Vec<Problem>) {
     let Timing {
         length, every, times, ..
     } = timing;
     if let Some(length) = length {
-        positive(length, "a fault", problems);
+        positive(&length, "a fault", problems);
         if let Some(every) = every.filter(|every| every.0 <= length.0) {
             let message = format!(
                 "the fault lasts {} and begins again every {}",
@@ -43,7 +50,7 @@ fn check_repetition(scenario: &ScenarioSpec, timing: Timing<'_>, problems: &mut 
             problems.push(Problem::error(every.location(), message).note(note));
         }
     } else if let Some(every) = every {
-        positive(every, "a pause", problems);
+        positive(&every, "a pause", problems);
     }
     if let Some(every) = every.filter(|every| !every.0.is_zero()) {
         let injections_in_run = scenario.duration.0.as_nanos() / every.0.as_nanos();
@@ -68,11 +75,7 @@ fn check_repetition(scenario: &ScenarioSpec, timing: Timing<'_>, problems: &mut 
 }
 
 /// Checks that the cluster has a node that fits the target.
-pub(super) fn check_target(
-    scenario: &ScenarioSpec,
-    target: Target,
-    place: Option<Location>,
-) -> Option<Problem> {
+pub(super) fn check_target(scenario: &Scenario, target: Target, place: Option<Location>) -> Option<Problem> {
     let nodes = scenario.cluster.nodes.value;
     let problem = match target {
         Target::Node(number) if u32::from(number) > nodes => {

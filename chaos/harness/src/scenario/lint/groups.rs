@@ -1,6 +1,6 @@
 //! Checks the groups of clients.
 
-use crate::scenario::{At, Group, Problem, ScenarioSpec};
+use crate::scenario::{At, Group, Problem, Scenario};
 
 const GROUPS_MAX: usize = 32;
 /// The most clients in a pool.
@@ -10,7 +10,7 @@ const RATE_MAX: f64 = 100_000.0;
 /// The most keys of each kind. Every one is read after the load, at every node.
 const KEYS_MAX: u32 = 1_000_000;
 
-pub(super) fn check_groups(scenario: &ScenarioSpec, problems: &mut Vec<Problem>) {
+pub(super) fn check_groups(scenario: &Scenario, problems: &mut Vec<Problem>) {
     let (workload, groups) = (&scenario.workload, &scenario.workload.groups);
     for (field, place) in [
         ("mix", workload.mix.location()),
@@ -54,7 +54,7 @@ pub(super) fn check_groups(scenario: &ScenarioSpec, problems: &mut Vec<Problem>)
     }
 }
 
-fn check_group(scenario: &ScenarioSpec, group: &Group, problems: &mut Vec<Problem>) {
+fn check_group(scenario: &Scenario, group: &Group, problems: &mut Vec<Problem>) {
     let mut error =
         |place, message: String, note: String| problems.push(Problem::error(place, message).note(note));
     let nodes = scenario.cluster.nodes.value;
@@ -128,7 +128,6 @@ mod tests {
     #![allow(clippy::unwrap_used)]
 
     use super::*;
-    use crate::scenario::Scenario;
 
     fn text(workload: &str) -> String {
         format!("name: a\nduration: 20s\nworkload: {{ {workload} }}\n")
@@ -140,15 +139,9 @@ mod tests {
             "groups: [{ mix: { get: 1 }, timeout: 2T }, { at: n2, mix: { cas: 1 }, keys: 7 }, \
              { at: leader, mix: { put: 1 }, keys: fresh, retries: 0 }]",
         );
-        let scenario = ScenarioSpec::parse("a", &text).unwrap();
-        assert_eq!(ScenarioSpec::parse("a", &scenario.to_yaml()).unwrap(), scenario);
+        let scenario = Scenario::parse("a", &text).unwrap();
+        assert_eq!(Scenario::parse("a", &scenario.to_yaml()).unwrap(), scenario);
         assert_eq!(scenario.workload.shared_keys(), 7);
-        assert!(
-            Scenario::parse("a", &text)
-                .unwrap_err()
-                .to_string()
-                .contains("workload.groups")
-        );
     }
 
     #[test]
@@ -182,9 +175,7 @@ mod tests {
                 "3000000 fresh keys",
             ),
         ] {
-            let error = ScenarioSpec::parse("a", &text(&workload))
-                .unwrap_err()
-                .to_string();
+            let error = Scenario::parse("a", &text(&workload)).unwrap_err().to_string();
             assert!(error.contains(expected), "{workload}: {error}");
         }
     }

@@ -12,14 +12,14 @@ mod overlaps;
 #[cfg(test)]
 mod tests;
 
-use super::{FaultsSpec, PlannedFault, Problem, Refusal, ScenarioSpec, Severity, Span, Spanned, admit};
-use crate::fault::ClusterContext;
+use super::{Faults, PlannedFault, Problem, Refusal, Scenario, Severity, Span, Spanned, admit};
+use crate::fault::Context;
 
 /// The most auxiliary clients of each kind: watches, scans, sessions.
 const AUX_CLIENTS_MAX: u32 = 64;
 
 /// All errors and warnings, in the order of the file.
-pub(super) fn problems(scenario: &ScenarioSpec) -> Vec<Problem> {
+pub(super) fn problems(scenario: &Scenario) -> Vec<Problem> {
     let mut problems = Vec::new();
     check_basics(scenario, &mut problems);
     problems.extend(admit::by_store(scenario).iter().map(Refusal::problem));
@@ -48,12 +48,12 @@ pub(super) fn problems(scenario: &ScenarioSpec) -> Vec<Problem> {
 }
 
 /// Whether a scenario has no error.
-pub(super) fn accepts(scenario: &ScenarioSpec) -> bool {
+pub(super) fn accepts(scenario: &Scenario) -> bool {
     !has_errors(&problems(scenario))
 }
 
 /// Whether its episodes and its background have none.
-pub(super) fn accepts_episodes(scenario: &ScenarioSpec) -> bool {
+pub(super) fn accepts_episodes(scenario: &Scenario) -> bool {
     let mut problems = Vec::new();
     episodes::check_episodes(scenario, &mut problems);
     if !has_errors(&problems) {
@@ -67,11 +67,11 @@ fn has_errors(problems: &[Problem]) -> bool {
     problems.iter().any(|problem| problem.severity == Severity::Error)
 }
 
-fn check_basics(scenario: &ScenarioSpec, problems: &mut Vec<Problem>) {
+fn check_basics(scenario: &Scenario, problems: &mut Vec<Problem>) {
     let name = &scenario.name;
-    if !ScenarioSpec::is_valid_name(name) {
+    if !Scenario::is_valid_name(name) {
         let message = format!("`{}` is not a valid scenario name", name.value);
-        let note = format!("allowed: {}", ScenarioSpec::NAME_RULE);
+        let note = format!("allowed: {}", Scenario::NAME_RULE);
         problems.push(Problem::error(name.location(), message).note(note));
     }
     let nodes = &scenario.cluster.nodes;
@@ -88,7 +88,7 @@ fn check_basics(scenario: &ScenarioSpec, problems: &mut Vec<Problem>) {
     positive(&scenario.duration, "a run", problems);
 }
 
-fn check_settings(scenario: &ScenarioSpec, problems: &mut Vec<Problem>) {
+fn check_settings(scenario: &Scenario, problems: &mut Vec<Problem>) {
     let (cluster, settings) = (&scenario.cluster, scenario.cluster.settings());
     let (store, nodes) = (&cluster.target, &cluster.nodes);
     let error_of = |settings: &_| {
@@ -120,7 +120,7 @@ fn check_settings(scenario: &ScenarioSpec, problems: &mut Vec<Problem>) {
     }
 }
 
-fn check_workload(scenario: &ScenarioSpec, problems: &mut Vec<Problem>) {
+fn check_workload(scenario: &Scenario, problems: &mut Vec<Problem>) {
     let workload = &scenario.workload;
     if !workload.groups.is_empty() {
         groups::check_groups(scenario, problems);
@@ -176,18 +176,20 @@ fn check_workload(scenario: &ScenarioSpec, problems: &mut Vec<Problem>) {
     positive(&workload.timeout, "a timeout", problems);
 }
 
-fn check_random(scenario: &ScenarioSpec, problems: &mut Vec<Problem>) {
+fn check_random(scenario: &Scenario, problems: &mut Vec<Problem>) {
     let (run, needed) = (&scenario.duration, Span(scenario.random_duration_min()));
     let kinds = match &scenario.faults {
-        FaultsSpec::Listed(_) => return,
-        FaultsSpec::Episodes(generator) => return generator.check(scenario, problems),
-        FaultsSpec::Random => &[][..],
-        FaultsSpec::RandomOf(kinds) => kinds,
+        Faults::Listed(_) => return,
+        Faults::Episodes(generator) => return generator.check(scenario, problems),
+        Faults::Random => &[][..],
+        Faults::RandomOf(kinds) => kinds,
     };
     for kind in kinds {
-        let cluster = ClusterContext {
+        let cluster = Context {
             nodes: scenario.cluster.nodes.value,
             place: kind.location(),
+            target: None,
+            length: std::time::Duration::ZERO,
         };
         kind.check_random(cluster, problems);
     }
@@ -207,7 +209,7 @@ pub(super) fn positive(span: &Spanned<Span>, what: &str, problems: &mut Vec<Prob
 }
 
 /// Checks that every fault ends before the run does: recovery is only tested under load.
-fn check_fault_ends(scenario: &ScenarioSpec, plan: &[PlannedFault], problems: &mut Vec<Problem>) {
+fn check_fault_ends(scenario: &Scenario, plan: &[PlannedFault], problems: &mut Vec<Problem>) {
     let run = scenario.duration.value;
     for (index, fault) in scenario.faults.iter().enumerate() {
         let last = plan
@@ -221,19 +223,19 @@ fn check_fault_ends(scenario: &ScenarioSpec, plan: &[PlannedFault], problems: &m
                     n => format!("the fault's injection no. {}", n + 1),
                 };
                 let message = format!("{subject} ends at {}, but the run lasts {run}", Span(last.end()));
-                problems.push(Problem::error(fault.timing().at.location(), message));
+                problems.push(Problem::error(fault.timing.at.location(), message));
             }
             Some(_) => {}
             None => {
                 let message = format!("the fault never starts in a run of {run}");
-                problems.push(Problem::error(fault.timing().at.location(), message));
+                problems.push(Problem::error(fault.timing.at.location(), message));
             }
         }
     }
 }
 
 /// Warns if the run ends before the recovery deadline, because the deadline can then be met but not missed.
-fn check_recovery_time(scenario: &ScenarioSpec, plan: &[PlannedFault], problems: &mut Vec<Problem>) {
+fn check_recovery_time(scenario: &Scenario, plan: &[PlannedFault], problems: &mut Vec<Problem>) {
     // A paced load goes on until then.
     let deadline = scenario.checks.recovers_within.deadline();
     let Some(deadline) = deadline.filter(|_| !scenario.measures_deadlines()) else {

@@ -2,12 +2,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::super::{Fault, Location, PlannedFault, Problem, ScenarioSpec, Target};
+use super::super::{Fault, Location, PlannedFault, Problem, Scenario, Target};
 use crate::fault::episode::{Nodes, Who};
 use crate::fault::{Data, Process};
 
 /// Checks faults that are active at the same time: some exclude each other, and some leave no majority.
-pub(super) fn check_overlaps(scenario: &ScenarioSpec, plan: &[PlannedFault], problems: &mut Vec<Problem>) {
+pub(super) fn check_overlaps(scenario: &Scenario, plan: &[PlannedFault], problems: &mut Vec<Problem>) {
     let nodes = scenario.cluster.nodes.value as usize;
     // Report each pair of faults only once, however often they overlap.
     let mut reported: Vec<(usize, usize)> = Vec::new();
@@ -18,10 +18,10 @@ pub(super) fn check_overlaps(scenario: &ScenarioSpec, plan: &[PlannedFault], pro
             if reported.contains(&pair) {
                 continue;
             }
-            let place = scenario.faults[later.fault].timing().at.location();
+            let place = scenario.faults[later.fault].timing.at.location();
             // Only a warning, because `faults: random` draws it, and a simulated node has no arguments.
             let restart = |one: &PlannedFault, other: &PlannedFault| {
-                let message = restart_while_growing(&one.action, &other.action, nodes)?;
+                let message = restart_while_growing(&one.kind, &other.kind, nodes)?;
                 Some(Problem::warning(place, message).note(RESTART_NOTE))
             };
             let problem = conflict(earlier, later, nodes, place);
@@ -35,7 +35,7 @@ pub(super) fn check_overlaps(scenario: &ScenarioSpec, plan: &[PlannedFault], pro
 
 /// Checks that damage does not reach a majority. Otherwise any store could lose acknowledged writes, and a failure
 /// would not be the store's fault.
-pub(super) fn check_damage(scenario: &ScenarioSpec, plan: &[PlannedFault], problems: &mut Vec<Problem>) {
+pub(super) fn check_damage(scenario: &Scenario, plan: &[PlannedFault], problems: &mut Vec<Problem>) {
     let nodes = scenario.cluster.nodes.value as usize;
     let undamaged_min = nodes / 2 + 1;
     let (mut damaged_nodes, mut damaged_by_role) = (BTreeSet::new(), 0);
@@ -71,16 +71,13 @@ struct Damage {
     count: usize,
 }
 
-fn listed_damage<'a>(
-    scenario: &'a ScenarioSpec,
-    plan: &'a [PlannedFault],
-) -> impl Iterator<Item = Damage> + 'a {
+fn listed_damage<'a>(scenario: &'a Scenario, plan: &'a [PlannedFault]) -> impl Iterator<Item = Damage> + 'a {
     let damaging = plan
         .iter()
-        .filter(|fault| fault.action.node_effects().data != Data::Kept);
+        .filter(|fault| fault.kind.node_effects().data != Data::Kept);
     damaging.map(|fault| Damage {
         what: fault.to_string(),
-        place: scenario.faults[fault.fault].timing().at.location(),
+        place: scenario.faults[fault.fault].timing.at.location(),
         node: match fault.target {
             Target::Node(number) => Some(number),
             _ => None,
@@ -89,7 +86,7 @@ fn listed_damage<'a>(
     })
 }
 
-fn damage_by_steps(scenario: &ScenarioSpec) -> Vec<Damage> {
+fn damage_by_steps(scenario: &Scenario) -> Vec<Damage> {
     let (nodes, no_roles) = (scenario.cluster.nodes.value as usize, BTreeMap::new());
     let episodes = scenario.episodes.iter();
     let scopes = episodes.map(|episode| (&episode.steps, &episode.roles, episode.repetitions() as usize));
@@ -98,7 +95,7 @@ fn damage_by_steps(scenario: &ScenarioSpec) -> Vec<Damage> {
         // Within an episode, a role stays the same node.
         let mut hit_roles = Vec::new();
         for step in steps {
-            let fault = step.action.kind();
+            let fault = &step.kind;
             let Some(target) = step
                 .target
                 .as_ref()
@@ -146,7 +143,7 @@ fn conflict(
                 .note("let the data be restored before that begins, or after it has ended"),
         );
     }
-    if earlier.action.node_effects().needs_fault_injection
+    if earlier.kind.node_effects().needs_fault_injection
         && !earlier.is_outage()
         && later.is_outage()
         && intersect
@@ -154,8 +151,8 @@ fn conflict(
         let message = format!("`{later}` ends the process while `{earlier}` acts on it");
         return Some(Problem::error(place, message).note("let one end before the other begins"));
     }
-    if !earlier.is_outage() || !later.action.needs_running_node() {
-        return (intersect && same_links(&earlier.action, &later.action)).then(|| {
+    if !earlier.is_outage() || !later.kind.needs_running_node() {
+        return (intersect && same_links(&earlier.kind, &later.kind)).then(|| {
             let message = format!("`{later}` meets `{earlier}` on the same links");
             Problem::error(place, message).note("let one end before the other begins")
         });
@@ -190,8 +187,8 @@ pub(super) fn restart_while_growing(joins: &Fault, ends: &Fault, nodes: usize) -
 /// Whether data is restored while another fault acts on the node's process.
 fn ends_within(restored: &PlannedFault, other: &PlannedFault) -> bool {
     let in_force = other.at..=other.end();
-    restored.action.node_effects().data == Data::Restored
-        && (other.is_outage() || other.action.node_effects().needs_fault_injection)
+    restored.kind.node_effects().data == Data::Restored
+        && (other.is_outage() || other.kind.node_effects().needs_fault_injection)
         && in_force.contains(&restored.end())
 }
 

@@ -2,11 +2,11 @@
 
 #![allow(clippy::unwrap_used)]
 
-use crate::scenario::{ScenarioSpec, Store};
+use crate::scenario::{Scenario, Store};
 
-fn parse(cluster: &str) -> Result<ScenarioSpec, String> {
+fn parse(cluster: &str) -> Result<Scenario, String> {
     let text = format!("name: a\nduration: 5s\ncluster: {{ {cluster} }}\n");
-    ScenarioSpec::parse("a.yaml", &text).map_err(|error| error.to_string())
+    Scenario::parse("a.yaml", &text).map_err(|error| error.to_string())
 }
 
 #[test]
@@ -17,7 +17,7 @@ fn a_setting_keeps_its_spelling_also_in_the_record() {
         let scenario = parse(&format!("target: redis, with: {{ syslog-ident: {text} }}")).unwrap();
         assert_eq!(scenario.cluster.settings()["syslog-ident"], text);
         assert_eq!(
-            ScenarioSpec::parse("again.yaml", &scenario.to_yaml()).unwrap(),
+            Scenario::parse("again.yaml", &scenario.to_yaml()).unwrap(),
             scenario,
             "{text}"
         );
@@ -70,6 +70,6 @@ fn what_cannot_be_in_force_is_refused() {
 #[test]
 fn the_setting_that_is_to_blame_is_marked() {
     let text = "name: a\nduration: 5s\ncluster:\n  target: redis\n  with:\n    appendonly: yes\n    port: 1\n    save: ''\n";
-    let error = ScenarioSpec::parse("a.yaml", text).unwrap_err().to_string();
+    let error = Scenario::parse("a.yaml", text).unwrap_err().to_string();
     assert!(error.contains("a.yaml:7:"), "{error}");
 }

@@ -14,7 +14,7 @@ use serde_json::Value;
 use super::Answer;
 use super::search::Search;
 use crate::fault::episode::{Episode, Step};
-use crate::scenario::{FaultsSpec, ScenarioSpec, Span, Spanned};
+use crate::scenario::{Faults, Scenario, Span, Spanned};
 use crate::syntax::Time;
 
 /// How often an episode is repeated in a run of its own.
@@ -23,7 +23,7 @@ const TIMES: u32 = 5;
 const RECOVERY: u32 = 10;
 
 /// Scenarios with only the episode at `suspect`, and with only that and the one before it, which it may depend on. They are valid.
-pub(crate) fn alone(scenario: &ScenarioSpec, suspect: usize) -> Vec<ScenarioSpec> {
+pub(crate) fn alone(scenario: &Scenario, suspect: usize) -> Vec<Scenario> {
     let Some(episode) = scenario.episodes.get(suspect) else {
         return Vec::new();
     };
@@ -40,7 +40,7 @@ pub(crate) fn alone(scenario: &ScenarioSpec, suspect: usize) -> Vec<ScenarioSpec
         let time =
             |one: &Episode| (one.longest(failover_time) + failover_time * RECOVERY) * one.repetitions();
         let needed = Duration::from_secs(episodes.iter().map(time).sum::<Duration>().as_secs() + 1);
-        ScenarioSpec {
+        Scenario {
             duration: Span(needed).into(),
             ..with_episodes(scenario, episodes)
         }
@@ -52,15 +52,15 @@ pub(crate) fn alone(scenario: &ScenarioSpec, suspect: usize) -> Vec<ScenarioSpec
 /// Finds the smallest scenario that still reproduces a failure, according to `reproduces`, which only gets valid ones. `scenario` is known
 /// to do so. `suspect` is the episode during which it failed, if that is known.
 pub(crate) async fn smallest(
-    scenario: ScenarioSpec,
+    scenario: Scenario,
     suspect: Option<usize>,
-    mut reproduces: impl AsyncFnMut(&ScenarioSpec) -> Answer,
-) -> ScenarioSpec {
+    mut reproduces: impl AsyncFnMut(&Scenario) -> Answer,
+) -> Scenario {
     let guesses = suspect.filter(|_| scenario.episodes.len() > 1);
     let guesses = guesses
         .map(|suspect| alone(&scenario, suspect))
         .unwrap_or_default();
-    let mut search = Search::new(scenario, async |scenario: &ScenarioSpec| {
+    let mut search = Search::new(scenario, async |scenario: &Scenario| {
         if is_valid(scenario) {
             reproduces(scenario).await
         } else {
@@ -109,33 +109,33 @@ pub(crate) async fn smallest(
     }
 }
 
-fn is_valid(scenario: &ScenarioSpec) -> bool {
-    ScenarioSpec::parse("the smaller scenario", &scenario.to_yaml()).is_ok()
+fn is_valid(scenario: &Scenario) -> bool {
+    Scenario::parse("the smaller scenario", &scenario.to_yaml()).is_ok()
 }
 
-fn with_episodes(scenario: &ScenarioSpec, episodes: Vec<Episode>) -> ScenarioSpec {
-    ScenarioSpec {
+fn with_episodes(scenario: &Scenario, episodes: Vec<Episode>) -> Scenario {
+    Scenario {
         episodes,
         ..scenario.clone()
     }
 }
 
-fn with_faults(scenario: &ScenarioSpec, faults: Vec<Spanned<crate::fault::Fault>>) -> ScenarioSpec {
-    ScenarioSpec {
-        faults: FaultsSpec::Listed(faults),
+fn with_faults(scenario: &Scenario, faults: Vec<Spanned<crate::fault::ListedFault>>) -> Scenario {
+    Scenario {
+        faults: Faults::Listed(faults),
         ..scenario.clone()
     }
 }
 
-fn with_background(scenario: &ScenarioSpec, background: Vec<Spanned<Step>>) -> ScenarioSpec {
-    ScenarioSpec {
+fn with_background(scenario: &Scenario, background: Vec<Spanned<Step>>) -> Scenario {
+    Scenario {
         background,
         ..scenario.clone()
     }
 }
 
 /// The steps that referred to the removed one begin as that did.
-fn without_step(scenario: &ScenarioSpec, episode: usize, step: usize) -> ScenarioSpec {
+fn without_step(scenario: &Scenario, episode: usize, step: usize) -> Scenario {
     let mut scenario = scenario.clone();
     let steps = &mut scenario.episodes[episode].steps;
     let removed = steps.remove(step).value;
@@ -150,7 +150,7 @@ fn without_step(scenario: &ScenarioSpec, episode: usize, step: usize) -> Scenari
 }
 
 /// The same scenario if the step has no length, or a short one.
-fn with_half_length(scenario: &ScenarioSpec, episode: usize, step: usize) -> ScenarioSpec {
+fn with_half_length(scenario: &Scenario, episode: usize, step: usize) -> Scenario {
     let mut scenario = scenario.clone();
     if let Some(length) = &mut scenario.episodes[episode].steps[step].value.length {
         length.value = match length.value {
@@ -166,7 +166,7 @@ fn with_half_length(scenario: &ScenarioSpec, episode: usize, step: usize) -> Sce
 }
 
 /// `1 episode with 3 steps`, or `16 episodes with 40 steps`.
-pub(crate) fn size(scenario: &ScenarioSpec) -> String {
+pub(crate) fn size(scenario: &Scenario) -> String {
     let (episodes, steps) = (scenario.episodes.len(), scenario.steps().count());
     let groups = match scenario.workload.groups.len() {
         0 => String::new(),
@@ -180,7 +180,7 @@ pub(crate) fn size(scenario: &ScenarioSpec) -> String {
 }
 
 /// The background, and each episode with its roles and steps, one line for each. The steps are written as in a scenario.
-pub(crate) fn outline(scenario: &ScenarioSpec) -> Vec<String> {
+pub(crate) fn outline(scenario: &Scenario) -> Vec<String> {
     fn line(value: &impl serde::Serialize) -> String {
         let written = flow(&serde_json::to_value(value).expect("a scenario can be serialized as JSON"));
         let inner = written

@@ -1,9 +1,8 @@
 #![allow(clippy::unwrap_used)]
 
 use super::*;
-use crate::fault::episode::Action;
 
-fn scenario() -> ScenarioSpec {
+fn scenario() -> Scenario {
     let text = "
 name: three
 duration: 60s
@@ -27,22 +26,20 @@ episodes:
   - name: last
     steps: [stop: { target: leader, for: 1T }]
 ";
-    ScenarioSpec::parse("three.yaml", text).unwrap_or_else(|error| panic!("{error}"))
+    Scenario::parse("three.yaml", text).unwrap_or_else(|error| panic!("{error}"))
 }
 
 /// A store that fails if a node is paused for at least T together with a cut, and if each node has a reader.
-fn fails(scenario: &ScenarioSpec) -> bool {
+fn fails(scenario: &Scenario) -> bool {
     let failover_time = scenario.failover_time_or_nominal();
     let is_frozen = |episode: &Episode| {
         episode.steps.iter().any(|step| {
-            step.action == Action::Pause {}
+            step.kind.name() == "pause"
                 && step.with.is_some()
                 && step.length_at(failover_time) >= failover_time
         })
     };
-    let has_cut = scenario
-        .steps()
-        .any(|step| matches!(step.action, Action::Partition { .. }));
+    let has_cut = scenario.steps().any(|step| step.kind.name() == "partition");
     scenario.episodes.iter().any(is_frozen)
         && has_cut
         && scenario.workload.groups[0] == self::scenario().workload.groups[0]
@@ -51,7 +48,7 @@ fn fails(scenario: &ScenarioSpec) -> bool {
 #[tokio::test]
 async fn only_what_the_failure_needs_is_left_whichever_episode_was_suspected() {
     for suspect in [Some(1), Some(0), None] {
-        let found = smallest(scenario(), suspect, async |scenario: &ScenarioSpec| {
+        let found = smallest(scenario(), suspect, async |scenario: &Scenario| {
             assert!(is_valid(scenario));
             if fails(scenario) { Answer::Yes } else { Answer::No }
         })
@@ -69,7 +66,7 @@ async fn only_what_the_failure_needs_is_left_whichever_episode_was_suspected() {
 #[test]
 fn an_episode_is_repeated_alone_and_with_its_predecessor() {
     let names = |suspect| -> Vec<Vec<String>> {
-        let titles = |one: &ScenarioSpec| {
+        let titles = |one: &Scenario| {
             outline(one)
                 .into_iter()
                 .filter(|line| line.starts_with("episode"))

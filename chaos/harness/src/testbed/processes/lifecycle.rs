@@ -8,7 +8,7 @@ use record::{CheckName, NodeInfo};
 use tokio::sync::watch;
 
 use super::{HostMonitor, Processes, wait_for_interrupt};
-use crate::cluster::{Cluster, ClusterSpec, OnPrepared, still_open};
+use crate::cluster::{Cluster, ClusterConfig, OnPrepared, still_open};
 use crate::monitor::{Monitor, OnSample};
 use crate::proxy::FaultProxy;
 use crate::store::QuotaGauge;
@@ -19,7 +19,7 @@ impl Processes {
     /// Starts all nodes, and waits until they respond. Returns `None` if `interrupt` turned true before. Then, and after an error,
     /// nothing is left running. `proxy` is for the links between the nodes and to clients, if faults use it.
     pub(crate) async fn start(
-        spec: &ClusterSpec,
+        spec: &ClusterConfig,
         proxy: FaultProxy,
         interrupt: &mut watch::Receiver<bool>,
         on_prepared: OnPrepared<'_>,

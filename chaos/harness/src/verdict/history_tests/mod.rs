@@ -13,7 +13,7 @@ use record::{
 
 use crate::fault::Fault;
 use crate::fault::tests::window;
-use crate::scenario::{Demands, ScenarioSpec, Store};
+use crate::scenario::{Demands, Scenario, Store};
 
 mod altered_files;
 mod reach;
@@ -93,9 +93,7 @@ impl Story {
         let (kind, fields) = fault.split_at(fault.find(',').unwrap_or(fault.len()));
         let text =
             format!("name: a\nduration: 9s\nfaults: [{kind}: {{ target: n1, at: 1s, for: 1s{fields} }}]");
-        let action = ScenarioSpec::parse("a.yaml", &text).unwrap().faults[0]
-            .value
-            .clone();
+        let action = Scenario::parse("a.yaml", &text).unwrap().faults[0].kind.clone();
         let window = window(targets, at * MILLISECOND, (at + 1000) * MILLISECOND);
         let label = action.describe(&targets.join(" "));
         self.actions.push(action);
@@ -123,7 +121,7 @@ impl Story {
     }
 
     fn judge(&self, cluster: &str, demands: &Demands) -> Judged {
-        let scenario = ScenarioSpec::parse(
+        let scenario = Scenario::parse(
             "a.yaml",
             &format!("name: a\nduration: 5s\ncluster: {{ {cluster} }}\n"),
         )

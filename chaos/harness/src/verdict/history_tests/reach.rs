@@ -336,7 +336,7 @@ fn a_history_that_could_not_show_a_loss_does_not_pass() {
 
 #[test]
 fn a_power_loss_lets_only_the_nodes_go_back_that_it_can_reach() {
-    let scenario = ScenarioSpec::parse("a.yaml", "name: a\nduration: 5s\ncluster: { target: nats }").unwrap();
+    let scenario = Scenario::parse("a.yaml", "name: a\nduration: 5s\ncluster: { target: nats }").unwrap();
     let mut record = crate::verdict::tests::empty_record(&scenario);
     // n2 forgets its term.
     record.samples = (0..100)

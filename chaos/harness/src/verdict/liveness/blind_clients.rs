@@ -67,11 +67,11 @@ impl Facts<'_> {
             .filter(|(window, _)| window.injected.is_some())
             .filter_map(|(_, fault)| {
                 fault
-                    .action
+                    .kind
                     .delay()
                     .filter(|delay| match self.scenario.failover_time {
                         Some(time) => *delay * DELAYS_PER_REQUEST <= time.0,
-                        None => matches!(fault.action.impact(), Impact::None),
+                        None => matches!(fault.kind.impact(), Impact::None),
                     })
             })
             .sum()

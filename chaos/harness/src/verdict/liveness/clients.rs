@@ -129,7 +129,7 @@ impl Facts<'_> {
     /// When the first fault began that does more than delay messages or syncs.
     fn first_disturbance(&self) -> Nanos {
         let faults = self.record.windows.iter().zip(&self.record.plan);
-        let disturbing = faults.filter(|(_, fault)| fault.action.delay().is_none());
+        let disturbing = faults.filter(|(_, fault)| fault.kind.delay().is_none());
         disturbing
             .map(|(window, _)| window.injecting)
             .min()

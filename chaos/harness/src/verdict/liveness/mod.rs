@@ -21,12 +21,12 @@ use record::{Check, CheckName, CheckStatus, Nanos};
 
 use super::{Measured, RunRecord};
 use crate::fault::{Availability, Needs};
-use crate::scenario::ScenarioSpec;
+use crate::scenario::Scenario;
 use crate::testbed::{Stall, stalled};
 
 /// What the checks are based on.
 struct Facts<'a> {
-    scenario: &'a ScenarioSpec,
+    scenario: &'a Scenario,
     nodes: &'a [String],
     record: &'a RunRecord,
     effects: Vec<FaultEffect>,
@@ -45,7 +45,7 @@ struct Facts<'a> {
 
 /// The checks of a run whose load has run to its end; none if the scenario has no deadline.
 pub(super) fn checks(
-    scenario: &ScenarioSpec,
+    scenario: &Scenario,
     nodes: &[String],
     record: &RunRecord,
     measured: &Measured,
@@ -55,7 +55,7 @@ pub(super) fn checks(
 
 /// The same for the load up to `end`.
 pub(super) fn checks_until(
-    scenario: &ScenarioSpec,
+    scenario: &Scenario,
     nodes: &[String],
     record: &RunRecord,
     measured: &Measured,
@@ -80,7 +80,7 @@ pub(super) fn checks_until(
 
 impl<'a> Facts<'a> {
     fn new(
-        scenario: &'a ScenarioSpec,
+        scenario: &'a Scenario,
         nodes: &'a [String],
         record: &'a RunRecord,
         measured: &'a Measured,

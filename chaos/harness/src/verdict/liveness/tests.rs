@@ -19,8 +19,8 @@ const SECOND: Nanos = 1_000_000_000;
 fn action(fault: &str) -> Fault {
     let text = format!("name: test\nduration: 30s\nfaults:\n- {fault}, at: 3s, for: 4s }}\n");
     let text = text.replace("{, ", "{ ");
-    let scenario = ScenarioSpec::parse("test.yaml", &text).unwrap_or_else(|error| panic!("{error}"));
-    scenario.faults[0].value.clone()
+    let scenario = Scenario::parse("test.yaml", &text).unwrap_or_else(|error| panic!("{error}"));
+    scenario.faults[0].kind.clone()
 }
 
 fn kill(targets: &[&str], at: Nanos, healed: Nanos) -> (FaultWindow, PlannedFault) {
@@ -29,7 +29,7 @@ fn kill(targets: &[&str], at: Nanos, healed: Nanos) -> (FaultWindow, PlannedFaul
         when: None,
         until: None,
         length: Duration::from_nanos(healed - at),
-        action: action("kill: { target: n1"),
+        kind: action("kill: { target: n1"),
         target: Target::Leader,
         fault: 0,
         repetition: 0,
@@ -87,9 +87,9 @@ fn nodes() -> [String; 3] {
     ["n1", "n2", "n3"].map(str::to_owned)
 }
 
-fn scenario(more: &str) -> ScenarioSpec {
+fn scenario(more: &str) -> Scenario {
     let text = format!("name: test\nduration: 30s\nchecks: {{ recovers_within: 2s, converges: 2s }}\n{more}");
-    ScenarioSpec::parse("test.yaml", &text).unwrap_or_else(|error| panic!("{error}"))
+    Scenario::parse("test.yaml", &text).unwrap_or_else(|error| panic!("{error}"))
 }
 
 fn record(faults: &[(FaultWindow, PlannedFault)], end: Nanos) -> RunRecord {
@@ -134,7 +134,7 @@ fn busy(faults: &[(FaultWindow, PlannedFault)], end: impl Fn(Function, &str, u64
 }
 
 /// The names of the checks that find a violation.
-fn violated(scenario: &ScenarioSpec, mut record: RunRecord) -> Vec<String> {
+fn violated(scenario: &Scenario, mut record: RunRecord) -> Vec<String> {
     let measured = measure(scenario, &nodes(), &mut record);
     let checks = checks(scenario, &nodes(), &record, &measured).into_iter();
     let violated = checks.filter(|check| check.status == CheckStatus::Liveness);
@@ -214,7 +214,7 @@ fn overlapping_faults_can_remove_the_quorum_together() {
 #[test]
 fn a_joining_node_may_vote_and_be_in_the_minority() {
     let (window, mut fault) = kill(&["n1", "n2"], 5 * SECOND, 9 * SECOND);
-    fault.action = action("partition: { shape: split, target: minority");
+    fault.kind = action("partition: { shape: split, target: minority");
     let split = (window, fault);
     let silent = [4.9, 9.5];
     assert_eq!(
@@ -223,7 +223,7 @@ fn a_joining_node_may_vote_and_be_in_the_minority() {
         "two of three nodes are connected"
     );
     let (window, mut fault) = kill(&["n4"], 4 * SECOND, 15 * SECOND);
-    fault.action = action("membership: {");
+    fault.kind = action("membership: {");
     let joined = [(window, fault), split];
     assert_eq!(
         judge(&joined, &silent, 20 * SECOND),
@@ -235,7 +235,7 @@ fn a_joining_node_may_vote_and_be_in_the_minority() {
 #[test]
 fn a_restored_node_counts_until_the_restore_and_again_after_it_caught_up() {
     let (mut window, mut fault) = kill(&["n1"], 2 * SECOND, 10 * SECOND);
-    fault.action = action("backup-restore: { target: n1");
+    fault.kind = action("backup-restore: { target: n1");
     (window.injected, window.healing) = (Some(9 * SECOND), Some(9 * SECOND));
     let restored = (window, fault);
     let away = |from, until| [restored.clone(), kill(&["n2"], from * SECOND, until * SECOND)];
@@ -419,7 +419,7 @@ fn delays_excuse_an_outage_only_if_they_add_up_to_much_of_the_failover_time() {
     let outage = |delays: &[&str]| {
         let slow = |fault: &&str| {
             let (window, mut planned) = kill(&["n1", "n2", "n3"], SECOND, 19 * SECOND);
-            planned.action = action(fault);
+            planned.kind = action(fault);
             (window, planned)
         };
         let faults: Vec<_> = delays.iter().map(slow).collect();
@@ -454,7 +454,7 @@ fn a_stall_of_the_machine_excuses_only_an_outage_that_it_divides() {
 /// n1 is cut off and gets far ahead. n2 leads from 5 s on, and n1 follows it from `demoted` on.
 fn forked(demoted: u64) -> RunRecord {
     let (window, mut cut) = kill(&["n1"], 4 * SECOND, 6 * SECOND);
-    cut.action = action("partition: { shape: isolate, target: n1");
+    cut.kind = action("partition: { shape: isolate, target: n1");
     let mut record = busy(&[(window, cut)], |_, _, _| EventKind::Ok);
     for sample in record
         .samples
@@ -496,7 +496,7 @@ fn indexes_are_only_compared_within_the_history_of_one_leader() {
 #[test]
 fn only_the_reference_store_has_to_replace_a_leader_whose_disk_stalls() {
     let (window, mut stall) = kill(&["n1"], 4 * SECOND, 9 * SECOND);
-    stall.action = action("disk: { effect: stall, target: n1");
+    stall.kind = action("disk: { effect: stall, target: n1");
     let faults = [(window, stall)];
     let record = || busy(&faults, |_, _, second| fails_if((4..9).contains(&second)));
     assert!(violated(&scenario(""), record()).contains(&"recovers_within".to_owned()));
@@ -520,7 +520,7 @@ fn only_a_store_that_needs_an_operator_may_stay_down_after_it_has_lost_its_major
             fails_if(second >= down_from)
         });
         let measured = measure(&scenario, &nodes(), &mut record);
-        let judged = crate::verdict::verdict((&scenario, &Default::default()), &nodes(), &record, &measured);
+        let judged = crate::verdict::verdict(&scenario, &nodes(), &record, &measured);
         let mut checks = judged.verdict.checks;
         checks.retain(|check| check.name == CheckName::RecoversWithin);
         assert_eq!(

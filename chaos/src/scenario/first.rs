@@ -1,21 +1,20 @@
-//! The released types of a scenario, which can get no further fields. They convert to and from their successors.
+//! The scenario types of the first releases, which programs can build with literals. They convert to and from their successors.
 
-use std::borrow::Cow;
 use std::ops::Deref;
 use std::path::Path;
 
 use loadgen::Reads;
-use schemars::{JsonSchema, Schema, SchemaGenerator};
-use serde::{Deserialize, Serialize};
+use serde::Serialize;
+use serde_json::{Value, json};
 
-use crate::scenario::{
+use super::{
     ChecksSpec, Cluster, Fault, FaultsSpec, LostWrites, Mix, Pace, PlannedFault, Problem, RandomKind, Rate,
     ScenarioError, ScenarioSpec, Share, Span, Spanned, Store, Within, WorkloadSpec,
 };
+use crate::convert::{Frozen, NeedsSpec, syntax_of_working_type};
 
 /// A scenario without groups of clients, episodes and limits on latency. [`ScenarioSpec`] holds any scenario, and explains the fields.
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-#[serde(into = "ScenarioSpec", try_from = "ScenarioSpec")]
+#[derive(Debug, Clone, PartialEq)]
 #[expect(missing_docs, reason = "documented at the successor")]
 pub struct Scenario {
     pub name: Spanned<String>,
@@ -29,8 +28,7 @@ pub struct Scenario {
 }
 
 /// The workload of a [`Scenario`]. [`WorkloadSpec`] explains the fields.
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-#[serde(into = "WorkloadSpec", try_from = "WorkloadSpec")]
+#[derive(Debug, Clone, PartialEq)]
 #[expect(missing_docs, reason = "documented at the successor")]
 pub struct Workload {
     pub mix: Spanned<Mix>,
@@ -47,8 +45,7 @@ pub struct Workload {
 }
 
 /// The faults of a [`Scenario`]. [`FaultsSpec`] explains the variants.
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-#[serde(into = "FaultsSpec", try_from = "FaultsSpec")]
+#[derive(Debug, Clone, PartialEq)]
 #[expect(missing_docs, reason = "documented at the successor")]
 pub enum Faults {
     Listed(Vec<Spanned<Fault>>),
@@ -57,8 +54,7 @@ pub enum Faults {
 }
 
 /// The checks of a [`Scenario`]. [`ChecksSpec`] explains the fields.
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-#[serde(into = "ChecksSpec", try_from = "ChecksSpec")]
+#[derive(Debug, Clone, PartialEq)]
 #[expect(missing_docs, reason = "documented at the successor")]
 pub struct Checks {
     pub linearizable: bool,
@@ -69,12 +65,6 @@ pub struct Checks {
     pub min_acknowledged: Option<u64>,
     pub effective_faults: Option<Share>,
 }
-
-/// A scenario uses this key, for which the released types have no field.
-#[derive(Debug, thiserror::Error)]
-#[error("the type `Scenario` cannot hold `{0}`; use `ScenarioSpec`")]
-#[non_exhaustive]
-pub struct NeedsSpec(&'static str);
 
 impl Scenario {
     /// See [`ScenarioSpec::load`].
@@ -148,19 +138,17 @@ fn narrowed(file: &str, spec: ScenarioSpec) -> Result<Scenario, ScenarioError> {
 
 impl From<Scenario> for ScenarioSpec {
     fn from(old: Scenario) -> ScenarioSpec {
-        ScenarioSpec {
-            name: old.name,
-            about: old.about,
-            cluster: old.cluster,
-            workload: old.workload.into(),
-            duration: old.duration,
-            seed: old.seed,
-            failover_time: None,
-            faults: old.faults.into(),
-            background: Vec::new(),
-            episodes: Vec::new(),
-            checks: old.checks.into(),
-        }
+        let blank = serde_json::from_value(json!({ "name": "", "duration": "1s" }));
+        let mut spec: ScenarioSpec = blank.expect("all other fields have defaults");
+        spec.name = old.name;
+        spec.about = old.about;
+        spec.cluster = old.cluster;
+        spec.workload = old.workload.into();
+        spec.duration = old.duration;
+        spec.seed = old.seed;
+        spec.faults = old.faults.into();
+        spec.checks = old.checks.into();
+        spec
     }
 }
 
@@ -168,40 +156,74 @@ impl TryFrom<ScenarioSpec> for Scenario {
     type Error = NeedsSpec;
 
     fn try_from(spec: ScenarioSpec) -> Result<Scenario, NeedsSpec> {
-        // Without `..`, so that no new field is dropped unnoticed.
-        let ScenarioSpec {
-            name,
-            about,
-            cluster,
-            workload,
-            duration,
-            seed,
-            failover_time,
-            faults,
-            background,
-            episodes,
-            checks,
-        } = spec;
-        let keys = [
-            ("episodes", !episodes.is_empty()),
-            ("background", !background.is_empty()),
-            ("failover_time", failover_time.is_some()),
-        ];
-        if let Some((key, _)) = keys.into_iter().find(|(_, is_used)| *is_used) {
-            return Err(NeedsSpec(key));
-        }
-        Ok(Scenario {
-            name,
-            about,
-            cluster,
-            workload: workload.try_into()?,
-            duration,
-            seed,
-            faults: faults.try_into()?,
-            checks: checks.try_into()?,
-        })
+        let whole = spec.clone();
+        let old = Scenario {
+            name: spec.name,
+            about: spec.about,
+            cluster: spec.cluster,
+            workload: spec.workload.try_into()?,
+            duration: spec.duration,
+            seed: spec.seed,
+            faults: Faults::from_working(whole.to_working().faults)?,
+            checks: spec.checks.try_into()?,
+        };
+        complete(old, &whole, "")
     }
 }
+
+/// Returns `old` if it has every key of its `successor`. `prefix` is the path of both in a scenario.
+fn complete<T: Serialize>(old: T, successor: &impl Serialize, prefix: &str) -> Result<T, NeedsSpec> {
+    fn missing(part: &Value, whole: &Value) -> Option<String> {
+        whole
+            .as_object()?
+            .iter()
+            .find_map(|(key, value)| match part.get(key) {
+                None => Some(key.clone()),
+                Some(part) => missing(part, value).map(|inner| format!("{key}.{inner}")),
+            })
+    }
+    match missing(&json!(old), &json!(successor)) {
+        Some(key) => Err(NeedsSpec(format!("{prefix}{key}"))),
+        None => Ok(old),
+    }
+}
+
+/// Defines the conversions between a struct and its successor, which has these fields and more.
+macro_rules! conversions {
+    ($old:ident, $successor:ident, $prefix:literal: $($field:ident)*) => {
+        impl From<$old> for $successor {
+            fn from(old: $old) -> $successor {
+                let mut successor = $successor::default();
+                $(successor.$field = old.$field;)*
+                successor
+            }
+        }
+
+        impl TryFrom<$successor> for $old {
+            type Error = NeedsSpec;
+
+            fn try_from(successor: $successor) -> Result<$old, NeedsSpec> {
+                complete($old { $($field: successor.$field,)* }, &successor, $prefix)
+            }
+        }
+
+        impl Frozen for $old {
+            type Working = $successor;
+
+            fn to_working(&self) -> $successor {
+                self.clone().into()
+            }
+
+            fn from_working(successor: $successor) -> Result<$old, NeedsSpec> {
+                successor.try_into()
+            }
+        }
+    };
+}
+
+conversions!(Workload, WorkloadSpec, "workload.": mix keys clients rate closed value_size timeout reads watches scans sessions);
+conversions!(Checks, ChecksSpec, "checks.":
+    linearizable lost_writes one_leader_per_term converges recovers_within min_acknowledged effective_faults);
 
 impl Workload {
     /// See [`WorkloadSpec::pace`].
@@ -214,70 +236,6 @@ impl Default for Workload {
     fn default() -> Workload {
         let default = WorkloadSpec::default().try_into();
         default.expect("the default workload has no groups")
-    }
-}
-
-impl From<Workload> for WorkloadSpec {
-    fn from(old: Workload) -> WorkloadSpec {
-        WorkloadSpec {
-            mix: old.mix,
-            keys: old.keys,
-            fresh_keys: None,
-            clients: old.clients,
-            rate: old.rate,
-            rate_when_drawn: None,
-            closed: old.closed,
-            groups: Vec::new(),
-            value_size: old.value_size,
-            timeout: old.timeout,
-            reads: old.reads,
-            watches: old.watches,
-            scans: old.scans,
-            sessions: old.sessions,
-        }
-    }
-}
-
-impl TryFrom<WorkloadSpec> for Workload {
-    type Error = NeedsSpec;
-
-    fn try_from(spec: WorkloadSpec) -> Result<Workload, NeedsSpec> {
-        let WorkloadSpec {
-            mix,
-            keys,
-            clients,
-            rate,
-            // Only a command line sets it.
-            rate_when_drawn: _,
-            fresh_keys,
-            closed,
-            groups,
-            value_size,
-            timeout,
-            reads,
-            watches,
-            scans,
-            sessions,
-        } = spec;
-        if fresh_keys.is_some() {
-            return Err(NeedsSpec("workload.fresh_keys"));
-        }
-        if !groups.is_empty() {
-            return Err(NeedsSpec("workload.groups"));
-        }
-        Ok(Workload {
-            mix,
-            keys,
-            clients,
-            rate,
-            closed,
-            value_size,
-            timeout,
-            reads,
-            watches,
-            scans,
-            sessions,
-        })
     }
 }
 
@@ -316,7 +274,7 @@ impl TryFrom<FaultsSpec> for Faults {
             FaultsSpec::Listed(faults) => Ok(Faults::Listed(faults)),
             FaultsSpec::Random => Ok(Faults::Random),
             FaultsSpec::RandomOf(kinds) => Ok(Faults::RandomOf(kinds)),
-            FaultsSpec::Episodes(_) => Err(NeedsSpec("faults.episodes")),
+            FaultsSpec::Episodes(_) => Err(NeedsSpec("faults.episodes".to_owned())),
         }
     }
 }
@@ -328,62 +286,28 @@ impl Default for Checks {
     }
 }
 
-impl From<Checks> for ChecksSpec {
-    fn from(old: Checks) -> ChecksSpec {
-        ChecksSpec {
-            linearizable: old.linearizable,
-            lost_writes: old.lost_writes,
-            one_leader_per_term: old.one_leader_per_term,
-            converges: old.converges,
-            recovers_within: old.recovers_within,
-            min_acknowledged: old.min_acknowledged,
-            effective_faults: old.effective_faults,
-            latency: None,
-        }
+impl Frozen for Scenario {
+    type Working = harness::scenario::Scenario;
+
+    fn to_working(&self) -> Self::Working {
+        ScenarioSpec::from(self.clone()).to_working()
+    }
+
+    fn from_working(working: Self::Working) -> Result<Scenario, NeedsSpec> {
+        ScenarioSpec::from_working(working)?.try_into()
     }
 }
 
-impl TryFrom<ChecksSpec> for Checks {
-    type Error = NeedsSpec;
+impl Frozen for Faults {
+    type Working = harness::scenario::Faults;
 
-    fn try_from(spec: ChecksSpec) -> Result<Checks, NeedsSpec> {
-        let ChecksSpec {
-            linearizable,
-            lost_writes,
-            one_leader_per_term,
-            converges,
-            recovers_within,
-            min_acknowledged,
-            effective_faults,
-            latency,
-        } = spec;
-        if latency.is_some() {
-            return Err(NeedsSpec("checks.latency"));
-        }
-        Ok(Checks {
-            linearizable,
-            lost_writes,
-            one_leader_per_term,
-            converges,
-            recovers_within,
-            min_acknowledged,
-            effective_faults,
-        })
+    fn to_working(&self) -> Self::Working {
+        FaultsSpec::from(self.clone()).to_working()
+    }
+
+    fn from_working(working: Self::Working) -> Result<Faults, NeedsSpec> {
+        FaultsSpec::from_working(working)?.try_into()
     }
 }
 
-macro_rules! schema_of_successor {
-    ($($old:ident: $successor:ident),*) => {$(
-        impl JsonSchema for $old {
-            fn schema_name() -> Cow<'static, str> {
-                $successor::schema_name()
-            }
-
-            fn json_schema(generator: &mut SchemaGenerator) -> Schema {
-                $successor::json_schema(generator)
-            }
-        }
-    )*};
-}
-
-schema_of_successor!(Scenario: ScenarioSpec, Workload: WorkloadSpec, Faults: FaultsSpec, Checks: ChecksSpec);
+syntax_of_working_type!(Scenario, Workload, Faults, Checks);

@@ -1,0 +1,3 @@
+//! The command line of `chaos`.
+
+pub use harness::cli::main;

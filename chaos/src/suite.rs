@@ -1,0 +1,3 @@
+//! Aggregates the runs of a suite.
+
+pub use harness::suite::{Collection, Ended};
