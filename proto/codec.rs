@@ -13,15 +13,15 @@ const YIELD_BYTES: usize = 32 << 10;
 
 /// The codec of every service in this crate.
 #[derive(Debug, Clone)]
-pub struct ModestCodec<T, U>(PhantomData<(T, U)>);
+pub struct SmallBufferCodec<T, U>(PhantomData<(T, U)>);
 
-impl<T, U> Default for ModestCodec<T, U> {
+impl<T, U> Default for SmallBufferCodec<T, U> {
     fn default() -> Self {
-        ModestCodec(PhantomData)
+        SmallBufferCodec(PhantomData)
     }
 }
 
-impl<T, U> Codec for ModestCodec<T, U>
+impl<T, U> Codec for SmallBufferCodec<T, U>
 where
     T: Message + Send + 'static,
     U: Message + Default + Send + 'static,

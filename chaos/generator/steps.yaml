@@ -27,7 +27,7 @@ common:
   - weight: 2
     kill: { target: &any old|old|old|a|a|b|b|leader|successor|source|majority|all, for: &short 0.03T..3T, hold: -|-|true }
 
-# A run has some of these.
+# A run has some of these. Give a new entry `since: 2`, so that the seeds of `episodes: 1` keep their runs; a hunt takes the newest version.
 faults:
   - { weight: 3, power-loss: { target: *any, torn: true|false, for: *short } }
   - { weight: 2, stop: { target: *any, for: *short } }

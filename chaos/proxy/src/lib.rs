@@ -9,7 +9,8 @@
 //! ```
 //!
 //! [`Symptom`] and [`Traffic`] tell whether a link fault took effect. [`join_connections`] forwards a connection without faults,
-//! and a [`tunnel`] does so through an agent. A [`network`] leads the nodes in network namespaces to their proxies.
+//! and a [`tunnel`] does so through an agent. [`netns`] makes a network namespace for each node, and a [`network`] leads the nodes in them
+//! to their proxies.
 
 mod chain;
 #[cfg(test)]
@@ -18,6 +19,7 @@ mod connection;
 mod counters;
 mod error;
 mod listener;
+pub mod netns;
 pub mod network;
 mod registry;
 mod relay;

@@ -7,8 +7,8 @@ use server::raft::Index;
 use super::faults::RESPONSE_TIMEOUT;
 use super::joining;
 use super::node::Node;
+use super::observer::ObservedEvent;
 use super::simulation::Simulation;
-use super::watch::Sight;
 use super::world::World;
 
 /// A leader gives a transfer one election timeout, and the election may take another.
@@ -16,7 +16,7 @@ const ELECTIONS_PER_TRANSFER: u32 = 2;
 
 /// Leadership transfers or snapshots that were requested, with their deadline.
 #[derive(Debug)]
-pub struct Requested {
+pub struct AdminRequests {
     goals: Vec<Goal>,
     until: Nanos,
 }
@@ -82,13 +82,13 @@ impl Simulation {
         self.await_request(&requested, evidence);
     }
 
-    fn await_request(&mut self, Requested { goals, .. }: &Requested, evidence: &mut Vec<Evidence>) {
+    fn await_request(&mut self, AdminRequests { goals, .. }: &AdminRequests, evidence: &mut Vec<Evidence>) {
         self.wait_for(|world| goals.iter().all(|goal| goal.is_met(world)));
         evidence.extend(goals.iter().map(|goal| goal.evidence(&self.world)));
     }
 
     /// Asks the leader to transfer leadership to these nodes. The evidence says which transfers it has not begun.
-    pub fn request_transfers(&mut self, nodes: &[usize], evidence: &mut Vec<Evidence>) -> Requested {
+    pub fn request_transfers(&mut self, nodes: &[usize], evidence: &mut Vec<Evidence>) -> AdminRequests {
         let mut goals = Vec::new();
         for &node in nodes {
             let (name, id) = (self.name(node), self.world.machines[node].id);
@@ -110,11 +110,11 @@ impl Simulation {
         }
         let limit = TICK * self.world.machines[0].config.election_ticks_max() * ELECTIONS_PER_TRANSFER;
         let until = self.world.now + limit.as_nanos() as Nanos;
-        Requested { goals, until }
+        AdminRequests { goals, until }
     }
 
     /// Asks these nodes for a snapshot of all that they have applied.
-    pub fn request_snapshots(&mut self, nodes: &[usize]) -> Requested {
+    pub fn request_snapshots(&mut self, nodes: &[usize]) -> AdminRequests {
         let goal = |node: &usize| {
             let machine = &self.world.machines[*node];
             let applied = machine.node.as_ref().map_or(0, Node::applied);
@@ -124,14 +124,14 @@ impl Simulation {
         for &node in nodes {
             self.world
                 .with(node, |node, actions| node.request_snapshot(actions));
-            self.world.notify(Sight::Snapshot(node));
+            self.world.notify(ObservedEvent::Snapshot(node));
         }
         let until = self.world.now + RESPONSE_TIMEOUT;
-        Requested { goals, until }
+        AdminRequests { goals, until }
     }
 
     /// The outcome of a request; `None` while it may still succeed.
-    pub fn end_request(&self, Requested { goals, until }: &Requested) -> Option<Vec<Evidence>> {
+    pub fn end_request(&self, AdminRequests { goals, until }: &AdminRequests) -> Option<Vec<Evidence>> {
         let world = &self.world;
         let is_decided = |goal: &Goal| goal.is_met(world) || goal.has_process_ended(world);
         let is_over = world.now >= *until || goals.iter().all(is_decided);

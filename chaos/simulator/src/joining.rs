@@ -7,7 +7,7 @@ use record::{CheckName, Evidence, Nanos, evidence_of};
 use server::raft::{Change, NodeId, RoleKind, Term};
 
 use super::node::NodeConfig;
-use super::watch::Sight;
+use super::observer::ObservedEvent;
 use super::world::World;
 
 /// A membership change that takes longer has failed, whatever other faults are in force.
@@ -82,7 +82,7 @@ impl JoiningNode {
         }
         self.evidence.push(evidence_of(true, format!("{name} {done}")));
         world.coverage.members_changed += 1;
-        world.notify(Sight::Membership(self.number));
+        world.notify(ObservedEvent::Membership(self.number));
         self.since = world.now;
         let (requests, now) = (world.samples.requests(), world.load_time());
         requests.end(name, now, true);
@@ -163,7 +163,7 @@ impl JoiningNode {
             .push(evidence_of(was_removed, format!("{} {what}", self.name)));
         world.coverage.members_changed += u64::from(was_removed);
         if was_removed {
-            world.notify(Sight::Membership(self.number));
+            world.notify(ObservedEvent::Membership(self.number));
         }
         world.samples.requests().end(&self.name, world.load_time(), true);
         world.end(self.number);

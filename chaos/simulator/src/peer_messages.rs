@@ -10,7 +10,7 @@ use server::snapshot::Stored;
 
 use super::network::{Delivery, LOSS_DETECTION_TIME};
 use super::node::{Node, SnapshotError};
-use super::watch::Sight;
+use super::observer::ObservedEvent;
 use super::world::{MESSAGE_OVERHEAD_BYTES, ProcessEvent, SimEvent, World};
 
 /// Upper bound for the time that a follower takes to store a snapshot, in disk writes.
@@ -212,7 +212,7 @@ impl World {
         {
             // 100 MB/s, and the time to write it to disk.
             Delivery::Arrives(at, _) => {
-                self.notify(Sight::Snapshot(to));
+                self.notify(ObservedEvent::Snapshot(to));
                 let takes =
                     10 * bytes as Nanos + self.sync_latency * self.rng.random_range(1..SNAPSHOT_SYNCS_MAX);
                 self.queue.schedule(

@@ -11,9 +11,9 @@ use server::raft::{HardState, Message, NodeId, Position, RoleKind, Term};
 use server::replica::Clocks;
 
 use super::node::{Actions, Node, consume};
+use super::observer::ObservedEvent;
 use super::oracle::{self, CheckFailure};
 use super::panics::in_node;
-use super::watch::Sight;
 use super::world::{ProcessEvent, SimEvent, World};
 
 /// A process starts after this time, or up to twice as much.
@@ -527,9 +527,9 @@ impl World {
         if node < self.clients.nodes {
             self.samples.set_down(node, down);
             self.notify(if down {
-                Sight::Ended(node)
+                ObservedEvent::Ended(node)
             } else {
-                Sight::Started(node)
+                ObservedEvent::Started(node)
             });
         }
     }

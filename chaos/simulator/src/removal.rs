@@ -9,8 +9,8 @@ use server::raft::{Change, Configuration, NodeId, RoleKind, Term};
 
 use super::disk::SimDisk;
 use super::joining::{leader, request_change, request_change_at};
+use super::observer::ObservedEvent;
 use super::simulation::Simulation;
-use super::watch::Sight;
 use super::world::World;
 
 /// How far a removal has come.
@@ -48,7 +48,7 @@ impl Removal {
                 self.evidence
                     .push(evidence_of(true, format!("{name} was removed")));
                 world.coverage.members_changed += 1;
-                world.notify(Sight::Membership(self.number));
+                world.notify(ObservedEvent::Membership(self.number));
                 world.samples.requests().end(&name, world.load_time(), true);
                 self.stage = Stage::Removed;
             }
@@ -119,7 +119,7 @@ impl Removal {
                         );
                         self.evidence.push(evidence_of(true, what));
                         world.coverage.members_changed += 1;
-                        world.notify(Sight::Membership(self.number));
+                        world.notify(ObservedEvent::Membership(self.number));
                         world.samples.requests().end(&name, world.load_time(), true);
                         return true;
                     }

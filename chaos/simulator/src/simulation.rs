@@ -127,12 +127,6 @@ impl Summary {
     }
 }
 
-/// Frees what a run has recorded. That is a loop over its events as well, so it belongs here.
-#[inline(never)]
-pub fn free(history: Vec<Event>, observations: Vec<Observation>, samples: Vec<NodeSample>) {
-    drop((history, observations, samples));
-}
-
 impl Simulation {
     /// A cluster whose nodes are about to start.
     pub fn new(setup: Setup) -> Simulation {

@@ -25,10 +25,10 @@ use super::machine::Machine;
 use super::message_log::MessageLog;
 use super::network::{Network, NetworkProfile};
 use super::node::{Actions, Node, NodeConfig, Reply, Ticket};
+use super::observer::Observer;
 use super::oracle::{Oracle, Violation};
 use super::settings::Settings;
 use super::timer::Timer;
-use super::watch::Observer;
 
 /// The event rate that counts as a message storm. No healthy cluster comes near it.
 const EVENTS_PER_SECOND_MAX: u32 = 300_000;

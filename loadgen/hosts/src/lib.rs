@@ -3,7 +3,6 @@
 //!
 //! * [`process`]: starts, signals and reaps the processes of nodes on this machine; none outlives its parent.
 //! * [`proc`] reads `/proc`, and [`sockets`] finds the process and the user that own a socket.
-//! * [`netns`]: network namespaces for nodes, and sockets in them.
 //! * [`place`]: SSH hosts, containers and pods, and the pipe to an agent there.
 //! * [`http`]: serves and fetches the metrics page of a process.
 //! * [`security`]: TLS certificates and tokens for connections to nodes.
@@ -13,7 +12,6 @@
 
 mod compat;
 pub mod http;
-pub mod netns;
 pub mod place;
 pub mod proc;
 pub mod process;

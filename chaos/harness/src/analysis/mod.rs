@@ -2,7 +2,6 @@
 //!
 //! * [`history`] holds a history to the guarantees of its store; [`coverage()`] tells what a pass has shown.
 //! * [`writes`]: when writes were pending and acknowledged.
-//! * [`drawing`] makes the choices of the generator of episodes.
 //! * [`events`]: what a running cluster has done that a fault can wait for.
 //! * [`attempts`]: when clients tried to use a service in vain; [`lag`]: when a node stayed behind.
 //! * [`recovery`]: how long the cluster took to recover from each fault, and the throughput that it lost.
@@ -13,7 +12,6 @@
 
 pub(crate) mod attempts;
 mod coverage;
-pub(crate) mod drawing;
 pub(crate) mod events;
 pub(crate) mod history;
 mod invocations;

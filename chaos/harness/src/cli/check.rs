@@ -4,8 +4,9 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
-use crate::analysis::coverage;
-use crate::analysis::history::{Events, Judged, Terms, is_violation};
+use checker::history::read::{Format, ReadError, locate};
+use checker::history::{History, LoadError, export, is_same_file, load};
+use checker::{self, Options};
 use clap::Args;
 use edges::say;
 use indicatif::{ProgressBar, ProgressStyle};
@@ -20,15 +21,14 @@ use reports::{JudgedRun, with_causes};
 use super::evidence::EvidenceArgs;
 use super::outputs::open_output;
 use super::{EXIT_FAILED, EXIT_USAGE, print_stdout, usage_error};
+use crate::analysis::coverage;
+use crate::analysis::history::{Events, Judged, Terms, is_violation};
 use crate::runner::SCENARIO_FILE;
 use crate::scenario::{Demands, Scenario};
 use crate::verdict::{
     Agreement, Judgement, history_options, judge_history, limit_checks, limit_history, recorded_settings,
     replicas,
 };
-use checker::history::read::{Format, ReadError, locate};
-use checker::history::{History, LoadError, export, is_same_file, load};
-use checker::{self, Options};
 
 #[derive(Debug, Args)]
 pub(super) struct CheckArgs {

@@ -149,10 +149,10 @@ enum Command {
     NodeGroup(loadgen::cli::GroupArgs),
     /// Own the network namespaces of a cluster.
     #[command(hide = true)]
-    KeepNamespaces(hosts::netns::KeepArgs),
+    KeepNamespaces(proxy::netns::KeepArgs),
     /// Replace this process with a program in a network namespace.
     #[command(hide = true)]
-    EnterNamespace(hosts::netns::EnterArgs),
+    EnterNamespace(proxy::netns::EnterArgs),
 }
 
 #[derive(Debug, clap::Args)]
@@ -185,8 +185,8 @@ fn dispatch(command: Command) -> ExitCode {
         Command::NodeEcho(arguments) => loadgen::cli::node_echo(&arguments),
         Command::NodeExec(arguments) => loadgen::cli::node_exec(&arguments),
         Command::NodeGroup(arguments) => loadgen::cli::node_group(&arguments),
-        Command::KeepNamespaces(arguments) => hosts::netns::keep(&arguments),
-        Command::EnterNamespace(arguments) => hosts::netns::enter(&arguments),
+        Command::KeepNamespaces(arguments) => proxy::netns::keep(&arguments),
+        Command::EnterNamespace(arguments) => proxy::netns::enter(&arguments),
         Command::Agent { folder, allowed } => match node_command() {
             Ok(command) => crate::agent::main(command, folder, allowed, crate::proxy::for_agent),
             Err(error) => exit_code(Err(error.into())),

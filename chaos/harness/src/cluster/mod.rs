@@ -466,7 +466,7 @@ impl Cluster {
     pub(crate) fn observers(&self) -> Vec<Box<dyn Observer>> {
         let nodes: Vec<_> = self.nodes.iter().map(|node| self.observed(node)).collect();
         self.kind
-            .observers_with((&self.plan, &self.target), &nodes, self.security())
+            .observers_with(&self.plan, &self.target, &nodes, self.security())
     }
 
     /// A new observer for a node that has moved.

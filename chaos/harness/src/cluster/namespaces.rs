@@ -7,7 +7,7 @@ use std::io;
 use std::path::Path;
 use std::sync::Arc;
 
-use hosts::netns::{Keeper, Namespace};
+use proxy::netns::{Keeper, Namespace};
 use proxy::network::{LinkState, Network, Route};
 use tokio::net::TcpListener;
 

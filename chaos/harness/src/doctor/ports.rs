@@ -4,8 +4,8 @@ use std::net::IpAddr;
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use std::time::Duration;
 
-use hosts::netns::{Refusals, RefusedPort};
 use hosts::sockets::{Listener, listeners};
+use proxy::netns::{Refusals, RefusedPort};
 use storefile::StoreFile;
 use stores::target::NodeSpec;
 use tokio::task::JoinSet;

@@ -5,12 +5,12 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use crate::analysis::{Period, lag};
 use record::{FaultWindow, Nanos, NodeSample, Role};
 
 use super::failover::Failover;
 use super::latency::HARMLESS_DELAY_MAX;
 use super::{Data, Fault, Impact};
+use crate::analysis::{Period, lag};
 use crate::syntax::Shape;
 use crate::testbed::Route;
 

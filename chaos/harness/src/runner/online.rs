@@ -10,13 +10,13 @@
 use std::ops::ControlFlow;
 use std::sync::{Arc, Mutex, MutexGuard};
 
+use checker::{IndexOrder, Invariants};
 use loadgen::{EventWatch, RunClock};
 use reports::record::{Event, Halt, Nanos};
 use tokio::sync::watch;
 
 use crate::monitor::OnSample;
 use crate::testbed::{Freeze, wait_for_interrupt};
-use checker::{IndexOrder, Invariants};
 
 /// The checker of one run. Clones share their state.
 #[derive(Clone)]

@@ -3,13 +3,13 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 
-use crate::analysis::history::Demanded;
 use record::{CheckName, EvidenceLevel};
 use reports::record::{Manifest, RunFolder};
 use serde_json::json;
 
 use super::parse::Written;
 use super::{Checks, LostWrites, Scenario};
+use crate::analysis::history::Demanded;
 
 /// The checks that a manual may excuse, each with its line in a scenario that demands it.
 const CHECKS: [(CheckName, &str); 3] = [

@@ -135,7 +135,7 @@ impl JsonSchema for Faults {
                     "properties": { EPISODES: {
                         "type": "integer",
                         "minimum": 1,
-                        "maximum": Generator::NEWEST,
+                        "maximum": Generator::newest_version(),
                         "description": "The version of the generator of episodes.",
                     } },
                     "required": [EPISODES],

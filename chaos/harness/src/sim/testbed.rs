@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use record::{Evidence, Nanos};
 use server::faults::{DamageKind, DiskFaults};
-use simulator::{ClockSkew, Requested, Sight, Simulation, Stopping};
+use simulator::{AdminRequests, ClockSkew, ObservedEvent, Simulation, Stopping};
 
 use crate::monitor::Monitor;
 use crate::syntax::{Drift, Jump};
@@ -21,18 +21,18 @@ pub(super) struct SimulatedCluster {
     /// By the index of their fault in the plan.
     stops: BTreeMap<usize, Stopping>,
     /// Transfers and snapshots, likewise.
-    requests: BTreeMap<usize, Requested>,
+    requests: BTreeMap<usize, AdminRequests>,
 }
 
 impl SimulatedCluster {
     pub(super) fn new(mut simulation: Simulation, monitor: Monitor) -> SimulatedCluster {
         let events = monitor.events().clone();
-        simulation.watch(Box::new(move |sight: Sight<'_>, at| match sight {
-            Sight::History(event) => events.follow(event),
-            Sight::Ended(node) => events.ended(node),
-            Sight::Started(node) => events.started(node, at),
-            Sight::Snapshot(node) => events.note(Occurrence::Snapshot, node, at),
-            Sight::Membership(node) => events.note(Occurrence::Membership, node, at),
+        simulation.observe(Box::new(move |observed: ObservedEvent<'_>, at| match observed {
+            ObservedEvent::History(event) => events.follow(event),
+            ObservedEvent::Ended(node) => events.ended(node),
+            ObservedEvent::Started(node) => events.started(node, at),
+            ObservedEvent::Snapshot(node) => events.note(Occurrence::Snapshot, node, at),
+            ObservedEvent::Membership(node) => events.note(Occurrence::Membership, node, at),
         }));
         SimulatedCluster {
             simulation,

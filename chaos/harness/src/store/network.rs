@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use hosts::netns::{Unavailable, forbidden};
+use proxy::netns::{Unavailable, forbidden};
 
 use super::Store;
 

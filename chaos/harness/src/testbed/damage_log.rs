@@ -2,8 +2,9 @@
 
 use std::ops::Range;
 
-use crate::analysis::Period;
 use record::Nanos;
+
+use crate::analysis::Period;
 
 /// A period ends if the node is repaired before it has come up, is replaced, or has caught up after a restore.
 #[derive(Debug, Clone, Default)]

@@ -1,12 +1,12 @@
 //! Some faults break a cluster in a way that its store does not promise to survive. What fails from then on is no finding, but what had
 //! failed before stays one.
 
-use crate::analysis::history::{CATCH_UP, Terms, must_survive_damage, undecided_loss};
-use crate::analysis::seconds;
 use record::{Check, CheckName, CheckStatus, FaultWindow, Function, Nanos, Role};
 use stores::store::Ending;
 
 use super::{Measured, RunRecord, invariants, liveness};
+use crate::analysis::history::{CATCH_UP, Terms, must_survive_damage, undecided_loss};
+use crate::analysis::seconds;
 use crate::scenario::Scenario;
 
 /// The moment at which the faults broke the cluster.

@@ -2,11 +2,11 @@
 
 use std::borrow::Cow;
 
-use crate::analysis::history::{Terms, corrupt_reads, must_survive_damage};
 use checker::history::History;
 use record::{Event, NodeSample, Role};
 
 use super::RunRecord;
+use crate::analysis::history::{Terms, corrupt_reads, must_survive_damage};
 
 /// The samples that the invariants apply to. A damaged node may have another digest. Unless its store has to survive damage, it may also
 /// have forgotten its term and its index.

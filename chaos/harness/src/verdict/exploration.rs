@@ -3,10 +3,10 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use crate::analysis::situations::{self, Effect, NodeFault, Observed, Reached};
 use record::{CheckStatus, EpisodeRun, FaultWindow, Function, Halt, Nanos, NodeInfo, Verdict};
 
 use super::RunRecord;
+use crate::analysis::situations::{self, Effect, NodeFault, Observed, Reached};
 use crate::fault::PlannedFault;
 use crate::scenario::Scenario;
 

@@ -21,10 +21,6 @@ mod tests;
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use crate::analysis::coverage;
-use crate::analysis::history::{self, Events, Guarded, Judged, Terms};
-use crate::analysis::recovery::{self, Leaders};
-use crate::analysis::writes::Writes;
 use record::hlog::IntervalLog;
 use record::percentiles::Latencies;
 use record::requests::Request;
@@ -33,6 +29,11 @@ use record::{
     NodeSample, Observation, Outcome, Phase, RecordError, RunFolder, Timeline,
 };
 use stores::declared::Adapter;
+
+use crate::analysis::coverage;
+use crate::analysis::history::{self, Events, Guarded, Judged, Terms};
+use crate::analysis::recovery::{self, Leaders};
+use crate::analysis::writes::Writes;
 
 pub(crate) use self::deadlines::Deadlines;
 pub(crate) use self::evidence::{limit_checks, limit_history};

@@ -3,16 +3,16 @@
 use std::borrow::Cow;
 use std::time::Duration;
 
-use crate::analysis::history::{self, Terms, is_violation};
+use checker::{self, Invariants};
 use record::{Check, CheckName, CheckStatus, Nanos, NodeSample, Role};
 
 use super::{RunRecord, damage, reason};
+use crate::analysis::history::{self, Terms, is_violation};
 use crate::fault::{Data, PlannedFault};
 use crate::node::Cause;
 use crate::scenario::Scenario;
 use crate::store::Capability;
 use crate::testbed::{RunErrors, Stall, stalled};
-use checker::{self, Invariants};
 
 /// The invariants of Raft. A node that may lose what it has not synced breaks them across that moment, but at no other.
 pub(super) fn invariant_checks(scenario: &Scenario, record: &RunRecord, terms: Terms<'_>) -> Vec<Check> {

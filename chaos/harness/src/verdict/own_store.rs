@@ -1,6 +1,6 @@
 //! What differs in the verdict on a user's store file: its client program, and nodes that may differ for good.
 
-use crate::analysis::history::Terms;
+use checker::Invariants;
 use record::format::count;
 use record::{
     Anomaly, AnomalyKind, Check, CheckName, CheckStatus, Citation, EvidenceLevel, Nanos, NodeSample, Outcome,
@@ -9,7 +9,7 @@ use record::{
 use stores::store::Allows;
 
 use super::{Judgement, RunRecord};
-use checker::Invariants;
+use crate::analysis::history::Terms;
 
 /// The checks that a client which does not work may fail, or leave undecided.
 const OF_CLIENTS: [CheckName; 6] = [

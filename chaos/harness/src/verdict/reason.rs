@@ -2,9 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use crate::analysis::history::undecided_loss;
 use record::{Anomaly, AnomalyKind, Check, CheckName, CheckStatus, EvidenceLevel, Outcome, Verdict};
 
+use crate::analysis::history::undecided_loss;
 use crate::scenario::Reads;
 
 /// A verdict, and the anomalies behind it.

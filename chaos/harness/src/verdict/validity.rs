@@ -1,11 +1,11 @@
 //! Whether a run is conclusive: its faults took effect, and clients sent enough traffic to notice.
 
-use crate::analysis::seconds;
-use crate::analysis::writes::Writes;
 use record::format::count_all;
 use record::{Check, CheckName, CheckStatus, FaultWindow, LoadVerdict, Nanos, Phase};
 
 use super::RunRecord;
+use crate::analysis::seconds;
+use crate::analysis::writes::Writes;
 use crate::scenario::{Scenario, Span};
 
 /// Minimum number of acknowledged operations, unless the scenario sets another.

@@ -23,11 +23,11 @@ use std::net::{Ipv4Addr, SocketAddr};
 use std::os::fd::OwnedFd;
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 
-use hosts::netns::Namespace;
 use hosts::sockets::SocketKind;
 use tokio::net::{TcpListener, UdpSocket};
 use tokio::task::{AbortHandle, JoinSet, spawn_blocking};
 
+use crate::netns::Namespace;
 use entrance::Entrance;
 use ports::NodePorts;
 

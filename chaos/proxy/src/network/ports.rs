@@ -13,13 +13,13 @@ use std::sync::{Arc, Mutex};
 use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
-use hosts::netns::Namespace;
 use hosts::sockets::{Listeners, SocketKind};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::net::TcpStream;
 use tokio::time::sleep;
 
 use super::{Route, Shared, lock};
+use crate::netns::Namespace;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
 

@@ -6,8 +6,8 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use chaos::proxy::{CutMode, FaultProxy, Stream, Toxic, ToxicKind};
-use hosts::netns::{Keeper, Refusals};
 use hosts::sockets::SocketKind;
+use proxy::netns::{Keeper, Refusals};
 use proxy::network::{LinkState, Network, Route};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpSocket, TcpStream, UdpSocket};

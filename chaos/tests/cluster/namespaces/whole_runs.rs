@@ -43,7 +43,7 @@ fn as_user() -> &'static [&'static str] {
 /// Forbids namespaces within a user namespace, where that concerns nobody else.
 fn without_namespaces() -> &'static [&'static str] {
     const FORBID: &str = r#"cd /proc/sys/user && echo 0 >max_user_namespaces && echo 0 >max_net_namespaces && cd - >/dev/null && exec "$@""#;
-    if hosts::netns::forbidden(CHAOS.as_ref()).is_some() {
+    if proxy::netns::forbidden(CHAOS.as_ref()).is_some() {
         return &[];
     }
     &["unshare", "--map-root-user", "sh", "-c", FORBID, "sh"]

@@ -148,7 +148,8 @@ impl ReadBack {
     pub async fn at_nodes(
         self: &Arc<Self>,
         nodes: Vec<NodeReader>,
-        (key, value): (&str, &str),
+        key: &str,
+        value: &str,
     ) -> (FinalReads, Vec<(String, Unread)>) {
         let answers = Arc::new(std::mem::take(&mut *lock(&self.answers)));
         let mut readers = JoinSet::new();
@@ -407,7 +408,7 @@ mod tests {
             name: "n".to_owned(),
             clients: vec![store(writes, last, Duration::ZERO).1],
         });
-        let (reads, unread) = reads.at_nodes(nodes.into(), ("last", "final")).await;
+        let (reads, unread) = reads.at_nodes(nodes.into(), "last", "final").await;
         assert_eq!(unread, [("n".to_owned(), Unread::Behind)]);
         let ends = reads
             .events

@@ -327,7 +327,8 @@ pub async fn measure(
 /// Like [`run()`], with groups as the clients of a closed loop without a warm-up. The workload has their shared keys, and all their
 /// operations in its mix.
 pub async fn run_groups(
-    (config, groups): (LoadConfig, GroupLoad),
+    config: LoadConfig,
+    groups: GroupLoad,
     client: Client,
     clock: RunClock,
     outputs: Outputs,

@@ -14,7 +14,7 @@ mod program;
 pub use child::{Child, ChildError, Processes};
 pub use exit::Exit;
 pub use groups::{NODES_VARIABLE, ProcessGroups};
-pub(crate) use node_exec::fail;
+pub use node_exec::fail;
 pub use node_exec::{ExecArgs, exec, exec_command};
 pub use node_group::{GroupArgs, group, group_command, task_command};
 pub use program::{find_program, why_not_runnable};

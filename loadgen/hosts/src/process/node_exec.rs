@@ -53,7 +53,7 @@ pub fn exec(args: &ExecArgs) -> ExitCode {
     }
 }
 
-pub(crate) fn fail(failure: &io::Error) -> ExitCode {
+pub fn fail(failure: &io::Error) -> ExitCode {
     edges::say!("error: {failure}");
     ExitCode::from(ENVIRONMENT)
 }

@@ -24,7 +24,7 @@ pub enum SocketKind {
 
 impl SocketKind {
     /// All kinds, in the order of their numbers in requests to a keeper.
-    pub(crate) const ALL: [SocketKind; 6] = [
+    pub const ALL: [SocketKind; 6] = [
         SocketKind::Tcp,
         SocketKind::Tcp6,
         SocketKind::Udp,

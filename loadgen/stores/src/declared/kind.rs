@@ -200,7 +200,8 @@ impl StoreKind for DeclaredStore {
 
     fn observers_with(
         &self,
-        (plan, client): (&Plan, &Arc<dyn Target>),
+        plan: &Plan,
+        client: &Arc<dyn Target>,
         nodes: &[(String, String)],
         security: &Security,
     ) -> Vec<Box<dyn Observer>> {

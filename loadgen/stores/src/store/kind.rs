@@ -193,7 +193,8 @@ pub trait StoreKind: fmt::Debug + Send + Sync {
     /// Like [`StoreKind::observers`], for nodes that may accept only TLS, or are observed by the client of their cluster.
     fn observers_with(
         &self,
-        _cluster: (&Plan, &Arc<dyn Target>),
+        _plan: &Plan,
+        _client: &Arc<dyn Target>,
         nodes: &[(String, String)],
         _: &Security,
     ) -> Vec<Box<dyn Observer>> {

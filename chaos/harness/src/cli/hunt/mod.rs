@@ -33,7 +33,7 @@ use super::selection::{Conditions, SelectedScenario};
 use super::store_args::StoreArgs;
 use super::usage_error;
 use crate::runner::{Engine, is_external};
-use crate::scenario::{Generator, Span};
+use crate::scenario::{Faults, Generator, Span};
 
 const EXAMPLES: &str = "\
 Examples:
@@ -181,7 +181,9 @@ pub(super) fn main(arguments: &HuntArgs) -> ExitCode {
     let admitted = || {
         arguments.error().map_or(Ok(()), Err)?;
         let (place, store) = (load_place(&of_runs)?, of_runs.store.store()?);
-        let selected = Conditions::of(&of_runs, store.as_ref(), place.as_ref()).select_built_in(SCENARIO)?;
+        let mut selected =
+            Conditions::of(&of_runs, store.as_ref(), place.as_ref()).select_built_in(SCENARIO)?;
+        selected.scenario.faults = Faults::Episodes(Generator::new(Generator::newest_version().into()));
         Ok::<_, String>((place, selected))
     };
     match admitted() {
@@ -273,7 +275,7 @@ fn new_record(arguments: &HuntArgs, selected: &SelectedScenario, place: Option<&
             .map_or_else(|| store.to_string(), |file| file.name.to_string()),
         engine: arguments.engine.to_string(),
         evidence: selected.scenario.demands.evidence().to_string(),
-        generator: Generator::NEWEST,
+        generator: Generator::newest_version(),
         seed: arguments.seed.unwrap_or_else(record::drawn_seed),
         planned: arguments.time.0.as_nanos() as u64,
         situations: reach::situations(selected, place),

@@ -4,12 +4,12 @@
 
 use std::collections::BTreeSet;
 
-use crate::analysis::situations::{Effect, SITUATIONS, Situation};
 use hosts::place::Inventory;
 use record::SituationCount;
 
 use super::super::selection::SelectedScenario;
 use super::job::draw;
+use crate::analysis::situations::{Effect, SITUATIONS, Situation};
 use crate::fault::capability_for;
 use crate::store::{Capability, Store};
 

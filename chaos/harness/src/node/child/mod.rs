@@ -15,11 +15,11 @@ use std::process::Stdio;
 use std::sync::Arc;
 use std::time::Duration;
 
-use hosts::netns::Namespace;
 use hosts::process::{Child, ChildError, ProcessGroups};
 use loadgen::target::{Exit, NodeSpec, Plan};
 use nix::sys::signal::Signal;
 use nix::unistd::Pid;
+use proxy::netns::Namespace;
 use server::clock::{Clock as _, OsClock};
 use server::faults::{self, Answer, Loss};
 use stores::target::Log;

@@ -341,15 +341,7 @@ impl Driver<'_> {
         let load = async {
             match groups {
                 Some(groups) => {
-                    run_groups(
-                        (config, groups),
-                        client,
-                        self.clock,
-                        outputs,
-                        &mut progress,
-                        Box::pin(stop),
-                    )
-                    .await
+                    run_groups(config, groups, client, self.clock, outputs, &mut progress, stop).await
                 }
                 None => loadgen::run(config, client, self.clock, outputs, progress, stop).await,
             }

@@ -95,8 +95,9 @@ impl Driver<'_> {
             }
         }
         if plan.at_nodes && self.must_agree() && record.final_write_acknowledged == Some(true) {
-            let last = (self.keys.probe(), LAST_VALUE);
-            let (reads, unread) = keys.at_nodes(self.node_readers()?, last).await;
+            let (reads, unread) = keys
+                .at_nodes(self.node_readers()?, self.keys.probe(), LAST_VALUE)
+                .await;
             self.record_reads(reads, record)?;
             self.report_unread(&unread, damage, record);
         }

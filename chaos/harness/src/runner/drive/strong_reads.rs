@@ -6,12 +6,12 @@
 use std::convert::Infallible;
 use std::time::{Duration, Instant};
 
-use crate::analysis::history::FIRST_STRONG_READER;
 use loadgen::history::EventTemplate;
 use loadgen::{Call, Client, Workload};
 use reports::record::EventKind;
 use tokio::time::sleep;
 
+use crate::analysis::history::FIRST_STRONG_READER;
 use crate::clients::EventSink;
 
 const PAUSE: Duration = Duration::from_millis(25);

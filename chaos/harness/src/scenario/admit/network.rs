@@ -2,8 +2,8 @@
 
 use std::path::Path;
 
-use hosts::netns::Unavailable;
 use hosts::place::Inventory;
+use proxy::netns::Unavailable;
 
 use super::{Faults, RandomKind, Refusal, Scenario, Spanned, admit, first_missing};
 use crate::cluster::disks::check_rights;

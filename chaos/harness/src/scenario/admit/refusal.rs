@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use hosts::netns::Unavailable;
+use proxy::netns::Unavailable;
 use reports::count;
 use simulator::{SIMULATED_SETTINGS, SettingError};
 

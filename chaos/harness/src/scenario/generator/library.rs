@@ -3,12 +3,14 @@
 use std::path::Path;
 use std::sync::LazyLock;
 
-use crate::analysis::drawing::{Draft, Topic, Value, Weighted, decide};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
+use serde_yaml::Value;
 use server::mutants::Mutant;
 use storefile::model::Episodes;
 
+use super::choice::{Read, Topic, Weighted, decide};
+use super::draft::Draft;
 use crate::fault::episode::{Episode, Step};
 use crate::scenario::{Group, Spanned};
 
@@ -18,7 +20,7 @@ const REPLACEMENTS: &str = "WHITEWATER_GENERATOR";
 const SAMPLES: u64 = 16;
 
 /// All that can be drawn.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub(super) struct Library {
     pub(super) runs: Runs,
     pub(super) patterns: Vec<Weighted>,
@@ -28,7 +30,7 @@ pub(super) struct Library {
 }
 
 /// `runs.yaml`, which explains the fields.
-#[derive(Debug, Deserialize)]
+#[derive(Debug, Clone, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct Runs {
     pub(super) sizes: Vec<u32>,
@@ -45,7 +47,7 @@ pub(super) struct Runs {
 }
 
 /// `steps.yaml`, which explains the fields.
-#[derive(Debug, Deserialize)]
+#[derive(Debug, Clone, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct Steps {
     pub(super) roles: Value,
@@ -80,18 +82,54 @@ pub(super) struct Background {
 }
 
 impl Library {
-    /// The library of this process, or what is wrong with the files that replace it.
-    pub(super) fn get() -> Result<&'static Library, &'static str> {
-        static LIBRARY: LazyLock<Result<Library, String>> =
-            LazyLock::new(
-                || match std::env::var_os(REPLACEMENTS).filter(|_| !Mutant::all().is_empty()) {
-                    None => Library::read(None),
-                    Some(folder) => Library::read(Some(folder.as_ref()))
-                        .and_then(|library| library.check().map(|()| library))
-                        .map_err(|error| format!("{REPLACEMENTS}: {error}")),
-                },
-            );
-        LIBRARY.as_ref().map_err(String::as_str)
+    /// The library of each version of the generator, from 1 on; or what is wrong with the files that replace the built-in ones.
+    pub(super) fn versions() -> Result<&'static [Library], &'static str> {
+        static VERSIONS: LazyLock<Result<Vec<Library>, String>> = LazyLock::new(|| {
+            let library = match std::env::var_os(REPLACEMENTS).filter(|_| !Mutant::all().is_empty()) {
+                None => Library::read(None),
+                Some(folder) => Library::read(Some(folder.as_ref()))
+                    .and_then(|library| library.check().map(|()| library))
+                    .map_err(|error| format!("{REPLACEMENTS}: {error}")),
+            };
+            library.map(Library::by_version)
+        });
+        VERSIONS.as_deref().map_err(String::as_str)
+    }
+
+    /// For each version up to the highest `since`, the library without the entries of later versions.
+    pub(super) fn by_version(mut self) -> Vec<Library> {
+        let newest = self
+            .lists()
+            .into_iter()
+            .flatten()
+            .map(|entry| entry.since)
+            .fold(1, u32::max);
+        let of_version = |version| {
+            let mut library = self.clone();
+            for list in library.lists() {
+                list.retain(|entry| entry.since <= version);
+            }
+            library
+        };
+        (1..=newest).map(of_version).collect()
+    }
+
+    fn lists(&mut self) -> [&mut Vec<Weighted>; 7] {
+        let Library {
+            runs,
+            patterns,
+            steps,
+            ..
+        } = self;
+        [
+            patterns,
+            &mut runs.regular,
+            &mut runs.loads,
+            &mut runs.backgrounds,
+            &mut steps.starts,
+            &mut steps.common,
+            &mut steps.faults,
+        ]
     }
 
     fn read(folder: Option<&Path>) -> Result<Library, String> {

@@ -1,14 +1,16 @@
 //! `faults: { episodes: 1 }`: draws the size, the settings, the load, the background and the episodes of a run from its seed.
 //!
 //! What can be drawn is data, in `chaos/generator`: patterns, the steps of free episodes, loads and backgrounds, all in the syntax of
-//! scenarios, with [choices](crate::analysis::drawing). The generator makes the choices, and draws again if the linter or the [`Limits`] of the run refuse the
-//! result. So it knows no kind of fault and no store.
+//! scenarios, with [choices](choice). The generator makes the choices, and draws again if the linter or the [`Limits`] of the run refuse
+//! the result. So it knows no kind of fault and no store.
 //!
 //! This is swarm testing (Groce et al., ISSTA 2012): a run has only some of the patterns and faults. They are [dealt](Topic::deal), not
 //! drawn, so that a few consecutive seeds have them all.
 //!
-//! Any change of what a seed draws, here or in the data, needs a new [version](Generator::NEWEST) once this one is released.
+//! A seed of a released version keeps drawing the same run. A new entry in the data therefore names a later version in `since`.
 
+mod choice;
+mod draft;
 mod library;
 mod limits;
 mod setup;
@@ -17,12 +19,13 @@ mod tests;
 
 use std::time::Duration;
 
-use crate::analysis::drawing::{Draft, Topic, Weighted, decide};
 use rand::RngExt;
 use rand::seq::IndexedRandom;
 use rand_chacha::ChaCha8Rng;
 use storefile::model::Episodes;
 
+use self::choice::{Read, Topic, Weighted, decide};
+use self::draft::Draft;
 use self::library::{Background, Library};
 use self::limits::Limits;
 use super::admit::Site;
@@ -53,10 +56,12 @@ pub struct Generator {
 }
 
 impl Generator {
-    /// The newest version, which is also the only one.
-    pub(crate) const NEWEST: u32 = 1;
+    /// The number of the newest version.
+    pub(crate) fn newest_version() -> u32 {
+        Library::versions().map_or(1, |versions| versions.len() as u32)
+    }
 
-    pub(super) fn new(version: Spanned<u32>) -> Generator {
+    pub(crate) fn new(version: Spanned<u32>) -> Generator {
         Generator {
             version,
             site: Site::ThisMachine,
@@ -77,23 +82,29 @@ impl Generator {
         self.version.value
     }
 
+    fn library(&self) -> Result<&'static Library, Problem> {
+        let (place, version) = (self.version.location(), self.version());
+        let versions = Library::versions().map_err(|error| Problem::error(place, error.to_owned()))?;
+        let library = (version as usize)
+            .checked_sub(1)
+            .and_then(|index| versions.get(index));
+        library.ok_or_else(|| {
+            let allowed: Vec<String> = (1..=versions.len()).map(|known| known.to_string()).collect();
+            let message = format!("there is no version {version} of the generator of episodes");
+            Problem::error(place, message).note(format!("allowed: {}", allowed.join(", ")))
+        })
+    }
+
     /// Reports why nothing can be drawn for a scenario.
     pub(super) fn check(&self, scenario: &Scenario, problems: &mut Vec<Problem>) {
         let place = self.version.location();
-        if self.version() != Generator::NEWEST {
-            let message = format!(
-                "there is no version {} of the generator of episodes",
-                self.version()
-            );
-            problems.push(Problem::error(place, message).note(format!("allowed: {}", Generator::NEWEST)));
-        }
         if scenario.steps().next().is_some() {
             let message = "the generator draws `episodes` and `background`, and the scenario has its own";
             problems.push(Problem::error(place, message).note("leave out these, or `faults`"));
         }
-        match Library::get() {
+        match self.library() {
             Ok(library) => scenario.check_drawn_settings(&library.of(&scenario.cluster.target), problems),
-            Err(error) => problems.push(Problem::error(place, error.to_owned())),
+            Err(problem) => problems.push(problem),
         }
     }
 
@@ -101,7 +112,7 @@ impl Generator {
     pub(super) fn draw(&self, mut scenario: Scenario, seed: u64) -> Scenario {
         scenario.faults = Faults::default();
         // The linter has reported it.
-        let Ok(library) = Library::get() else {
+        let Ok(library) = self.library() else {
             return scenario;
         };
         let store = &library.of(&scenario.cluster.target);

@@ -1,8 +1,8 @@
 //! What is drawn once for a run: its size, the settings of its store, and its load.
 
-use crate::analysis::drawing::{Topic, Weighted, decide};
 use storefile::model::Episodes;
 
+use super::choice::{Read, Topic, Weighted, decide};
 use super::library::{Auxiliary, Load, Runs};
 use crate::scenario::{Cluster, Problem, Scenario, Setting, Spanned, Workload, lint};
 use crate::store::Settings;

@@ -15,7 +15,7 @@ fn parse(rest: &str) -> Result<Scenario, String> {
 
 #[test]
 fn every_choice_in_the_library_is_valid_syntax() {
-    assert_eq!(Library::get().unwrap().check(), Ok(()));
+    assert_eq!(Library::versions().unwrap().last().unwrap().check(), Ok(()));
 }
 
 #[test]
@@ -33,7 +33,7 @@ fn a_drawn_scenario_is_valid_for_every_store_and_needs_no_generator() {
     }
 }
 
-/// A recorded seed must keep drawing the same run. A change needs a new version, once this one is released.
+/// A recorded seed must keep drawing the same run. A new entry in the data needs `since` with a later version.
 #[test]
 fn a_hundred_seeds_keep_drawing_the_same_runs() {
     let scenario = Scenario::parse("a.yaml", "name: a\nduration: 2s\nfaults: { episodes: 1 }").unwrap();
@@ -57,12 +57,31 @@ fn a_hundred_seeds_keep_drawing_the_same_runs() {
         .iter()
         .map(|byte| format!("{byte:02x}"))
         .collect();
-    assert_eq!(hash, "69e5e89bdb4fafcb");
+    assert_eq!(
+        hash, "69e5e89bdb4fafcb",
+        "give a new entry in chaos/generator a `since`"
+    );
+}
+
+#[test]
+fn an_entry_is_drawn_from_its_version_on() {
+    let first = &Library::versions().unwrap()[0];
+    let mut library = first.clone();
+    let entry = serde_yaml::from_str("{ since: 2, kill: { target: old, for: 1T } }");
+    library.steps.faults.push(entry.unwrap());
+    let [one, two] = &library.by_version()[..] else {
+        panic!("there are two versions")
+    };
+    assert_eq!(format!("{one:?}"), format!("{first:?}"));
+    assert_eq!(
+        (two.steps.faults.len(), two.check()),
+        (first.steps.faults.len() + 1, Ok(()))
+    );
 }
 
 #[test]
 fn every_pattern_is_possible_in_a_cluster_of_three() {
-    let (library, scenario) = (Library::get().unwrap(), parse("").unwrap());
+    let (library, scenario) = (&Library::versions().unwrap()[0], parse("").unwrap());
     let swarm = |removes| {
         let limits = Limits {
             scenario: &scenario,

@@ -2,7 +2,6 @@
 
 use std::time::Duration;
 
-use crate::store::Settings;
 use loadgen::RunClock;
 use record::{CheckName, NodeInfo};
 use tokio::sync::watch;
@@ -12,6 +11,7 @@ use crate::cluster::{Cluster, ClusterConfig, OnPrepared, still_open};
 use crate::monitor::{Monitor, OnSample};
 use crate::proxy::FaultProxy;
 use crate::store::QuotaGauge;
+use crate::store::Settings;
 use crate::testbed::{Freeze, Result, RunErrors, Service, Stall};
 
 /// In the order of a run.

@@ -2,7 +2,6 @@
 
 #![allow(clippy::unwrap_used)]
 
-use crate::analysis::history::{Events, FIRST_STRONG_READER, Judged, Terms, is_violation, judge};
 use checker::Options;
 use checker::history::History;
 use record::effects::FaultEffect;
@@ -11,6 +10,7 @@ use record::{
     Value,
 };
 
+use crate::analysis::history::{Events, FIRST_STRONG_READER, Judged, Terms, is_violation, judge};
 use crate::fault::Fault;
 use crate::fault::tests::window;
 use crate::scenario::{Demands, Scenario, Store};

@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
-use crate::analysis::Period;
 use record::{CheckName, Nanos};
 
 use super::Facts;
+use crate::analysis::Period;
 use crate::fault::Impact;
 use crate::scenario::Group;
 

@@ -1,12 +1,12 @@
 //! The checks `serves_clients` and `nodes_serve`: clients that keep trying get an answer.
 
-use crate::analysis::attempts::{Attempts, NodeServices};
-use crate::analysis::seconds;
-use crate::analysis::writes::Writes;
 use record::format::count_all;
 use record::{Check, CheckName, Nanos, Observation};
 
 use super::{Facts, conclude};
+use crate::analysis::attempts::{Attempts, NodeServices};
+use crate::analysis::seconds;
+use crate::analysis::writes::Writes;
 use crate::fault::Needs;
 use crate::scenario::Group;
 

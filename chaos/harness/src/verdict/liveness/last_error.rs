@@ -1,8 +1,9 @@
 //! What the store last said to clients that it did not serve.
 
-use crate::analysis::Period;
 use record::{Event, EventKind, Function, MISMATCH, OutcomeKind};
 use stores::outcome::words;
+
+use crate::analysis::Period;
 
 /// The longest error in a finding.
 const CHARS_MAX: usize = 300;

@@ -13,13 +13,13 @@ mod writes;
 #[cfg(test)]
 mod tests;
 
-use crate::analysis::attempts::Services;
-use crate::analysis::writes::Writes;
-use crate::analysis::{Period, seconds};
 use record::effects::FaultEffect;
 use record::{Check, CheckName, CheckStatus, Nanos};
 
 use super::{Measured, RunRecord};
+use crate::analysis::attempts::Services;
+use crate::analysis::writes::Writes;
+use crate::analysis::{Period, seconds};
 use crate::fault::{Availability, Needs};
 use crate::scenario::Scenario;
 use crate::testbed::{Stall, stalled};

@@ -1,13 +1,13 @@
 //! The checks `catches_up` and `elections_end`, which need samples of the nodes.
 
-use crate::analysis::history::Events;
-use crate::analysis::lag::{Applied, Lag};
-use crate::analysis::recovery::Leaders;
-use crate::analysis::{Period, seconds};
 use record::format::count;
 use record::{Check, CheckName, Nanos};
 
 use super::{Facts, conclude};
+use crate::analysis::history::Events;
+use crate::analysis::lag::{Applied, Lag};
+use crate::analysis::recovery::Leaders;
+use crate::analysis::{Period, seconds};
 use crate::fault::Needs;
 
 /// A leader that lasts for less than this part of the deadline has not ended the elections.

@@ -1,11 +1,11 @@
 //! The check `requests_finish`: leadership transfers, snapshots and membership changes finish.
 
-use crate::analysis::{Period, seconds};
 use record::format::count;
 use record::requests::{Act, Request};
 use record::{Check, CheckName, CheckStatus};
 
 use super::{Facts, conclude};
+use crate::analysis::{Period, seconds};
 use crate::fault::Needs;
 
 /// No request is repeated in vain for a whole deadline while its needs are met. Absent if there was none.

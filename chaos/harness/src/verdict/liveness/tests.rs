@@ -2,11 +2,11 @@
 
 use std::time::Duration;
 
-use crate::analysis::writes::AckedWrite;
 use record::requests::{Act, Request};
 use record::{Event, EventKind, FaultWindow, Function, NodeSample, Role, Value};
 
 use super::*;
+use crate::analysis::writes::AckedWrite;
 use crate::fault::tests::window;
 use crate::fault::{Fault, PlannedFault};
 use crate::scenario::Target;

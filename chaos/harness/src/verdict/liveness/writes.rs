@@ -1,11 +1,11 @@
 //! The check `recovers_within`: writes must make progress while the same majority is available and a client waits for one.
 
-use crate::analysis::writes::Writes;
-use crate::analysis::{Period, seconds};
 use record::format::count;
 use record::{Check, CheckName, CheckStatus, FaultWindow, Nanos, Recovery};
 
 use super::Facts;
+use crate::analysis::writes::Writes;
+use crate::analysis::{Period, seconds};
 use crate::fault::Needs;
 use crate::verdict::validity::PHASE_WRITES_MIN;
 

@@ -9,14 +9,14 @@ use std::os::unix::net::UnixStream;
 use std::process::ExitCode;
 
 use clap::Args;
+use hosts::process::fail;
+use hosts::sockets::Listeners;
 use nix::errno::Errno;
 use nix::sched::{CloneFlags, setns, unshare};
 use nix::unistd::{getegid, geteuid};
 use rustix::net::{SendAncillaryBuffer, SendAncillaryMessage, SendFlags, sendmsg};
 
 use super::{Report, SOCKETS_MAX, SocketKind, Unavailable, loopback};
-use crate::process::fail;
-use crate::sockets::Listeners;
 
 /// Create network namespaces, and keep them until standard input is closed.
 #[derive(Debug, Args)]

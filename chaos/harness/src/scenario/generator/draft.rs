@@ -4,9 +4,9 @@ use std::collections::BTreeSet;
 
 use rand::seq::IndexedRandom;
 use rand_chacha::ChaCha8Rng;
+use serde_yaml::{Mapping, Value};
 
 use super::choice::{Weighted, decide};
-use super::value::{Content, Fields, Value};
 
 /// The name of the episodes that follow no pattern.
 const FREE: &str = "free";
@@ -20,38 +20,38 @@ const DAMAGED: (&str, &str) = ("d", "n1");
 
 /// See the module documentation.
 #[derive(Clone)]
-pub(crate) struct Draft {
+pub(super) struct Draft {
     name: Value,
-    roles: Fields,
+    roles: Mapping,
     steps: Vec<Value>,
 }
 
 impl Draft {
     /// A pattern with its choices made.
-    pub(crate) fn of(pattern: &Weighted, rng: &mut ChaCha8Rng) -> Draft {
-        let pattern = pattern.decide(rng).into_fields();
-        let field = |key| pattern.get(key).cloned().unwrap_or(Value::NULL);
+    pub(super) fn of(pattern: &Weighted, rng: &mut ChaCha8Rng) -> Draft {
+        let pattern = pattern.decide(rng);
+        let field = |key: &str| pattern.get(key).cloned().unwrap_or(Value::Null);
         Draft {
             name: field("name"),
-            roles: field("roles").into_fields(),
-            steps: match field("steps").0 {
-                Content::List(steps) => steps,
+            roles: entries(field("roles")),
+            steps: match field("steps") {
+                Value::Sequence(steps) => steps,
                 _ => Vec::new(),
             },
         }
     }
 
     /// A free episode without steps.
-    pub(crate) fn free(roles: &Value, rng: &mut ChaCha8Rng) -> Draft {
+    pub(super) fn free(roles: &Value, rng: &mut ChaCha8Rng) -> Draft {
         Draft {
             name: FREE.into(),
-            roles: decide(roles, rng).into_fields(),
+            roles: entries(decide(roles, rng)),
             steps: Vec::new(),
         }
     }
 
     /// Appends a fault with one of these `starts`, by which it depends on one of the steps so far.
-    pub(crate) fn add(&mut self, fault: &Weighted, starts: &[Weighted], rng: &mut ChaCha8Rng) {
+    pub(super) fn add(&mut self, fault: &Weighted, starts: &[Weighted], rng: &mut ChaCha8Rng) {
         let mut step = fault.decide(rng);
         let start = starts.choose_weighted(rng, |start| start.weight);
         // Later steps more often, so that chains are common.
@@ -59,12 +59,12 @@ impl Draft {
         let earlier = numbers.choose_weighted(rng, |number| *number as u32 + 1);
         if let (Ok(start), Ok(&earlier), Some(fields)) = (start, earlier, fields_of(&mut step))
             && let Some(anchor) = fields_of(&mut self.steps[earlier])
-            && let Content::Map(start) = start.decide(rng).0
+            && let Value::Mapping(start) = start.decide(rng)
         {
             let id = anchor.get("id").cloned();
             let id = id.unwrap_or_else(|| format!("step-{}", earlier + 1).as_str().into());
             anchor.insert("id".into(), id.clone());
-            for (key, value) in start.0 {
+            for (key, value) in start {
                 let is_earlier = value.as_str() == Some(EARLIER);
                 fields.insert(key, if is_earlier { id.clone() } else { value });
             }
@@ -73,15 +73,15 @@ impl Draft {
     }
 
     /// The episode for a cluster of this size, with the roles that it needs. It may break the rules for episodes.
-    pub(crate) fn episode(&self, nodes: u32) -> Value {
+    pub(super) fn episode(&self, nodes: u32) -> Value {
         let mut named = BTreeSet::new();
         self.steps.iter().for_each(|step| add_words(step, &mut named));
-        let mut roles = Fields::default();
+        let mut roles = Mapping::default();
         if named.contains(DAMAGED.0) {
             roles.insert(DAMAGED.0.into(), DAMAGED.1.into());
         }
         let minority = nodes.saturating_sub(1) / 2;
-        for (name, meaning) in &self.roles.0 {
+        for (name, meaning) in &self.roles {
             let name = name.as_str().unwrap_or_default();
             // All roles decide who the rest is.
             if !named.contains(name) && !named.contains("rest") {
@@ -95,37 +95,39 @@ impl Draft {
                     for member in &members {
                         roles.insert(member.clone(), "follower".into());
                     }
-                    Value(Content::List(members))
+                    Value::Sequence(members)
                 }
                 Some(HALF) => "follower".into(),
                 _ => meaning.clone(),
             };
             roles.insert(name.into(), meaning);
         }
-        Value(Content::Map(Fields(vec![
+        Value::Mapping(Mapping::from_iter([
             ("name".into(), self.name.clone()),
-            ("roles".into(), Value(Content::Map(roles))),
-            ("steps".into(), Value(Content::List(self.steps.clone()))),
-        ])))
+            ("roles".into(), Value::Mapping(roles)),
+            ("steps".into(), Value::Sequence(self.steps.clone())),
+        ]))
     }
 }
 
 /// The fields of a step, which is a map from its kind to those.
-fn fields_of(step: &mut Value) -> Option<&mut Fields> {
-    let Content::Map(kinds) = &mut step.0 else {
-        return None;
-    };
-    match kinds.0.first_mut()? {
-        (_, Value(Content::Map(fields))) => Some(fields),
-        _ => None,
+fn fields_of(step: &mut Value) -> Option<&mut Mapping> {
+    step.as_mapping_mut()?.values_mut().next()?.as_mapping_mut()
+}
+
+/// The entries of a map; none for any other value.
+fn entries(value: Value) -> Mapping {
+    match value {
+        Value::Mapping(entries) => entries,
+        _ => Mapping::new(),
     }
 }
 
 fn add_words<'a>(value: &'a Value, words: &mut BTreeSet<&'a str>) {
-    match &value.0 {
-        Content::Text(text) => words.extend(text.split(' ')),
-        Content::List(items) => items.iter().for_each(|item| add_words(item, words)),
-        Content::Map(fields) => fields.0.iter().for_each(|(_, field)| add_words(field, words)),
+    match value {
+        Value::String(text) => words.extend(text.split(' ')),
+        Value::Sequence(items) => items.iter().for_each(|item| add_words(item, words)),
+        Value::Mapping(fields) => fields.values().for_each(|field| add_words(field, words)),
         _ => {}
     }
 }

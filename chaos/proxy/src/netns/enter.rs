@@ -12,7 +12,7 @@ use clap::Args;
 use nix::sched::{CloneFlags, setns};
 use nix::unistd::geteuid;
 
-use crate::process::fail;
+use hosts::process::fail;
 
 /// Replace this process with another program in a network namespace.
 #[derive(Debug, Args)]

@@ -7,7 +7,7 @@ use super::world::World;
 
 /// An externally visible event. Nodes count from 0.
 #[derive(Debug, Clone, Copy)]
-pub enum Sight<'a> {
+pub enum ObservedEvent<'a> {
     /// The next event of the history.
     History(&'a Event),
     /// The process of a node has ended.
@@ -21,11 +21,11 @@ pub enum Sight<'a> {
 }
 
 /// A callback for every visible event during the load, with its time.
-pub type OnSight = Box<dyn Fn(Sight<'_>, Nanos)>;
+pub type EventCallback = Box<dyn Fn(ObservedEvent<'_>, Nanos)>;
 
 #[derive(Default)]
 pub(super) struct Observer {
-    on_sight: Option<OnSight>,
+    callback: Option<EventCallback>,
     /// How many events of the history the callback has received.
     events_notified: usize,
     /// The simulation stops once this condition holds after an observed event.
@@ -36,7 +36,7 @@ pub(super) struct Observer {
 impl Observer {
     /// Stops the notifications. No fault waits for anything after the load.
     pub(super) fn end(&mut self) {
-        self.on_sight = None;
+        self.callback = None;
     }
 
     /// Evaluates the stop condition after a new observation.
@@ -46,9 +46,9 @@ impl Observer {
 }
 
 impl World {
-    pub(super) fn notify(&mut self, sight: Sight<'_>) {
-        if let Some(on_sight) = self.observer.on_sight.as_ref().filter(|_| self.sampling) {
-            on_sight(sight, self.load_time());
+    pub(super) fn notify(&mut self, observed: ObservedEvent<'_>) {
+        if let Some(callback) = self.observer.callback.as_ref().filter(|_| self.sampling) {
+            callback(observed, self.load_time());
             self.observer.check_stop();
         }
     }
@@ -60,11 +60,11 @@ impl World {
             .events
             .get(self.observer.events_notified..)
             .unwrap_or_default();
-        let Some(on_sight) = self.observer.on_sight.as_ref().filter(|_| !events.is_empty()) else {
+        let Some(callback) = self.observer.callback.as_ref().filter(|_| !events.is_empty()) else {
             return;
         };
         for event in events {
-            on_sight(Sight::History(event), event.time);
+            callback(ObservedEvent::History(event), event.time);
         }
         self.observer.events_notified += events.len();
         self.observer.check_stop();
@@ -72,9 +72,9 @@ impl World {
 }
 
 impl Simulation {
-    /// From now on, `on_sight` receives every visible event.
-    pub fn watch(&mut self, on_sight: OnSight) {
-        self.world.observer.on_sight = Some(on_sight);
+    /// From now on, `callback` receives every visible event.
+    pub fn observe(&mut self, callback: EventCallback) {
+        self.world.observer.callback = Some(callback);
     }
 
     /// Like [`run_until`](Self::run_until), but stops in the instant in which an observed event makes `is_done` true.

@@ -28,7 +28,7 @@ use nix::sys::resource::{Resource, getrlimit, setrlimit};
 use rustix::net::{RecvAncillaryBuffer, RecvAncillaryMessage, RecvFlags, recvmsg};
 use serde::{Deserialize, Serialize};
 
-use crate::sockets::SocketKind;
+use hosts::sockets::SocketKind;
 
 pub use enter::{EnterArgs, enter};
 pub use keeper::{KeepArgs, keep};

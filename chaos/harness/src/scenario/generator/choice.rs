@@ -11,15 +11,15 @@ use rand::seq::{IndexedRandom, SliceRandom};
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::SeedableRng;
 use serde::Deserialize;
-
-use super::value::{Content, Fields, Value};
+use serde::de::DeserializeOwned;
+use serde_yaml::{Mapping, Value};
 
 const ONE_OF: &str = "one-of";
 const LEFT_OUT: &str = "-";
 
 /// What random numbers are for. Each has streams of its own, so that no choice shifts another.
 #[derive(Debug, Clone, Copy)]
-pub(crate) enum Topic {
+pub(super) enum Topic {
     /// The number of nodes.
     Size = 1,
     /// Those of the store.
@@ -40,7 +40,7 @@ pub(crate) enum Topic {
 
 impl Topic {
     /// Its stream of this number.
-    pub(crate) fn rng(self, seed: u64, number: u64) -> ChaCha8Rng {
+    pub(super) fn rng(self, seed: u64, number: u64) -> ChaCha8Rng {
         let mut rng = ChaCha8Rng::seed_from_u64(seed);
         rng.set_stream((self as u64) << 32 | number);
         rng
@@ -48,7 +48,7 @@ impl Topic {
 
     /// All items, in the order in which a run that takes `hand` of them should try them. Consecutive seeds take consecutive items of a
     /// sequence that has each item once in each round, and another order in each. So a few runs have every item, and in many combinations.
-    pub(crate) fn deal<T: Clone>(self, items: &[T], hand: usize, (seed, number): (u64, u64)) -> Vec<T> {
+    pub(super) fn deal<T: Clone>(self, items: &[T], hand: usize, (seed, number): (u64, u64)) -> Vec<T> {
         if items.is_empty() {
             return Vec::new();
         }
@@ -67,10 +67,13 @@ impl Topic {
 }
 
 /// A map with choices, and how often it is drawn in relation to the others in its list.
-#[derive(Debug, Deserialize)]
-pub(crate) struct Weighted {
+#[derive(Debug, Clone, Deserialize)]
+pub(super) struct Weighted {
     #[serde(default = "one")]
     pub(super) weight: u32,
+    /// The first version of the generator that draws this entry.
+    #[serde(default = "one")]
+    pub(super) since: u32,
     #[serde(flatten)]
     fields: Value,
 }
@@ -81,7 +84,7 @@ fn one() -> u32 {
 
 impl Weighted {
     /// Each entry, as often as its weight says.
-    pub(crate) fn copies(list: &[Weighted]) -> Vec<&Weighted> {
+    pub(super) fn copies(list: &[Weighted]) -> Vec<&Weighted> {
         let copies = |entry| std::iter::repeat_n(entry, Weighted::count(entry));
         list.iter().flat_map(copies).collect()
     }
@@ -91,49 +94,60 @@ impl Weighted {
     }
 
     /// Its fields, with all choices made.
-    pub(crate) fn decide(&self, rng: &mut ChaCha8Rng) -> Value {
+    pub(super) fn decide(&self, rng: &mut ChaCha8Rng) -> Value {
         decide(&self.fields, rng)
     }
 }
 
+/// Reads a value whose choices are made. Such a value has the syntax of scenarios.
+pub(super) trait Read {
+    fn read<T: DeserializeOwned>(&self) -> Result<T, String>;
+}
+
+impl Read for Value {
+    fn read<T: DeserializeOwned>(&self) -> Result<T, String> {
+        T::deserialize(self)
+            .map_err(|error| format!("{error} in {}", serde_json::to_string(self).unwrap_or_default()))
+    }
+}
+
 /// The value with all its choices made. It is null if it is left out.
-pub(crate) fn decide(value: &Value, rng: &mut ChaCha8Rng) -> Value {
-    match &value.0 {
-        Content::Text(text) => decide_text((value, text), rng),
-        Content::List(items) => {
+pub(super) fn decide(value: &Value, rng: &mut ChaCha8Rng) -> Value {
+    match value {
+        Value::String(text) => decide_text(text, rng),
+        Value::Sequence(items) => {
             let items = items.iter().map(|item| decide(item, rng));
-            Value(Content::List(items.filter(|item| *item != Value::NULL).collect()))
+            Value::Sequence(items.filter(|item| *item != Value::Null).collect())
         }
-        Content::Map(fields) => decide_map(fields, rng),
+        Value::Mapping(fields) => decide_map(fields, rng),
         _ => value.clone(),
     }
 }
 
-fn decide_map(fields: &Fields, rng: &mut ChaCha8Rng) -> Value {
-    if let Some(Value(Content::List(values))) = fields.get(ONE_OF) {
+fn decide_map(fields: &Mapping, rng: &mut ChaCha8Rng) -> Value {
+    if let Some(Value::Sequence(values)) = fields.get(ONE_OF) {
         let chosen = values.choose(rng);
-        return chosen.map_or(Value::NULL, |value| decide(value, rng));
+        return chosen.map_or(Value::Null, |value| decide(value, rng));
     }
-    let mut decided = Fields::default();
-    for (key, value) in &fields.0 {
+    let mut decided = Mapping::default();
+    for (key, value) in fields {
         let (key, value) = (decide(key, rng), decide(value, rng));
-        if value != Value::NULL {
+        if value != Value::Null {
             decided.insert(key, value);
         }
     }
-    Value(Content::Map(decided))
+    Value::Mapping(decided)
 }
 
-fn decide_text((value, text): (&Value, &str), rng: &mut ChaCha8Rng) -> Value {
+fn decide_text(text: &str, rng: &mut ChaCha8Rng) -> Value {
     let words: Vec<&str> = text.split('|').collect();
     let word = words.choose(rng).copied().unwrap_or(text);
     let number = in_range(word, rng);
     let word = number.as_deref().unwrap_or(word);
     match (word.parse::<u64>(), word.parse::<bool>()) {
-        (Ok(number), _) => Value(Content::Whole(number)),
-        (_, Ok(switch)) => Value(Content::Switch(switch)),
-        _ if word == LEFT_OUT => Value::NULL,
-        _ if word == text => value.clone(),
+        (Ok(number), _) => number.into(),
+        (_, Ok(switch)) => Value::Bool(switch),
+        _ if word == LEFT_OUT => Value::Null,
         _ => word.into(),
     }
 }
@@ -164,7 +178,7 @@ mod tests {
 
     fn outcomes(text: &str) -> BTreeSet<String> {
         let (value, mut rng) = (serde_yaml::from_str(text).unwrap(), Topic::Load.rng(1, 0));
-        let mut draw = || decide(&value, &mut rng).to_string();
+        let mut draw = || serde_json::to_string(&decide(&value, &mut rng)).unwrap();
         (0..300).map(|_| draw().replace('"', "")).collect()
     }
 
