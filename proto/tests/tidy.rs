@@ -494,7 +494,7 @@ fn imported(code: &str) -> BTreeSet<String> {
 /// are.
 #[test]
 fn faults_and_stores_are_known_to_their_own_folder_only() {
-    // What a scenario is for that names no store.
+    // What a scenario is for that names no store. `Store::File` stands for all others.
     let usual = "Store::Raft";
     for (folder, list) in [
         ("chaos/harness/src/fault", "Fault::"),
@@ -506,13 +506,35 @@ fn faults_and_stores_are_known_to_their_own_folder_only() {
             if path.starts_with(folder) || !path.starts_with("chaos/harness/src") {
                 continue;
             }
-            let code = without_tests(&read(&path)).replace(usual, "");
+            let code = without_tests(&read(&path))
+                .replace(usual, "")
+                .replace("Store::File", "");
             let named = code.split(list).skip(1);
             let named = named.filter(|rest| rest.starts_with(|letter: char| letter.is_ascii_uppercase()));
             let named: Vec<&str> = named
                 .map(|rest| rest.split(|c: char| !c.is_alphanumeric()).next().unwrap())
                 .collect();
             assert!(named.is_empty(), "{} knows {named:?}", path.display());
+        }
+    }
+}
+
+/// A copy of a built-in store's file is judged like the original.
+#[test]
+fn no_verdict_depends_on_who_wrote_the_store_file() {
+    for folder in ["analysis", "fault", "runner/drive", "testbed", "verdict"] {
+        let folder = Path::new("chaos/harness/src").join(folder);
+        assert!(
+            root().join(&folder).is_dir(),
+            "{} is elsewhere now",
+            folder.display()
+        );
+        for path in files("rs").into_iter().filter(|path| path.starts_with(&folder)) {
+            let code = without_tests(&read(&path));
+            let asks = ["user_file", "is_built_in", "builtin::has"]
+                .iter()
+                .any(|way| code.contains(way));
+            assert!(!asks, "{}: decide by a field of the store file", path.display());
         }
     }
 }

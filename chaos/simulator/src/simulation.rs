@@ -10,7 +10,7 @@ use engine::groups::Group;
 use engine::run::LoadConfig;
 use record::percentiles::Latencies;
 use record::sample_log::SampleLog;
-use record::{Event, Halt, Load, Messages, Nanos, NodeSample, Observation};
+use record::{Event, Halt, Load, Messages, Nanos, Observation};
 use server::clock::TICK;
 
 use super::auxiliary::Auxiliary;

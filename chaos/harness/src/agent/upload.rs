@@ -106,7 +106,7 @@ impl Piece {
 
 /// The store as the agent with this directory sees it: `{here}` leads to the files that were sent.
 pub(super) fn uploaded(store: &Store, folder: &Path) -> io::Result<Store> {
-    let Some(file) = store.file() else {
+    let Some(file) = store.user_file() else {
         return Ok(store.clone());
     };
     let moved = StoreFile::parse(&mirrored(&folder.join(UPLOADS), &file.path), &file.text);
@@ -160,7 +160,7 @@ mod tests {
                 .for_each(|piece| piece.unwrap().write(agent.path()).unwrap());
         }
         let store = uploaded(&Store::File(file), agent.path()).unwrap();
-        let here = store.file().unwrap().here();
+        let here = store.user_file().unwrap().here();
         assert!(here.starts_with(agent.path()));
         let is_there =
             |name: &&str| fs::read_to_string(here.join("..").join(name)).is_ok_and(|text| text == large);

@@ -168,7 +168,7 @@ fn place_file(on: Option<&Path>, folder: &RunFolder, arguments: &RunArgs) -> Opt
 
 /// The store file comes from the run folder, but what it names below `{here}` is used as it is today, for example after a fix.
 fn check_store_files(manifest: &Manifest, scenario: &Scenario, folder: &RunFolder) -> Result<(), String> {
-    let Some(file) = scenario.cluster.target.file() else {
+    let Some(file) = scenario.cluster.target.user_file() else {
         return Ok(());
     };
     let (changes, recorded) = (Changes::since(manifest, scenario), folder.file(SCENARIO_FILE));

@@ -531,7 +531,7 @@ mod tests {
         let folder = tempfile::tempdir().unwrap();
         let text = "name: moves\nduration: 20s\nfaults: [{ move: { target: n1, at: 5s, for: 1s } }]\n";
         std::fs::write(folder.path().join("moves.yaml"), text).unwrap();
-        let store = Store::Etcd;
+        let store = Store::built_in("etcd").unwrap();
         let conditions = Conditions {
             store: Some(&store),
             ..Conditions::default()

@@ -279,7 +279,7 @@ impl<'a> Session<'a> {
         if RunFolder::create(folder).is_ok() {
             reports::cli::mark_latest(folder, self.layout.root());
         }
-        let title = match selected.scenario.cluster.target.file() {
+        let title = match selected.scenario.cluster.target.user_file() {
             Some(file) => format!("{name} on {}, seed {seed}", *file.name),
             None => format!("{name}, seed {seed}"),
         };

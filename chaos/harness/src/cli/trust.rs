@@ -56,7 +56,7 @@ fn unchosen_actions(recorded: &RecordedRun) -> Option<String> {
     // The simulator starts nothing.
     if arguments.engine == Engine::Sim || is_sealed(&recorded.folder, &actions) {
         actions.clear();
-    } else if recorded.scenario.scenario.cluster.target.file().is_some() {
+    } else if recorded.scenario.scenario.cluster.target.user_file().is_some() {
         let copy = recorded.folder.file(STORE_FILE);
         actions.push(format!(
             "replace the placeholders as its store file says: read {}",

@@ -55,7 +55,7 @@ enum Choice {
 
 /// Parses a store scheme without endpoints, or the path of a store file.
 fn parse_store(text: &str) -> Result<Choice, String> {
-    if let Some(store) = Store::named(text).ok().filter(Store::has_file) {
+    if let Some(store) = Store::named(text).ok().filter(Store::has_user_file) {
         return Ok(Choice::File(store));
     }
     let endpoints: Endpoints = text
@@ -115,7 +115,7 @@ impl UpArgs {
             Choice::File(store) => {
                 let store = store.resolved(Path::new("")).map_err(|error| error.to_string())?;
                 store
-                    .file()
+                    .user_file()
                     .map(|file| declared::target(file, &settings))
                     .transpose()
             }

@@ -269,10 +269,13 @@ mod tests {
             });
             !matches!(deployment, Err(ClusterError::WrongHosts))
         };
-        assert!(is_possible(Store::Etcd, 1, false));
-        assert!(!is_possible(Store::Etcd, 2, false), "there is only one host");
-        assert!(!is_possible(Store::Etcd, 1, true));
-        assert!(!is_possible(Store::Galera, 1, false));
+        assert!(is_possible(Store::built_in("etcd").unwrap(), 1, false));
+        assert!(
+            !is_possible(Store::built_in("etcd").unwrap(), 2, false),
+            "there is only one host"
+        );
+        assert!(!is_possible(Store::built_in("etcd").unwrap(), 1, true));
+        assert!(!is_possible(Store::built_in("galera").unwrap(), 1, false));
     }
 
     /// Hosts can be far away, so a start must not wait for them once for each link.

@@ -179,7 +179,7 @@ impl Hosts {
         store: &Store,
         settings: &Settings,
     ) -> Result<Vec<Option<String>>, ClusterError> {
-        if let Some(file) = store.file() {
+        if let Some(file) = store.user_file() {
             let failed = |path: &Path| {
                 let path = path.to_owned();
                 move |source| ClusterError::Folder { path, source }

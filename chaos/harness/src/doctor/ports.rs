@@ -51,7 +51,7 @@ impl Seen {
 impl PortWatch {
     /// Begins to watch nodes that are about to start. Does nothing unless they are those of a store file, on this machine.
     pub(crate) fn follow(&self, spec: &ClusterConfig, cluster: &Cluster) {
-        let Some(file) = spec.store.file().filter(|_| spec.hosts.is_none()) else {
+        let Some(file) = spec.store.user_file().filter(|_| spec.hosts.is_none()) else {
             return;
         };
         let nodes = cluster.nodes();

@@ -64,7 +64,10 @@ impl NodeConfig {
 
     /// Whether nodes know each other by their real addresses. Each host has a network of its own, so they can lead to proxies there.
     pub(crate) fn has_real_addresses(&self) -> bool {
-        self.store.file().is_some() || self.store.info().wants_namespaces
+        self.store
+            .file()
+            .is_some_and(|file| !file.node.advertises_on_hosts)
+            || self.store.info().wants_namespaces
     }
 
     /// How many ports of a node the other nodes reach through proxies: the last ones.

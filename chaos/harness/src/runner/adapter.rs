@@ -5,12 +5,18 @@ use loadgen::Workload;
 use super::Run;
 use super::failure::Failure;
 use crate::doctor::{self, PortWatch};
+use crate::store::Assumption;
 use crate::testbed::Processes;
 
-/// Checks the answers of the client before the load, if the store is that of a store file.
+/// Checks the answers of the client before the load, unless its store file vouches for it.
 pub(super) async fn guard(run: &Run<'_>, testbed: &Processes) -> Result<(), Failure> {
     let (scenario, options) = (run.scenario, run.options);
-    let Some(file) = scenario.cluster.target.file() else {
+    let Some(file) = scenario
+        .cluster
+        .target
+        .file()
+        .filter(|file| !file.assumes(Assumption::CorrectAdapter))
+    else {
         return Ok(());
     };
     // The load reports a workload that is invalid.
@@ -28,7 +34,7 @@ pub(super) async fn guard(run: &Run<'_>, testbed: &Processes) -> Result<(), Fail
 /// Adds to a failure before the load what may explain it, if the store is that of a store file.
 pub(super) fn explain(run: &Run<'_>, failure: Failure, ports: &PortWatch) -> Failure {
     let cluster = &run.scenario.cluster;
-    let Some(file) = cluster.target.file().filter(|_| !failure.is_interrupt()) else {
+    let Some(file) = cluster.target.user_file().filter(|_| !failure.is_interrupt()) else {
         return failure;
     };
     let hints = match failure {

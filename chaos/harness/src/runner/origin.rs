@@ -45,7 +45,7 @@ pub(crate) fn hazards(
             scenario
                 .cluster
                 .target
-                .file()
+                .user_file()
                 .into_iter()
                 .flat_map(hazards_of_file),
         )

@@ -17,7 +17,7 @@ use crate::testbed::wait_for_interrupt;
 /// Records the name of the store, what it lacks, and a hash of each file beside its store file that it names.
 pub(super) fn begin(scenario: &Scenario, manifest: &mut Manifest) {
     let store = &scenario.cluster.target;
-    let Some(file) = store.file() else { return };
+    let Some(file) = store.user_file() else { return };
     let named = companions(file, &scenario.cluster.settings(), &[]);
     let files = named.iter().filter(|path| file.here().join(path).is_file());
     let hashes =
@@ -41,7 +41,7 @@ pub(super) async fn install(
 ) -> Result<(), Failure> {
     let cluster = &run.scenario.cluster;
     let (store, settings) = (cluster.target.value.clone(), cluster.settings());
-    if store.file().is_none() {
+    if store.user_file().is_none() {
         return Ok(());
     }
     let versions = async {
@@ -82,7 +82,7 @@ impl Changes {
     pub(crate) fn since(manifest: &Manifest, scenario: &Scenario) -> Changes {
         let mut changes = Changes::default();
         let hashes = manifest.configuration["cluster"]["store"]["files"].as_object();
-        let Some((file, hashes)) = scenario.cluster.target.file().zip(hashes) else {
+        let Some((file, hashes)) = scenario.cluster.target.user_file().zip(hashes) else {
             return changes;
         };
         for (name, recorded) in hashes {

@@ -5,7 +5,7 @@ use std::time::Duration;
 use super::{Scenario, Spanned};
 use crate::fault::episode::{EpisodePlan, Step};
 use crate::fault::{NodeEffects, Obligations, Tolerance};
-use crate::store::Store;
+use crate::store::{Assumption, Store};
 
 /// Stands in for `T` in the defaults of a scenario that has none, and needs none.
 const NOMINAL_FAILOVER_TIME: Duration = Duration::from_secs(1);
@@ -30,19 +30,18 @@ impl Scenario {
         !self.episodes.is_empty() || matches!(self.faults, super::Faults::Episodes(_))
     }
 
-    /// Whether its run takes the deadlines that are not written from the times of its store. With episodes on a built-in store, they follow
+    /// Whether its run takes the deadlines that are not written from the times of its store. With episodes and `short-timeouts`, they follow
     /// from the failover time alone.
     pub(crate) fn measures_deadlines(&self) -> bool {
         let store = &self.cluster.target;
-        store.file().is_some() || (store.info().file.is_some() && !self.has_episodes())
+        store.file().is_some() && !(self.has_episodes() && store.assumes(Assumption::ShortTimeouts))
     }
 
     /// Which faults its store has to withstand.
     pub(crate) fn tolerance(&self) -> Tolerance {
         let store = &self.cluster.target.value;
         let episodes = store
-            .info()
-            .file
+            .file()
             .map(|file| (file.episodes.survives_delays, file.settle_time()));
         let (survives_delays, settle_time) = episodes.unwrap_or((true, None));
         Tolerance {
@@ -63,7 +62,9 @@ impl Scenario {
         let deadline = recovers.max(converges).unwrap_or_else(|| self.usual_deadline());
         // Not all nodes of a store with a fixed number of replicas hold data.
         let has_replicas = self.guarantees(&self.given_settings(&[])).replicas.is_some();
-        let compares_indexes = converges.is_some() && self.cluster.target.file().is_none() && !has_replicas;
+        let compares_indexes = converges.is_some()
+            && self.cluster.target.assumes(Assumption::ComparableIndexes)
+            && !has_replicas;
         let waits = recovers.is_some() || !self.episodes.is_empty();
         waits.then(|| Obligations::new(deadline, self.tolerance(), compares_indexes))
     }

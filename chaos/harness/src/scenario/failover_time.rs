@@ -35,10 +35,9 @@ impl Scenario {
         self.with_failover_time(Duration::from_millis(millis * 5 / 3))
     }
 
-    /// Sets the deadlines that a scenario with episodes leaves to the run. Those of a store file also depend on its other times, and are
-    /// set later.
+    /// Sets the deadlines that a scenario with episodes leaves to the run. Measured deadlines are set later.
     fn with_deadlines(mut self) -> Scenario {
-        if self.episodes.is_empty() || self.lacks_failover_time() || self.cluster.target.file().is_some() {
+        if self.episodes.is_empty() || self.lacks_failover_time() || self.measures_deadlines() {
             return self;
         }
         let deadline = self.usual_deadline();

@@ -5,13 +5,13 @@ use storefile::model::Operation;
 use super::{Faults, Group, Mix, Scenario, Target};
 use crate::fault::episode::Who;
 use crate::fault::needs_leader;
-use crate::store::Capability;
+use crate::store::{Assumption, Capability};
 
 impl Scenario {
     /// The operations and the auxiliary clients that no load on its store has. Empty unless a user's file describes the store.
     pub(crate) fn lacks_of_load(&self) -> Vec<&'static str> {
         let store = &self.cluster.target;
-        if store.file().is_none() {
+        if store.user_file().is_none() {
             return Vec::new();
         }
         let operations = [
@@ -66,7 +66,7 @@ impl Scenario {
     /// Whether faults that aim at a role hit a random node instead.
     pub(super) fn ignores_roles(&self) -> bool {
         let store = &self.cluster.target;
-        store.file().is_some() && !store.offers(Capability::Leader)
+        !store.assumes(Assumption::SuitableScenarios) && !store.offers(Capability::Leader)
     }
 
     /// What a user has to know if faults that aim at a role are going to hit a random node.
@@ -166,7 +166,7 @@ mod tests {
     fn a_store_that_only_reads_and_writes_runs_the_scenarios_that_redis_runs() {
         let by_redis = INCLUDED
             .iter()
-            .filter(|one| one.load(Some(&Store::Redis)).is_err());
+            .filter(|one| one.load(Some(&Store::built_in("redis").unwrap())).is_err());
         let mut expected: Vec<&str> = by_redis.map(|one| one.name).collect();
         // Redis takes snapshots on request.
         expected.push("lagging-follower");

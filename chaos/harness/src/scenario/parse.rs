@@ -169,7 +169,7 @@ impl Scenario {
     /// Writes it into a run folder, with a copy of its store file. Returns its path.
     pub(crate) fn write_to(&self, folder: &RunFolder) -> Result<PathBuf, RecordError> {
         let (mut scenario, store) = (self.clone(), &self.cluster.target);
-        if let Some(file) = store.file() {
+        if let Some(file) = store.user_file() {
             folder.write_file(STORE_FILE, file.text.as_bytes())?;
         }
         scenario.cluster.target = store.with_copy(STORE_FILE).into();

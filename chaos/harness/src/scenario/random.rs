@@ -6,6 +6,7 @@ use std::time::Duration;
 use super::included::Included;
 use super::{Faults, RandomKind, Scenario, Share, Within};
 use crate::fault::{FaultProfile, WARM_UP};
+use crate::store::Assumption;
 
 /// Minimum time between the last fault and the end of the run.
 const QUIET_PHASE_MIN: Duration = Duration::from_secs(5);
@@ -47,11 +48,11 @@ impl Scenario {
 
     /// Length of the quiet phase at the end, in which the cluster must recover.
     fn quiet_phase(&self) -> Duration {
-        let is_built_in = self.measures_deadlines() && self.cluster.target.file().is_none();
-        // On a built-in store, a seed draws the same faults as with the deadline that was replaced by a measured one.
+        let is_short = self.measures_deadlines() && self.cluster.target.assumes(Assumption::ShortTimeouts);
+        // With `short-timeouts`, a seed draws the same faults as with the deadline that was replaced by a measured one.
         let recovers_within = match self.checks.recovers_within {
-            Within::ADAPTIVE if is_built_in && Included::find(&self.name).is_some() => None,
-            Within::MEASURED if is_built_in => Within::DEFAULT.deadline(),
+            Within::ADAPTIVE if is_short && Included::find(&self.name).is_some() => None,
+            Within::MEASURED if is_short => Within::DEFAULT.deadline(),
             within => within.deadline(),
         };
         recovers_within.unwrap_or_default().max(QUIET_PHASE_MIN)
@@ -75,7 +76,9 @@ mod tests {
     #[test]
     fn a_measured_deadline_does_not_change_the_faults_of_a_seed() {
         let built_in = Included::find("random-mix").unwrap();
-        let built_in = built_in.load(Some(&crate::store::Store::Etcd)).unwrap();
+        let built_in = built_in
+            .load(Some(&crate::store::Store::built_in("etcd").unwrap()))
+            .unwrap();
         for (measured, seconds) in [(built_in, 3), (random(3, "etcd"), 10)] {
             assert!(measured.checks.recovers_within.is_measured());
             let mut written = measured.clone();

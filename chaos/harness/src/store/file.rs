@@ -1,4 +1,4 @@
-//! Stores that a user's file describes.
+//! Stores that a store file describes.
 
 use std::path::{Path, PathBuf};
 
@@ -24,7 +24,13 @@ impl Store {
         StoreFile::read(path).map(Store::File)
     }
 
-    /// The user's file that describes it. That of a built-in store is in [`Store::info`].
+    /// The store file, unless it is built in: the file to record, to copy to other hosts, and to name in advice. No check and no deadline
+    /// may depend on this.
+    pub(crate) fn user_file(&self) -> Option<&'static StoreFile> {
+        self.file().filter(|file| !stores::builtin::has(file))
+    }
+
+    /// The store file, whether it is built in or a user's.
     pub(crate) fn file(&self) -> Option<&'static StoreFile> {
         match self {
             Store::File(file) => Some(file),
@@ -53,7 +59,7 @@ impl Store {
 
     /// The same store in a scenario that lies beside this copy of its file.
     pub(crate) fn with_copy(&self, copy: &str) -> Store {
-        match self.file() {
+        match self.user_file() {
             Some(file) => Store::Unread(Reference {
                 path: file.path.to_string_lossy().into_owned(),
                 copy: Some(copy.to_owned()),
@@ -64,14 +70,14 @@ impl Store {
 
     /// What the command `version` of its file says on this machine: the version number, or else the first line. Blocks until it has ended.
     pub(crate) fn declared_version(&self, settings: &Settings) -> Option<String> {
-        let printed = declared::version(self.file()?, settings)?;
+        let printed = declared::version(self.user_file()?, settings)?;
         let version = declared::version_number(&printed).or(printed.lines().next())?;
         Some(version.chars().take(VERSION_CHARACTERS_MAX).collect())
     }
 
     /// Whether a user's file describes it, read or not.
-    pub(crate) fn has_file(&self) -> bool {
-        matches!(self, Store::File(_) | Store::Unread(_))
+    pub(crate) fn has_user_file(&self) -> bool {
+        self.user_file().is_some() || matches!(self, Store::Unread(_))
     }
 
     /// The program of its nodes with its arguments, if the scenario names them.

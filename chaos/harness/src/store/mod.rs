@@ -10,11 +10,13 @@ mod syntax;
 use std::path::Path;
 use std::sync::Arc;
 
+use storefile::StoreFile;
 use stores::store::StoreInfo;
 use stores::target::Installed;
 
 pub(crate) use companions::companions;
 pub(crate) use network::LocalNetwork;
+pub(crate) use storefile::model::Assumption;
 pub(crate) use stores::store::{
     Capability, Guarantees, Installation, Introduction, NodeOptions, Observer, Operators, Order,
     ProbeConnection, Protocol, QuotaGauge, QuotaUsage, SAMPLE_TIMEOUT, Settings, Setup, ShownCertificate,
@@ -22,86 +24,58 @@ pub(crate) use stores::store::{
 };
 pub use stores::store::{Feature, Placeholder};
 
-/// Defines [`Store`], with the name of each in scenarios.
-macro_rules! stores {
-    ($($(#[doc = $about:tt])* $(#[cfg($only:meta)])? $name:ident = $word:literal,)*) => {
-        /// The store under test. That of a store file comes from [`str::parse`] with its path.
-        #[derive(Clone, PartialEq, Eq)]
-        pub enum Store {
-            $($(#[doc = $about])* $(#[cfg($only)])? $name,)*
-            /// Any program that implements the suite's protocol, with its arguments. The placeholders `{id}`, `{port}`, `{data}`,
-            /// `{peers}` and `{members}` are replaced for each node.
-            Command(Vec<String>),
-            /// The store that a user's file describes.
-            File(&'static storefile::StoreFile),
-            /// A store file that is not read yet.
-            Unread(file::Reference),
-        }
-
-        impl Store {
-            const NAMED: &'static [Store] = &[$($(#[cfg($only)])? Store::$name,)*];
-            /// Their names. Every start of this program asks for them, so no store file is parsed for that.
-            const NAMES: &'static [&'static str] = &[$($(#[cfg($only)])? $word,)*];
-            /// A sentence about each of them.
-            const ABOUT: &'static [&'static str] = &[$($(#[cfg($only)])? concat!($($about),*),)*];
-
-            /// What is known of the store before anything is started.
-            pub(crate) fn info(&self) -> &'static StoreInfo {
-                match self {
-                    $($(#[cfg($only)])? Store::$name => info_of($word),)*
-                    Store::File(file) => stores::declared::info(file),
-                    Store::Command(_) | Store::Unread(_) => &stores::command::INFO,
-                }
-            }
-        }
-
-        impl std::fmt::Debug for Store {
-            fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-                match (self, self.own_command()) {
-                    $($(#[cfg($only)])? (Store::$name, _) => f.write_str(stringify!($name)),)*
-                    (_, Some(words)) => f.debug_tuple("Command").field(&words).finish(),
-                    _ => write!(f, "File({self})"),
-                }
-            }
-        }
-    };
-}
-
-stores! {
+/// The store under test.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Store {
     /// The reference store of this suite.
-    Raft = "raft",
-    /// etcd, which must be installed.
-    Etcd = "etcd",
-    /// Redis with Sentinel, which must be installed.
-    Redis = "redis",
-    /// Valkey with Sentinel, which must be installed.
-    Valkey = "valkey",
-    /// NATS JetStream, which must be installed.
-    Nats = "nats",
-    /// ZooKeeper, which must be installed.
-    Zookeeper = "zookeeper",
-    /// MariaDB Galera Cluster, which must be installed.
-    Galera = "galera",
-    /// PostgreSQL with Patroni, which must be installed.
-    Postgres = "postgres",
-    /// The example, which only tests know.
+    Raft,
+    /// A program that implements the protocol of the reference store, with its arguments.
+    Command(Vec<String>),
+    /// The store that a store file describes, whether that is built in or a user's.
+    File(&'static StoreFile),
+    /// A store file that is not read yet.
+    Unread(file::Reference),
+    /// The example of a store that is written in Rust.
     #[cfg(test)]
-    Lines = "lines",
-}
-
-fn info_of(name: &str) -> &'static StoreInfo {
-    match stores::builtin::file(name) {
-        Some(file) => stores::declared::info(file),
-        #[cfg(test)]
-        None if name == stores::example::INFO.name => &stores::example::INFO,
-        None => &stores::raft::INFO,
-    }
+    Lines,
 }
 
 impl Store {
-    /// The names with which scenarios select a store.
+    /// The stores that have a name, but no store file.
+    const WITHOUT_FILE: &[Store] = &[
+        Store::Raft,
+        #[cfg(test)]
+        Store::Lines,
+    ];
+
+    /// The names with which scenarios select a store. Every start of this program asks for them, so no store file is parsed for that.
     pub(crate) fn names() -> Vec<&'static str> {
-        Store::NAMES.to_vec()
+        let without_file = Store::WITHOUT_FILE.iter().map(|store| store.info().name);
+        without_file.chain(stores::builtin::names()).collect()
+    }
+
+    /// The store with one of the [names](Store::names).
+    pub(crate) fn built_in(name: &str) -> Option<Store> {
+        let without_file = Store::WITHOUT_FILE.iter().find(|store| store.info().name == name);
+        without_file
+            .cloned()
+            .or_else(|| stores::builtin::file(name).map(Store::File))
+    }
+
+    /// What is known of the store before anything is started.
+    pub(crate) fn info(&self) -> &'static StoreInfo {
+        match self {
+            Store::Raft => &stores::raft::INFO,
+            Store::File(file) => stores::declared::info(file),
+            Store::Command(_) | Store::Unread(_) => &stores::command::INFO,
+            #[cfg(test)]
+            Store::Lines => &stores::example::INFO,
+        }
+    }
+
+    /// Whether a run may take this for granted. All assumptions hold for the protocol of the reference store.
+    pub(crate) fn assumes(&self, assumption: Assumption) -> bool {
+        self.file().is_none_or(|file| file.assumes(assumption))
     }
 
     /// Whether scenarios may use this feature. An unsupported feature is left out by default, and refused if a scenario
@@ -213,7 +187,7 @@ impl Store {
 
     /// The version of the installed store, if it is installed: the first version number that it prints.
     pub(crate) fn version(&self) -> Option<String> {
-        let Some(file) = self.info().file.filter(|file| file.version.is_some()) else {
+        let Some(file) = self.file().filter(|file| file.version.is_some()) else {
             return Some(env!("CARGO_PKG_VERSION").to_owned());
         };
         let text = stores::declared::version(file, &Settings::new())?;
@@ -267,10 +241,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn each_built_in_store_has_a_variant() {
-        let names: Vec<&str> = Store::NAMED.iter().map(|store| store.info().name).collect();
-        assert_eq!(names, Store::NAMES);
-        assert!(stores::builtin::names().iter().all(|name| names.contains(name)));
+    fn each_name_selects_its_store() {
+        for name in Store::names() {
+            let store: Store = name.parse().unwrap();
+            assert_eq!((store.info().name, store.user_file()), (name, None));
+            assert_eq!(serde_json::to_value(&store).unwrap(), name);
+        }
     }
 
     #[test]

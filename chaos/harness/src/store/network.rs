@@ -31,13 +31,15 @@ impl Store {
 
     /// The ports of a node that carry UDP, counted from 0.
     pub(crate) fn udp_ports(&self) -> Vec<usize> {
-        let ports = self.info().file.into_iter().flat_map(|file| file.port_list());
+        let ports = self.file().into_iter().flat_map(|file| file.port_list());
         let with_udp = ports.enumerate().filter(|(_, port)| port.udp);
         with_udp.map(|(number, _)| number).collect()
     }
 
-    /// Whether a plain `random` draws link faults. ZooKeeper and Galera had none when their seeds were released.
+    /// Whether a plain `random` draws link faults.
     pub(crate) fn draws_link_faults(&self) -> bool {
-        !matches!(self, Store::Zookeeper | Store::Galera)
+        self.file()
+            .and_then(|file| file.random_link_faults)
+            .unwrap_or(true)
     }
 }

@@ -42,8 +42,8 @@ struct Recorded {
 impl Store {
     /// A store by its name, or by the path of its file, which is not [read](Store::resolved) yet.
     pub(crate) fn named(word: &str) -> Result<Store, String> {
-        if let Some(number) = Store::NAMES.iter().position(|name| *name == word) {
-            return Ok(Store::NAMED[number].clone());
+        if let Some(store) = Store::built_in(word) {
+            return Ok(store);
         }
         let lower = word.to_ascii_lowercase();
         if lower.ends_with(".yaml")
@@ -90,9 +90,9 @@ impl FromStr for Store {
 
 impl Serialize for Store {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        let index = Store::NAMED.len() as u32;
+        let index = Store::names().len() as u32;
         let recorded = match self {
-            Store::File(file) => Recorded {
+            Store::File(file) if self.has_user_file() => Recorded {
                 path: file.path.to_string_lossy().into_owned(),
                 copy: None,
                 text: Some(file.text.clone()),
@@ -186,9 +186,13 @@ impl JsonSchema for Store {
     }
 
     fn json_schema(generator: &mut SchemaGenerator) -> Schema {
-        let named = Store::names().into_iter().zip(Store::ABOUT);
-        let named = named
-            .map(|(name, about)| json!({ "type": "string", "const": name, "description": about.trim() }));
+        let named = Store::names().into_iter().map(|name| {
+            let about = match stores::builtin::title(name) {
+                Some(title) => format!("{title}, which must be installed."),
+                None => "The reference store of this suite.".to_owned(),
+            };
+            json!({ "type": "string", "const": name, "description": about })
+        });
         let entry = |key: &str, value: Schema, description: &str| {
             json!({
                 "type": "object",
@@ -281,6 +285,6 @@ mod tests {
             error()
         );
         // It is not needed then.
-        assert!(Scenario::load_for(&path, Some(&Store::Etcd)).is_ok());
+        assert!(Scenario::load_for(&path, Some(&Store::built_in("etcd").unwrap())).is_ok());
     }
 }

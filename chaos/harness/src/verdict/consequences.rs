@@ -122,7 +122,7 @@ fn total_outage(
     measured: &Measured,
     terms: Terms<'_>,
 ) -> Option<Breakage> {
-    let file = scenario.cluster.target.info().file?;
+    let file = scenario.cluster.target.file()?;
     if file.episodes.survives_total_outages || record.final_write_acknowledged == Some(true) {
         return None;
     }

@@ -7,6 +7,7 @@ use record::{CheckName, CheckStatus, Nanos};
 use super::{Judgement, RunRecord};
 use crate::fault::Deadline;
 use crate::scenario::Scenario;
+use crate::store::Assumption;
 use crate::testbed::{Stall, stalled};
 
 /// A load that lasts less than this longer than planned has only waited for its last operations.
@@ -54,7 +55,7 @@ impl Deadlines {
     }
 
     /// Says which deadline has applied, and what the waits have done to the load.
-    pub(super) fn explain(&self, judgement: &mut Judgement, record: &RunRecord) {
+    pub(super) fn explain(&self, judgement: &mut Judgement, scenario: &Scenario, record: &RunRecord) {
         let status = |name: CheckName| {
             let mut checks = judgement.verdict.checks.iter();
             checks.find(|check| check.name == name).map(|check| check.status)
@@ -73,10 +74,9 @@ impl Deadlines {
             ));
         }
         let counts = record.load.load.counts;
-        if counts.unsent * 2 > counts.total()
-            && recovery != Some(CheckStatus::Liveness)
-            && (record.own_store.is_some() || traffic == Some(CheckStatus::Pass))
-        {
+        let is_reported = scenario.cluster.target.assumes(Assumption::SuitableScenarios)
+            && traffic != Some(CheckStatus::Pass);
+        if counts.unsent * 2 > counts.total() && recovery != Some(CheckStatus::Liveness) && !is_reported {
             judgement.state(
                 "note: most of the load was never sent, since the clients still waited for earlier operations; the verdict is \
                  about what was sent. Lower `workload.rate`, or raise `workload.clients`",

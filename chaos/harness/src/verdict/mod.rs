@@ -1,5 +1,7 @@
 //! Turns the record of a run into its verdict.
 
+mod adapter;
+mod agreement;
 mod consequences;
 mod damage;
 mod deadlines;
@@ -8,7 +10,6 @@ mod exploration;
 mod latency;
 mod liveness;
 mod nodes;
-mod own_store;
 mod reason;
 mod run_record;
 mod validity;
@@ -35,16 +36,17 @@ use crate::analysis::history::{self, Events, Guarded, Judged, Terms};
 use crate::analysis::recovery::{self, Leaders};
 use crate::analysis::writes::Writes;
 
+pub(crate) use self::adapter::ClientBreak;
+pub(crate) use self::agreement::Agreement;
 pub(crate) use self::deadlines::Deadlines;
 pub(crate) use self::evidence::{limit_checks, limit_history};
 pub(crate) use self::exploration::{Exploration, suspect};
 pub(crate) use self::nodes::{convergence_check, invariants};
 use self::nodes::{invariant_checks, node_checks};
-pub(crate) use self::own_store::{Agreement, ClientBreak, OwnStore};
 pub(crate) use self::reason::Judgement;
 use crate::fault::{Availability, Hit, PlannedFault, Process};
 use crate::scenario::{LostWrites, Scenario, Target};
-use crate::store::{Guarantees, Settings};
+use crate::store::{Assumption, Guarantees, Settings};
 use crate::testbed::{RunErrors, Stall, evidence_of, neutral_evidence};
 use checker::history::History;
 use checker::{self, Options};
@@ -98,8 +100,10 @@ pub(crate) struct RunRecord {
     pub(crate) messages: Option<Messages>,
     /// Set if the run has measured them.
     pub(crate) deadlines: Option<Deadlines>,
-    /// Set for a user's store file.
-    pub(crate) own_store: Option<OwnStore>,
+    /// Set if the nodes were compared before the final reads.
+    pub(crate) agreement: Option<Agreement>,
+    /// The periods in which the client program did not work, by their beginning.
+    pub(crate) client_breaks: Vec<ClientBreak>,
 }
 
 /// What the verdict is based on, beside the record.
@@ -226,7 +230,9 @@ pub(crate) fn measure(scenario: &Scenario, nodes: &[String], record: &mut RunRec
     );
     // Without terms, a leader that was killed may come back as the leader. So it may if they are not those of Raft.
     let has_terms = |(check, _): &(CheckName, &str)| *check != CheckName::OneLeaderPerTerm;
-    if record.own_store.is_none() && record.unsupported_checks.iter().all(has_terms) {
+    if scenario.cluster.target.assumes(Assumption::TermPerLeader)
+        && record.unsupported_checks.iter().all(has_terms)
+    {
         leaders_replaced(&mut record.windows, &record.plan, &record.samples);
     }
     Measured {
@@ -262,10 +268,9 @@ pub(crate) fn verdict(
         mut checks,
         mut anomalies,
     } = judged;
-    let own_store = record.own_store.as_ref();
     checks.extend(unobserved(scenario, record));
     checks.extend(invariant_checks(scenario, record, terms));
-    let agreement = own_store.and_then(|store| store.agreement.clone());
+    let agreement = record.agreement.clone();
     let agreement = agreement.map(|agreement| agreement.limited_to(level));
     if let Some(agreement) = agreement.filter(|_| scenario.checks.converges.deadline().is_some()) {
         agreement.judge(terms, &mut checks, &mut anomalies);
@@ -289,19 +294,15 @@ pub(crate) fn verdict(
     if whole_load && !record.interrupted {
         checks.extend(latency::check(scenario, record));
     }
-    if let Some(store) = own_store {
-        store.revise(&mut checks, record);
-    }
+    adapter::revise(scenario, record, &mut checks);
     consequences::withdraw(scenario, record, measured, terms, &mut checks);
     limit_checks(&mut checks, level);
     let mut judgement = Judgement::new(checks, anomalies, coverage);
     judgement.explain_reads(scenario.workload.reads);
     if let Some(deadlines) = &record.deadlines {
-        deadlines.explain(&mut judgement, record);
+        deadlines.explain(&mut judgement, scenario, record);
     }
-    if let Some(store) = own_store {
-        store.explain(&mut judgement);
-    }
+    adapter::explain(&record.client_breaks, &mut judgement);
     let errors = &record.errors;
     judgement.report_errors(&errors.outage_errors, errors.explain_outage());
     judgement.report_errors(&errors.tool_errors, false);
@@ -334,7 +335,7 @@ pub(crate) fn history_options(scenario: &Scenario, final_reads_from: Option<Nano
     }
 }
 
-/// Checks the history of a run. The client of a user's store file is not taken at its word.
+/// Checks the history of a run. Only a built-in client is taken at its word.
 pub(crate) fn judge_history(
     scenario: &Scenario,
     history: &History,

@@ -11,7 +11,7 @@ use crate::analysis::history::{self, Terms, is_violation};
 use crate::fault::{Data, PlannedFault};
 use crate::node::Cause;
 use crate::scenario::Scenario;
-use crate::store::Capability;
+use crate::store::{Assumption, Capability};
 use crate::testbed::{RunErrors, Stall, stalled};
 
 /// The invariants of Raft. A node that may lose what it has not synced breaks them across that moment, but at no other.
@@ -61,7 +61,7 @@ pub(super) fn node_checks(
     let mut checks = Vec::new();
     let settled = record
         .final_reads_from
-        .filter(|_| record.halt.is_none() && record.own_store.is_none());
+        .filter(|_| record.halt.is_none() && scenario.cluster.target.assumes(Assumption::ExactSamples));
     let replicas = record.errors.damage.sound(terms.events.replicas);
     if settled.is_some() && replicas.len() < terms.events.replicas.len().min(2) {
         checks.push(CheckName::Converges.check(
@@ -90,8 +90,14 @@ pub(super) fn node_checks(
         checks.push(converges(&samples, &replicas, from, within.as_nanos() as Nanos));
     }
     checks.push(crash_check(&record.errors, &record.stalls));
-    // Only the reference store says so in a known way.
-    checks.extend(damage_noticed(record).filter(|_| scenario.cluster.target.offers(Capability::Disks)));
+    checks.extend(damage_noticed(record).map(|check| {
+        if scenario.cluster.target.offers(Capability::Disks) {
+            check
+        } else {
+            let why = "only the reference store reports damage in a known way";
+            CheckName::DamageNoticed.check(CheckStatus::Skipped, why.to_owned())
+        }
+    }));
     checks
 }
 

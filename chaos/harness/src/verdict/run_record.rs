@@ -51,7 +51,8 @@ impl RunRecord {
             latencies: None,
             messages: None,
             deadlines: None,
-            own_store: None,
+            agreement: None,
+            client_breaks: Vec::new(),
         }
     }
 

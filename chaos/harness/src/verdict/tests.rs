@@ -48,7 +48,8 @@ pub(super) fn empty_record(scenario: &Scenario) -> RunRecord {
         latencies: None,
         messages: None,
         deadlines: None,
-        own_store: None,
+        agreement: None,
+        client_breaks: Vec::new(),
     }
 }
 

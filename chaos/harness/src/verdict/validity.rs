@@ -7,6 +7,7 @@ use super::RunRecord;
 use crate::analysis::seconds;
 use crate::analysis::writes::Writes;
 use crate::scenario::{Scenario, Span};
+use crate::store::Assumption;
 
 /// Minimum number of acknowledged operations, unless the scenario sets another.
 const ACKNOWLEDGED_MIN: u64 = 100;
@@ -97,8 +98,8 @@ pub(super) fn traffic(scenario: &Scenario, record: &RunRecord, phases: &[Phase],
         ));
     }
     // A rate that was not chosen for this store is not held against it.
-    let is_rate_demanded =
-        record.own_store.is_none() && scenario.checks.recovers_within != crate::syntax::Within::ADAPTIVE;
+    let is_rate_demanded = scenario.cluster.target.assumes(Assumption::SuitableScenarios)
+        && scenario.checks.recovers_within != crate::syntax::Within::ADAPTIVE;
     if is_rate_demanded && counts.unsent * 2 > counts.total() {
         return inconclusive(format!(
             "{} of {} operations were never sent; lower `workload.rate`, or raise `workload.clients`",

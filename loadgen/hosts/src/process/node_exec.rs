@@ -53,6 +53,7 @@ pub fn exec(args: &ExecArgs) -> ExitCode {
     }
 }
 
+/// Prints why a helper process cannot go on, and returns its exit code.
 pub fn fail(failure: &io::Error) -> ExitCode {
     edges::say!("error: {failure}");
     ExitCode::from(ENVIRONMENT)

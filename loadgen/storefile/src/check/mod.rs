@@ -14,7 +14,7 @@ use std::time::Duration;
 
 use hosts::yaml::{Location, Problem, Spanned, nearest};
 
-use crate::model::{Anomaly, BUILTIN_CLIENTS, Definition, Operation, Pattern};
+use crate::model::{Anomaly, Assumption, BUILTIN_CLIENTS, Definition, Operation, Pattern};
 use placeholders::Scope;
 pub(crate) use plausibility::implausibilities;
 use source::Source;
@@ -136,6 +136,20 @@ impl<'a> Check<'a> {
             .flatten()
         {
             self.one_of(name.location(), name, "built-in store", BUILTIN_CLIENTS);
+        }
+        for assumption in &file.assume {
+            let missing = match assumption.value {
+                Assumption::LocalReads | Assumption::ExactSamples if client.builtin.is_none() => {
+                    "client.builtin"
+                }
+                Assumption::ExactSamples if file.observer.is_none() => "observer",
+                _ => continue,
+            };
+            self.refuse(
+                assumption.location(),
+                format!("this assumption needs `{missing}`"),
+                "leave the assumption out",
+            );
         }
         if let Some(observer) = file
             .observer

@@ -1,5 +1,6 @@
 //! The fields of a store file. Their comments are the reference in the manual and the descriptions in the schema.
 
+mod assumption;
 mod client;
 mod episodes;
 mod guarantee;
@@ -17,6 +18,7 @@ use hosts::yaml::Spanned;
 use schemars::JsonSchema;
 use serde::Deserialize;
 
+pub use assumption::Assumption;
 pub use client::{BUILTIN_CLIENTS, Client, Operation};
 pub use episodes::Episodes;
 pub use guarantee::{AffectedNodes, Anomaly, Cause, Guarantee, Holds};
@@ -103,4 +105,16 @@ pub struct Definition {
     /// rest on one.
     #[serde(default)]
     pub trust_errors: bool,
+    /// What a run may take for granted, for a stricter verdict. By default, nothing; the built-in stores have all assumptions.
+    #[serde(default)]
+    pub assume: Vec<Spanned<Assumption>>,
+    /// `false` if a plain `faults: random` is to draw no faults of links.
+    pub random_link_faults: Option<bool>,
+}
+
+impl Definition {
+    /// Whether `assume` has this assumption.
+    pub fn assumes(&self, assumption: Assumption) -> bool {
+        self.assume.iter().any(|given| given.value == assumption)
+    }
 }

@@ -55,6 +55,10 @@ pub struct Node {
     /// The network in which the nodes run.
     #[serde(default)]
     pub network: Network,
+    /// With `network: host`: whether nodes on other hosts also reach each other at their advertised addresses. By default, their real
+    /// addresses lead through the proxies there.
+    #[serde(default)]
+    pub advertises_on_hosts: bool,
 }
 
 /// The readiness checks of a node. All that are given have to pass.

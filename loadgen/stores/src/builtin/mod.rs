@@ -15,6 +15,7 @@ use crate::{etcd, galera, nats, postgres, redis, zookeeper};
 /// A built-in store.
 pub(crate) struct Builtin {
     name: &'static str,
+    title: &'static str,
     pub(crate) file: &'static LazyLock<&'static StoreFile>,
     /// `client: { builtin: NAME }`, and the target `NAME://`.
     pub(crate) client: fn() -> Arc<dyn Target>,
@@ -29,6 +30,7 @@ pub(crate) struct Builtin {
 pub(crate) static ALL: &[Builtin] = &[
     Builtin {
         name: "etcd",
+        title: "etcd",
         file: &etcd::FILE,
         client: || Arc::new(etcd::client::Etcd),
         dialect: &etcd::DIALECT,
@@ -37,6 +39,7 @@ pub(crate) static ALL: &[Builtin] = &[
     },
     Builtin {
         name: "redis",
+        title: "Redis with Sentinel",
         file: &redis::FILE,
         client: || Arc::new(redis::client::Redis::REDIS),
         dialect: &redis::DIALECT,
@@ -45,6 +48,7 @@ pub(crate) static ALL: &[Builtin] = &[
     },
     Builtin {
         name: "valkey",
+        title: "Valkey with Sentinel",
         file: &redis::VALKEY_FILE,
         client: || Arc::new(redis::client::Redis::VALKEY),
         dialect: &redis::VALKEY_DIALECT,
@@ -53,6 +57,7 @@ pub(crate) static ALL: &[Builtin] = &[
     },
     Builtin {
         name: "postgres",
+        title: "PostgreSQL with Patroni",
         file: &postgres::FILE,
         client: || Arc::new(postgres::client::Postgres::DEFAULT),
         dialect: &postgres::DIALECT,
@@ -61,6 +66,7 @@ pub(crate) static ALL: &[Builtin] = &[
     },
     Builtin {
         name: "galera",
+        title: "MariaDB Galera Cluster",
         file: &galera::FILE,
         client: || Arc::new(galera::client::Galera::DEFAULT),
         dialect: &galera::DIALECT,
@@ -69,6 +75,7 @@ pub(crate) static ALL: &[Builtin] = &[
     },
     Builtin {
         name: "nats",
+        title: "NATS JetStream",
         file: &nats::FILE,
         client: || Arc::new(nats::client::Nats::default()),
         dialect: &nats::DIALECT,
@@ -77,6 +84,7 @@ pub(crate) static ALL: &[Builtin] = &[
     },
     Builtin {
         name: "zookeeper",
+        title: "ZooKeeper",
         file: &zookeeper::FILE,
         client: || Arc::new(zookeeper::client::Zookeeper::default()),
         dialect: &zookeeper::DIALECT,
@@ -94,6 +102,11 @@ pub fn names() -> Vec<&'static str> {
     ALL.iter().map(|store| store.name).collect()
 }
 
+/// The product that the store with this name is, for people.
+pub fn title(name: &str) -> Option<&'static str> {
+    named(name).map(|store| store.title)
+}
+
 /// The file of the store with this name.
 pub fn file(name: &str) -> Option<&'static StoreFile> {
     named(name).map(|store| **store.file)
@@ -105,6 +118,6 @@ pub fn text(name: &str) -> Option<&'static str> {
 }
 
 /// Whether a file belongs to a built-in store, so that the user has not written it and cannot open it.
-pub(crate) fn has(other: &StoreFile) -> bool {
+pub fn has(other: &StoreFile) -> bool {
     file(&other.name).is_some_and(|file| file.path == other.path && file.text == other.text)
 }

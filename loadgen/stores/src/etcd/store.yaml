@@ -29,6 +29,7 @@ node:
   directory: .
   starts_within: 20s
   network: host
+  advertises_on_hosts: true
 
 loadgen:
   starts_within: 30s
@@ -36,6 +37,8 @@ loadgen:
 
 client: { builtin: etcd }
 observer: etcd
+# If you change the client or the observer, keep only what you know to hold.
+assume: [correct-adapter, comparable-indexes, term-per-leader, local-reads, exact-samples, suitable-scenarios, short-timeouts]
 
 # Through the gateway for HTTP. No request makes etcd take a snapshot of its log: `snapshot-count` decides that.
 operators:

@@ -86,6 +86,10 @@ loadgen: { starts_within: 2m }
 
 client: { builtin: galera, with: { wsrep_sync_wait: '{with.wsrep_sync_wait}', cas: '{with.cas}' } }
 observer: galera
+# If you change the client or the observer, keep only what you know to hold.
+assume: [correct-adapter, comparable-indexes, term-per-leader, local-reads, exact-samples, suitable-scenarios, short-timeouts]
+# The released seeds of `faults: random` have none for this store.
+random_link_faults: false
 guarantees_of: galera
 
 episodes:

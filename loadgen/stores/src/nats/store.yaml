@@ -38,9 +38,12 @@ node:
   directory: .
   starts_within: 20s
   network: host
+  advertises_on_hosts: true
 
 loadgen: { starts_within: 30s }
 
 client: { builtin: nats, with: { replicas: '{with.replicas}' } }
 observer: nats
+# If you change the client or the observer, keep only what you know to hold.
+assume: [correct-adapter, comparable-indexes, term-per-leader, local-reads, exact-samples, suitable-scenarios, short-timeouts]
 guarantees_of: nats

@@ -101,12 +101,15 @@ node:
   withhold: ['PATRONI_*', 'PG*', 'ETCD_*', '!ETCD_UNSUPPORTED_ARCH']
   starts_within: 20s
   network: host
+  advertises_on_hosts: true
 
 # The first node runs `initdb`, and the others copy its data.
 loadgen: { starts_within: 2m }
 
 client: { builtin: postgres }
 observer: postgres
+# If you change the client or the observer, keep only what you know to hold.
+assume: [correct-adapter, comparable-indexes, term-per-leader, local-reads, exact-samples, suitable-scenarios, short-timeouts]
 guarantees_of: postgres
 
 episodes:

@@ -55,6 +55,7 @@ node:
   directory: .
   starts_within: 20s
   network: host
+  advertises_on_hosts: true
 
 # Without faults, no Sentinel is needed.
 loadgen:
@@ -67,6 +68,8 @@ loadgen:
 
 client: { builtin: redis, with: { wait: '{with.wait}' } }
 observer: redis
+# If you change the client or the observer, keep only what you know to hold.
+assume: [correct-adapter, comparable-indexes, term-per-leader, local-reads, exact-samples, suitable-scenarios, short-timeouts]
 guarantees_of: redis
 
 episodes:

@@ -189,7 +189,9 @@ impl StoreInfo {
     /// Whether a setting means something for a cluster that runs already: to its client, or for its guarantees.
     pub fn takes_if_external(&self, setting: &str) -> bool {
         let Some(file) = self.file else { return false };
-        let is_of_client = if file.is_built_in() {
+        let is_of_client = if file.client.builtin.is_some()
+            && file.assumes(storefile::model::Assumption::SuitableScenarios)
+        {
             file.client.with.contains_key(setting)
         } else {
             file.settings.contains_key(setting)

@@ -89,7 +89,10 @@ mod tests {
     fn only_what_disturbs_an_external_store_needs_its_file() {
         let store = ExternalStore {
             ports: vec![2379, 2380],
-            installation: crate::store::Store::Etcd.info().installation(),
+            installation: crate::store::Store::built_in("etcd")
+                .unwrap()
+                .info()
+                .installation(),
             takes_probes: true,
             restart: None,
             is_out_of_reach: false,

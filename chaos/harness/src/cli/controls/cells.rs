@@ -100,7 +100,7 @@ impl Cell<'_> {
     pub(super) fn command(&self) -> Vec<String> {
         let store = &self.row.store;
         let target = store
-            .file()
+            .user_file()
             .map_or_else(|| store.to_string(), |file| file.path.display().to_string());
         let (program, seed) = (crate::cli::program(), self.inputs.seed.to_string());
         let words = [
@@ -123,7 +123,7 @@ impl Cell<'_> {
 }
 
 fn cells_of(row: &Row, seed: u64) -> impl Iterator<Item = Cell<'_>> {
-    let (store, version) = match row.store.file() {
+    let (store, version) = match row.store.user_file() {
         Some(file) => (sha256(&file.text), row.store.declared_version(&row.settings)),
         None => (row.store.to_string(), row.store.version()),
     };
@@ -136,7 +136,8 @@ fn cells_of(row: &Row, seed: u64) -> impl Iterator<Item = Cell<'_>> {
     };
     // A store file may rule out link faults on every machine.
     let is_admitted = |scenario: &Scenario| {
-        row.store.file().is_none() || !matches!(refusals(scenario)[..], [Refusal::NoProxies(_, _, None), ..])
+        row.store.user_file().is_none()
+            || !matches!(refusals(scenario)[..], [Refusal::NoProxies(_, _, None), ..])
     };
     row.scenarios
         .iter()
@@ -164,7 +165,7 @@ fn missing(row: &Row, version: Option<&str>) -> Option<String> {
     if let Err(error) = row.store.kind(options) {
         return Some(error.to_string());
     }
-    if version.is_none() && row.store.info().file.is_some_and(|file| file.version.is_some()) {
+    if version.is_none() && row.store.file().is_some_and(|file| file.version.is_some()) {
         return Some("the command `version` of its store file fails: install the store".to_owned());
     }
     row.versions

@@ -134,6 +134,29 @@ mod tests {
         }
     }
 
+    #[test]
+    fn a_copy_runs_the_scenarios_of_its_original_with_the_same_faults_and_deadlines() {
+        use crate::scenario::{INCLUDED, Store};
+
+        for name in stores::builtin::names() {
+            let original = Store::built_in(name).expect("it is built in");
+            let stores = [original, Store::File(parse(&copy(name, "copy").files[0].1))];
+            for included in INCLUDED {
+                let [original, copy] = stores.each_ref().map(|store| {
+                    let mut scenario = included.load(Some(store)).ok()?;
+                    scenario.failover_time = Some(crate::syntax::Span(scenario.duration.0 / 20).into());
+                    let mut run = scenario
+                        .for_run(None, 1)
+                        .timed_for(crate::runner::Engine::Process);
+                    let measures_deadlines = run.measures_deadlines();
+                    run.cluster.target = Store::Raft.into();
+                    Some((run, measures_deadlines))
+                });
+                assert_eq!(original, copy, "{} on {name}", included.name);
+            }
+        }
+    }
+
     /// Explanations have no colon after their first word.
     #[test]
     fn the_fields_in_comments_are_valid_too() {

@@ -9,6 +9,7 @@ use tokio::time::{Instant, sleep};
 
 use super::{Failure, Run, SETTLE_TIMEOUT, attempt_timeout, probe_value};
 use crate::monitor::SAMPLE_INTERVAL;
+use crate::store::Assumption;
 use crate::testbed::Processes;
 
 /// How often the nodes are looked at meanwhile.
@@ -57,7 +58,7 @@ pub(super) async fn wait(
 /// Tries at least once. The error is that of the last attempt.
 async fn write(run: &Run<'_>, client: &Client, key: &str, limit: Duration) -> Result<(), String> {
     // The rules of a user's file may give any answer the same kind, also one that only says to wait.
-    let knows_refusals = run.scenario.cluster.target.file().is_none();
+    let knows_refusals = run.scenario.cluster.target.assumes(Assumption::CorrectAdapter);
     let (began, value) = (Instant::now(), probe_value());
     let mut standing = (String::new(), began);
     loop {

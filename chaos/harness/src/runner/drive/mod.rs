@@ -1,11 +1,11 @@
 //! The active part of a run: load, faults, and the final checks after them.
 
 mod agreement;
+mod before_final_reads;
 mod connections;
 mod failover;
 mod first_write;
 mod node_reads;
-mod own_store;
 mod pacing;
 mod settings;
 mod settle;
@@ -44,9 +44,9 @@ use crate::doctor::PortWatch;
 use crate::fault::{Data, FaultProgress, FaultRunner, Pacer};
 use crate::monitor::{Monitor, SAMPLE_INTERVAL};
 use crate::scenario::{Reads, Scenario};
-use crate::store::{Capability, Guarantees, Settings};
+use crate::store::{Assumption, Capability, Guarantees, Settings};
 use crate::testbed::{Abort, Processes, Service, StallMonitor, Testbed, wait_for_interrupt};
-use crate::verdict::{LoadPeriod, OwnStore, RunRecord, invariants};
+use crate::verdict::{LoadPeriod, RunRecord, invariants};
 
 /// Time for a new cluster to accept its first write. If it takes longer, something is wrong with the environment.
 const READY_TIMEOUT: Duration = Duration::from_secs(20);
@@ -198,11 +198,9 @@ impl Driver<'_> {
         record.stalls = monitor.as_ref().map(StallMonitor::stalls).unwrap_or_default();
         record.stalls.extend(testbed.stalls().await);
         drop(clients);
-        if let Some(store) = &mut record.own_store {
-            store.breaks.extend(self.client_breaks());
-            // Only the samples have shown what its nodes report.
-            record.unsupported_checks = testbed.service().unsupported_checks;
-        }
+        record.client_breaks.extend(self.client_breaks());
+        // Only the samples have shown what the nodes report.
+        record.unsupported_checks = testbed.service().unsupported_checks;
         let lacks_digests =
             self.run.is_external() && record.samples.iter().all(|sample| sample.digest.is_none());
         if lacks_digests
@@ -448,7 +446,8 @@ impl Driver<'_> {
             unsupported_checks: self.service.unsupported_checks.clone(),
             settings_in_force: self.settings_in_force.clone(),
             latencies: Some(load.latencies),
-            own_store: scenario.cluster.target.file().map(|_| OwnStore::default()),
+            agreement: None,
+            client_breaks: Vec::new(),
             deadlines: self.deadlines(period.ended.saturating_sub(period.started)),
             ..RunRecord::after_load(period, faults)
         };
@@ -494,7 +493,8 @@ async fn prepare(run: &Run<'_>, testbed: &mut Processes, client: &Client, key: &
     let started = client.target().start_client(run.scenario.workload.timeout.0);
     started.await.map_err(Failure::ClientProgram)?;
     let file = run.scenario.cluster.target.file();
-    let limit = file.map_or(READY_TIMEOUT, |file| file.starts_within());
+    let slow = file.filter(|file| !file.assumes(Assumption::ShortTimeouts));
+    let limit = slow.map_or(READY_TIMEOUT, |file| file.starts_within());
     first_write::wait(run, testbed, (client, key), limit).await?;
     adapter::guard(run, testbed).await
 }
@@ -557,8 +557,11 @@ fn client_options(scenario: &Scenario, service: &Service, reads: Reads) -> Clien
 /// The time for one attempt of [`write_once`].
 fn attempt_timeout(scenario: &Scenario) -> Duration {
     let usual = Duration::from_secs(1);
-    let file = scenario.cluster.target.file();
-    file.map_or(usual, |_| usual.max(scenario.workload.timeout.0))
+    if scenario.cluster.target.assumes(Assumption::ShortTimeouts) {
+        usual
+    } else {
+        usual.max(scenario.workload.timeout.0)
+    }
 }
 
 /// Writes a key until a write is acknowledged. Returns its index, or nothing after `limit`.

@@ -18,6 +18,7 @@ use super::connections::node_client;
 use super::settle::{CONVERGE_TIMEOUT, LAST_VALUE};
 use super::{Driver, Failure};
 use crate::scenario::{Reads, Scenario};
+use crate::store::Assumption;
 use crate::testbed::{DamageLog, Service};
 use crate::verdict::RunRecord;
 
@@ -34,13 +35,13 @@ enum Response {
     Current,
 }
 
-/// A client for each node, which asks no other one. The followers of built-in stores answer only reads of their own data.
+/// A client for each node, which asks no other one.
 pub(super) fn clients(scenario: &Scenario, service: &Service) -> Result<Vec<(String, Client)>, Failure> {
-    let reads = scenario
-        .cluster
-        .target
-        .file()
-        .map_or(Reads::Serializable, |_| Reads::Linearizable);
+    let reads = if scenario.cluster.target.assumes(Assumption::LocalReads) {
+        Reads::Serializable
+    } else {
+        Reads::Linearizable
+    };
     let clients = service.nodes.iter().map(|node| {
         let client = node_client(scenario, service, node, (service.target.clone(), reads))?;
         Ok((node.id.clone(), client))
@@ -64,11 +65,11 @@ pub(super) async fn count_serving(clients: &[(String, Client)], key: &str) -> us
     }
 }
 
-/// The nodes of a store file that respond to a probe. Those of built-in stores all answer reads.
+/// The nodes that respond to a probe. None is probed if all have to answer reads.
 pub(super) async fn responding(scenario: &Scenario, clients: &[(String, Client)]) -> Vec<String> {
     let mut nodes = Vec::new();
     for (node, client) in clients {
-        if scenario.cluster.target.file().is_some() && responds(client).await {
+        if !scenario.cluster.target.assumes(Assumption::LocalReads) && responds(client).await {
             nodes.push(node.clone());
         }
     }

@@ -8,6 +8,7 @@ use stores::store::Allows;
 use super::settle::{CONVERGE_TIMEOUT, FINAL_READS_TIMEOUT};
 use super::{Driver, Run};
 use crate::fault::{Deadline, Pacer, Patience, PlannedFault};
+use crate::store::Assumption;
 use crate::syntax::Within;
 use crate::verdict::Deadlines;
 
@@ -22,16 +23,15 @@ pub(super) fn pacer(run: &Run<'_>, start: Duration) -> Option<Pacer> {
     let file = scenario
         .cluster
         .target
-        .info()
-        .file
+        .file()
         .filter(|_| scenario.measures_deadlines())?;
     let within = scenario.checks.recovers_within;
     let in_file = file.recovery_time().zip(file.recovers_within.as_ref());
     let in_file = in_file.map(|(limit, field)| Deadline::written(limit, &file.cite(field.location())));
     let patience = Patience::new(written(within).or(in_file), start);
     let pacer = Pacer::new(patience.with_failover_time(scenario.failover_time.map(|time| time.0)));
-    // The faults in an external cluster of a built-in store last no longer than `chaos validate` has announced.
-    if within == Within::ADAPTIVE && (!run.is_external() || scenario.cluster.target.file().is_some()) {
+    // With `suitable-scenarios`, the faults in an external cluster last no longer than `chaos validate` has announced.
+    if within == Within::ADAPTIVE && !(run.is_external() && file.assumes(Assumption::SuitableScenarios)) {
         pacer.adapt();
     }
     Some(pacer)

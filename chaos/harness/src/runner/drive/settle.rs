@@ -12,6 +12,7 @@ use tokio::time::{Instant, sleep};
 use super::{Driver, Failure, SETTLE_TIMEOUT, write_value};
 use crate::clients::Clients;
 use crate::monitor::SAMPLE_INTERVAL;
+use crate::store::Assumption;
 use crate::syntax::Within;
 use crate::testbed::{DamageLog, Processes};
 use crate::verdict::{RunRecord, convergence_check, replicas};
@@ -56,13 +57,15 @@ impl Driver<'_> {
         testbed.wait_until_settled(SETTLE_TIMEOUT).await;
         let (workload, process) = (&final_read_input.workload, final_read_input.next_process);
         let damage = testbed.damage();
-        let plan = match record.own_store {
-            Some(_) => self.wait_for_own_store(damage, workload, record).await?,
-            None => FinalReadPlan {
+        let has_exact_samples = self.run.scenario.cluster.target.assumes(Assumption::ExactSamples);
+        let plan = if has_exact_samples {
+            FinalReadPlan {
                 client: self.client.clone(),
                 limit: self.patience_after_load(),
                 at_nodes: true,
-            },
+            }
+        } else {
+            self.wait_before_final_reads(damage, workload, record).await?
         };
         let from = self.clock.now();
         record.final_reads_from = Some(from);
@@ -87,7 +90,7 @@ impl Driver<'_> {
         if self.online.halt().is_some() {
             return Ok(());
         }
-        if record.own_store.is_none() {
+        if has_exact_samples {
             let since = Instant::now().into();
             self.wait_for_convergence(from, clients, damage, record).await;
             if record.final_write_acknowledged == Some(true) {

@@ -23,7 +23,7 @@ use hosts::place::{ExternalNodes, Inventory};
 use super::{Faults, RandomKind, Scenario, Spanned};
 use crate::fault::episode::Trigger;
 use crate::fault::needs_leader;
-use crate::store::{Capability, Store};
+use crate::store::{Assumption, Capability, Store};
 use crate::syntax::{self, Condition, Target};
 use crate::testbed::Engine;
 
@@ -206,8 +206,11 @@ impl Scenario {
             add(&[Capability::Settings], "with", None, None);
         }
         for (field, capability, count) in self.workload.auxiliary_clients() {
-            // They are left out for the store of a user's file, with a note.
-            if count.value > 0 && count.location().is_some() && self.cluster.target.file().is_none() {
+            // Without `suitable-scenarios`, clients that the store lacks are left out with a note.
+            if count.value > 0
+                && count.location().is_some()
+                && self.cluster.target.assumes(Assumption::SuitableScenarios)
+            {
                 add(&[capability], field, None, count.location());
             }
         }

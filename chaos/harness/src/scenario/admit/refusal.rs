@@ -213,14 +213,14 @@ fn store_lacks(store: &Store, need: &Need) -> (String, &'static str) {
                 "leave them out"
             },
         ),
-        (Capability::Leader, _) if store.file().is_some() => (
+        (Capability::Leader, _) if store.user_file().is_some() => (
             format!(
                 "this `{}` needs a leader, and {store} reports no roles",
                 need.subject
             ),
             "add `status` or `leader` to its store file, or leave the condition out",
         ),
-        (capability, _) if needs_data(capability) && store.file().is_some() => (
+        (capability, _) if needs_data(capability) && store.user_file().is_some() => (
             format!(
                 "`{}` needs the data directory of {store}, and its store file does not use `{{data}}`",
                 need.subject
@@ -252,7 +252,7 @@ fn no_proxies(store: &Store, unavailable: Option<&Unavailable>) -> (String, Stri
     };
     let alternative = if !store.udp_ports().is_empty() {
         "; nothing else works for UDP"
-    } else if store.file().is_some() {
+    } else if store.user_file().is_some() {
         "; or let the nodes listen at `{PORT}` and give each other `{PORT.advertised}`"
     } else {
         ""

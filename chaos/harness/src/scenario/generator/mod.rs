@@ -147,7 +147,7 @@ impl Generator {
 impl Library {
     /// What a store allows to be drawn.
     fn of(&self, store: &Store) -> Episodes {
-        match store.info().file {
+        match store.file() {
             Some(file) => file.episodes.clone(),
             None if *store == Store::Raft => self.reference_store.clone(),
             None => Episodes::default(),

@@ -200,7 +200,7 @@ fn mistakes_are_named() {
     let own = "episodes: [{ name: a, steps: [kill: { target: leader, for: 1T }] }]";
     assert!(parse(own).unwrap_err().contains("the scenario has its own"));
     for (faults, expected) in [
-        ("{ episodes: 2 }", "there is no version 2"),
+        ("{ episodes: 99 }", "there is no version 99"),
         ("{ episodes: 1, random: [kill] }", "exclude each other"),
     ] {
         let error = Scenario::parse("a.yaml", &format!("name: a\nduration: 60s\nfaults: {faults}"));

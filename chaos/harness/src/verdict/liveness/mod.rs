@@ -71,10 +71,12 @@ pub(super) fn checks_until(
         clients::nodes_serve(&facts),
         requests::check(&facts),
         nodes::catches_up(&facts),
-        nodes::elections_end(&facts),
+        Some(nodes::elections_end(&facts)),
     ];
     // Without a fault, there was nothing to recover from.
-    let says_something = |check: &Check| !record.windows.is_empty() || check.status != CheckStatus::Pass;
+    let says_something = |check: &Check| {
+        !record.windows.is_empty() || !matches!(check.status, CheckStatus::Pass | CheckStatus::Skipped)
+    };
     checks.into_iter().flatten().filter(says_something).collect()
 }
 
@@ -157,7 +159,7 @@ impl<'a> Facts<'a> {
         if let Some(why) = self.blind_clients(name, period, limit) {
             return name.check(CheckStatus::Inconclusive, format!("{what}; but {why}"));
         }
-        let mut breaks = self.record.own_store.iter().flat_map(|store| &store.breaks);
+        let mut breaks = self.record.client_breaks.iter();
         let is_of_clients = matches!(
             name,
             CheckName::RecoversWithin | CheckName::ServesClients | CheckName::NodesServe

@@ -1,7 +1,7 @@
 //! The checks `catches_up` and `elections_end`, which need samples of the nodes.
 
 use record::format::count;
-use record::{Check, CheckName, Nanos};
+use record::{Check, CheckName, CheckStatus, Nanos};
 
 use super::{Facts, conclude};
 use crate::analysis::history::Events;
@@ -9,12 +9,13 @@ use crate::analysis::lag::{Applied, Lag};
 use crate::analysis::recovery::Leaders;
 use crate::analysis::{Period, seconds};
 use crate::fault::Needs;
+use crate::store::Assumption;
 
 /// A leader that lasts for less than this part of the deadline has not ended the elections.
 const TENURES_PER_DEADLINE: Nanos = 4;
 
 /// A node that no fault disturbs has applied in time what another one had, although the load goes on. Absent if the nodes need not
-/// converge, or their indexes cannot be compared.
+/// converge, and skipped if their indexes cannot be compared.
 pub(super) fn catches_up(facts: &Facts<'_>) -> Option<Check> {
     let name = CheckName::CatchesUp;
     facts.scenario.checks.converges.deadline()?;
@@ -24,8 +25,22 @@ pub(super) fn catches_up(facts: &Facts<'_>) -> Option<Check> {
             .iter()
             .any(|sample| sample.node == *node && sample.applied > 0)
     };
-    if facts.record.own_store.is_some() || facts.nodes.len() < 2 || !facts.nodes.iter().all(has_index) {
+    let obstacle = if facts.nodes.len() < 2 {
         return endless_wait(facts);
+    } else if !facts.nodes.iter().all(has_index) {
+        Some("not every node reports an index")
+    } else if !facts
+        .scenario
+        .cluster
+        .target
+        .assumes(Assumption::ComparableIndexes)
+    {
+        Some("the store file does not have `assume: [comparable-indexes]`")
+    } else {
+        None
+    };
+    if let Some(why) = obstacle {
+        return endless_wait(facts).or_else(|| Some(name.check(CheckStatus::Skipped, why.to_owned())));
     }
     let (limit, histories) = (facts.copy_limit, histories(facts));
     let lags = histories.iter().flat_map(|(period, leaders)| match leaders[..] {
@@ -146,12 +161,12 @@ fn endless_wait(facts: &Facts<'_>) -> Option<Check> {
     })
 }
 
-/// While no fault begins or ends, one leader after another is not replaced for a whole deadline. Absent without terms.
-pub(super) fn elections_end(facts: &Facts<'_>) -> Option<Check> {
+/// While no fault begins or ends, one leader after another is not replaced for a whole deadline. Skipped without terms.
+pub(super) fn elections_end(facts: &Facts<'_>) -> Check {
     let name = CheckName::ElectionsEnd;
     let mut unsupported = facts.record.unsupported_checks.iter();
-    if unsupported.any(|(check, _)| *check == CheckName::OneLeaderPerTerm) {
-        return None;
+    if let Some((_, why)) = unsupported.find(|(check, _)| *check == CheckName::OneLeaderPerTerm) {
+        return name.check(CheckStatus::Skipped, (*why).to_owned());
     }
     let (leaders, limit) = (Leaders::from_samples(&facts.record.samples), facts.limit);
     let tenure = limit / TENURES_PER_DEADLINE;
@@ -168,5 +183,5 @@ pub(super) fn elections_end(facts: &Facts<'_>) -> Option<Check> {
             )
         });
     let passed = format!("no series of elections without a fault lasted {}", seconds(limit));
-    Some(conclude(name, missed, passed))
+    conclude(name, missed, passed)
 }

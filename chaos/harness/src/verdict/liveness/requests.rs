@@ -7,6 +7,7 @@ use record::{Check, CheckName, CheckStatus};
 use super::{Facts, conclude};
 use crate::analysis::{Period, seconds};
 use crate::fault::Needs;
+use crate::store::Assumption;
 
 /// No request is repeated in vain for a whole deadline while its needs are met. Absent if there was none.
 pub(super) fn check(facts: &Facts<'_>) -> Option<Check> {
@@ -53,7 +54,9 @@ fn overdue(facts: &Facts<'_>, request: &Request) -> Option<Check> {
     let what = facts.although(&what, wait, needs);
     let mut check = facts.missed(CheckName::RequestsFinish, (wait, limit), &what);
     let mut requests = facts.record.requests.iter();
-    if facts.record.own_store.is_some() && !requests.any(|other| other.act == request.act && other.is_done) {
+    if !facts.scenario.cluster.target.assumes(Assumption::CorrectAdapter)
+        && !requests.any(|other| other.act == request.act && other.is_done)
+    {
         check.status = CheckStatus::Inconclusive;
         check.detail +=
             "; but no such request succeeded in this run, so its command in the store file may be wrong";

@@ -352,6 +352,29 @@ fn a_node_has_to_catch_up_under_load() {
 }
 
 #[test]
+fn the_store_file_decides_whether_a_node_has_to_catch_up() {
+    let catches_up = |text: &str, applied_max| {
+        let mut scenario = scenario("");
+        let file = storefile::StoreFile::parse("/copy/etcd.yaml".as_ref(), text).unwrap();
+        scenario.cluster.target = crate::store::Store::File(file).into();
+        let mut record = busy(&[kill(&["n3"], 5 * SECOND, 9 * SECOND)], |_, _, _| EventKind::Ok);
+        for sample in record.samples.iter_mut().filter(|sample| sample.node == "n3") {
+            sample.applied = sample.applied.min(applied_max);
+        }
+        let measured = crate::verdict::measure(&scenario, &nodes(), &mut record);
+        let mut checks = checks(&scenario, &nodes(), &record, &measured).into_iter();
+        checks.find(|check| check.name == "catches_up").unwrap().status
+    };
+    let copy = stores::builtin::text("etcd").unwrap();
+    assert_eq!(catches_up(copy, 50), CheckStatus::Liveness);
+    assert_eq!(catches_up(copy, u64::MAX), CheckStatus::Pass);
+    assert_eq!(
+        catches_up(&copy.replace("comparable-indexes, ", ""), 50),
+        CheckStatus::Skipped
+    );
+}
+
+#[test]
 fn a_node_that_is_restarted_in_no_time_may_apply_its_log_again() {
     let at = 10 * SECOND;
     let (mut window, planned) = kill(&["n3"], at, at + SECOND);

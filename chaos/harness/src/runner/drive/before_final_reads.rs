@@ -1,4 +1,4 @@
-//! What differs in a run on a user's store file: the final reads wait until the nodes agree.
+//! Without the assumption `exact-samples`, the final reads wait until the nodes agree.
 
 use std::time::Instant;
 
@@ -7,15 +7,16 @@ use record::{CheckStatus, Nanos};
 use stores::store::Allows;
 
 use super::agreement::{Readers, agreement, compare_digests};
-use super::settle::{FINAL_READS_TIMEOUT, FinalReadPlan};
+use super::settle::{CONVERGE_TIMEOUT, FINAL_READS_TIMEOUT, FinalReadPlan};
 use super::{Driver, Failure, attempt_timeout, client_options, connect, connect_with, node_reads};
+use crate::fault::Deadline;
 use crate::scenario::Reads;
 use crate::testbed::DamageLog;
 use crate::verdict::{ClientBreak, RunRecord, replicas};
 
 impl Driver<'_> {
     /// Before the final reads, which could be stale otherwise: waits for a write, and until the nodes agree.
-    pub(super) async fn wait_for_own_store(
+    pub(super) async fn wait_before_final_reads(
         &self,
         damage: &DamageLog,
         workload: &Workload,
@@ -26,22 +27,22 @@ impl Driver<'_> {
         record.final_write_acknowledged = Some(serves);
         if !serves && self.serves_new_client().await? {
             serves = true;
-            if let Some(store) = &mut record.own_store {
-                // Nobody knows since when.
-                store.breaks.push(ClientBreak {
+            // Nobody knows since when.
+            record.client_breaks.push(ClientBreak {
                     from: 0,
                     until: self.clock.now(),
                     what: "the client program got no write acknowledged after the faults, but did at once when it was started again; \
                            it probably does not reconnect: make it open a new connection after an error"
                         .to_owned(),
                 });
-            }
         }
-        let deadlines = record.deadlines.as_ref();
-        let deadline = deadlines
-            .expect("a run on a store file is paced")
-            .convergence
-            .clone();
+        let deadline = match &record.deadlines {
+            Some(measured) => measured.convergence.clone(),
+            None => Deadline::written(
+                record.convergence_limit(scenario).unwrap_or(CONVERGE_TIMEOUT),
+                "the scenario",
+            ),
+        };
         let nodes = replicas(&self.service.names(), &self.guarantees, &self.monitor.samples());
         let keys: Vec<_> = (0..self.keys.count()).map(|key| workload.key(key)).collect();
         let (sound, since) = (damage.sound(&nodes), Instant::now());
@@ -71,9 +72,7 @@ impl Driver<'_> {
             CheckStatus::Inconclusive => were_read,
             _ => false,
         };
-        if let Some(store) = &mut record.own_store {
-            store.agreement = Some(agreed);
-        }
+        record.agreement = Some(agreed);
         // If the nodes still differ, the leader is the least likely to be behind.
         let options = ClientOptions {
             read_route: self.monitor.leader().map(Route::Endpoint),

@@ -1,0 +1,106 @@
+//! Keeps a verdict from blaming a store for its client program, or for a mistake in its `status`.
+
+use checker::Invariants;
+use record::format::count;
+use record::{Check, CheckName, CheckStatus, Nanos, NodeSample, Outcome, Role};
+
+use super::{Judgement, RunRecord};
+use crate::scenario::Scenario;
+use crate::store::Assumption;
+
+/// The checks that a client which does not work may fail, or leave undecided.
+const OF_CLIENTS: [CheckName; 6] = [
+    CheckName::Traffic,
+    CheckName::RecoversWithin,
+    CheckName::ServesAgain,
+    CheckName::Converges,
+    CheckName::LostWrites,
+    CheckName::Linearizable,
+];
+
+/// A period in which a process of the client program did not work.
+pub(crate) struct ClientBreak {
+    pub(crate) from: Nanos,
+    pub(crate) until: Nanos,
+    /// What happened, with its last lines.
+    pub(crate) what: String,
+}
+
+/// Withdraws the findings that the adapter may have caused, apart from those in the history and the outages during the load.
+pub(super) fn revise(scenario: &Scenario, record: &RunRecord, checks: &mut [Check]) {
+    let breaks = &record.client_breaks;
+    let broke_afterwards = breaks.iter().any(|one| one.until >= record.load.ended);
+    for check in checks {
+        let doubt = match (CheckName::parse(&check.name), check.status) {
+            (Some(CheckName::ServesAgain | CheckName::Converges), CheckStatus::Liveness)
+                if broke_afterwards =>
+            {
+                "the client program did not work all that time"
+            }
+            (Some(CheckName::Latency), CheckStatus::Liveness) if !breaks.is_empty() => {
+                "the client program did not work all the time"
+            }
+            (Some(CheckName::OneLeaderPerTerm), CheckStatus::Violation)
+                if !scenario.cluster.target.assumes(Assumption::CorrectAdapter) =>
+            {
+                match doubt_of_status(record) {
+                    Some(doubt) => doubt,
+                    None => continue,
+                }
+            }
+            _ => continue,
+        };
+        check.status = CheckStatus::Inconclusive;
+        check.detail += &format!("; but {doubt}");
+    }
+}
+
+/// Says what became of the client program. If it has left too little to judge, the run is an error.
+pub(super) fn explain(breaks: &[ClientBreak], judgement: &mut Judgement) {
+    let status = |name: CheckName| {
+        let mut checks = judgement.verdict.checks.iter();
+        checks.find(|check| check.name == name).map(|check| check.status)
+    };
+    let is_undecided = |name| status(name) == Some(CheckStatus::Inconclusive);
+    let shows_too_little = OF_CLIENTS.into_iter().any(is_undecided) && !is_undecided(CheckName::Adapter);
+    let Some(first) = breaks.first() else {
+        return;
+    };
+    let broke = format!(
+        "the client program broke {}; first: {}",
+        count(breaks.len(), "time"),
+        first.what
+    );
+    let verdict = &mut judgement.verdict;
+    if shows_too_little && verdict.outcome == Outcome::Inconclusive {
+        (verdict.outcome, verdict.reason) = (
+            Outcome::Error,
+            format!("{broke}\nthis may explain: {}", verdict.reason),
+        );
+    } else {
+        judgement.state(&format!("note: {broke}"));
+    }
+}
+
+/// Why two leaders in one term are more likely a mistake of `status` than of the store.
+fn doubt_of_status(record: &RunRecord) -> Option<&'static str> {
+    let first_fault = record.windows.iter().map(|window| window.injecting).min();
+    let is_calm = |sample: &&NodeSample| first_fault.is_none_or(|at| sample.time < at);
+    let mut invariants = Invariants::of_cluster(1, true);
+    let mut broken = record
+        .samples
+        .iter()
+        .take_while(is_calm)
+        .filter_map(|sample| invariants.follow(sample).err());
+    if broken.any(|broken| broken.check == CheckName::OneLeaderPerTerm.as_str()) {
+        return Some("that was before any fault, so `status` probably calls a follower `leader`");
+    }
+    let mut terms = record
+        .samples
+        .iter()
+        .filter(|sample| sample.role == Role::Leader)
+        .map(|sample| sample.term);
+    let first = terms.next();
+    let never_changes = terms.all(|term| Some(term) == first);
+    never_changes.then_some("the term never changed, so `term` in `status` probably does not count elections")
+}
