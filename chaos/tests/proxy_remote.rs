@@ -244,6 +244,50 @@ async fn unknown_toxics_on_a_shared_server_cause_no_error() {
     host.shutdown().await;
 }
 
+#[cfg(feature = "toxiproxy")]
+#[tokio::test]
+async fn toxiproxy_rust_makes_every_call_that_it_can() {
+    let host = chaos::proxy::Embedded::new(1);
+    let api = host
+        .serve_api(TcpListener::bind("127.0.0.1:0").await.unwrap())
+        .unwrap();
+    let (sender, direct_calls) = std::sync::mpsc::channel();
+    let record = move |method: Method,
+                       uri: axum::http::Uri,
+                       headers: axum::http::HeaderMap,
+                       body: axum::body::Bytes| async move {
+        // The crate sends no such header.
+        if headers.contains_key("user-agent") {
+            sender.send(format!("{method} {uri}")).unwrap();
+        }
+        let url = format!("http://{api}{uri}");
+        tokio::task::spawn_blocking(move || forward(&method, &url, &body))
+            .await
+            .unwrap()
+    };
+    let (addr, _task) = serve(Router::new().fallback(record)).await;
+    let proxy = FaultProxy::remote(&addr.to_string()).await.unwrap();
+    let toxic = Toxic::new(Stream::Upstream, LATENCY);
+    proxy.create("p", "127.0.0.1:9").await.unwrap();
+    proxy.add_toxic("p", toxic.clone()).await.unwrap();
+    assert_eq!(proxy.proxies().await.unwrap(), host.proxies().await.unwrap());
+    proxy.update_toxic("p", &toxic).await.unwrap();
+    proxy.remove_toxic("p", &toxic.name).await.unwrap();
+    proxy.set_enabled("p", false).await.unwrap();
+    proxy.reset("p").await.unwrap();
+    proxy.reset_all().await.unwrap();
+    proxy.delete("p").await.unwrap();
+    // Only the status shows that a proxy is absent: before its creation, and after its deletion.
+    let expected = [
+        "GET /proxies/p",
+        "POST /proxies/p/toxics/latency_upstream",
+        "GET /proxies/p",
+    ];
+    assert_eq!(Vec::from_iter(direct_calls.try_iter()), expected);
+    proxy.shutdown().await;
+    host.shutdown().await;
+}
+
 fn forward(method: &Method, url: &str, body: &[u8]) -> (StatusCode, String) {
     let request = axum::http::Request::builder()
         .method(method)

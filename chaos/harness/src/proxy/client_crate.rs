@@ -1,48 +1,126 @@
-//! Adds toxics through `toxiproxy_rust`, in builds with the feature `toxiproxy`.
+//! Makes calls through `toxiproxy_rust`, in builds with the feature `toxiproxy`.
 //!
-//! The crate blocks, must not be created or dropped in async code, ignores HTTP statuses and panics on network errors.
+//! The crate blocks, must not be created or dropped in async code, ignores HTTP statuses, has a fixed timeout of 30 s, and panics on some
+//! network errors. It cannot redirect a proxy, update a toxic, remove one of several, or add one with a name of its own or of the type
+//! `reset_peer`. Nor can it read a toxic with a value beyond 32 bits.
 
 use std::any::Any;
+use std::cell::Cell;
+use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr};
 use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::sync::mpsc;
+use std::time::Duration;
 
 use proxy::default_name;
 use toxiproxy_rust::client::Client;
-use toxiproxy_rust::proxy::Proxy;
+use toxiproxy_rust::proxy::{Proxy, ProxyPack};
 
+use super::remote_call::Call;
 use super::{ProxyError, Toxic, ToxicKind};
+
+/// Makes a call, with the result of [`ClientCrate::make`].
+type Job = Box<dyn FnOnce(&Client) -> Option<String> + Send>;
 
 pub(super) struct ClientCrate {
     server: SocketAddr,
-    client: Client,
+    timeout: Duration,
+    is_usable: bool,
+    /// Absent after a panic or a timeout, which leave the lock inside the client poisoned or taken.
+    client: Cell<Option<Client>>,
 }
 
 impl ClientCrate {
-    pub(super) fn new(server: SocketAddr) -> Self {
-        let client = Client::new(server);
-        Self { server, client }
+    pub(super) fn new(server: SocketAddr, timeout: Duration) -> Self {
+        let environment = check_environment(server.ip(), |name| std::env::var(name).ok());
+        let environment = environment.inspect_err(|why| tracing::debug!("toxiproxy_rust is not used: {why}"));
+        Self {
+            server,
+            timeout,
+            is_usable: environment.is_ok(),
+            client: Cell::new(None),
+        }
     }
 
-    /// Sends the toxic; `false` if the crate does not support it. `true` does not mean that the server took it.
-    pub(super) fn add_toxic(&mut self, proxy: &str, toxic: &Toxic, action: &str) -> Result<bool, ProxyError> {
-        if toxic.name != default_name(toxic.kind.type_name(), toxic.stream) {
-            return Ok(false);
-        }
-        let add = || {
-            self.client
-                .find_proxy(proxy)
-                .is_ok_and(|proxy| add_to(&proxy, toxic))
+    /// Returns the response to a read as JSON, and an empty text for a change, even if the server has refused it. `None` if the crate
+    /// cannot make the call, or has failed.
+    pub(super) fn make(&self, call: Call<'_>, action: &str) -> Result<Option<String>, ProxyError> {
+        let Some(job) = job(call).filter(|_| self.is_usable) else {
+            return Ok(None);
         };
-        catch_unwind(AssertUnwindSafe(add)).map_err(|panic| {
-            // The panic may have poisoned the client's lock.
-            *self = Self::new(self.server);
-            ProxyError::ClientPanicked {
-                server: self.server.to_string(),
+        let client = self.client.take().unwrap_or_else(|| Client::new(self.server));
+        let (sender, receiver) = mpsc::channel();
+        std::thread::spawn(move || {
+            // After the timeout, nobody waits for the result.
+            let _ = sender.send(catch_unwind(AssertUnwindSafe(|| (job(&client), client))));
+        });
+        let server = self.server.to_string();
+        match receiver.recv_timeout(self.timeout) {
+            Ok(Ok((response, client))) => {
+                self.client.set(Some(client));
+                Ok(response)
+            }
+            Ok(Err(panic)) => Err(ProxyError::ClientPanicked {
+                server,
                 action: action.to_owned(),
                 why: panic_message(&*panic),
-            }
-        })
+            }),
+            Err(_) => Err(ProxyError::Unreachable {
+                server,
+                why: format!("no response within {:?}", self.timeout),
+            }),
+        }
     }
+}
+
+/// How the crate makes a call; `None` if it has no method for it.
+fn job(call: Call<'_>) -> Option<Job> {
+    Some(match call {
+        Call::Version => Box::new(|client| client.version().ok()),
+        Call::List => Box::new(|client| {
+            let all = client.all().ok()?.into_iter();
+            let all: BTreeMap<_, _> = all.map(|(name, proxy)| (name, proxy.proxy_pack)).collect();
+            serde_json::to_string(&all).ok()
+        }),
+        Call::Get(name) => {
+            let name = name.to_owned();
+            Box::new(move |client| serde_json::to_string(&client.find_proxy(&name).ok()?.proxy_pack).ok())
+        }
+        Call::Create {
+            name,
+            listen,
+            upstream,
+        } => {
+            let proxy = ProxyPack::new(name.to_owned(), listen.to_owned(), upstream.to_owned());
+            Box::new(|client| {
+                // The crate may fail to parse a response although the proxy exists. Reading back decides.
+                let _ = client.populate(vec![proxy]);
+                Some(String::new())
+            })
+        }
+        Call::SetEnabled(name, true) => change(name, |proxy| proxy.enable().is_ok()),
+        Call::SetEnabled(name, false) => change(name, |proxy| proxy.disable().is_ok()),
+        Call::Delete(name) => change(name, |proxy| proxy.delete().is_ok()),
+        Call::AddToxic(name, toxic) if toxic.name == default_name(toxic.kind.type_name(), toxic.stream) => {
+            let toxic = toxic.clone();
+            change(name, move |proxy| add_to(proxy, &toxic))
+        }
+        Call::RemoveToxic(name, toxic) => {
+            let toxic = toxic.to_owned();
+            change(name, move |proxy| {
+                let is_only_one = proxy.proxy_pack.toxics.iter().all(|other| other.name == toxic);
+                is_only_one && proxy.delete_all_toxics().is_ok()
+            })
+        }
+        Call::ResetAll => Box::new(|client| client.reset().is_ok().then(String::new)),
+        Call::AddToxic(..) | Call::UpdateToxic(..) | Call::Redirect { .. } => return None,
+    })
+}
+
+/// A change of the proxy with this name. `send` returns whether it has sent the request.
+fn change(name: &str, send: impl FnOnce(&Proxy) -> bool + Send + 'static) -> Job {
+    let name = name.to_owned();
+    Box::new(move |client| send(&client.find_proxy(&name).ok()?).then(String::new))
 }
 
 fn add_to(proxy: &Proxy, toxic: &Toxic) -> bool {
@@ -87,7 +165,7 @@ fn panic_message(panic: &(dyn Any + Send)) -> String {
 /// `toxiproxy_rust` follows these variables even for loopback addresses and has no option to ignore them, and changing
 /// the environment of a running process is unsafe. It connects to the resolved address, which its HTTP library compares
 /// only with addresses and networks in `NO_PROXY`, never with host names or `*`.
-pub(super) fn check_environment(ip: IpAddr, var: impl Fn(&str) -> Option<String>) -> Result<(), ProxyError> {
+fn check_environment(ip: IpAddr, var: impl Fn(&str) -> Option<String>) -> Result<(), ProxyError> {
     let set = |name: &&&str| var(name).is_some_and(|value| !value.trim().is_empty());
     let Some(variable) = ["HTTP_PROXY", "http_proxy", "ALL_PROXY", "all_proxy"]
         .iter()
@@ -137,7 +215,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_http_proxy_is_an_error_unless_no_proxy_exempts_the_address() {
+    fn an_http_proxy_is_noticed_unless_no_proxy_exempts_the_address() {
         let check = |pairs: &[(&str, &str)]| {
             let pairs: Vec<_> = pairs
                 .iter()

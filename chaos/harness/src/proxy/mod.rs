@@ -21,6 +21,7 @@ mod fault_proxy;
 mod in_agent;
 mod on_hosts;
 mod remote;
+mod remote_call;
 mod remote_worker;
 mod request;
 mod server_address;

@@ -35,8 +35,6 @@ impl Remote {
         let url_owned = url.to_owned();
         let resolved = tokio::task::spawn_blocking(move || server_address::resolve(&url_owned)).await;
         let server = resolved.map_err(|_| ProxyError::ShutDown)??;
-        #[cfg(feature = "toxiproxy")]
-        super::client_crate::check_environment(server.ip(), |name| std::env::var(name).ok())?;
         let (jobs, queue) = mpsc::channel::<Job>();
         let handle = std::thread::Builder::new()
             .name("toxiproxy-client".to_owned())

@@ -1,8 +1,7 @@
 //! The blocking half of the remote proxy: makes each call and reads back its effect.
 //!
-//! With the feature `toxiproxy`, `toxiproxy_rust` adds the toxics that it supports. All other calls use HTTP directly, since
-//! that crate ignores the HTTP status and fails on proxies with unknown toxics. Either way, a call succeeds only if reading
-//! back confirms it.
+//! With the feature `toxiproxy`, `toxiproxy_rust` makes every call that it has a method for. It hides the HTTP status and the server's
+//! message, so a call that has failed there is repeated directly, to learn why. A change succeeds only if reading back confirms it.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
@@ -10,10 +9,11 @@ use std::time::Duration;
 
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
-use serde_json::{Map, Value, json};
+use serde_json::{Map, Value};
 
 #[cfg(feature = "toxiproxy")]
 use super::client_crate::ClientCrate;
+use super::remote_call::Call;
 use super::{ProxyError, ProxyInfo, Stream, Toxic, ToxicKind};
 
 /// How long to wait for one response.
@@ -67,7 +67,7 @@ impl Worker {
         Self {
             server,
             #[cfg(feature = "toxiproxy")]
-            client: ClientCrate::new(server),
+            client: ClientCrate::new(server, timeout),
             http,
             created: BTreeSet::new(),
             action: String::new(),
@@ -75,12 +75,13 @@ impl Worker {
     }
 
     pub(super) fn version(&mut self) -> Result<(), ProxyError> {
-        let body = self.http("GET", "version", None)?;
-        // Another HTTP server may listen there and answer 200 to everything.
-        match serde_json::from_str::<Value>(&body) {
-            Ok(answer) if answer.get("version").is_some_and(Value::is_string) => Ok(()),
-            _ => Err(self.invalid_response(format!("the version is {body:?}"))),
+        /// Another HTTP server may listen there and answer 200 to everything.
+        #[derive(Deserialize)]
+        struct Version {
+            #[serde(rename = "version")]
+            _number: String,
         }
+        self.read::<Version>(Call::Version).map(drop)
     }
 
     pub(super) fn create(
@@ -96,17 +97,25 @@ impl Worker {
         }
         // From here on the proxy may exist, whatever the response.
         self.created.insert(name.to_owned());
-        let body = json!({ "name": name, "listen": listen, "upstream": upstream, "enabled": true });
-        if let Err(error) = self.http("POST", "proxies", Some(&body)) {
-            if matches!(error, ProxyError::Refused { .. }) {
-                self.created.remove(name);
-            }
-            return Err(error);
-        }
-        let Some(found) = self.find_proxy(name)? else {
+        let created = self.change(
+            Call::Create {
+                name,
+                listen,
+                upstream,
+            },
+            |worker| {
+                worker
+                    .find_proxy(name)?
+                    .ok_or_else(|| worker.not_in_force("no such proxy".to_owned()))
+            },
+        );
+        if matches!(
+            created,
+            Err(ProxyError::Refused { .. } | ProxyError::NotInForce { .. })
+        ) {
             self.created.remove(name);
-            return Err(self.not_in_force("no such proxy".to_owned()));
-        };
+        }
+        let found = created?;
         if !found.enabled || found.upstream != upstream || !found.toxics.is_empty() {
             return Err(self.not_in_force(format!("{found:?}")));
         }
@@ -117,9 +126,10 @@ impl Worker {
 
     pub(super) fn set_enabled(&mut self, name: &str, enabled: bool) -> Result<(), ProxyError> {
         self.require_proxy(name)?;
-        self.enable(name, enabled)?;
-        let found = self.require_proxy(name)?;
-        self.confirm(found.enabled == enabled, || format!("enabled: {}", found.enabled))
+        self.change(Call::SetEnabled(name, enabled), |worker| {
+            let found = worker.require_proxy(name)?;
+            worker.confirm(found.enabled == enabled, || format!("enabled: {}", found.enabled))
+        })
     }
 
     pub(super) fn redirect(
@@ -130,12 +140,20 @@ impl Worker {
     ) -> Result<(), ProxyError> {
         let before = self.require_proxy(name)?;
         let listen = listen.unwrap_or(&before.listen);
-        let body = json!({ "listen": listen, "upstream": upstream, "enabled": before.enabled });
-        self.http("POST", &format!("proxies/{name}"), Some(&body))?;
-        let found = self.require_proxy(name)?;
-        let is_there =
-            (&*found.listen, &*found.upstream, found.enabled) == (listen, upstream, before.enabled);
-        self.confirm(is_there, || format!("{found:?}"))
+        self.change(
+            Call::Redirect {
+                name,
+                listen,
+                upstream,
+                enabled: before.enabled,
+            },
+            |worker| {
+                let found = worker.require_proxy(name)?;
+                let is_there =
+                    (&*found.listen, &*found.upstream, found.enabled) == (listen, upstream, before.enabled);
+                worker.confirm(is_there, || format!("{found:?}"))
+            },
+        )
     }
 
     pub(super) fn add_toxic(&mut self, proxy: &str, toxic: &Toxic) -> Result<(), ProxyError> {
@@ -150,19 +168,9 @@ impl Worker {
                 toxic: toxic.name.clone(),
             });
         }
-        #[cfg(feature = "toxiproxy")]
-        if self.client.add_toxic(proxy, toxic, &self.action)? {
-            return self.confirm_toxic(proxy, toxic);
-        }
-        let body = json!({
-            "name": toxic.name,
-            "type": toxic.kind.type_name(),
-            "stream": toxic.stream.as_str(),
-            "toxicity": toxic.toxicity,
-            "attributes": attributes(&toxic.kind),
-        });
-        self.http("POST", &format!("proxies/{proxy}/toxics"), Some(&body))?;
-        self.confirm_toxic(proxy, toxic)
+        self.change(Call::AddToxic(proxy, toxic), |worker| {
+            worker.confirm_toxic(proxy, toxic)
+        })
     }
 
     pub(super) fn update_toxic(&mut self, proxy: &str, toxic: &Toxic) -> Result<(), ProxyError> {
@@ -176,21 +184,18 @@ impl Worker {
                 ),
             });
         }
-        let body = json!({ "toxicity": toxic.toxicity, "attributes": attributes(&toxic.kind) });
-        self.http(
-            "POST",
-            &format!("proxies/{proxy}/toxics/{}", toxic.name),
-            Some(&body),
-        )?;
-        self.confirm_toxic(proxy, toxic)
+        self.change(Call::UpdateToxic(proxy, toxic), |worker| {
+            worker.confirm_toxic(proxy, toxic)
+        })
     }
 
     pub(super) fn remove_toxic(&mut self, proxy: &str, toxic: &str) -> Result<(), ProxyError> {
         self.require_toxic(proxy, toxic)?;
-        self.http("DELETE", &format!("proxies/{proxy}/toxics/{toxic}"), None)?;
-        let left = self.require_proxy(proxy)?.toxics;
-        self.confirm(left.iter().all(|existing| existing.name != toxic), || {
-            format!("{left:?}")
+        self.change(Call::RemoveToxic(proxy, toxic), |worker| {
+            let left = worker.require_proxy(proxy)?.toxics;
+            worker.confirm(left.iter().all(|existing| existing.name != toxic), || {
+                format!("{left:?}")
+            })
         })
     }
 
@@ -219,26 +224,28 @@ impl Worker {
 
     pub(super) fn reset(&mut self, name: &str) -> Result<(), ProxyError> {
         for toxic in self.require_proxy(name)?.toxics {
-            self.http("DELETE", &format!("proxies/{name}/toxics/{}", toxic.name), None)?;
+            self.remove_toxic(name, &toxic.name)?;
         }
-        self.enable(name, true)?;
+        self.set_enabled(name, true)?;
         let found = self.require_proxy(name)?;
         self.confirm(found.is_clean(), || format!("{found:?}"))
     }
 
     pub(super) fn reset_all(&mut self) -> Result<(), ProxyError> {
-        self.http("POST", "reset", None)?;
-        let found = self.all_proxies()?;
-        self.confirm(found.values().all(ProxyResponse::is_clean), || {
-            format!("{found:?}")
+        self.change(Call::ResetAll, |worker| {
+            let found = worker.all_proxies()?;
+            worker.confirm(found.values().all(ProxyResponse::is_clean), || {
+                format!("{found:?}")
+            })
         })
     }
 
     pub(super) fn delete(&mut self, name: &str) -> Result<(), ProxyError> {
         self.require_proxy(name)?;
-        self.http("DELETE", &format!("proxies/{name}"), None)?;
-        let gone = self.find_proxy(name)?.is_none();
-        self.confirm(gone, || "the proxy still exists".to_owned())?;
+        self.change(Call::Delete(name), |worker| {
+            let gone = worker.find_proxy(name)?.is_none();
+            worker.confirm(gone, || "the proxy still exists".to_owned())
+        })?;
         self.created.remove(name);
         Ok(())
     }
@@ -265,19 +272,44 @@ impl Worker {
     }
 
     fn all_proxies(&self) -> Result<BTreeMap<String, ProxyResponse>, ProxyError> {
-        self.parse(&self.http("GET", "proxies", None)?)
+        self.read(Call::List)
     }
 
     fn find_proxy(&self, name: &str) -> Result<Option<ProxyResponse>, ProxyError> {
-        match self.http("GET", &format!("proxies/{name}"), None) {
-            Ok(body) => self.parse(&body).map(Some),
+        match self.read(Call::Get(name)) {
+            Ok(proxy) => Ok(Some(proxy)),
             Err(ProxyError::Refused { status: 404, .. }) => Ok(None),
             Err(error) => Err(error),
         }
     }
 
-    fn parse<T: DeserializeOwned>(&self, body: &str) -> Result<T, ProxyError> {
-        serde_json::from_str(body).map_err(|error| self.invalid_response(format!("{error}: {body}")))
+    /// Makes a call that changes nothing, and parses the response.
+    fn read<T: DeserializeOwned>(&self, call: Call<'_>) -> Result<T, ProxyError> {
+        #[cfg(feature = "toxiproxy")]
+        if let Some(body) = self.client.make(call, &self.action)?
+            && let Ok(response) = serde_json::from_str(&body)
+        {
+            return Ok(response);
+        }
+        let body = self.http(call)?;
+        serde_json::from_str(&body).map_err(|error| self.invalid_response(format!("{error}: {body}")))
+    }
+
+    /// Makes a change, and returns what `read_back` finds.
+    fn change<T>(
+        &self,
+        call: Call<'_>,
+        read_back: impl Fn(&Self) -> Result<T, ProxyError>,
+    ) -> Result<T, ProxyError> {
+        #[cfg(feature = "toxiproxy")]
+        if self.client.make(call, &self.action)?.is_some() {
+            match read_back(self) {
+                Err(ProxyError::NotInForce { .. }) => {}
+                result => return result,
+            }
+        }
+        self.http(call)?;
+        read_back(self)
     }
 
     fn require_proxy(&self, name: &str) -> Result<ProxyResponse, ProxyError> {
@@ -293,12 +325,6 @@ impl Worker {
             proxy: proxy.to_owned(),
             toxic: toxic.to_owned(),
         })
-    }
-
-    fn enable(&self, name: &str, enabled: bool) -> Result<(), ProxyError> {
-        let body = json!({ "enabled": enabled });
-        self.http("POST", &format!("proxies/{name}"), Some(&body))
-            .map(drop)
     }
 
     fn parse_toxic(&self, response: &ToxicResponse) -> Result<Toxic, ProxyError> {
@@ -357,7 +383,8 @@ impl Worker {
         }
     }
 
-    fn http(&self, method: &str, path: &str, body: Option<&Value>) -> Result<String, ProxyError> {
+    fn http(&self, call: Call<'_>) -> Result<String, ProxyError> {
+        let (method, path, body) = call.request();
         let unreachable = |error: ureq::Error| ProxyError::Unreachable {
             server: self.server.to_string(),
             why: error.to_string(),
@@ -406,15 +433,6 @@ fn error_message(body: &str) -> String {
     let error = serde_json::from_str::<Value>(body).ok();
     let message = error.as_ref().and_then(|error| error.get("error")?.as_str());
     message.unwrap_or(body.trim()).to_owned()
-}
-
-fn attributes(kind: &ToxicKind) -> Value {
-    let pairs = kind.attributes().into_iter();
-    Value::Object(
-        pairs
-            .map(|(name, value)| (name.to_owned(), Value::from(value)))
-            .collect::<Map<_, _>>(),
-    )
 }
 
 #[cfg(test)]

@@ -9,6 +9,7 @@ use proxy::network::LinkState;
 use super::links::{self, Change, CounterSnapshot};
 use super::{Processes, probe};
 use crate::cluster::Cluster;
+use crate::proxy::FaultProxy;
 use crate::testbed::{Injection, LinkFault, Result};
 
 /// A link fault in force.
@@ -22,12 +23,15 @@ pub(super) struct ActiveLinkFault {
 
 impl<C: DerefMut<Target = Cluster>> Processes<C> {
     pub(super) async fn change_links(&mut self, fault: &LinkFault, injection: &mut Injection<'_>) -> Result {
-        let changes = links::changes(&self.cluster, injection.number, fault, injection.nodes);
+        let mut changes = links::changes(&self.cluster, injection.number, fault, injection.nodes);
         if changes.is_empty() {
             injection.add_evidence(false, "no links match; nothing was done");
             return Ok(());
         }
         let proxy = &self.cluster.proxy().clone();
+        if matches!(**proxy, FaultProxy::Remote(_)) {
+            links::prefer_default_names(&mut changes, self.changes().as_slice());
+        }
         // A probe needs a baseline first, and time afterwards. The traffic of the cluster proves a fault without either.
         let mut probes = if self.proofs.are_deferred && proxy.has_counters() {
             probe::without_requests(&self.cluster, fault.symptom, &changes)

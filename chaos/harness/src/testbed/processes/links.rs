@@ -25,7 +25,7 @@ pub(super) struct Change {
 pub(super) enum ChangeKind {
     /// Closes the listener and all connections.
     Refuse,
-    /// The toxic's name contains the fault's index, so that toxics of other faults stay.
+    /// No toxic of another fault on the link has the same name, so that healing leaves those alone.
     Toxic(Toxic),
 }
 
@@ -115,6 +115,21 @@ pub(super) fn changes(cluster: &Cluster, number: usize, fault: &LinkFault, nodes
         }
     }
     changes
+}
+
+/// Gives each toxic Toxiproxy's default name, unless one of the changes `in_force` has it. `toxiproxy_rust` can add no other toxics.
+pub(super) fn prefer_default_names(changes: &mut [Change], in_force: &[&Change]) {
+    for Change { link, kind, .. } in changes {
+        let ChangeKind::Toxic(toxic) = kind else { continue };
+        let name = proxy::default_name(toxic.kind.type_name(), toxic.stream);
+        let has_name = |other: &ChangeKind| matches!(other, ChangeKind::Toxic(other) if other.name == name);
+        if !in_force
+            .iter()
+            .any(|other| other.link == *link && has_name(&other.kind))
+        {
+            toxic.name = name;
+        }
+    }
 }
 
 /// What a fault does to new connections on its links.
