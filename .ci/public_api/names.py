@@ -110,7 +110,8 @@ class Item:
     @property
     def is_internal(self) -> bool:
         """Whether it is public only for the other packages of the workspace. Earlier names are hidden too, but deprecated."""
-        return self.crate in OWNERS and self.is_hidden and self.kind != "use" and not self.json["deprecation"]
+        may_be = self.crate in OWNERS or (self.kind == "module" and self.name == "internal")
+        return may_be and self.is_hidden and self.kind != "use" and not self.json["deprecation"]
 
     @property
     def is_exhaustive(self) -> bool:

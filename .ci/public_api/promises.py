@@ -111,6 +111,8 @@ def of_members(names: Names, item: Item) -> Iterator[Promise]:
         return
     variants = names.children(item, item.inner["variants"])
     for variant in variants:
+        if variant.is_internal and not item.is_exhaustive:
+            continue
         name = f"{path}::{variant.name}"
         yield Promise(name, "variant", "", f"if let {pattern(variant, name)} = *v {{}}", scope)
         if variant.is_exhaustive:

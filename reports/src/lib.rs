@@ -45,7 +45,13 @@ pub use html::{ComparedRuns, ComparisonHeadline, render, render_comparison, rend
 pub use manual::Manual;
 pub use view::JudgedRun;
 #[doc(hidden)]
-pub use {formats::hunt_summary, html::GalleryJudgement, html::render_hunt, html::render_judged_gallery};
+pub use {formats::hunt_summary, html::render_hunt};
+
+/// For the other packages of Whitewater; it may change with any release.
+#[doc(hidden)]
+pub mod internal {
+    pub use crate::html::{GalleryJudgement, render_judged_gallery};
+}
 
 use ::record::{REPORT_FILE, RecordError, Run, RunFolder};
 use detail::Detail;

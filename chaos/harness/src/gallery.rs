@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use record::statistics::median;
 use record::{Anomaly, Check, CheckName, CheckStatus, GalleryCell, Nanos, Outcome, Verdict};
-use reports::GalleryJudgement;
+use reports::internal::GalleryJudgement;
 
 use crate::controls::{Pattern, Signature, Versions};
 use crate::scenario::{Included, Scenario, ScenarioError};

@@ -1,9 +1,9 @@
 //! Programs that were written against a release keep compiling and keep their gRPC interface.
 //!
 //! Each folder `release_COMMIT` is written by `.ci/public-api release COMMIT`. Its Rust files use every public item of that
-//! release. Nothing calls them: the test is that they compile. If they do not, put the item back, under its earlier name in
-//! the `compat.rs` of its crate. A struct with a literal cannot get a field, an exhaustive enum cannot get a variant, and a
-//! trait cannot get a required method: add a successor instead.
+//! release, unless a later one promises the same. Nothing calls them: the test is that they compile. If they do not, put the item
+//! back. A struct with a literal cannot get a field, an exhaustive enum cannot get a variant, and a trait cannot get a required
+//! method: `.github/CONTRIBUTING.md` says what to do instead.
 //!
 //! Two lists in such a folder are written by hand, and the generator leaves out what they name. `exceptions.txt` has what a
 //! later release has contradicted, so that only one can hold. `not_send.txt` has the `async` functions whose futures were not
@@ -11,6 +11,7 @@
 
 mod release_002c904;
 mod release_6301846;
+mod release_f5b1e0a;
 mod wire;
 
 use std::fs;

@@ -3,8 +3,8 @@
 use std::error::Error;
 use std::path::Path;
 
+use reports::internal::{GalleryJudgement, render_judged_gallery};
 use reports::record::{GALLERY_FILE, GALLERY_PAGE, Gallery, GalleryCell, Outcome, RunFolder, Suite};
-use reports::{GalleryJudgement, render_judged_gallery};
 use serde::Serialize;
 
 use super::run::{RunArgs, planned_runs};

@@ -5,12 +5,6 @@
 #[rustfmt::skip]
 mod chaos;
 #[rustfmt::skip]
-mod checker;
-#[rustfmt::skip]
 mod loadgen;
-#[rustfmt::skip]
-mod proto;
-#[rustfmt::skip]
-mod reports;
 #[rustfmt::skip]
 mod server;

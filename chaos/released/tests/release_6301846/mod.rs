@@ -7,8 +7,6 @@ mod chaos;
 #[rustfmt::skip]
 mod loadgen;
 #[rustfmt::skip]
-mod proto;
-#[rustfmt::skip]
 mod reports;
 #[rustfmt::skip]
 mod server;

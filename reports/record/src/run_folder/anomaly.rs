@@ -58,6 +58,7 @@ pub enum AnomalyKind {
     /// Nodes keep different data after the load. The count is of the nodes that differ from most others.
     Divergence = 9,
     /// Writes that were reported as failed took effect: their values were seen.
+    #[doc(hidden)]
     FailedWritesApplied = 10,
     /// No order of the operations explains their responses. Also stands for kinds of later versions.
     #[serde(other)]
