@@ -17,7 +17,7 @@ use loadgen::RunClock;
 use reports::record::Nanos;
 use serde::{Deserialize, Serialize};
 
-/// Time between two writes or questions.
+/// Time between two writes to the disk, or two pings of a host.
 pub(crate) const INTERVAL: Duration = Duration::from_millis(100);
 /// The smallest delay that counts as a stall.
 pub(crate) const STALL_MIN: Duration = Duration::from_millis(250);
@@ -53,7 +53,7 @@ impl StallMonitor {
         })
     }
 
-    /// Takes a step again and again, which should not take long.
+    /// Repeats `step`, which should not take long, in a thread. Each completion is a heartbeat.
     fn repeat(clock: RunClock, step: impl Fn() + Send + 'static) -> Option<StallMonitor> {
         let (stop, stopped) = channel();
         let progress = SharedProgress::new(clock, INTERVAL);
@@ -77,7 +77,7 @@ impl StallMonitor {
         self.progress.stalls()
     }
 
-    /// The same for another machine.
+    /// Like `stalls`, but relative to now, for a machine with another clock.
     pub(crate) fn past_stalls(&self) -> Vec<PastStall> {
         let (stalls, now) = (self.stalls(), self.progress.clock.now());
         let ago = |time: Nanos| Duration::from_nanos(now - time);
@@ -109,7 +109,7 @@ impl SharedProgress {
         }
     }
 
-    /// Records a sign of life, and returns the stall that it has ended.
+    /// Records a heartbeat, and returns the stall that it has ended.
     pub(crate) fn note(&self) -> Option<Stall> {
         self.lock().note(self.clock.now())
     }
@@ -129,7 +129,7 @@ impl SharedProgress {
 /// The progress of one machine.
 struct Progress {
     last: Nanos,
-    /// The usual time between two signs of life.
+    /// The usual time between two heartbeats.
     interval: Duration,
     stalls: Vec<Stall>,
 }
@@ -143,7 +143,7 @@ impl Progress {
         }
     }
 
-    /// Records a sign of life, and returns the stall that it has ended.
+    /// Records a heartbeat, and returns the stall that it has ended.
     fn note(&mut self, now: Nanos) -> Option<Stall> {
         let stall = self.stall(now);
         self.stalls.extend(stall);
@@ -151,7 +151,7 @@ impl Progress {
         stall
     }
 
-    /// The stall since the last sign of life, if there is one.
+    /// The stall since the last heartbeat, if there is one.
     fn stall(&self, now: Nanos) -> Option<Stall> {
         let late = Duration::from_nanos(now.saturating_sub(self.last)).saturating_sub(self.interval);
         (late >= STALL_MIN).then_some(Stall {

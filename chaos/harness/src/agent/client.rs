@@ -28,7 +28,7 @@ use crate::node::FreezeHost;
 
 /// Time for an agent to end its nodes and remove their files.
 const CLEANUP_TIMEOUT: Duration = Duration::from_secs(30);
-/// Time for its process to exit after that.
+/// Time for the agent's process to exit after its cleanup.
 const EXIT_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Sends requests to an agent.
@@ -45,7 +45,7 @@ pub(crate) struct Agent {
 
 impl Agent {
     /// Starts an agent with this command, whose standard input and output become the connection, and waits until it
-    /// is there. `host` is its name in messages.
+    /// responds. `host` is its name in messages.
     pub(crate) async fn start(host: &str, command: Command) -> Result<Agent, AgentError> {
         let (process, pipes) = HostProcess::start(command).map_err(|source| AgentError::Start {
             host: host.to_owned(),
@@ -63,7 +63,7 @@ impl Agent {
             runtime: Handle::current(),
         };
         // The connection begins with the first request. Until then, the agent hears nothing, and would soon give up.
-        // Every version knows this request, and its answer shows whether the agent has another one.
+        // Every version knows this request, and its answer shows whether the agent has another version.
         agent.execute::<u64>(Request::ReadClock).await?;
         Ok(agent)
     }
@@ -106,7 +106,7 @@ impl Agent {
             .await
     }
 
-    /// The same from another address of the loopback interface.
+    /// Like `forward`, but listens at `here`, which may be any loopback address.
     pub(crate) async fn forward_from(
         &self,
         here: SocketAddrV4,
@@ -209,7 +209,7 @@ fn path_inside(folder: &Path, path: &str) -> Option<PathBuf> {
     is_inside.then(|| folder.join(path))
 }
 
-/// Writes a piece of a file and returns the file. `latest` is the file of the piece before.
+/// Writes a piece of a file and returns the file. `latest` is the file of the previous piece.
 fn write_part(path: &Path, part: &FilePart, latest: Option<(String, File)>) -> io::Result<File> {
     let mut file = match latest {
         Some((name, file)) if name == part.path => file,
@@ -252,7 +252,7 @@ mod tests {
         assert!(error.starts_with("db1 has printed \"y | y | y\""), "{error}");
     }
 
-    /// The clock runs ahead while nothing happens.
+    /// Tokio's paused clock skips ahead to the timeout.
     #[tokio::test(start_paused = true)]
     async fn a_login_that_hangs_is_given_up() {
         let error = Agent::start("db1", shell("exec sleep 60")).await.unwrap_err();

@@ -1,7 +1,7 @@
 //! The agent that runs nodes on another host: its `protocol`, its `client`, and its `server`, which is `chaos agent`.
 //!
 //! An agent runs on each host, started through the login that the user already has (`ssh`, `podman`). It speaks gRPC over its
-//! standard input and output, so it needs no open port for its requests, and its end is the end of the connection: then it kills its
+//! standard input and output, so it needs no open port for its requests, and it exits when the connection ends: then it kills its
 //! nodes, closes its proxies and removes its files, whether `chaos` has finished, was killed, or lost the network.
 //!
 //! Stores are started as on this machine: on ports of the loopback interface, which no network reaches. All hosts share these ports.
@@ -13,7 +13,7 @@
 //!                              n1 ─► proxy n1-n2 ─► port ─► token ─► gateway ─► port ─► n2
 //! ```
 //!
-//! The proxies of a link run beside the node that connects, so each agent holds those of its own node.
+//! The proxies of a link run beside the node that connects, so each agent holds the proxies of its own node.
 //!
 //! An external cluster keeps its addresses. The agent beside each member listens on the ports that `chaos` has chosen for
 //! the node, and forwards connections to the store. The store knows nothing of proxies, so the agent has the packet filter of its host

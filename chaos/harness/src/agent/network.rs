@@ -8,9 +8,9 @@ pub(crate) fn own_network() -> String {
     let boot = fs::read_to_string("/proc/sys/kernel/random/boot_id");
     let namespace = fs::read_link("/proc/self/ns/net");
     match (boot, namespace) {
-        // The numbers of namespaces begin anew on each machine.
+        // Namespace IDs are unique only within one machine.
         (Ok(boot), Ok(namespace)) => format!("{} {}", boot.trim(), namespace.display()),
-        // What is not known must not look the same.
+        // Two unknown networks must not compare equal.
         _ => format!("unknown {:032x}", hosts::random()),
     }
 }

@@ -16,30 +16,30 @@ use crate::store::{Settings, Store};
 pub(crate) enum Request {
     /// Opens the gateway, through which the other hosts reach the ports of this one: [`Gateway`].
     OpenGateway {
-        /// What a caller has to know.
+        /// The shared secret that authenticates callers.
         token: String,
         /// Where the other hosts reach this one; by default the address at which `chaos` has reached it.
         address: Option<IpAddr>,
-        /// By default, the system chooses.
+        /// The gateway's port. By default, the system chooses.
         port: Option<u16>,
-        /// For all random choices of the proxies.
+        /// The seed for all random choices of the proxies.
         seed: u64,
     },
     /// The time of a round trip to each of these gateways, or why this host cannot reach it:
-    /// `Vec<Result<Duration, String>>`. Its own has to be open.
+    /// `Vec<Result<Duration, String>>`. This host's own gateway has to be open.
     TryGateways(Vec<SocketAddr>),
     /// The wall clock: nanoseconds since 1970 ([`u64`]).
     ReadClock,
-    /// Those of these ports on which something listens already: [`Vec<u16>`].
+    /// The given ports that are already in use: [`Vec<u16>`].
     BusyPorts(Vec<u16>),
     /// Listens on ports of the loopback interface and forwards all connections.
     Forward(Vec<Forward>),
     /// Locks the store at these ports against other runs until the agent exits, and admits no other users of the host to its forwarded
-    /// ports and proxies. `holder` describes this run to those that are refused.
+    /// ports and proxies. `holder` describes this run to the runs that are refused.
     Lock { ports: Vec<u16>, holder: String },
     /// Finds the external node on this host, and checks that its owner allows tests: [`FoundStore`].
     FindStore(ExternalStore),
-    /// Redirects the connections of the store on this host to others through proxies, and resets those that exist. This
+    /// Redirects the connections of the store on this host to others through proxies, and resets existing connections. This
     /// replaces the redirects of earlier requests; an empty list only ends them. [`Request::EndNodes`] does so as well.
     Redirect(Vec<Redirect>),
     /// Writes a part of a file that nodes need.
@@ -48,7 +48,7 @@ pub(crate) enum Request {
     ReadVersion(Store, Settings),
     /// Prepares node number `node` without starting it: [`NodeReport`].
     PrepareNode { node: usize, config: Box<NodeConfig> },
-    /// An operation on a prepared node: [`NodeReport`]. Those of all nodes are handled one after the other.
+    /// An operation on a prepared node: [`NodeReport`]. The operations of all nodes are handled one after the other.
     Node { node: usize, request: NodeRequest },
     /// Suspends all child nodes at once, without waiting for other requests. They never run again.
     Freeze,
@@ -67,7 +67,7 @@ pub(crate) enum Request {
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(crate) struct Gateway {
     pub(crate) address: SocketAddr,
-    /// Tells whether two hosts are the same: that of [`own_network`](super::own_network).
+    /// Tells whether two hosts are the same: the host's [`own_network`](super::own_network).
     pub(crate) network: String,
 }
 
@@ -114,7 +114,7 @@ pub(crate) enum Destination {
 pub(crate) struct NodeReport {
     pub(crate) pid: Option<i32>,
     pub(crate) is_paused: bool,
-    /// On the disk with its data, if that is known.
+    /// The free space on the disk with the node's data, if known.
     pub(crate) free_bytes: Option<u64>,
     pub(crate) result: Result<NodeResponse, NodeFailure>,
 }

@@ -119,7 +119,7 @@ mod tests {
     use crate::agent::{NodeFailure, NodeReport, Request};
     use crate::cluster::fake_host::fake_host;
 
-    /// Otherwise, the store would be accused of not having written something there.
+    /// Otherwise, the store would be blamed for a missing log message.
     #[tokio::test]
     async fn a_log_that_cannot_be_read_is_not_empty() {
         let host = fake_host("db1", |request| {

@@ -20,7 +20,7 @@ pub(super) struct RequestQueue {
     /// The number of the node in the plan.
     node: usize,
     name: String,
-    /// As in the last report.
+    /// The PID in the agent's last report.
     pid: SharedPid,
     /// Held while a request is in flight, so that no report overtakes a later one.
     turn: Arc<tokio::sync::Mutex<()>>,
@@ -29,11 +29,11 @@ pub(super) struct RequestQueue {
 
 #[derive(Debug, Default)]
 struct State {
-    /// As in the last report.
+    /// The free disk space in the agent's last report.
     free_bytes: Option<u64>,
     /// The exit of a process that was not asked to end, until it is reported.
     exit: Option<Result<Exit, NodeError>>,
-    /// Whether the power of the node was cut, so that its exit says nothing.
+    /// Whether the power of the node was cut, so that its exit is not a crash.
     expects_exit: bool,
 }
 
@@ -74,7 +74,7 @@ impl RequestQueue {
     pub(super) async fn execute(self: &Arc<Self>, request: NodeRequest) -> Result<NodeResponse, NodeError> {
         let turn = Arc::clone(&self.turn).lock_owned().await;
         match request {
-            // An earlier request has started it, whose caller had given up.
+            // An earlier request, whose caller gave up, has already started the node.
             NodeRequest::start { .. } if self.pid.get().is_some() => return Ok(NodeResponse::start(())),
             NodeRequest::start { .. } => {
                 self.take_exit().transpose()?;
@@ -232,7 +232,7 @@ mod tests {
                     result: Err(crash),
                     ..report(None, NodeResponse::Done)
                 },
-                // It would wait in vain.
+                // A `ready` request would never complete.
                 _ => std::future::pending().await,
             }
         });
@@ -273,7 +273,7 @@ mod tests {
         started.notify_one();
         queue.refresh().await;
         assert_eq!(queue.pid().get(), Some(Pid::from_raw(7)));
-        // Not once more: that would wait for ever.
+        // The start must not be sent again: the fake agent would never answer.
         queue.execute(NodeRequest::start {}).await.unwrap();
     }
 }

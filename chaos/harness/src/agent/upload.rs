@@ -1,6 +1,6 @@
-//! Sends an agent the files that nodes need of those beside their store file.
+//! Uploads to an agent the files that a store file refers to and that nodes need.
 //!
-//! They keep their absolute paths, below a directory of the agent, so that `{here}/../bin/my-store` leads to the same file as here.
+//! The files keep their absolute paths, below a directory of the agent, so that `{here}/../bin/my-store` leads to the same file as here.
 
 use std::fs::{self, File, OpenOptions, Permissions};
 use std::io::{self, Read, Write};
@@ -14,14 +14,14 @@ use storefile::StoreFile;
 
 use crate::store::{Settings, Store, companions};
 
-/// The directory of these files, beside those of the nodes.
+/// The directory for uploaded files, beside the directories of the nodes.
 pub(super) const UPLOADS: &str = "uploads";
-/// The fields of a store file whose commands run on the host of a node, and those of the placeholders in them.
+/// The fields of a store file whose commands run on the host of a node, and the fields that define the placeholders in them.
 const FIELDS: [&str; 6] = ["node", "setup", "version", "lists", "choices", "options"];
-/// More suggests a whole checkout or home directory, which nobody wants on all hosts.
+/// The upload limits. More suggests a whole checkout or home directory, which nobody wants on all hosts.
 const FILES_MAX: usize = 5000;
 const BYTES_MAX: u64 = 1 << 30;
-/// A request has to fit into one message.
+/// The maximum size of a piece: a request has to fit into one message.
 const PIECE_BYTES_MAX: u64 = 1 << 20;
 
 /// The next part of a file.
@@ -29,7 +29,7 @@ const PIECE_BYTES_MAX: u64 = 1 << 20;
 pub(crate) struct Piece {
     /// The path of the file on the machine of `chaos`.
     path: PathBuf,
-    /// Its permission bits. Stores refuse a key that others may read.
+    /// The file's permission bits. Stores refuse a key that others may read.
     mode: u32,
     base64: String,
 }
@@ -41,7 +41,7 @@ pub(crate) fn needed_files(file: &StoreFile, settings: &Settings) -> io::Result<
         let named = file.here().join(named);
         let mut open = vec![named.clone()];
         while let Some(path) = open.pop() {
-            // What is not there, such as the target of a broken link, is not there for a node on this machine either.
+            // A missing file, such as the target of a broken link, would be missing for a local node too.
             let Ok(found) = fs::metadata(&path) else { continue };
             if found.is_file() {
                 bytes += found.len();
@@ -49,7 +49,7 @@ pub(crate) fn needed_files(file: &StoreFile, settings: &Settings) -> io::Result<
             } else if found.is_dir() && (path == named || !path.is_symlink()) {
                 for entry in fs::read_dir(&path)? {
                     let entry = entry?;
-                    // Hidden files are those of version control, or hold secrets.
+                    // Hidden files belong to version control, or hold secrets.
                     open.extend(
                         (!entry.file_name().as_encoded_bytes().starts_with(b".")).then(|| entry.path()),
                     );
@@ -86,11 +86,11 @@ pub(crate) fn pieces(path: &Path) -> io::Result<impl Iterator<Item = io::Result<
 }
 
 impl Piece {
-    /// Appends it to its file below the directory of an agent.
+    /// Appends the piece to its file below the directory of an agent.
     pub(super) fn write(&self, folder: &Path) -> io::Result<()> {
         let path = mirrored(&folder.join(UPLOADS), &self.path);
         fs::create_dir_all(path.parent().unwrap_or(folder))?;
-        // The piece before may have left it read-only.
+        // The previous piece may have left the file read-only.
         if path.exists() {
             fs::set_permissions(&path, Permissions::from_mode(0o600))?;
         }
@@ -115,7 +115,7 @@ pub(super) fn uploaded(store: &Store, folder: &Path) -> io::Result<Store> {
     Ok(Store::File(moved))
 }
 
-/// The same path below `root`, which no `..` leaves.
+/// Maps `path` to a path below `root`. A `..` cannot escape `root`.
 fn mirrored(root: &Path, path: &Path) -> PathBuf {
     let mut below = PathBuf::new();
     for part in path.components() {

@@ -19,7 +19,7 @@ pub(crate) fn with_version<T>(message: T) -> Response<T> {
     response
 }
 
-/// Fails unless the response is that of an agent of this version.
+/// Fails unless the response comes from an agent of this version.
 pub(super) fn check<T>(response: &Response<T>) -> Result<(), String> {
     let stated = response.metadata().get(KEY);
     match stated.map_or(UNSTATED, |version| version.to_str().unwrap_or("unknown")) {

@@ -34,7 +34,7 @@ pub struct ClientsConfig {
     pub sessions: u32,
     /// The time limit for a request; afterwards, the client tries another node.
     pub timeout: Duration,
-    /// The seed for their random choices.
+    /// The seed for the clients' random choices.
     pub seed: u64,
 }
 
@@ -67,7 +67,7 @@ impl Clients {
         Clients::start_below("", config, nodes, clock, sink)
     }
 
-    /// The same, but they watch, scan and write only keys that begin with `prefix`.
+    /// Like `start`, but the clients watch, scan and write only keys that begin with `prefix`.
     pub fn start_below(
         prefix: &str,
         config: &ClientsConfig,

@@ -19,18 +19,18 @@ use crate::store::Installation;
 
 pub(super) struct Deployment {
     hosts: Arc<Hosts>,
-    /// What all nodes have in common. The token and the nodes are those of the plan.
+    /// What all nodes have in common. The token and the nodes come from the plan.
     config: NodeConfig,
     /// Ports on which nothing listens, for the proxies between nodes and the addresses that they share.
     free_ports: Vec<u16>,
-    /// The ports of the nodes on this machine.
+    /// The local ports that are forwarded to the hosts.
     forwarded: Vec<ForwardedPort>,
-    /// If nodes use each other's real addresses, those lead to the proxies. These then need another port that leads to each.
+    /// If nodes use each other's real addresses, a peer port leads to a proxy. This maps it to the port by which proxies reach the node.
     detours: BTreeMap<u16, u16>,
 }
 
 impl Deployment {
-    /// Nothing if the nodes run on this machine.
+    /// Returns `None` if the nodes run on this machine.
     pub(super) fn of(spec: &ClusterConfig) -> Result<Option<Deployment>, ClusterError> {
         let Some(hosts) = &spec.hosts else {
             return Ok(None);
@@ -68,7 +68,7 @@ impl Deployment {
         self.config.has_real_addresses()
     }
 
-    /// The host of a node. Those that join during the run share it with others.
+    /// The host of a node. Nodes that join during the run share a host with others.
     pub(super) fn host_of(&self, number: usize) -> usize {
         number % self.hosts.agents().len()
     }
@@ -147,7 +147,7 @@ impl Deployment {
         port.expect("`open_ports` has chosen enough for all links")
     }
 
-    /// Creates the proxies of all links at once. This machine reaches those beside the nodes too, for probes.
+    /// Creates the proxies of all links at once. This machine reaches the proxies on other hosts too, for probes.
     pub(super) async fn create_proxies(
         &mut self,
         proxy: &Arc<FaultProxy>,
@@ -228,7 +228,7 @@ impl Deployment {
     }
 }
 
-/// For each host, the port behind the shared address of this port of node `to`: that of a proxy, or the port
+/// For each host, the port behind the shared address of this port of node `to`: a proxy's port, or the port
 /// itself on the host of the node.
 fn ports_behind((to, port): (usize, u16), links: &[&Link]) -> Vec<(usize, u16)> {
     let proxies = links

@@ -20,7 +20,7 @@ const PROXIES: [&str; 2] = ["127.0.0.1", "localhost"];
 /// How the connections to the nodes are encrypted. By default, they are not.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Encryption {
-    /// For clients and observers of all nodes.
+    /// The TLS settings and login for clients and observers of all nodes.
     pub(super) security: Security,
     /// The ports of nodes that speak TLS.
     pub(super) ports: BTreeSet<u16>,
@@ -74,7 +74,7 @@ impl Cluster {
     }
 }
 
-/// What the node at this port shows; `None` if it does not speak TLS.
+/// The certificate of the node at this port; `None` if it does not speak TLS.
 async fn certificate_at(port: u16) -> Result<Option<ShownCertificate>, String> {
     let address = format!("127.0.0.1:{port}");
     match timeout(ANSWER_TIMEOUT, ShownCertificate::of(&address)).await {
@@ -92,7 +92,7 @@ fn names_of(host: &str, addresses: &[Ipv4Addr]) -> Vec<String> {
     [name.to_owned()].into_iter().chain(addresses).collect()
 }
 
-/// The name for which the certificate of a node has to be valid: that which the user gives, or else one of its `own`. `None` without TLS.
+/// The name for which the certificate of a node has to be valid: the user's `server_name`, or else one of its `own`. `None` without TLS.
 fn name_for_clients(
     tls: Option<&NodeTls>,
     shown: Option<&ShownCertificate>,
@@ -185,14 +185,14 @@ mod tests {
         assert!(error.contains("none of db1, 10.0.0.1; "), "{error}");
     }
 
-    /// They would not reach each other any more, and the cluster would be down.
+    /// The members would not reach each other any more, and the cluster would be down.
     #[test]
     fn members_that_would_refuse_each_other_behind_proxies_are_not_tested() {
         let first = || ("n1", with_names(&["10.0.0.1", "127.0.0.1"]));
         let second = |names: &[&str]| ("n2", with_names(names));
         check_members(&[first(), second(&["db2", "localhost"])]).unwrap();
         let mut members = [first(), second(&["db2", "10.0.0.2"])];
-        // One that asks for certificates is enough.
+        // One member that asks for certificates is enough.
         members[1].1.is_mutual = false;
         let error = check_members(&members).unwrap_err().to_string();
         assert!(

@@ -48,11 +48,11 @@ pub enum ClusterError {
     EndedEarly {
         /// The node's name.
         node: String,
-        /// How it ended.
+        /// How the node ended.
         exit: Exit,
-        /// The path of its log.
+        /// The path of the node's log.
         log: PathBuf,
-        /// The errors in its log, and its last lines.
+        /// The errors in the node's log, and its last lines.
         tail: String,
     },
     /// A node did not respond in time.
@@ -60,11 +60,11 @@ pub enum ClusterError {
     NotReady {
         /// The node's name.
         node: String,
-        /// The port that it should listen on.
+        /// The port that the node should listen on.
         port: u16,
         /// The time limit.
         waited: Duration,
-        /// The path of its log.
+        /// The path of the node's log.
         log: PathBuf,
     },
     /// A node exited unexpectedly, or with an error.
@@ -74,11 +74,11 @@ pub enum ClusterError {
         surroundings: bool,
         /// The node's name.
         node: String,
-        /// How it ended.
+        /// How the node ended.
         what: String,
-        /// The path of its log.
+        /// The path of the node's log.
         log: PathBuf,
-        /// The errors in its log, and its last lines.
+        /// The errors in the node's log, and its last lines.
         tail: String,
     },
     /// The kernel killed a node because memory had run out.
@@ -104,7 +104,7 @@ pub enum ClusterError {
     /// A file or directory cannot be created or copied.
     #[error("cannot prepare {}: {source}", path.display())]
     Folder {
-        /// Its path.
+        /// The path of the file or directory.
         path: PathBuf,
         /// The error of the operating system.
         source: io::Error,
@@ -118,7 +118,7 @@ pub enum ClusterError {
     /// Cannot listen on a local port in front of a node.
     #[error("cannot listen on 127.0.0.1: {0}")]
     NoDoor(io::Error),
-    /// The nodes run in a place where this cannot be done to them.
+    /// The operation is not supported where the nodes run.
     #[error("this testbed cannot {0}")]
     Unsupported(String),
     /// Another host cannot be reached, or its agent refused a request.
@@ -137,7 +137,7 @@ pub enum ClusterError {
     /// The nodes cannot run on these hosts, which should have been refused before.
     #[error("internal error: the nodes cannot run on these hosts")]
     WrongHosts,
-    /// A port is in use on a host, and the other choices were no better.
+    /// A port is in use on a host, and so were other ports that were tried.
     #[error(
         "port {port} is in use on {host}, and so were others that were tried; stop what listens there between {} \
          and {}",
@@ -156,9 +156,9 @@ pub enum ClusterError {
          network of its own, without `--network host` (Compose: `network_mode`)"
     )]
     SharedLoopback {
-        /// The name of one of them.
+        /// The name of one host.
         one: String,
-        /// The name of the other one.
+        /// The name of the other host.
         other: String,
     },
     /// All addresses of a host belong to others too.
@@ -325,7 +325,7 @@ mod tests {
         assert!(!ClusterError::from(NodeError::killed("n2".into(), 0)).is_crash());
     }
 
-    /// An agent reports the one, and this machine the other.
+    /// An agent reports a `NodeError`, and this machine a `ClusterError`.
     #[test]
     fn an_error_of_a_node_keeps_its_message_and_its_blame() {
         let (node, what, tail) = (|| "n2".to_owned(), || "failed".to_owned(), || "last".to_owned());
@@ -410,7 +410,7 @@ mod tests {
         assert!(matches!(ClusterError::from(folder), ClusterError::Folder { .. }));
         let port = |kind: io::ErrorKind| ClusterError::from(LocalError::NoPort { source: kind.into() });
         assert!(matches!(port(io::ErrorKind::AddrInUse), ClusterError::NoPort));
-        // Nothing that listens there is to blame for it.
+        // A permission error does not mean that the ports are in use.
         assert!(matches!(
             port(io::ErrorKind::PermissionDenied),
             ClusterError::Local(_)

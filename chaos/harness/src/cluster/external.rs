@@ -26,18 +26,18 @@ use crate::agent::{Destination, Forward, FoundStore, Redirect, Request};
 use crate::node::ExternalStore;
 use crate::store::Introduction;
 
-/// Time for a node to say what it calls itself. It has responded before.
+/// Time for a node to report its name. It has responded before.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// What is known of such a cluster.
+/// What is known of an external cluster.
 #[derive(Debug)]
 pub(super) struct ExternalCluster {
     pub(super) store: ExternalStore,
-    /// Set if its clients need TLS.
+    /// Set if clients need TLS.
     pub(super) tls: Option<NodeTls>,
-    /// What its clients need, with their login.
+    /// The TLS settings and login for clients.
     pub(super) security: Security,
-    /// In the order of the hosts, and so of the nodes.
+    /// What each agent has found, in the order of the hosts, and so of the nodes.
     found: Vec<FoundStore>,
     /// The address at which the others reach each member directly, unless one of its ports has another.
     direct: Vec<Ipv4Addr>,
@@ -75,7 +75,7 @@ impl Hosts {
     }
 }
 
-/// Locks the store on all hosts. All runs do so in the same order, so that of two which begin at once, one gets all locks.
+/// Locks the store on all hosts. All runs do so in the same order, so if two begin at once, one gets all locks.
 async fn lock(hosts: &Hosts, store: &ExternalStore) -> Result<(), ClusterError> {
     let user = std::env::var("USER").map(|user| format!(" of {user}"));
     let user = user.unwrap_or_default();
@@ -154,7 +154,7 @@ impl ExternalCluster {
         self.found[host].listening[number]
     }
 
-    /// How other hosts reach that port, unless they use the gateway.
+    /// How other hosts reach the member's port with index `number`, unless they use the gateway.
     pub(super) fn direct_way(&self, host: usize, number: usize) -> Option<Destination> {
         let listening = self.listening(host, number);
         if listening.is_some() && number < self.store.installation.relayed_ports {
@@ -165,7 +165,7 @@ impl ExternalCluster {
         Some(Destination::Member(own.unwrap_or(usual)))
     }
 
-    /// For each host, the connections of its node that go through the proxies of these links instead. `nodes` are those of all nodes.
+    /// For each host, the connections of its node that go through the proxies of these links instead. `nodes` lists all nodes.
     fn redirects(&self, nodes: &[NodeSpec], links: &[Link]) -> Vec<Vec<Redirect>> {
         let mut redirects = vec![Vec::new(); self.found.len()];
         for link in links {
@@ -204,7 +204,7 @@ impl Cluster {
         let introductions = self.ask_for_names().await?;
         let identity = |node: &Option<(Introduction, String)>| Some(node.as_ref()?.0.name.clone());
         self.identities = introductions.iter().map(identity).collect();
-        // Unless all of them say something, they cannot be compared.
+        // The nodes can be compared only if all of them report a name.
         let all: Option<Vec<_>> = introductions.into_iter().collect();
         self.names = NodeNames::new(all.unwrap_or_default()).map_err(ClusterError::NotOneCluster)?;
         Ok(())
@@ -222,7 +222,7 @@ impl Cluster {
         Ok(())
     }
 
-    /// Asks external nodes what they call themselves. Each answer has the name of the node in the run.
+    /// Asks external nodes for their own names. Each answer has the name of the node in the run.
     async fn ask_for_names(&self) -> Result<Vec<Option<(Introduction, String)>>, ClusterError> {
         let mut introductions = Vec::new();
         for node in &self.nodes {
@@ -261,7 +261,7 @@ fn ip_v4(address: &SocketAddr) -> Option<Ipv4Addr> {
     }
 }
 
-/// The addresses of a host that lead to no other one. Many have one of a bridge for containers, such as 172.17.0.1, by which nobody else
+/// The addresses of a host that lead to no other one. Many hosts have a container bridge address, such as 172.17.0.1, by which nobody else
 /// reaches them.
 fn own_addresses(host: usize, all: &[Vec<Ipv4Addr>]) -> Vec<Ipv4Addr> {
     let is_shared = |address: &Ipv4Addr| {
@@ -289,7 +289,7 @@ mod tests {
     use crate::node::NodeRequest;
     use crate::proxy::FaultProxy;
 
-    /// Every host has it, for its containers.
+    /// The address of the container bridge, which every host has.
     const BRIDGE: Ipv4Addr = Ipv4Addr::new(172, 17, 0, 1);
 
     /// All requests so far, each with the number of its host.

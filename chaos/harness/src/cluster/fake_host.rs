@@ -71,7 +71,7 @@ pub(crate) fn usual_answer(request: &Request, network: &str) -> Value {
         Request::TryGateways(others) => json!(vec![Ok::<_, String>(Duration::ZERO); others.len()]),
         Request::BusyPorts(_) => json!([]),
         Request::Forward(_) | Request::Lock { .. } | Request::Redirect(_) => Value::Null,
-        // All others have no result.
+        // All other proxy requests have no result.
         Request::Proxy(request) => request["CreateAt"][1].clone(),
         Request::PrepareNode { .. } => report(NodeResponse::Done),
         // Only for operations whose result is nothing.

@@ -20,40 +20,40 @@ use crate::agent::{
 };
 use crate::store::{Settings, Store};
 
-/// The fastest of so many readings counts: it leaves the least doubt about when the clock was read.
+/// The number of clock readings. The fastest counts: it leaves the least doubt about when the clock was read.
 const CLOCK_READINGS: usize = 9;
 /// How often ports are chosen before it is an error that some are in use.
 const PORT_CHOICES_MAX: usize = 10;
-/// This machine in messages, where hosts have their names.
+/// The name of the local machine in messages.
 pub(super) const THIS_MACHINE: &str = "this machine";
 
 /// The hosts of a cluster. Node number `i` runs on host number `i`.
 #[derive(Debug)]
 pub struct Hosts {
     agents: Vec<Agent>,
-    /// Where the other hosts reach each.
+    /// The gateway address of each host.
     pub(super) gateways: Vec<SocketAddr>,
-    /// That of each: the same for all runs, whatever they call the host.
+    /// The network ID of each host: the same for all runs, whatever they call the host.
     pub(super) networks: Vec<String>,
     timings: Vec<HostTiming>,
-    /// From each host to each other one.
+    /// The round-trip time from each host to each other one.
     distances: Vec<Distance>,
     /// Set if the cluster is external.
     pub(super) external: Option<ExternalCluster>,
 }
 
-/// How far away a host is.
+/// The round-trip time and clock offset of a host.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct HostTiming {
-    /// Its name.
+    /// The host's name.
     pub host: String,
     /// The time between a request and its result.
     pub round_trip: Duration,
-    /// How far its clock is ahead of the one here, in milliseconds; negative if it is behind.
+    /// How far the host's clock is ahead of the local clock, in milliseconds; negative if it is behind.
     pub clock_offset_ms: i64,
 }
 
-/// How far one host is from another.
+/// The round-trip time between two hosts.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Distance {
     pub(crate) from: String,
@@ -63,7 +63,7 @@ pub(crate) struct Distance {
 }
 
 impl Hosts {
-    /// Starts all agents at once and connects the hosts. `port` is that of their gateways, unless the system chooses, and `seed` is
+    /// Starts all agents at once and connects the hosts. `port` is the gateway port, unless the system chooses, and `seed` is
     /// for the random choices of their proxies. After an error, nothing is left running.
     pub(crate) async fn open(
         hosts: Vec<HostPipe>,
@@ -137,7 +137,7 @@ impl Hosts {
         }
     }
 
-    /// Lets each host connect to all others, and measure how far away they are.
+    /// Lets each host connect to all others, and measure the round-trip times.
     async fn try_gateways(&mut self) -> Result<(), ClusterError> {
         let tried = self.request_all::<Vec<Result<Duration, String>>>(|host| {
             let mut others = self.gateways.clone();
@@ -159,7 +159,7 @@ impl Hosts {
         Ok(())
     }
 
-    /// How far each host is from each other one.
+    /// The round-trip time from each host to each other one.
     pub(crate) fn distances(&self) -> &[Distance] {
         &self.distances
     }
@@ -168,12 +168,12 @@ impl Hosts {
         &self.agents
     }
 
-    /// For each host, how far away it is.
+    /// The round-trip time and clock offset of each host.
     pub(crate) fn timings(&self) -> &[HostTiming] {
         &self.timings
     }
 
-    /// Sends all hosts the files that nodes need of those beside their store file. Returns the version of the store on each.
+    /// Uploads to all hosts the files that the store file refers to and that nodes need. Returns the store's version on each host.
     pub(crate) async fn install(
         &self,
         store: &Store,
@@ -283,7 +283,7 @@ impl Hosts {
     }
 
     /// Ends all nodes, and kills what they have left behind. Returns the name of each host, with the ids of the
-    /// processes that had outlived their nodes, or else that of one which is still there.
+    /// processes that had outlived their nodes, or else the PID of one that survived the kill.
     pub(crate) async fn end_nodes(&self) -> Vec<(String, Result<Vec<i32>, i32>)> {
         let agents = self.agents.iter().cloned();
         let ended = at_once(agents.map(|agent| async move {
@@ -328,7 +328,7 @@ pub(super) async fn at_once<T: Send + 'static>(
     results.into_iter().map(|(_, result)| result).collect()
 }
 
-/// Opens the gateway of a host, and measures how far away it is.
+/// Opens the gateway of a host, and measures its round-trip time and clock offset.
 async fn connect(agent: Agent, open_gateway: Request) -> Result<(Gateway, HostTiming), AgentError> {
     Ok((agent.execute(open_gateway).await?, measure(&agent).await?))
 }
@@ -381,7 +381,7 @@ mod tests {
     use super::*;
     use crate::cluster::fake_host::{fake_host, usual_answer};
 
-    /// A host in this network. The problems are those with its way to the others.
+    /// A host in this network. `problems` are the errors of its connections to the other hosts.
     async fn host(name: &str, network: &str, problems: [Option<&'static str>; 2]) -> HostPipe {
         let network = network.to_owned();
         let answer = move |request: Request| -> Value {

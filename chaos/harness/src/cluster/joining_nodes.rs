@@ -21,7 +21,7 @@ impl Cluster {
         let port = match &mut self.deployment {
             None => self.ports.take(1)?,
             Some(deployment) => {
-                // All that join have the same place in the plan, by which an agent knows its nodes.
+                // All joining nodes have the same index in the plan, by which an agent knows its nodes.
                 let mut others = self.joining_nodes.iter().zip(self.nodes.len()..);
                 let host = deployment.host_of(number);
                 if others.any(|(node, other)| node.pid().is_some() && deployment.host_of(other) == host) {

@@ -13,7 +13,7 @@ use crate::proxy::Stream;
 use crate::proxy::{FaultProxy, ProxyError};
 use crate::store::Store;
 
-/// Ends the name of a link for UDP, after the name of that for TCP on the same port. The name of a port has no dot.
+/// A UDP link is named like the TCP link on the same port, plus this suffix. The name of a port has no dot.
 pub(super) const DATAGRAM_SUFFIX: &str = ".udp";
 
 /// A link with its proxy.
@@ -23,21 +23,21 @@ pub struct Link {
     pub name: String,
     /// The node that connects; `None` for clients.
     pub from: Option<usize>,
-    /// The node that it connects to.
+    /// The destination node.
     pub to: usize,
-    /// The port of that node.
+    /// The port of the destination node.
     pub port: u16,
     /// The address of the proxy, on the machine that connects.
     pub address: SocketAddr,
 }
 
 impl Link {
-    /// Whether it is for UDP. Its proxy forwards a tunnel, and not the connections of nodes.
+    /// Whether the link is for UDP. Its proxy forwards a tunnel, and not the connections of nodes.
     pub(crate) fn carries_datagrams(&self) -> bool {
         self.name.ends_with(DATAGRAM_SUFFIX)
     }
 
-    /// The stream of its proxy that carries bytes from `node` to the other end.
+    /// The stream of the link's proxy that carries bytes from `node` to the other end.
     pub fn stream_from(&self, node: usize) -> Stream {
         if self.from == Some(node) {
             Stream::Upstream

@@ -10,14 +10,14 @@ use tokio::time::{Instant, sleep, timeout};
 use super::{Cluster, ClusterError};
 use crate::store::{Observer, QuotaGauge};
 
-/// Time for a member to say who it is after its start. Without a quorum, it may say nothing.
+/// Time for a member to report its identity after its start. Without a quorum, it may say nothing.
 const IDENTITY_TIMEOUT: Duration = Duration::from_secs(2);
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 const CHECK_THE_COMMAND: &str =
     "check that `restart` in the file given with --on starts it with its own data and settings";
 
 impl Cluster {
-    /// `n2 on db2`.
+    /// The name of a node with its host, such as `n2 on db2`.
     pub(crate) fn member_name(&self, node: usize) -> String {
         let name = &self.plan.seats[node].name;
         match self.hosts().and_then(|hosts| hosts.agents().get(node)) {
@@ -26,7 +26,7 @@ impl Cluster {
         }
     }
 
-    /// An error if the process that was just started for a member says that it is another one.
+    /// An error if the process that was just started for a member reports a different identity.
     pub(crate) async fn check_identity(&self, node: usize) -> Result<(), ClusterError> {
         let Some(Some(before)) = self.identities.get(node) else {
             return Ok(());
@@ -52,7 +52,7 @@ impl Cluster {
     /// A sample of each member that serves.
     async fn sample_members(&self, observers: &mut [Box<dyn Observer>]) -> Vec<Option<NodeSample>> {
         let mut samples = Vec::new();
-        // All are asked, because observers learn the names of the members from each other.
+        // All members are asked, because observers learn the names of the members from each other.
         for observer in observers {
             let sample = timeout(self.sample_timeout(), observer.sample())
                 .await
@@ -63,7 +63,7 @@ impl Cluster {
         samples
     }
 
-    /// Whether exactly one of them leads, if the store has a leader.
+    /// Whether exactly one member leads, if the store has a leader.
     fn has_one_leader(&self, samples: &[Option<NodeSample>]) -> bool {
         let leaders = samples
             .iter()
@@ -72,7 +72,7 @@ impl Cluster {
         !self.has_leader || leaders.count() == 1
     }
 
-    /// Waits until all members serve under one leader, and have got as far as any of them was at first.
+    /// Waits until all members serve under one leader, and have reached the highest applied index seen when they first did.
     pub(super) async fn caught_up(&self) {
         let (mut observers, mut wanted) = (self.observers(), None);
         loop {
@@ -89,7 +89,8 @@ impl Cluster {
         }
     }
 
-    /// Waits until each of these members leads, or knows a leader. One that names none has to serve while another one leads.
+    /// Waits until each of these members leads, or knows a leader. If nodes do not report their leader, a member has to serve while
+    /// exactly one node leads.
     pub(crate) async fn wait_until_joined(&self, nodes: &[usize]) -> Result<(), ClusterError> {
         let (mut observers, limit) = (self.observers(), self.kind.start_timeout());
         let names_leader = self

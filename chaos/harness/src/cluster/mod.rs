@@ -71,7 +71,7 @@ const SETTLE_POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// on a new connection.
 const SAMPLE_ROUND_TRIPS_MAX: u32 = 4;
 
-/// Gets a cluster whose nodes have their ports, files and namespaces, and no processes yet.
+/// A callback that gets a cluster whose nodes have their ports, files and namespaces, and no processes yet.
 pub(crate) type OnPrepared<'a> = &'a (dyn Fn(&Cluster) + Sync);
 
 /// How to start a cluster.
@@ -79,7 +79,7 @@ pub(crate) type OnPrepared<'a> = &'a (dyn Fn(&Cluster) + Sync);
 pub struct ClusterConfig {
     /// The number of nodes; their names are `n1`, `n2` and so on.
     pub nodes: usize,
-    /// The directory for data and logs; those of node `n1` go to `n1/`.
+    /// The directory for data and logs; the files of node `n1` go to `n1/`.
     pub folder: PathBuf,
     /// The store under test.
     pub store: Store,
@@ -110,7 +110,7 @@ pub struct Cluster {
     target: Arc<dyn Target>,
     /// For each of a node's last ports, to which other nodes connect through proxies, a suffix for the names of its links.
     peer_ports: &'static [&'static str],
-    /// Whether one of its nodes leads the others.
+    /// Whether the store has a leader.
     has_leader: bool,
     nodes: Vec<NodeProcess>,
     /// Nodes that have joined during the run.
@@ -148,7 +148,7 @@ impl Cluster {
         Cluster::start_watched(spec, proxy, &|_| {}).await
     }
 
-    /// The same, with a look at the cluster right before its nodes are started.
+    /// Like `start`, but calls `on_prepared` right before the nodes are started.
     pub(crate) async fn start_watched(
         spec: &ClusterConfig,
         proxy: FaultProxy,
@@ -355,7 +355,7 @@ impl Cluster {
         let either = async {
             tokio::select! {
                 () = settled => {}
-                // Its members are never at the same index while others write.
+                // The members of an external cluster are never at the same index while other clients write.
                 () = self.caught_up(), if self.is_external() => {}
             }
         };
@@ -364,7 +364,7 @@ impl Cluster {
 
     /// The settings that decide what the store guarantees, from the first node that reports them.
     pub(crate) async fn settings_in_force(&self) -> Option<crate::store::Settings> {
-        /// Nothing is under load yet, and it is only asked once.
+        /// Nothing is under load yet, and each node is only asked once.
         const LIMIT: Duration = Duration::from_secs(5);
         for node in &self.plan.seats {
             let address = node.address();
@@ -411,7 +411,7 @@ impl Cluster {
         &self.nodes
     }
 
-    /// What the nodes call themselves.
+    /// The names that the nodes use in their own cluster.
     pub(crate) fn names(&self) -> &NodeNames {
         &self.names
     }
@@ -421,7 +421,7 @@ impl Cluster {
         self.deployment.as_ref().map(Deployment::hosts)
     }
 
-    /// A node that does not respond to its observer within this time is unreachable. The way to other hosts comes on top.
+    /// A node that does not respond to its observer within this time is unreachable. It includes the round trips to other hosts.
     pub(crate) fn sample_timeout(&self) -> Duration {
         let hosts = self.hosts().map(Hosts::timings).unwrap_or_default();
         let farthest = hosts.iter().map(|host| host.round_trip).max();
@@ -496,7 +496,7 @@ impl Cluster {
         &mut self.nodes[node]
     }
 
-    /// The addresses for clients, in the order of the nodes: those of the proxies.
+    /// The proxy addresses for clients, in the order of the nodes.
     pub fn client_endpoints(&self) -> &[String] {
         &self.client_endpoints
     }

@@ -1,7 +1,7 @@
 //! A network namespace for each node on this machine, and one for client programs.
 //!
-//! There, the real address of another node leads through the proxy of that link. On the machine, it leads to the node without a proxy.
-//! So proxies, observers and probes work as they do without namespaces.
+//! In a namespace, the real address of another node leads through the proxy of that link. On the machine, it leads to the node without a
+//! proxy. So proxies, observers and probes work as they do without namespaces.
 
 use std::io;
 use std::path::Path;
@@ -14,7 +14,7 @@ use tokio::net::TcpListener;
 use super::links::DATAGRAM_SUFFIX;
 use super::{Cluster, ClusterConfig, ClusterError, Link};
 
-/// The namespaces of a cluster: those of the nodes in their order, and then that of client programs.
+/// The namespaces of a cluster: one for each node, in order, and then one for client programs.
 pub(super) struct Namespaces {
     network: Arc<Network>,
     keeper: Keeper,
@@ -66,7 +66,7 @@ impl Cluster {
         }
     }
 
-    /// The route for UDP beside one for TCP. If that has a proxy, this one gets a link of its own.
+    /// The route for UDP beside one for TCP. If the TCP route has a proxy, the UDP route gets a link of its own.
     async fn datagram_route(&mut self, beside: &Route) -> Result<Route, ClusterError> {
         let tunnel_end = TcpListener::bind("127.0.0.1:0")
             .await
@@ -97,13 +97,13 @@ impl Cluster {
         self.namespaces.as_ref()?.keeper.namespaces().get(node)
     }
 
-    /// The words before the command of a client program; none without namespaces.
+    /// The command prefix that runs a client program in its namespace; empty without namespaces.
     pub(super) fn client_prefix(&self) -> Vec<String> {
         let namespace = self.namespace(self.plan.seats.len());
         namespace.map_or_else(Vec::new, |namespace| namespace.prefix().to_vec())
     }
 
-    /// What makes the open ports of a node reachable at once.
+    /// A callback that makes the open ports of a node reachable at once.
     pub(super) fn port_opener(&self, node: usize) -> Option<Box<dyn Fn() + Send + Sync>> {
         let network = Arc::downgrade(&self.namespaces.as_ref()?.network);
         Some(Box::new(move || {
@@ -113,7 +113,7 @@ impl Cluster {
         }))
     }
 
-    /// Why the nodes may not have reached each other, although no fault was to part them. Returned once.
+    /// Why the nodes may not have reached each other, although no fault was to partition them. Returned once.
     pub(crate) fn take_network_failure(&mut self) -> Option<String> {
         let namespaces = self
             .namespaces

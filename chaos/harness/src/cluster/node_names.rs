@@ -6,11 +6,11 @@ use reports::record::{Event, NodeSample, Observation};
 
 use crate::store::Introduction;
 
-/// What the nodes of a cluster call themselves. Those that a run has started have the names of the run, unless they have
+/// What the nodes of a cluster call themselves. Nodes that a run has started have the names of the run, unless they have
 /// taken the place of a removed member.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct NodeNames {
-    /// Each with the name in the run. Empty if there is no difference.
+    /// Pairs of a node's own name and its name in the run. Empty if there is no difference.
     own: Vec<(String, String)>,
 }
 
@@ -49,12 +49,12 @@ impl NodeNames {
         }
     }
 
-    /// The same for an operation of a client.
+    /// Translates the node name in a client operation to the name in the run.
     pub(crate) fn translate_event(&self, event: &mut Event) {
         self.translate(&mut event.node);
     }
 
-    /// The same for anything else that a client has seen.
+    /// Translates the node name in a client observation to the name in the run.
     pub(crate) fn translate_observation(&self, observation: &mut Observation) {
         let node = match observation {
             Observation::Watch(message) => &mut message.node,
@@ -66,7 +66,7 @@ impl NodeNames {
         }
     }
 
-    /// Leaves out a node that does not take part in the run: its name may be that of another one there.
+    /// Translates a name, or clears it if the node is not part of the run: the run may use that name for another node.
     fn translate(&self, name: &mut Option<String>) {
         if !self.own.is_empty() || name.as_deref().and_then(place_of_member).is_some() {
             *name = name.take().and_then(|own| self.in_run(&own).map(str::to_owned));
@@ -114,7 +114,7 @@ mod tests {
         }
     }
 
-    /// Names of the run that belong to other nodes must not be mixed up with them.
+    /// A node's own name may be the run's name for another node. The two must not be mixed up.
     #[test]
     fn nodes_have_the_names_of_the_run_whatever_they_call_themselves() {
         let own = ["n2", "store-0", "n1"];
@@ -150,7 +150,7 @@ mod tests {
     fn nodes_that_a_run_has_started_keep_their_names() {
         let names = NodeNames::default();
         assert_eq!(names.own("n1"), "n1");
-        // It has joined during the run.
+        // n4 has joined during the run.
         let mut reported = sample("n4", "n4");
         names.translate_sample(&mut reported);
         assert_eq!(reported, sample("n4", "n4"));
@@ -178,9 +178,9 @@ mod tests {
             error.contains("a cluster of a, b, c, but") && error.ends_with("are a, b"),
             "{error}"
         );
-        // Each is the only member of a cluster.
+        // Each node is the only member of a cluster.
         refused(&["a", "a"], &["a"]);
-        // A new cluster may have no leader yet that could tell.
+        // A new cluster may have no leader yet that could list the members.
         NodeNames::new(nodes(&["a", "b"], &[])).unwrap();
     }
 }

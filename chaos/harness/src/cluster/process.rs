@@ -11,22 +11,22 @@ use crate::node::{Excuse, Node, RawExit, SharedNode, SharedPid};
 /// A node with its command line, and with its process while there is one.
 pub struct NodeProcess {
     node: SharedNode,
-    /// Its name and ports. All hosts and this machine reach them at the same addresses.
+    /// The node's name and ports. All hosts and this machine reach them at the same addresses.
     spec: NodeSpec,
-    /// The name of its host; `None` for this machine.
+    /// The name of the node's host; `None` for this machine.
     host: Option<String>,
     pid: SharedPid,
     starts: u32,
-    /// How often a member with a new name has taken its place.
+    /// How often a member with a new name has replaced this node.
     pub(super) renamings: usize,
-    /// Only on this machine.
+    /// Whether the node is allowed to fail. Only for nodes on this machine.
     pub(crate) excuse: Excuse,
-    /// Called whenever it has become ready.
+    /// Called whenever the node has become ready.
     once_ready: Option<Arc<dyn Fn() + Send + Sync>>,
 }
 
 impl NodeProcess {
-    /// `pid` is always that of the current process of `node`.
+    /// `pid` always tracks the current process of `node`.
     pub(super) fn new(
         node: Box<dyn Node>,
         spec: NodeSpec,
@@ -50,7 +50,7 @@ impl NodeProcess {
         }
     }
 
-    /// The node with something to call whenever it has become ready.
+    /// Sets a callback for whenever the node has become ready.
     pub(super) fn once_ready(self, once_ready: Option<Box<dyn Fn() + Send + Sync>>) -> NodeProcess {
         NodeProcess {
             once_ready: once_ready.map(Arc::from),
@@ -63,12 +63,12 @@ impl NodeProcess {
         &mut self.node
     }
 
-    /// The same for a task that runs beside the owner of the cluster.
+    /// A handle to the node, for a task that runs concurrently with the owner of the cluster.
     pub(crate) fn shared(&self) -> SharedNode {
         self.node.clone()
     }
 
-    /// Changes its addresses and command line; this takes effect at the next start. Only on this machine.
+    /// Changes the node's addresses and command line; this takes effect at the next start. Only on this machine.
     pub(super) fn apply_plan(&mut self, plan: &Plan, node: usize) -> Result<(), ClusterError> {
         self.node.apply_plan(plan, node)?;
         self.spec = plan.seats[node].clone();
@@ -79,7 +79,7 @@ impl NodeProcess {
         &self.spec
     }
 
-    /// The name of its host; `None` for this machine.
+    /// The name of the node's host; `None` for this machine.
     pub(crate) fn host(&self) -> Option<&str> {
         self.host.as_deref()
     }
@@ -89,37 +89,37 @@ impl NodeProcess {
         &self.node_spec().name
     }
 
-    /// Its direct address for clients.
+    /// The node's direct address for clients.
     pub fn address(&self) -> String {
         self.node_spec().address()
     }
 
-    /// The id of its process, if it has one.
+    /// The PID of the node's process, if it has one.
     pub fn pid(&self) -> Option<i32> {
         self.node.pid()
     }
 
-    /// Always the id of the current process.
+    /// A handle that always has the PID of the current process.
     pub(crate) fn shared_pid(&self) -> SharedPid {
         self.pid.clone()
     }
 
-    /// Whether it has a process that is not suspended.
+    /// Whether the node has a process that is not suspended.
     pub fn runs(&self) -> bool {
         self.pid().is_some() && !self.is_paused()
     }
 
-    /// Whether it is suspended.
+    /// Whether the node is suspended.
     pub fn is_paused(&self) -> bool {
         self.node.is_paused()
     }
 
-    /// The name of its host, and the free space there for its data in bytes; `None` on this machine, or if that is unknown.
+    /// The name of the node's host, and the free space there for its data in bytes; `None` on this machine, or if that is unknown.
     pub(crate) fn free_space_on_host(&self) -> Option<(&str, u64)> {
         Some((self.host()?, self.node.free_bytes()?))
     }
 
-    /// How often it has been started.
+    /// How often the node has been started.
     pub fn starts(&self) -> u32 {
         self.starts
     }
@@ -163,7 +163,7 @@ impl NodeProcess {
         Ok(self.node.discard().await?)
     }
 
-    /// Sends a command for its disk or clock; [`NodeProcess::answer`] waits for the reply. The node must have
+    /// Sends a command for the node's disk or clock; [`NodeProcess::answer`] waits for the reply. The node must have
     /// been started with [fault injection](super::ClusterConfig::obedient).
     pub async fn send_command(&mut self, command: faults::Command) -> Result<(), ClusterError> {
         Ok(self.node.send_command(command).await?)
@@ -222,14 +222,14 @@ impl NodeProcess {
         self.node.last_answer().await.ok()?
     }
 
-    /// Copies its data at a single moment, like a snapshot of a virtual machine: a running process is
+    /// Copies the node's data at a single moment, like a snapshot of a virtual machine: a running process is
     /// suspended meanwhile.
     pub async fn copy_data(&mut self) -> Result<DataCopy, ClusterError> {
         let number = self.node.copy_data().await?;
         Ok(DataCopy(self.node.take_copy(number)?))
     }
 
-    /// The contents of its log.
+    /// The contents of the node's log.
     pub async fn log(&mut self) -> Result<String, ClusterError> {
         Ok(self.node.read_log().await?)
     }

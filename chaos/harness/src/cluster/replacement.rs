@@ -14,7 +14,7 @@ impl Cluster {
         member_name(self.nodes[node].name(), self.nodes[node].renamings)
     }
 
-    /// Kills the process of a removed member, and gives its place the name and the address under which the next one is added.
+    /// Kills the process of a removed member, and assigns the name and the address under which its replacement is added.
     pub(crate) async fn vacate(&mut self, node: usize) -> Result<(), ClusterError> {
         self.nodes[node].kill_if_running().await?;
         if self.kind.is_reference_store() {
@@ -31,11 +31,11 @@ impl Cluster {
         absent: Vec<usize>,
     ) -> Result<(), ClusterError> {
         let names = (0..self.nodes.len()).map(|node| self.own_name(node)).collect();
-        // Others may have got new names and addresses since it was vacated, and each name has to go with its address.
+        // Other nodes may have got new names and addresses since this one was vacated, and each name has to go with its address.
         let mut plan = self.plan_for_node(node, &self.plan);
         plan.seats[node] = self.nodes[node].node_spec().clone();
         let process = &mut self.nodes[node];
-        // Another fault may have restarted it on its old data.
+        // Another fault may have restarted the node on its old data.
         process.kill_if_running().await?;
         if self.kind.is_reference_store() {
             process.apply_plan(&plan, node)?;

@@ -3,7 +3,7 @@
 use super::{Cluster, ClusterError, Freezer};
 
 impl Cluster {
-    /// Suspends all nodes at once, even while this cluster is borrowed.
+    /// A handle that suspends all nodes at once, even while this cluster is borrowed.
     pub fn freezer(&self) -> Freezer {
         self.freezer.clone()
     }
@@ -40,7 +40,7 @@ impl Cluster {
         if !self.is_external() || self.nodes.is_empty() {
             return Vec::new();
         }
-        // First, because some only start if they reach the others.
+        // End the redirects first, because some nodes only start if they reach the others.
         let connected = self.redirect_through(&[]).await;
         let mut failed: Vec<_> = connected.err().map(|error| (error, None)).into_iter().collect();
         for number in 0..self.nodes.len() {
@@ -63,7 +63,7 @@ impl Cluster {
             };
             failed.push((error, Some(repair)));
         }
-        // After all were started, since they may only respond with a quorum.
+        // Check identities after all nodes were started, since they may only respond with a quorum.
         for number in 0..self.nodes.len() {
             if self.nodes[number].runs()
                 && let Err(error) = self.check_identity(number).await

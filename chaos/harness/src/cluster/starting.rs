@@ -8,7 +8,7 @@ use tokio::time::sleep;
 use super::{Cluster, ClusterError, NodeProcess};
 use crate::node::Node;
 
-/// How often the other nodes are looked at while one is awaited.
+/// How often the other nodes are checked for crashes while one is awaited.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 impl Cluster {
@@ -44,7 +44,7 @@ impl Cluster {
     }
 }
 
-/// Empty if it cannot be read.
+/// The log of a node; empty if it cannot be read.
 async fn log_of(node: &NodeProcess) -> Log {
     Log::new(&node.shared().read_log().await.unwrap_or_default())
 }
@@ -96,7 +96,7 @@ impl StartingNodes for Starting<'_> {
                 biased;
                 ready = awaited[0].ready() => ready,
                 (_, crash) = first_crash(earlier) => return Err(crash),
-                // It has never been ready: the error is the same as if it had been its turn.
+                // That node has never been ready, so report the error that waiting for it gives.
                 (other, crash) = first_crash(later) => return later[other].ready().await.and(Err(crash)),
             };
             if ready.is_err() && self.0[node].pid().is_some() {

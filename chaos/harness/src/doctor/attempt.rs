@@ -1,4 +1,4 @@
-//! One operation at one node: what was sent, what came back, and what the client made of it.
+//! One operation at one node: what was sent, what came back, and how the client classified it.
 
 use std::sync::Arc;
 
@@ -23,26 +23,26 @@ pub(super) struct Attempt {
     pub(super) location: Option<Location>,
 }
 
-/// What the client made of an operation. Each error has the words of the store or of the system.
+/// How the client classified an operation. Each error has the message of the store or of the system.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Said {
     Answer(Answer),
-    /// It was not executed, by a rule or by the word of a program.
+    /// The operation was not executed, according to a rule or to the client program.
     Fail(String),
-    /// Its outcome is unknown, by a rule or by the word of a program.
+    /// The outcome is unknown, according to a rule or to the client program.
     Unknown(String),
     /// No rule covers the response.
     NoRule(String),
-    /// It was sent, and no response came.
+    /// The request was sent, and no response came.
     NoResponse(String),
-    /// It was not sent.
+    /// The request was not sent.
     NotSent(String),
-    /// The client program crashed, hung or printed nonsense.
+    /// The client program crashed, hung or printed invalid output.
     BrokenClient(String),
 }
 
 impl Said {
-    /// The meaning and the words of an error; `None` for an answer.
+    /// The class and the message of an error; `None` for an answer.
     pub(super) fn error(&self) -> Option<(&'static str, &str)> {
         Some(match self {
             Said::Answer(_) => return None,
@@ -55,7 +55,7 @@ impl Said {
         })
     }
 
-    /// For people.
+    /// The outcome as text for the user.
     pub(super) fn describe(&self) -> String {
         match self {
             Said::Answer(Answer::Read {

@@ -20,7 +20,7 @@ use super::attempt::{Attempt, Said, operation_of, raw_rows};
 use super::finding::{Finding, Row};
 use crate::cluster::Cluster;
 
-/// A program answers for its own timeouts. One that does not is reported as hung well within three timeouts and this time.
+/// A client program enforces its own timeouts. One that does not is reported as hung well within three timeouts and this time.
 const PROGRAM_GRACE: Duration = Duration::from_secs(10);
 
 /// The client of one cluster.
@@ -61,7 +61,7 @@ impl Caller {
         &self.plan.seats[node].name
     }
 
-    /// `n1, n2`.
+    /// The names of these nodes, such as `n1, n2`.
     pub(super) fn names(&self, nodes: &[usize]) -> String {
         let names: Vec<&str> = nodes.iter().map(|node| self.name(*node)).collect();
         names.join(", ")

@@ -1,4 +1,4 @@
-//! Step 7: finds errors that lie.
+//! Step 7: finds writes that are reported as failed but were applied.
 //!
 //! A leader that can send but not receive replicates writes, and never learns that they were committed. Whatever it answers then, they
 //! are applied. Each write has a key of its own, so a read afterwards shows what became of it.
@@ -22,7 +22,7 @@ use crate::syntax::Shape;
 
 /// The timeout of these operations. It is long, so that the store gives up first: etcd does after 7 s.
 const TIMEOUT: Duration = Duration::from_secs(8);
-/// Operations begin for at least and at most this long, depending on the time that a failover takes.
+/// The minimum and maximum length of the window in which operations begin. The length depends on the failover time.
 const WINDOW: (Duration, Duration) = (Duration::from_secs(2), Duration::from_secs(10));
 /// The most operations of one client.
 const OPERATIONS: u32 = 10;
@@ -31,7 +31,7 @@ const LATE_WITHIN: Duration = Duration::from_secs(1);
 /// The most characters of an error in the table.
 const WORDS_MAX: usize = 100;
 
-/// How often one kind of error was applied.
+/// How many writes with one kind of outcome were applied, and how many were not.
 #[derive(Default)]
 struct Counts {
     present: usize,
@@ -124,7 +124,7 @@ impl Examination<'_> {
         (0..OPERATIONS).map(|_| self.session.new_write()).collect()
     }
 
-    /// Swaps that expect what their keys hold, so that a mismatch shows a second try. Writes, if the client has none.
+    /// Swaps that expect what their keys hold, so that a mismatch shows a retry. Plain writes if the client has no swaps.
     async fn prepare_swaps(&mut self) -> Result<Vec<Call>, Finding> {
         let offered = self.session.caller.file.operations();
         let mut calls = Vec::new();
@@ -146,7 +146,7 @@ impl Examination<'_> {
         Ok(calls)
     }
 
-    /// `outcomes` has each change, after the read of its key.
+    /// `outcomes` has a pair for each change: the later read of its key, and the change.
     fn judge(&self, outcomes: &[(Attempt, Attempt)]) -> Result<(), Halt> {
         let caller = &self.session.caller;
         let is_present = |(read, change): &&(Attempt, Attempt)| read.found() == Some(change.written());
@@ -261,7 +261,7 @@ async fn read_back(session: &mut Session, change: &Attempt) -> Result<Attempt, F
     }
 }
 
-/// The meaning of an outcome, and its words without what differs between operations.
+/// The class of an outcome, and its message without what differs between operations.
 fn kind_of(change: &Attempt) -> (&'static str, String) {
     match change.said.error() {
         Some((meaning, words)) => {
@@ -276,7 +276,7 @@ fn kind_of(change: &Attempt) -> (&'static str, String) {
     }
 }
 
-/// Short numbers are codes. Long ones, also with letters, are ports, times and identifiers.
+/// Masks long numbers, also with letters: they are ports, times and identifiers. Short numbers are error codes, and stay.
 fn without_long_numbers(words: &str) -> String {
     let characters: Vec<char> = words.chars().collect();
     let runs = characters.chunk_by(|one, next| one.is_alphanumeric() == next.is_alphanumeric());

@@ -27,7 +27,7 @@ use crate::testbed::{Injection, LinkFault, Processes, Route, Symptom, Testbed, w
 
 /// The timeout of an operation, except in the last step.
 const TIMEOUT: Duration = Duration::from_secs(2);
-/// Time for a node that should not answer.
+/// How long to wait for a node that should not answer.
 const SILENCE: Duration = Duration::from_millis(500);
 /// Writes after a fault, of which one has to reach all nodes.
 const RECOVERY_TRIES: usize = 3;
@@ -202,7 +202,7 @@ impl Examination<'_> {
         self.check_errors(failover).await
     }
 
-    /// Steps fail if their own operations break the program. This is for its `status`, and for operations that they have given up.
+    /// Fails if the client program broke during `status` or an abandoned operation. The steps check their other operations themselves.
     fn check_program(&self) -> Result<(), Finding> {
         let Some(broken) = self.testbed.cluster().target().client_breaks().into_iter().next() else {
             return Ok(());
@@ -221,7 +221,7 @@ impl Examination<'_> {
             Arc::clone(&self.session.caller),
             self.launcher.file.starts_within(),
         );
-        // If they never agree, the steps will show why.
+        // If the nodes never agree, the steps will show why.
         self.testbed.wait_until_settled(limit).await;
         let (mut is_first, mut was_applied) = (true, false);
         // In short rounds, to notice a node that ends or a port that is blocked.
@@ -236,7 +236,7 @@ impl Examination<'_> {
                     [finding, log].into_iter().chain(ports.hints()).collect(),
                 ));
             }
-            // Once may be an error during the first election.
+            // A single occurrence may be an error during the first election.
             if let Some(finding) = self.applied_without_rule(&errors).await?
                 && std::mem::replace(&mut was_applied, true)
             {

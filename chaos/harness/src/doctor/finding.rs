@@ -50,7 +50,7 @@ impl Finding {
     }
 }
 
-/// Texts of a store cannot control the terminal.
+/// Replaces control characters, so that a store's output cannot control the terminal.
 impl fmt::Display for Finding {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&shown_lines(&self.what).join("\n"))?;

@@ -16,7 +16,7 @@ const AGREE_WITHIN: Duration = Duration::from_secs(5);
 /// How often the leader is asked to write. It may change meanwhile.
 const WRITE_TRIES: usize = 5;
 
-/// The monitor of a run, for questions about the present.
+/// The monitor that runs use, here for sampling the current state of the nodes.
 pub(super) struct Observers {
     monitor: Monitor,
     _polling: MonitorGuard,
@@ -40,7 +40,7 @@ impl Observers {
         }
     }
 
-    /// What each node says now, if it responds.
+    /// A fresh sample of each node, if it responds.
     pub(super) async fn sample(&mut self) -> Vec<Option<NodeSample>> {
         self.monitor.sample_now().await;
         let recent = self.monitor.since(self.known);
@@ -198,7 +198,7 @@ pub(super) async fn check_status(
                 .with_status(Finding::new(what), &nodes)
                 .await
                 .advice(advice);
-            // A node without a status only costs checks, but a wrong digest accuses the store.
+            // A node without a status only disables checks, but a wrong digest causes false violations.
             if silent.is_none() {
                 return Err(finding);
             }

@@ -16,7 +16,7 @@ use crate::syntax::Shape;
 const FAILOVER_WITHIN: Duration = Duration::from_secs(30);
 /// Time for the status to show who has taken over.
 const NOTICED_WITHIN: Duration = Duration::from_secs(5);
-/// A proposed deadline is so many times what was measured once, on an idle cluster.
+/// A proposed deadline is this multiple of the failover time, which is measured once, on an idle cluster.
 const MARGIN: u32 = 3;
 
 /// The bytes that have passed the links that `is_wanted` selects, in both directions.
@@ -33,7 +33,7 @@ async fn traffic(cluster: &Cluster, is_wanted: impl Fn(&Link) -> bool) -> u64 {
 }
 
 impl Examination<'_> {
-    /// A part of step 3: a program sends an operation to the node that it is told.
+    /// A part of step 3: a client program sends each operation to the requested node.
     pub(super) async fn check_choice_of_node(&mut self) -> Result<(), Finding> {
         let (caller, cluster) = (self.session.caller.clone(), self.testbed.cluster());
         if caller.file.client.command.is_none() {
@@ -153,7 +153,7 @@ impl Examination<'_> {
         Ok(Some(took))
     }
 
-    /// The status has to show the new leader, and in a later term if there are any.
+    /// The status has to show the new leader, and in a later term if the store has terms.
     async fn check_successor(&mut self, old: usize, old_term: u64) -> Result<(), Finding> {
         let (caller, mut patience) = (&self.session.caller, Patience::new());
         loop {

@@ -4,9 +4,9 @@
 //! needs no fault, before the load of every run. Neither judges the store: where a bug of the store would explain a finding too, it
 //! says so.
 //!
-//! * `caller` makes an `attempt`: one operation at one node, with its raw exchange. A `session` adds keys, values and patience.
+//! * `caller` makes an `attempt`: one operation at one node, with its raw exchange. A `session` adds keys, values and retries.
 //! * `start` and `ports`, `operations` and `race`, `leader`, `links`, `processes` and `errors` are the steps; `examination` goes through them.
-//! * A [`Finding`] is what is wrong; `wrong` has those about answers.
+//! * A [`Finding`] is what is wrong; `wrong` has the findings about answers.
 
 mod attempt;
 mod caller;
@@ -82,7 +82,7 @@ pub(crate) async fn guard(
     Ok(())
 }
 
-/// What runs the commands of a file. `node_command` is that of a [`ClusterConfig`](crate::cluster::ClusterConfig).
+/// The launcher for the commands of a store file. `node_command` is the `command` of a [`ClusterConfig`](crate::cluster::ClusterConfig).
 pub(crate) fn launcher(file: &'static StoreFile, settings: &Settings, node_command: &[String]) -> Launcher {
     let executable = node_command.first().cloned().unwrap_or_default();
     Launcher {

@@ -19,7 +19,7 @@ const TRIES: usize = 6;
 const WRITE_TRIES: usize = 3;
 /// The pause after a trial in which no node has answered, as during an election.
 const ELECTION_PAUSE: Duration = Duration::from_secs(1);
-/// What breaks a request that is put together without quoting.
+/// Values that break a request that is put together without quoting.
 const AWKWARD_VALUES: [&str; 3] = [
     "two words & a=b+c%20/?#",
     r#"it's "quoted" \n {key} $HOME"#,
@@ -38,9 +38,9 @@ enum Trial {
     Value(&'static str),
 }
 
-/// Why a trial did not end.
+/// Why a trial did not complete.
 enum Setback {
-    /// An operation had an error, which shows nothing.
+    /// An operation had an error, which is inconclusive.
     Error(Box<Attempt>),
     Wrong(Finding),
 }
@@ -93,7 +93,7 @@ pub(super) async fn check(session: &mut Session, tell: &Teller) -> Result<(), Fi
             wrong::showing(&session.caller, what, &[&error], &error).advice("take it as `mismatch`"),
         );
     }
-    // Where this one has arrived, earlier ones have too.
+    // A node that shows this write has applied the earlier ones too.
     session.write_visibly().await?;
     for change in std::mem::take(&mut session.denied) {
         let read = session.look_for(&change).await?;
@@ -120,7 +120,7 @@ pub(super) async fn check_awkward_values(session: &mut Session, tell: &Teller) -
     Ok(())
 }
 
-/// An error that is taken for success often comes only from followers.
+/// Writes at every node, because an error that is taken for success often comes only from followers.
 async fn write_at_each_node(session: &mut Session, tell: &Teller) -> Result<(), Finding> {
     let (mut writers, mut errors) = (Vec::new(), Vec::new());
     for node in session.caller.nodes() {
@@ -170,7 +170,7 @@ async fn require(session: &mut Session, trial: Trial) -> Result<(), Finding> {
     }
 }
 
-/// Repeats a trial until it ends. If it never does, returns one of the errors.
+/// Repeats a trial until it completes. If it never does, returns one of the errors.
 async fn repeat(session: &mut Session, trial: Trial) -> Result<Option<Attempt>, Finding> {
     let mut errors = Vec::new();
     while errors.len() < TRIES {
@@ -264,7 +264,7 @@ async fn confirm_swap(session: &mut Session, swap: &Attempt, before: Option<&str
     Ok(session.await_effect(swap, &[None, before]).await?)
 }
 
-/// That it has changed nothing is checked at the end, with all that was denied.
+/// Checks that the swap was a mismatch. `check` verifies at the end that no denied write has changed anything.
 fn confirm_mismatch(session: &Session, write: Option<&Attempt>, swap: &Attempt) -> Result<(), Setback> {
     match swap.said {
         Said::Answer(Answer::Mismatch { .. }) => Ok(()),

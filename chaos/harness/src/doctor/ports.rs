@@ -26,7 +26,7 @@ struct Watched {
     file: &'static StoreFile,
     nodes: Vec<NodeSpec>,
     seen: Arc<Seen>,
-    /// For each node, if they are in network namespaces.
+    /// The refused connections of each node, if the nodes are in network namespaces.
     refusals: Vec<Refusals>,
     _polling: JoinSet<()>,
 }
@@ -49,7 +49,7 @@ impl Seen {
 }
 
 impl PortWatch {
-    /// Begins to watch nodes that are about to start. Does nothing unless they are those of a store file, on this machine.
+    /// Begins to watch nodes that are about to start. Does nothing unless they belong to a store file, on this machine.
     pub(crate) fn follow(&self, spec: &ClusterConfig, cluster: &Cluster) {
         let Some(file) = spec.store.file().filter(|_| spec.hosts.is_none()) else {
             return;
@@ -81,7 +81,7 @@ impl PortWatch {
         undeclared.into_iter().chain(self.unused()).collect()
     }
 
-    /// A port that is not declared, on which one node listens, and which another one has tried in vain.
+    /// A port that is not declared, on which one node listens, and which another one has failed to reach.
     pub(super) fn blocked(&self) -> Option<Finding> {
         let watched = self.0.get()?;
         let undeclared = watched.undeclared();

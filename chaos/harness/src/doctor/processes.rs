@@ -23,14 +23,14 @@ impl Examination<'_> {
             .rfind(|node| *node != leader);
         let node = node.unwrap_or(leader);
         let pids = self.testbed.cluster().nodes()[node].shared_pid().processes();
-        // The first one is ours.
+        // The first process is the suite's wrapper, so it is not counted.
         let processes = format!(
             "{} of {}",
             count_all(pids.len().saturating_sub(1), "process"),
             self.session.caller.name(node)
         );
 
-        // Unless all nodes answer reads, that may depend on a role, which this one loses with its process.
+        // Unless all nodes answer reads, that may depend on a role, which this node loses with its process.
         let mut serves = true;
         for one in self.session.caller.nodes() {
             serves &= self.session.read(one, write.key()).await?.is_answered();
@@ -54,7 +54,7 @@ impl Examination<'_> {
         self.restart(node, &write, serves).await
     }
 
-    /// Whatever answers for a node that does not run is no part of it.
+    /// Checks that a paused or killed node answers no read. An answer would come from outside of the node.
     async fn confirm_silence(&mut self, node: usize, state: &str, write: &Attempt) -> Result<(), Finding> {
         let Some(read) = self.read_briefly(node, write).await?.filter(Attempt::is_answered) else {
             return Ok(());
@@ -68,7 +68,7 @@ impl Examination<'_> {
         Err(wrong::showing(caller, what, &[&read], &read).advice(caller.advice(outside, STAY_WITH_THE_NODE)))
     }
 
-    /// A node that `serves` has to return the write itself.
+    /// Restarts a node. If it `serves` reads, it has to return the written value itself.
     async fn restart(&mut self, node: usize, write: &Attempt, serves: bool) -> Result<(), Finding> {
         let (caller, plan) = (
             self.session.caller.clone(),

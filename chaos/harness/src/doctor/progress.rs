@@ -37,22 +37,22 @@ impl Step {
     }
 }
 
-/// Something that has happened.
+/// A progress event of an examination.
 #[derive(Debug)]
 pub(crate) enum Event {
     Begins(Step),
     Passed(String),
     /// The store or this machine lacks something.
     Skipped(String),
-    /// Neither good nor bad, such as what is being waited for.
+    /// Neutral information, such as what is being waited for.
     Note(Finding),
-    /// It may be intended, and the examination goes on.
+    /// A finding that may be intended, so the examination goes on.
     Warning(Finding),
     /// A command, or a request with its response.
     Exchange(Finding),
 }
 
-/// Where events go. Clones share it.
+/// The sink for progress events. Clones share it.
 #[derive(Clone)]
 pub(crate) struct Teller(Arc<dyn Fn(Event) + Send + Sync>);
 
@@ -81,7 +81,7 @@ impl Teller {
         (self.0)(Event::Warning(finding));
     }
 
-    /// Awaits `work`. If it takes long, tells these notes meanwhile.
+    /// Awaits `work`. If it takes long, reports these notes meanwhile.
     pub(super) async fn if_slow<T>(
         &self,
         notes: impl FnOnce() -> Vec<Finding>,
@@ -95,7 +95,7 @@ impl Teller {
         work.await
     }
 
-    /// The first row says what was asked.
+    /// Reports an exchange. The first row says what was asked.
     pub(super) fn exchange(&self, rows: Vec<Row>) {
         let mut rows = rows.into_iter();
         let (what, arguments) = rows.next().unwrap_or_default();

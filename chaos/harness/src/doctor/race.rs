@@ -10,7 +10,7 @@ use tokio::task::JoinSet;
 use super::attempt::{Attempt, Said};
 use super::{Examination, Halt, wrong};
 
-/// A client program takes at least so many requests for one node at a time.
+/// The number of concurrent swaps. A client program takes at least this many requests for one node at a time.
 const SWAPS: usize = 4;
 const ROUNDS: usize = 5;
 

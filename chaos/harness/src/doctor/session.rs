@@ -12,21 +12,21 @@ use super::caller::Caller;
 use super::finding::Finding;
 use super::wrong;
 
-/// No load uses such keys.
+/// The prefix of a session's keys, which no load uses.
 const KEY_PREFIX: &str = "whitewater-check-";
 /// Time until some node shows an acknowledged write.
 const VISIBLE_WITHIN: Duration = Duration::from_secs(5);
-/// Time until all nodes that answer reads show it.
+/// Time until all nodes that answer reads show an acknowledged write.
 const REPLICATED_WITHIN: Duration = Duration::from_secs(15);
-/// The pause between two rounds of attempts doubles from the first to the second.
+/// The initial and the maximum pause between two rounds of attempts. The pause doubles each round.
 const PAUSES: (Duration, Duration) = (Duration::from_millis(10), Duration::from_millis(250));
 
 /// The state of a session.
 pub(super) struct Session {
     pub(super) caller: Arc<Caller>,
-    /// Values are like those of this load.
+    /// The workload that generates the values.
     load: Workload,
-    /// What its keys begin with.
+    /// The prefix of this session's keys.
     prefix: String,
     /// The number of keys and values so far.
     made: u64,
@@ -38,7 +38,7 @@ pub(super) struct Session {
     pub(super) denied: Vec<Attempt>,
 }
 
-/// Pauses that grow, up to a deadline.
+/// Exponential backoff with a deadline.
 pub(super) struct Patience {
     began: Instant,
     pause: Duration,
@@ -52,7 +52,7 @@ impl Patience {
         }
     }
 
-    /// Pauses, unless `limit` has passed since the beginning.
+    /// Pauses and returns true, or returns false if `limit` has passed since the beginning.
     pub(super) async fn lasts(&mut self, limit: Duration) -> bool {
         if self.began.elapsed() > limit {
             return false;
@@ -76,12 +76,12 @@ impl Session {
         }
     }
 
-    /// For a cluster that may have keys of earlier sessions.
+    /// Picks a random key prefix, for a cluster that may have keys of earlier sessions.
     pub(super) fn avoid_earlier_keys(&mut self) {
         self.prefix = format!("{KEY_PREFIX}{:08x}-", hosts::random() as u32);
     }
 
-    /// Tries once to delete each key that it may have written.
+    /// Tries once to delete each key that the session may have written.
     pub(super) async fn delete_keys(&self) {
         for number in 1..=self.made {
             let key = format!("{}{number}", self.prefix).into();
@@ -240,7 +240,7 @@ impl Session {
     }
 }
 
-/// One of several errors, of which there is at least one. That a follower refuses says least.
+/// The most informative of `errors`, which must not be empty. A refusal, as by a follower, is the last choice.
 pub(super) fn most_telling(errors: &[Attempt]) -> &Attempt {
     let other = errors.iter().find(|error| !error.is_denied());
     other.unwrap_or(&errors[0])

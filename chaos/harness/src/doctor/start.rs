@@ -56,7 +56,7 @@ pub(super) fn check_programs(
     Ok(())
 }
 
-/// The commands of a node, at its very first start or at a later one, and their place.
+/// The commands of a node, at its very first start or at a later one, and their location in the file.
 pub(super) fn commands(
     launcher: &Launcher,
     plan: &Plan,
@@ -157,7 +157,7 @@ pub(super) fn describe(launcher: &Launcher, cluster: &Cluster, took: Duration, t
     }
 }
 
-/// The ports of a cluster that takes writes. Some nodes have not opened all of theirs before.
+/// Checks the ports once the cluster takes writes. Some nodes do not open all their ports earlier.
 pub(super) fn check_ports(ports: &PortWatch, tell: &Teller) -> Result<(), Finding> {
     if let Some(finding) = ports.blocked() {
         return Err(finding);

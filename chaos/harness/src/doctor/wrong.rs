@@ -9,7 +9,7 @@ use super::caller::Caller;
 use super::finding::Finding;
 use super::session::most_telling;
 
-/// For what a bug of the store would explain as well.
+/// Advice for a finding that a bug of the store would explain as well.
 const OR_THE_STORE: &str = "if the client is right, the store does this wrong without any fault";
 
 pub(super) const ANSWER_EACH_REQUEST: &str = "answer each request with one line of JSON within `timeout_ms`, and flush it;\n\
@@ -152,7 +152,7 @@ pub(super) fn blind_swap(caller: &Caller, write: Option<&Attempt>, swap: &Attemp
     showing(caller, what, &attempts, swap).advice(format!("{advice};\n{OR_THE_STORE}"))
 }
 
-/// A change is there, although the client has denied it.
+/// A change was applied, although the client has denied it.
 pub(super) fn denied_but_applied(caller: &Caller, change: &Attempt, read: &Attempt) -> Finding {
     let operation = change.operation();
     let (meaning, advice) = if change.is_mismatch() {

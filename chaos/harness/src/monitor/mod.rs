@@ -29,7 +29,7 @@ type Observers = Vec<Option<Box<dyn Observer>>>;
 pub struct Monitor {
     log: SampleLog,
     events: ClusterEvents,
-    /// That of the samples; `None` where time is virtual.
+    /// The clock that timestamps the samples; `None` where time is virtual.
     clock: Option<RunClock>,
     /// New observers for nodes that have moved, to use from the next poll on.
     new_observers: Arc<Mutex<Observers>>,
@@ -65,7 +65,7 @@ impl Monitor {
         (monitor, MonitorGuard { _tasks: tasks })
     }
 
-    /// Creates an observer without samples.
+    /// Creates a monitor without samples.
     pub(crate) fn of(nodes: usize, on_sample: OnSample) -> Monitor {
         Monitor::with_events(nodes, ClusterEvents::of(nodes), on_sample)
     }
@@ -89,7 +89,7 @@ impl Monitor {
         &self.log
     }
 
-    /// What the cluster has done, according to the samples and to whoever else reports there.
+    /// The cluster's events, derived from the samples or reported directly.
     pub(crate) fn events(&self) -> &ClusterEvents {
         &self.events
     }
@@ -201,7 +201,7 @@ struct NodePoller {
     observer: Box<dyn Observer>,
     /// Without a response within this time, the node is unreachable.
     limit: Duration,
-    /// What all nodes call themselves.
+    /// The names that the nodes use in their own cluster.
     names: NodeNames,
 }
 

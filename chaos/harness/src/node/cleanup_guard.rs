@@ -10,33 +10,33 @@ const AT_THE_END: &str = r#"read end; exec sh -c "$1""#;
 /// A command that runs as soon as this is dropped or this process has ended, however that happens. It can be disarmed.
 #[derive(Debug)]
 pub(crate) struct CleanupGuard {
-    /// Its standard input is closed when this is dropped.
+    /// The shell that waits to run the command. Its standard input is closed when this is dropped.
     shell: Child,
 }
 
 impl CleanupGuard {
-    /// `command` is for a shell.
+    /// Arms a guard with a shell command.
     pub(crate) fn arm(command: &str) -> io::Result<CleanupGuard> {
         let shell = Command::new("sh")
             .args(["-c", AT_THE_END, "sh", command])
             .stdin(Stdio::piped())
             .stdout(Stdio::null())
             .stderr(Stdio::null())
-            // A signal for the group of this process must not reach it.
+            // A signal for the group of this process must not reach the shell.
             .process_group(0)
             .spawn()?;
         Ok(CleanupGuard { shell })
     }
 
-    /// The command is not needed any more.
+    /// Cancels the command.
     pub(crate) fn disarm(mut self) {
-        // It is killed before its standard input is closed. If this fails, it has ended already.
+        // The shell is killed before its standard input is closed. If this fails, it has ended already.
         let _ = self.shell.kill();
         let _ = self.shell.wait();
     }
 }
 
-/// A command that first kills this process: service managers start nothing as long as the one from before is there.
+/// Prefixes `command` with a kill of `pid`: service managers start nothing while the old process exists.
 pub(super) fn after_end_of(pid: i32, command: &str) -> String {
     format!(
         "kill -KILL {pid}; while grep -qs '^State:.[^XZ]' /proc/{pid}/status; do sleep 0.1; done; {command}"

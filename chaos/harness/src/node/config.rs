@@ -19,7 +19,7 @@ pub(crate) struct NodeConfig {
     pub(crate) fault_injection: bool,
     /// Settings of the store, by name.
     pub(crate) settings: BTreeMap<String, String>,
-    /// Set for an external cluster. The ports in `nodes` then lead to those of its members.
+    /// Set for an external cluster. The ports in `nodes` then lead to the ports of its members.
     pub(crate) external: Option<ExternalStore>,
     /// Identifier of the cluster.
     pub(crate) token: String,
@@ -38,14 +38,14 @@ pub(crate) struct NodeAddresses {
 /// How to find and restart the member of an external cluster on its host.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct ExternalStore {
-    /// Its ports, in the order of those of a node.
+    /// The member's ports, in the same order as a managed node's ports.
     pub(crate) ports: Vec<u16>,
     pub(crate) installation: Installation,
-    /// Whether it responds to probes, which have no login.
+    /// Whether the member responds to probes, which have no login.
     pub(crate) takes_probes: bool,
-    /// The shell command that restarts it.
+    /// The shell command that restarts the member.
     pub(crate) restart: Option<String>,
-    /// Set if its process is in another container, which shares only its network with the agent: no signal reaches it.
+    /// Set if the member's process is in another container, which shares only its network with the agent: no signal reaches it.
     pub(crate) is_out_of_reach: bool,
 }
 

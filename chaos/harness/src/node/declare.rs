@@ -1,4 +1,4 @@
-//! The macro from which everything about an operation on nodes follows.
+//! The macro that generates the method, the request and the response for each operation on nodes.
 
 /// Declares the trait `Node`, the enums `NodeRequest` and `NodeResponse` with a variant for each operation, and
 /// `NodeRequest::dispatch`, which calls the method that a request names.
@@ -59,12 +59,12 @@ macro_rules! declare_node {
         #[allow(non_camel_case_types, reason = "variants have the names of their methods")]
         pub(crate) enum NodeResponse {
             $( $operation($result), )*
-            /// For what is no operation.
+            /// The response to a notification, or to the preparation of a node.
             Done,
         }
 
         impl NodeRequest {
-            /// The name of its method.
+            /// The name of the request's method.
             pub(crate) fn name(&self) -> &'static str {
                 match self {
                     $( NodeRequest::$operation { .. } => stringify!($operation), )*
@@ -72,7 +72,7 @@ macro_rules! declare_node {
                 }
             }
 
-            /// Calls its method.
+            /// Calls the request's method on `node`.
             pub(crate) async fn dispatch(self, node: &mut dyn Node) -> Result<NodeResponse, NodeError> {
                 Ok(match self {
                     $(

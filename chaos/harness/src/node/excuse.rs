@@ -4,7 +4,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use super::NodeError;
 
-/// Whether a node may fail, and how it has. Clones share that.
+/// Whether a node may fail, and how it has failed. Clones share the state.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Excuse(Arc<Mutex<State>>);
 
@@ -41,12 +41,12 @@ impl Excuse {
         (state.cause, state.failure) = (cause, None);
     }
 
-    /// Every failure so far that was no error.
+    /// Every excused failure so far.
     pub(crate) fn all_failures(&self) -> Vec<(Cause, String)> {
         self.lock().all_failures.clone()
     }
 
-    /// Grows whenever the node is found ready.
+    /// How often the node has been found ready.
     pub(crate) fn times_ready(&self) -> u32 {
         self.lock().times_ready
     }

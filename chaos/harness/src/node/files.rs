@@ -1,4 +1,4 @@
-//! What is asked about files of this machine, by the suite and by its agents.
+//! Queries about local files, for the suite and its agents.
 
 use std::fs::{self, File};
 use std::io;

@@ -11,7 +11,7 @@ use nix::unistd::Pid;
 
 /// Another host with nodes.
 pub(crate) trait FreezeHost: Debug + Send + Sync {
-    /// Suspends all its nodes, from any thread and without waiting.
+    /// Suspends all nodes of the host, from any thread and without waiting.
     fn freeze(&self);
 }
 
@@ -34,11 +34,11 @@ struct Elsewhere {
     is_paused: AtomicBool,
 }
 
-/// Never the id of a process that can be signalled.
+/// The PID of a node without a process. Never the id of a process that can be signalled.
 const NO_PROCESS: i32 = 0;
 
 impl SharedPid {
-    /// Of a node that consists of several processes.
+    /// Creates the PID of a node that consists of several processes.
     pub(super) fn with_children() -> SharedPid {
         SharedPid {
             has_children: true,
@@ -46,7 +46,7 @@ impl SharedPid {
         }
     }
 
-    /// For a node on this host.
+    /// Creates the PID of a node on the remote `host`.
     pub(crate) fn on_host(host: Box<dyn FreezeHost>) -> SharedPid {
         let elsewhere = Elsewhere {
             host,
@@ -66,7 +66,7 @@ impl SharedPid {
     }
 
     pub(crate) fn set(&self, pid: Option<Pid>) {
-        // `kill` would take these for process groups.
+        // `kill` would take zero and negative PIDs for process groups.
         assert!(
             self.elsewhere.is_some() || pid.is_none_or(|pid| pid.as_raw() > 0),
             "{pid:?} is not the PID of a process"
@@ -88,7 +88,7 @@ impl SharedPid {
         self.is_held.load(Ordering::SeqCst)
     }
 
-    /// Its processes, if they are on this machine.
+    /// The node's processes, if they are on this machine.
     fn local(&self) -> Option<Processes> {
         let root = self.get().filter(|_| self.elsewhere.is_none())?;
         let is_tree = self.has_children;
@@ -117,7 +117,7 @@ impl SharedPid {
         }
     }
 
-    /// All its processes on this machine; empty if the node is down.
+    /// All processes of the node on this machine; empty if the node is down.
     pub(crate) fn processes(&self) -> Vec<i32> {
         self.local().map(Processes::pids).unwrap_or_default()
     }

@@ -15,23 +15,23 @@ declare_node! {
     local {
         fn name(&self) -> &str;
 
-        /// The PID of its process on its host, while it has one.
+        /// The PID of the node's process on its host, while it has one.
         fn pid(&self) -> Option<i32>;
 
-        /// Whether its process is suspended.
+        /// Whether the node's process is suspended.
         fn is_paused(&self) -> bool;
 
-        /// Whether it has a process once all earlier operations have ended, including those whose callers have given up.
+        /// Whether the node has a process once all earlier operations have ended, including those whose callers have given up.
         async fn has_process(&self) -> bool {
             self.pid().is_some()
         }
 
-        /// Whether it can be dropped without killing or healing anything.
+        /// Whether the node can be dropped without killing or healing anything.
         fn is_idle(&self) -> bool {
             self.pid().is_none()
         }
 
-        /// The free space on the disk with its data, if that is known.
+        /// The free space on the disk with the node's data, if that is known.
         fn free_bytes(&self) -> Option<u64> {
             None
         }
@@ -44,7 +44,7 @@ declare_node! {
             Err(NodeError::unsupported(self.name(), "take_copy"))
         }
 
-        /// Changes its addresses and command line to those of node number `node`, from its next start on.
+        /// Changes the addresses and command line to match node number `node`, from its next start on.
         fn apply_plan(&mut self, _plan: &Plan, _node: usize) -> Result<(), NodeError> {
             Err(NodeError::unsupported(self.name(), "apply_plan"))
         }
@@ -52,7 +52,7 @@ declare_node! {
 
     // Each becomes `async fn name(&mut self, …) -> Result<…, NodeError>`. Arguments and results must be serializable.
     operations {
-        /// Appends an argument to its command line.
+        /// Appends an argument to the node's command line.
         fn add_argument(argument: String) -> ();
 
         /// Runs what a store file prepares before the first start. The result says what has failed.
@@ -79,7 +79,7 @@ declare_node! {
         /// Resumes a suspended process (SIGCONT). Returns its PID.
         fn resume() -> i32;
 
-        /// Sends a command for its disk or clock. The node must have been started with fault injection.
+        /// Sends a command for the node's disk or clock. The node must have been started with fault injection.
         fn send_command(command: Command) -> ();
 
         /// Waits for the reply to the last command.
@@ -88,7 +88,7 @@ declare_node! {
         /// The last reply before the process ended; `None` for stores other than the reference store.
         fn last_answer() -> Option<Answer>;
 
-        /// Cuts its power: its unsynced data is lost, or only part of it if `torn` is a seed.
+        /// Cuts the node's power: its unsynced data is lost, or only part of it if `torn` is a seed.
         fn cut_power(torn: Option<u64>) -> ();
 
         /// Waits until a node without power is gone. Returns its PID and what was lost.
@@ -100,23 +100,23 @@ declare_node! {
         /// The allowed exit of the last process, if there was one. With `wait`, the process gets time to exit.
         fn allowed_exit(wait: bool) -> Option<RawExit>;
 
-        /// Copies its data at a single moment, like a snapshot of a virtual machine: a running process is suspended meanwhile.
+        /// Copies the node's data at a single moment, like a snapshot of a virtual machine: a running process is suspended meanwhile.
         /// Returns the number of the copy.
         fn copy_data() -> u32;
 
-        /// Replaces its data with a copy. The node must not be running.
+        /// Replaces the node's data with a copy. The node must not be running.
         fn restore_copy(number: u32) -> ();
 
-        /// Deletes its data, and makes it a new member from its next start on. It must not be running.
+        /// Deletes the node's data, and makes it a new member from its next start on. It must not be running.
         fn replace(replacement: Replacement) -> ();
 
-        /// Delays each sync of its process from now on; `None` ends the delay.
+        /// Delays each sync of the node's process from now on; `None` ends the delay.
         fn delay_syncs(delay: Option<Duration>) -> ();
 
-        /// Reads a byte of one of its files, given by the path that the node has reported.
+        /// Reads a byte of one of the node's files, given by the path that the node has reported.
         fn read_byte(file: PathBuf, offset: u64) -> u8;
 
-        /// The contents of its log.
+        /// The contents of the node's log.
         fn read_log() -> String;
 
         /// After a violation: suspends the process, even if it is exiting. An external node keeps running.
@@ -135,13 +135,14 @@ declare_node! {
         /// From now on, the node may exit with this code because of an injected fault. A restart or `None` revokes this.
         fn allow_exit(exit_code: Option<i32>);
 
-        /// Removes a copy of its data, unless that was restored.
+        /// Removes a copy of the node's data, unless the copy was restored.
         fn remove_copy(number: u32);
     }
 }
 
 impl NodeRequest {
-    /// Whether it only waits or runs a step of the start, so that it can be cancelled when its caller gives up. All others run to completion.
+    /// Whether the request only waits or runs a step of the start, so that it can be cancelled when its caller gives up. All others run to
+    /// completion.
     pub(crate) fn only_waits(&self) -> bool {
         matches!(
             self,
@@ -181,7 +182,7 @@ impl RawExit {
     }
 }
 
-/// The reply of a node to a command for its disk or clock. The times are those of the [`OsClock`](server::clock::OsClock) of its host.
+/// The reply of a node to a command for its disk or clock. The times come from the [`OsClock`](server::clock::OsClock) of its host.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(crate) struct TimedAnswer {
     pub(crate) answer: Answer,

@@ -20,17 +20,17 @@ pub(crate) struct SharedNode {
 
 #[derive(Debug, Clone, Copy, Default)]
 struct State {
-    /// The operations that have the node or wait for it. The wait for a start gives way to them.
+    /// The number of operations that hold or await the node's lock. The wait for a start yields to them.
     operations: usize,
-    /// How many wait for its start.
+    /// The number of tasks that wait for the node's start.
     start_watchers: usize,
-    /// How often a caller may have ended its process, or learnt of the end.
+    /// How often a caller may have ended the node's process, or learnt of the end.
     changes: u64,
-    /// As after the last operation.
+    /// Whether the node was suspended after the last operation.
     is_paused: bool,
 }
 
-/// Counts in one of the numbers of a [`State`] until it is dropped.
+/// A guard that adds one to a counter of a [`State`] until it is dropped.
 struct Counted(watch::Sender<State>, fn(&mut State) -> &mut usize);
 
 impl Counted {
@@ -47,7 +47,7 @@ impl Drop for Counted {
 }
 
 impl SharedNode {
-    /// `pid` is always that of the current process of `node`.
+    /// `pid` always tracks the current process of `node`.
     pub(crate) fn new(node: Box<dyn Node>, pid: SharedPid) -> SharedNode {
         SharedNode {
             name: node.name().into(),
@@ -69,7 +69,7 @@ impl SharedNode {
                     .until(|state| state.operations == 0 && !state.is_paused)
                     .await;
                 let mut node = shared.node.lock().await;
-                // If nobody knows of its end yet, that is an error of the start.
+                // An exit that no caller has caused or seen counts as a failed start.
                 if node.pid() != pid && shared.state.borrow().changes != changes {
                     return Ok(false);
                 }
@@ -83,7 +83,7 @@ impl SharedNode {
     }
 
     async fn until(&self, holds: fn(&State) -> bool) {
-        // This has the sender, so the channel stays open.
+        // `self` holds the sender, so the channel stays open.
         let _ = self.state.subscribe().wait_for(holds).await;
     }
 
@@ -103,7 +103,7 @@ impl SharedNode {
     }
 }
 
-/// Whether only a process that has started handles it. SIGTERM, for example, would end it before it has a handler.
+/// Whether the request needs a fully started process. SIGTERM, for example, would kill a process that has no handler yet.
 fn needs_started_process(request: &NodeRequest) -> bool {
     matches!(
         request,
@@ -138,7 +138,7 @@ impl Node for SharedNode {
         self.unless_busy().ok()?.free_bytes()
     }
 
-    /// While it is busy, the task that has it learns of an exit.
+    /// Returns `None` while the node is locked: the task that holds the lock learns of an exit.
     fn take_exit(&mut self) -> Option<Result<Exit, NodeError>> {
         let exit = self.unless_busy().ok()?.take_exit()?;
         self.note_change(false);
@@ -186,7 +186,7 @@ mod tests {
 
     const START: Duration = Duration::from_secs(3);
 
-    /// Responds after it has been waited for without a break.
+    /// A node that is ready after an uninterrupted wait of `START`.
     struct Slow(SharedPid, bool);
 
     #[tonic::async_trait]

@@ -1,6 +1,6 @@
 //! Delays the syncs of any program, with `strace`.
 //!
-//! It is attached only while a delay is in force, and holds each thread that enters a sync. Other system calls pass, but cost more
+//! `strace` is attached only while a delay is in force, and holds each thread that enters a sync. Other system calls pass, but cost more
 //! meanwhile. It needs no root and changes nothing on the machine: it ends with this process, and the kernel then releases the threads.
 
 use std::fs::{self, OpenOptions};
@@ -69,7 +69,7 @@ fn try_tracing() -> Result<(), Untraceable> {
         std::thread::sleep(POLL_INTERVAL);
     }
     let is_attached = is_traced(pid);
-    // This closes its input, so that it exits, and the tracer with it.
+    // `wait` closes the input of `cat`, so that it exits, and the tracer with it.
     subject.wait().map_err(refused)?;
     match tracer.and_then(process::Child::wait_with_output) {
         Ok(_) if is_attached => Ok(()),
@@ -86,7 +86,7 @@ fn try_tracing() -> Result<(), Untraceable> {
 pub(super) struct Tracer {
     /// The program with the command `node-exec`, if the node may be traced.
     pub(super) executable: Option<PathBuf>,
-    /// Its process, and the delay.
+    /// The `strace` process, and the delay.
     attached: Option<(Child, Duration)>,
 }
 
@@ -131,7 +131,7 @@ impl Tracer {
             .spawn()
             .map_err(|error| format!("cannot start `{PROGRAM}`: {error}"))?;
         let deadline = Instant::now() + ATTACH_TIMEOUT;
-        // One that has ended meanwhile makes no syncs.
+        // A process that has ended meanwhile makes no syncs.
         let is_free = |pid: &i32| tracer_of(*pid) == Some(0);
         while pids.iter().any(is_free) {
             if !matches!(child.try_wait(), Ok(None)) || Instant::now() > deadline {
@@ -147,7 +147,7 @@ impl Tracer {
     /// Releases the threads. With SIGKILL, because `strace` waits for ever if it is asked to detach from a held thread that is exiting.
     pub(super) async fn end(&mut self) {
         if let Some((mut child, _)) = self.attached.take() {
-            // If this fails, it has ended with its processes.
+            // If this fails, `strace` has exited with the traced processes.
             let _ = child.kill().await;
         }
     }
@@ -171,7 +171,7 @@ fn syncs_in(log: &str) -> u64 {
     SYNCS.iter().map(calls).sum()
 }
 
-/// The process that traces this one, or 0; `None` if it has ended.
+/// The PID of the tracer of `pid`, or 0 without one; `None` if `pid` has ended.
 fn tracer_of(pid: i32) -> Option<u32> {
     let status = fs::read_to_string(format!("/proc/{pid}/status")).ok()?;
     let field = |name: &str| {

@@ -6,7 +6,8 @@ use record::Nanos;
 
 use crate::analysis::Period;
 
-/// A period ends if the node is repaired before it has come up, is replaced, or has caught up after a restore.
+/// The periods of damage, by node. A period ends if the node is repaired before it has come up, is replaced, or has caught up after a
+/// restore.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct DamageLog(Vec<(String, Range<Nanos>)>);
 
@@ -32,7 +33,7 @@ impl DamageLog {
         self.covers(node, Nanos::MAX - 1)
     }
 
-    /// When the node held none, in order.
+    /// The periods in which the node held no damaged data, in order.
     pub(crate) fn sound_periods(&self, node: &str) -> Vec<Period> {
         let (mut periods, mut from) = (Vec::new(), 0);
         for (_, damaged) in self.0.iter().filter(|(damaged, _)| damaged == node) {
@@ -49,7 +50,7 @@ impl DamageLog {
         periods
     }
 
-    /// Those of the `nodes` that hold none.
+    /// The `nodes` that hold no damaged data.
     pub(crate) fn sound(&self, nodes: &[String]) -> Vec<String> {
         nodes.iter().filter(|node| !self.lasts(node)).cloned().collect()
     }

@@ -17,7 +17,7 @@ pub enum Engine {
 }
 
 impl Engine {
-    /// Whether it can run nodes of this store.
+    /// Whether the engine can run nodes of this store.
     pub(crate) fn runs(self, store: &Store) -> bool {
         self == Engine::Process || *store == Store::Raft
     }

@@ -21,7 +21,7 @@ const FREE_BYTES_MIN: u64 = 40 << 20;
 pub(crate) struct Abort(watch::Sender<Option<String>>);
 
 impl Abort {
-    /// Only the first reason counts. Returns whether this is it.
+    /// Requests an abort. Only the first reason counts; returns whether `why` is the first.
     pub(crate) fn request(&self, why: String) -> bool {
         self.0.send_if_modified(|reason| {
             let is_first = reason.is_none();
@@ -36,7 +36,7 @@ impl Abort {
 
     /// Waits until there is a reason, which may never happen.
     pub(crate) async fn requested(&self) {
-        // This has the sender, so the channel stays open.
+        // `self` holds the sender, so the channel stays open.
         let _ = self.0.subscribe().wait_for(Option::is_some).await;
     }
 }
@@ -44,15 +44,15 @@ impl Abort {
 /// The errors, grouped by cause.
 #[derive(Debug, Default)]
 pub(crate) struct RunErrors {
-    /// Full disks, by what messages call them.
+    /// Full disks, by their names in messages.
     full_disks: BTreeSet<String>,
     /// Nodes that exited unexpectedly or did not come back.
     pub(crate) crashes: Vec<String>,
     /// Nodes that were started but did not respond in time, which may be due to a busy machine.
     pub(crate) late_starts: Vec<String>,
-    /// When the run waited for each of them, since the load has begun.
+    /// The period in which the run waited for each late start, measured from the start of the load.
     pub(crate) waits_for_starts: Vec<Range<Nanos>>,
-    /// Set when the load begins.
+    /// The run's clock, set when the load begins.
     pub(super) clock: Option<RunClock>,
     /// Exits and failed starts that a fault may have caused.
     pub(crate) exits: Vec<(Cause, String)>,
@@ -61,15 +61,15 @@ pub(crate) struct RunErrors {
     pub(crate) damage: DamageLog,
     /// Errors of this tool or of its environment that may have kept nodes from serving.
     pub(crate) outage_errors: Vec<String>,
-    /// Those that did not, such as a fault that could not be injected, or what the run did not clean up. They turn a pass into an error.
+    /// Errors that caused no outage, such as a failed injection or an incomplete cleanup. They turn a pass into an error.
     pub(crate) tool_errors: Vec<String>,
-    /// What does not even change the verdict, such as files that were not copied.
+    /// Problems that do not change the verdict, such as files that were not copied.
     pub(crate) notes: Vec<String>,
     /// Why the run was ended early, to spare an external cluster.
     pub(crate) abort: Abort,
     /// The errors from the cause of the abort on. Each is reported once, however often the cleanup runs into it.
     since_abort: BTreeSet<String>,
-    /// What the owner of that cluster has to do after the run.
+    /// What the owner of an external cluster has to do after the run.
     pub(crate) repairs: Vec<String>,
 }
 
@@ -98,7 +98,7 @@ impl RunErrors {
         self.check_disk(disk, free, "free some space or choose another disk with --out");
     }
 
-    /// The same for the file system that a node has got for power losses, which is mounted at `root`.
+    /// Like `check_free_space`, for the file system that a node has got for power losses, which is mounted at `root`.
     pub(crate) fn check_free_space_of_node(&mut self, root: &Path) {
         let Some(free) = free_bytes(root) else { return };
         let disk = format!("the file system that the run has made at {}", root.display());
@@ -109,7 +109,7 @@ impl RunErrors {
         );
     }
 
-    /// The same for the disk with the data of a node on another host, where so many bytes are free.
+    /// Like `check_free_space`, for the data disk of another host, which has `free` bytes left.
     pub(crate) fn check_free_space_on(&mut self, host: &str, free: u64) {
         let advice = "free some space there, or name another disk for the data in the file given with --on";
         self.check_disk(format!("the disk of {host}"), free, advice);
@@ -158,7 +158,7 @@ impl RunErrors {
         true
     }
 
-    /// Whether there are none, apart from notes.
+    /// Whether there are no errors, apart from notes.
     pub(crate) fn is_empty(&self) -> bool {
         let errors = [
             &self.crashes,

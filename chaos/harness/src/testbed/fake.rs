@@ -17,13 +17,13 @@ pub(crate) struct Fake {
     pub(crate) failing: &'static str,
     /// The operations so far, by name.
     pub(crate) done: Vec<&'static str>,
-    /// Their capabilities.
+    /// The capabilities that the operations so far have needed.
     pub(crate) used: BTreeSet<Capability>,
     pub(crate) running: Vec<bool>,
     pub(crate) now: Nanos,
     pub(crate) monitor: Monitor,
     pub(crate) errors: RunErrors,
-    /// The events that will happen as its time passes, in their order.
+    /// The events that will happen as virtual time passes, in their order.
     pub(crate) script: Vec<ClusterEvent>,
 }
 

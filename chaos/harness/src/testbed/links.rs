@@ -23,7 +23,7 @@ pub(crate) enum Route {
     Cut(Shape),
     /// All links of this kind.
     All(Links),
-    /// The links between the `first` so many target nodes and the other ones; or only what the former send to the latter.
+    /// Links between two groups of targets: the first `first` nodes, and the rest. With `is_one_way`, only what the first group sends.
     Between { first: usize, is_one_way: bool },
 }
 
@@ -37,7 +37,7 @@ impl Route {
         }
     }
 
-    /// What a fault on these links needs.
+    /// The capabilities that a fault on these links needs.
     pub(crate) fn needs(self) -> Vec<Capability> {
         let clients = self.links().has_clients().then_some(Capability::ClientLinks);
         let peers = self.links().has_peers().then_some(Capability::PeerLinks);

@@ -56,7 +56,7 @@ pub(crate) struct Injection<'a> {
     pub(crate) via: Option<usize>,
     /// How long the fault is to last.
     pub(crate) length: Duration,
-    /// For all random choices of the fault.
+    /// The generator for all random choices of the fault.
     pub(crate) rng: &'a mut ChaCha8Rng,
     pub(crate) evidence: Vec<Evidence>,
     /// Damage that a node read without reporting it, one sentence each.
@@ -114,7 +114,7 @@ pub(crate) trait Testbed {
         self.wait_for(&[], time).await
     }
 
-    /// The same, but only until one of these events has [happened](Testbed::happened), which may be at once.
+    /// Like `wait_until`, but only until one of these events has [happened](Testbed::happened), which may be at once.
     async fn wait_for(&mut self, awaited: &[Awaited], time: Nanos) -> bool;
 
     /// The first of these events so far.
@@ -130,14 +130,14 @@ pub(crate) trait Testbed {
             .or_else(|| self.monitor().leader())
     }
 
-    /// The nodes that do not run, or have not shown since then that they serve.
+    /// The nodes that do not run, or have not shown after `since` that they serve.
     fn not_serving(&self, since: Nanos) -> Vec<usize> {
         let (running, events) = (self.running(), self.monitor().events());
         let serves = |node: &usize| running[*node] && events.has_served(*node, since);
         (0..running.len()).filter(|node| !serves(node)).collect()
     }
 
-    /// Whether every node has shown since then that it serves, a write has succeeded, and one node leads if the store has roles.
+    /// Whether every node has shown after `since` that it serves, a write has succeeded, and one node leads if the store has roles.
     fn all_serve(&self, since: Nanos) -> bool {
         let events = self.monitor().events();
         // The leader may be a node that has joined.
@@ -145,7 +145,7 @@ pub(crate) trait Testbed {
         self.not_serving(since).is_empty() && events.has_written(since) && (has_leader || !events.has_roles())
     }
 
-    /// Whether operations only act from now on, where that is safe. What takes time then ends with a [`Proof`].
+    /// Sets whether operations return right after acting, where that is safe. Their slow part then ends later, with a [`Proof`].
     fn act_at_once(&mut self, at_once: bool);
 
     /// Whether a proof for this fault is still to be [taken](Testbed::take_proofs).
@@ -216,7 +216,7 @@ pub(crate) trait Testbed {
     /// Applies a fault to the links of the target nodes.
     async fn inject_link_fault(&mut self, fault: &LinkFault, injection: &mut Injection<'_>) -> Result;
 
-    /// Removes it from the links.
+    /// Removes a fault from the links.
     async fn heal_link_fault(&mut self, fault: &LinkFault, injection: &mut Injection<'_>) -> Result;
 
     /// Asks the leader to transfer leadership to the target.
@@ -229,13 +229,13 @@ pub(crate) trait Testbed {
     /// not wait for the result. The process keeps running.
     async fn remove_original(&mut self, via: Option<usize>, injection: &mut Injection<'_>) -> Result;
 
-    /// If it was removed, lets a node with empty data take its place as a voter. Returns false while that is still in progress.
+    /// If the target was removed, lets a node with empty data take its place as a voter. Returns false while that is still in progress.
     async fn replace_removed(&mut self, injection: &mut Injection<'_>) -> Result<bool>;
 
     /// Starts a new node, which then joins the cluster as a voter.
     async fn add_member(&mut self, injection: &mut Injection<'_>) -> Result;
 
-    /// Removes that node again. Returns false while the removal is still in progress.
+    /// Removes the node that `add_member` has added. Returns false while the removal is still in progress.
     async fn remove_member(&mut self, injection: &mut Injection<'_>) -> Result<bool>;
 }
 

@@ -15,7 +15,7 @@ pub(crate) type Freeze = Box<dyn Fn() + Send>;
 pub(crate) struct Service {
     /// The initial nodes, with their addresses for clients.
     pub(crate) nodes: Vec<NodeInfo>,
-    /// What they call themselves.
+    /// The names that the nodes use in their own cluster.
     pub(crate) own_names: NodeNames,
     /// The protocol of the clients.
     pub(crate) target: Arc<dyn Target>,

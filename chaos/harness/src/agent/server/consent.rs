@@ -10,9 +10,9 @@ const FILE: &str = "/etc/whitewater-allowed";
 /// How the owner of a store on this host allows tests of it.
 #[derive(Debug)]
 pub(super) enum Consent {
-    /// With this file.
+    /// By creating this file.
     File(PathBuf),
-    /// With a label of its container or pod. Whoever has started this agent has seen it.
+    /// By a label on the store's container or pod, which whoever started this agent has checked.
     Seen,
 }
 
@@ -41,7 +41,7 @@ impl Consent {
 fn needs_consent(request: &Request) -> bool {
     match request {
         Request::Lock { .. } | Request::FindStore(_) => true,
-        // The end of all redirects is always allowed.
+        // Removing all redirects is always allowed.
         Request::Redirect(redirects) => !redirects.is_empty(),
         Request::PrepareNode { config, .. } => config.external.is_some(),
         _ => false,

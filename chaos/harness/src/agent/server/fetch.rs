@@ -16,12 +16,12 @@ use crate::agent::upload::UPLOADS;
 /// The most data in a piece of a file.
 const PART_BYTES_MAX: usize = 64 << 10;
 const PARTS_QUEUED_MAX: usize = 16;
-/// The data of a node in its directory.
+/// The name of the data directory inside a node's directory.
 const DATA: &str = "data";
 
 type Parts = mpsc::Sender<Result<FilePart, Status>>;
 
-/// Reads the files of all nodes, whose directories are in this one; with `logs_only`, without their data. Sockets and
+/// Reads the files of all nodes, whose directories are in `nodes`; with `logs_only`, without their data. Sockets and
 /// pipes are left out. The first file that cannot be read ends the stream.
 pub(super) fn read_files(nodes: PathBuf, logs_only: bool) -> ReceiverStream<Result<FilePart, Status>> {
     let (parts, stream) = mpsc::channel(PARTS_QUEUED_MAX);
@@ -36,7 +36,7 @@ pub(super) fn read_files(nodes: PathBuf, logs_only: bool) -> ReceiverStream<Resu
 }
 
 fn send_folders(root: &Path, logs_only: bool, parts: &Parts) -> Result<(), (PathBuf, io::Error)> {
-    // Level by level: the logs of all nodes come before their data, which may have a file that cannot be read.
+    // Breadth first: the logs of all nodes come before their data, which may have a file that cannot be read.
     let mut folders = VecDeque::from([root.to_owned()]);
     while let Some(folder) = folders.pop_front() {
         let is_node = folder.parent() == Some(root);
@@ -137,7 +137,7 @@ mod tests {
         for node in ["n1", "n4"] {
             fs::create_dir_all(nodes.join(node).join(DATA)).unwrap();
             fs::write(nodes.join(node).join("log"), node).unwrap();
-            // Nothing is mapped at the beginning of the memory, so even root cannot read it.
+            // Nothing is mapped at address 0, so even root cannot read it.
             symlink("/proc/self/mem", nodes.join(node).join("data/broken")).unwrap();
         }
         let (files, error) = read(nodes, false).await;

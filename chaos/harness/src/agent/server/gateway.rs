@@ -1,6 +1,6 @@
 //! Connections between the nodes of different hosts.
 //!
-//! A node reaches those of other hosts at ports of its own loopback interface, where its agent listens. The
+//! A node reaches the nodes of other hosts at ports of its own loopback interface, where its agent listens. The
 //! agent passes the connections on to the gateway of the other host, which connects to the port of the node.
 //!
 //! The gateway closes connections that do not begin with the right [`greeting`], and those to
@@ -23,7 +23,7 @@ use tokio::task::JoinSet;
 use super::greeting::{self, connect_through, round_trip_to};
 use crate::agent::{Destination, Forward, Gateway, own_network};
 
-/// Callers that may be in their greeting at the same time, so that strangers cannot use up the file descriptors.
+/// The limit on concurrent handshakes, so that unauthenticated callers cannot use up the file descriptors.
 const GREETINGS_MAX: usize = 256;
 /// How long a caller [may wait](NodePorts::wait_for) for a port, and how often it is tried.
 const LISTEN_TIMEOUT: Duration = Duration::from_secs(1);
@@ -32,10 +32,10 @@ const LISTEN_POLL_INTERVAL: Duration = Duration::from_millis(20);
 /// The packet mark of connections that have passed their proxy, and are not redirected again. Kubernetes and the usual VPNs use other bits.
 pub(super) const OWN_MARK: u32 = 0x77;
 
-/// The ways from this host to others and back. They are closed when this is dropped.
+/// The gateway and the forwarded ports of this host. They are closed when this is dropped.
 #[derive(Debug, Default)]
 pub(super) struct Network {
-    /// The token of all gateways; empty until the one of this host is open.
+    /// The token of all gateways; empty until this host's gateway is open.
     token: Mutex<Arc<str>>,
     node_ports: NodePorts,
     /// Who may use the forwarded ports.
@@ -144,7 +144,7 @@ impl NodePorts {
     }
 }
 
-/// Tries again for so long.
+/// Retries `connect` until it succeeds or `patience` has passed.
 async fn connect_within<F>(patience: Duration, connect: impl Fn() -> F) -> io::Result<TcpStream>
 where
     F: Future<Output = io::Result<TcpStream>>,
@@ -181,7 +181,7 @@ async fn listen(ip: IpAddr, port: u16) -> io::Result<TcpListener> {
 struct Gate {
     token: Arc<str>,
     ports: NodePorts,
-    /// One permit for each caller that may be in its greeting.
+    /// One permit for each handshake in progress.
     greetings: Semaphore,
 }
 
@@ -193,7 +193,7 @@ impl Gate {
                 let callee = self.ports.connect(port).await;
                 join_connections(caller, callee).await;
             }
-            // It only wanted to know whether this is the gateway.
+            // The caller only wanted to know whether this is the gateway.
             Ok(None) => {}
             Err(error) => tracing::warn!("refused a connection from {from}: {error}"),
         }
@@ -249,7 +249,7 @@ fn own_address() -> Option<IpAddr> {
     server_address(&connection).or_else(first)
 }
 
-/// `SSH_CONNECTION` has the address and port of the client, and then those of the server.
+/// The server's address in `SSH_CONNECTION`, which lists client address, client port, server address and server port.
 fn server_address(connection: &str) -> Option<IpAddr> {
     let address: IpAddr = connection.split_ascii_whitespace().nth(2)?.parse().ok()?;
     Some(address).filter(|address| !address.is_loopback())
@@ -318,7 +318,7 @@ mod tests {
         (node, port)
     }
 
-    /// Ports of one host, of which each leads to the next, and the last one to a node of another host.
+    /// A chain of forwarded ports on one host that ends at a node of another host.
     struct Route {
         here: Network,
         there: Network,

@@ -1,8 +1,8 @@
-//! How a connection to a gateway begins:
+//! The challenge-response handshake with which a connection to a gateway begins:
 //!
 //! 1. The gateway sends 16 random bytes.
-//! 2. The caller sends the SHA-256 of the token and these bytes, followed by the port in two bytes, the higher one
-//!    first. Port 0 only asks for a proof that this is the gateway: the SHA-256 of the token and the one before.
+//! 2. The caller sends the SHA-256 of the token and these bytes, followed by the port as a big-endian `u16`.
+//!    Port 0 only asks for a proof that this is the gateway: the SHA-256 of the token and the caller's hash.
 //!
 //! Everything after that belongs to the node.
 //!
@@ -20,11 +20,11 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::time::{Instant, timeout};
 
-/// Time for everything until a caller is admitted.
+/// The timeout of the whole handshake.
 const GREETING_TIMEOUT: Duration = Duration::from_secs(5);
-/// Where no node listens.
+/// The port with which a caller asks only for the gateway's proof.
 const NO_PORT: u16 = 0;
-/// The fastest of so many round trips counts: the others have waited for a processor.
+/// The number of round trips measured. The fastest counts: the others include scheduling delays.
 const ROUND_TRIPS: usize = 5;
 
 type Challenge = [u8; 16];
@@ -57,7 +57,7 @@ async fn try_gateway(gateway: SocketAddr, token: &str) -> io::Result<Duration> {
     proven.ok_or_else(|| io::Error::other("it is not an agent of this run that answers there"))
 }
 
-/// Handles the beginning of a connection to the gateway here. Returns the port that the caller wants, if it wants
+/// Handles the handshake of a connection to the gateway here. Returns the port that the caller wants, if it wants
 /// one. An error says why the caller is not admitted.
 pub(super) async fn admit(caller: &mut TcpStream, token: &str) -> io::Result<Option<u16>> {
     within_limit(async {
@@ -132,7 +132,7 @@ mod tests {
         (listener, address)
     }
 
-    /// What a gateway with the token says to a caller with this one.
+    /// The result of the handshake between a gateway with `TOKEN` and a caller with `token`.
     async fn admit_caller(token: &str, port: u16) -> io::Result<Option<u16>> {
         let (listener, gateway) = listen().await;
         let admitted = async {
@@ -152,7 +152,7 @@ mod tests {
         }
     }
 
-    /// Otherwise, somebody could repeat what another caller has sent.
+    /// Otherwise, somebody could replay what another caller has sent.
     #[test]
     fn each_connection_needs_another_proof() {
         assert_ne!(hosts::random(), hosts::random());
@@ -201,7 +201,7 @@ mod tests {
         assert!((DELAY..GREETING_TIMEOUT).contains(&round_trip), "{round_trip:?}");
     }
 
-    /// The clock runs ahead while nothing happens.
+    /// Tokio's paused clock skips ahead to the timeout.
     #[tokio::test(start_paused = true)]
     async fn a_gateway_that_does_not_answer_is_given_up() {
         let (_listener, gateway) = listen().await;

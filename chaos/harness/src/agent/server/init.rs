@@ -1,8 +1,8 @@
 //! PID 1 of a container: reaps zombies.
 //!
-//! It inherits every process there whose parent has ended, and has to wait for them. Otherwise they stay as zombies, which look
+//! PID 1 inherits all orphans in the container, and has to reap them. Otherwise they stay as zombies, which look
 //! alive to a store that checks the process id in its lock file. The agent cannot do that itself: it would take the exits of its nodes
-//! away from those who wait for them.
+//! away from the tasks that wait for them.
 
 use std::io;
 use std::process::{Command, ExitCode};
@@ -26,7 +26,7 @@ pub(super) fn run_agent_as_child() -> io::Result<ExitCode> {
     let agent = Pid::from_raw(agent.id() as i32);
     let signals = [Signal::SIGCHLD, Signal::SIGINT, Signal::SIGTERM, Signal::SIGHUP];
     let signals = SigSet::from_iter(signals);
-    // Only now, because the agent would inherit this.
+    // Block the signals only after the spawn, because the agent would inherit the mask.
     signals.thread_block()?;
     loop {
         match waitpid(None, Some(WaitPidFlag::WNOHANG))? {

@@ -28,14 +28,14 @@ pub(super) struct Nodes {
     folder: PathBuf,
     freezer: Freezer,
     ports: NodePorts,
-    /// By number.
+    /// The nodes by number.
     nodes: BTreeMap<usize, Box<dyn Node>>,
-    /// `folder` as child nodes are told it; it comes with the first of them.
+    /// The path of `folder` that child nodes are given; created with the first child node.
     plain: Option<PlainFolder>,
 }
 
 impl Nodes {
-    /// No nodes at first. `command` starts one of the reference store; `folder` will hold the directories of all nodes.
+    /// No nodes at first. `command` starts a node of the reference store; `folder` will hold the directories of all nodes.
     /// `freezer` learns of each child node, and `ports` of each node.
     pub(super) fn new(command: Vec<String>, folder: PathBuf, freezer: Freezer, ports: NodePorts) -> Nodes {
         Nodes {

@@ -1,4 +1,4 @@
-//! Leads connections to other hosts through proxies, for a store that knows nothing of them.
+//! Redirects connections to other hosts through proxies, for a store that knows nothing of them.
 //!
 //! The rules are in a table of their own, which belongs to a process of `nft`: nobody else can change it, and the kernel removes it when
 //! that process ends. Its standard input ends with the agent, even if that is killed.
@@ -18,15 +18,15 @@ use super::gateway::{OWN_MARK, host_addresses};
 use crate::agent::Redirect;
 use crate::node::external::hosts_connected_at;
 
-/// What the names of all these tables begin with.
+/// The name prefix of every agent's nftables table.
 pub(super) const TABLE_PREFIX: &str = "whitewater-";
 /// Time for `nft` to create the table.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(5);
-/// In the list of a table, the line that says that it belongs to a process.
+/// The line in a table's listing that says that a process owns the table.
 const OWNED: &str = "flags owner";
-/// The last line of that list.
+/// The last line of a table's listing.
 const END: &str = "}";
-/// How the line editor of `nft` complains where no terminals are described, as in small images. It works all the same.
+/// Harmless warnings of `nft`'s line editor on hosts without a terminal database, such as small images.
 const NO_TERMINAL: [&str; 3] = [
     "Cannot read termcap database",
     "No entry for terminal type",
@@ -36,12 +36,12 @@ const NO_TERMINAL: [&str; 3] = [
 /// The redirects of this host. They end when this is dropped.
 #[derive(Debug, Default)]
 pub(super) struct PacketFilter {
-    /// Has the table, if there is one.
+    /// The `nft` process that owns the table, if there is one.
     nft: Mutex<Option<Child>>,
 }
 
 impl PacketFilter {
-    /// Replaces all redirects. Connections from before that bypass them are reset. After an error, there are none.
+    /// Replaces all redirects. Connections from before that bypass them are reset. After an error, no redirects are left.
     pub(super) async fn redirect(&self, redirects: Vec<Redirect>) -> Result<(), FilterError> {
         self.close().await;
         if redirects.is_empty() {
@@ -64,7 +64,7 @@ impl PacketFilter {
     pub(super) async fn close(&self) {
         let nft = self.lock().take();
         if let Some(mut nft) = nft {
-            // If this fails, it has ended already.
+            // If this fails, `nft` has ended already.
             let _ = nft.kill().await;
         }
     }
@@ -74,7 +74,7 @@ impl PacketFilter {
     }
 }
 
-/// Leaves out addresses that this host has too, such as that of a bridge for containers: they do not lead to another one.
+/// Leaves out addresses that this host has too, such as a container bridge's: they do not lead to another host.
 fn to_other_hosts(mut redirects: Vec<Redirect>, own: &[Ipv4Addr]) -> Result<Vec<Redirect>, FilterError> {
     for redirect in &mut redirects {
         redirect.to.retain(|address| !own.contains(address));
@@ -85,7 +85,7 @@ fn to_other_hosts(mut redirects: Vec<Redirect>, own: &[Ipv4Addr]) -> Result<Vec<
     Ok(redirects)
 }
 
-/// Faults would not affect the connections to a host that no redirect names.
+/// Fails if no redirect covers a connected host: faults would not affect the connections to it.
 fn check_coverage(
     redirects: &[Redirect],
     port: u16,
@@ -125,9 +125,9 @@ async fn start(nft: &mut Command, commands: &str) -> Result<Child, FilterError> 
         .stdin(Stdio::piped())
         .stdout(Stdio::piped())
         .stderr(Stdio::piped())
-        // At its end, it writes all commands to `.nft.history` in this directory.
+        // On exit, `nft` writes all commands to `.nft.history` in this directory.
         .env("HOME", "/dev/null")
-        // A signal for the group of this process must not reach it.
+        // A signal for the group of this process must not reach `nft`.
         .process_group(0)
         .kill_on_drop(true)
         .spawn();
@@ -139,10 +139,10 @@ async fn start(nft: &mut Command, commands: &str) -> Result<Child, FilterError> 
     }
 }
 
-/// An error is the first one that `nft` prints to standard error.
+/// Sends the commands, and waits for the table's listing. Fails with the first error that `nft` prints.
 async fn execute(nft: &mut Child, commands: &str) -> Result<(), String> {
     let input = nft.stdin.as_mut().expect("it was started with pipes");
-    // They stay open, so that `nft` can write to them later.
+    // The pipes stay open, so that `nft` can write to them later.
     let output = nft.stdout.as_mut().expect("it was started with pipes");
     let errors = nft.stderr.as_mut().expect("it was started with pipes");
     // If this fails, `nft` has ended, and has said why.
@@ -260,7 +260,7 @@ mod tests {
         }
     }
 
-    /// The first argument of the script is what `nft` would get.
+    /// Runs a shell script in place of `nft`. It gets the commands on standard input.
     async fn start_shell(script: &str) -> Result<Child, FilterError> {
         start(Command::new("sh").args(["-c", script]), "table\n").await
     }

@@ -27,7 +27,7 @@ use super::{init, leftovers};
 const REPLY_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Runs the agent on this machine until its standard input ends. `node_command` starts a node of the
-/// reference store. `folder` will hold a temporary one with all files; by default, that of the system does. `is_allowed`
+/// reference store. The agent's temporary directory is created in `folder`, or else in the system default. `is_allowed`
 /// tells whether the owner of a store that runs here is known to allow tests.
 pub(crate) fn main(
     node_command: Vec<String>,
@@ -54,7 +54,7 @@ fn run_to_end(
     new_proxies: NewProxies,
 ) -> Result<(), Box<dyn Error>> {
     start_logging();
-    // The nodes end with the thread that has started them, so this is the only one.
+    // The nodes end with the thread that has started them, so the runtime is single-threaded.
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_all()
         .build()?;
@@ -64,14 +64,14 @@ fn run_to_end(
     result
 }
 
-/// Standard output belongs to the connection.
+/// Logs to standard error, because standard output carries the connection.
 fn start_logging() {
     tracing_subscriber::fmt()
         .with_max_level(tracing::Level::WARN)
         .with_writer(io::stderr)
         .with_ansi(false)
         .with_target(false)
-        // Printing them panics once the other side has closed standard error.
+        // Printing internal errors panics once the other side has closed standard error.
         .log_internal_errors(false)
         .init();
 }

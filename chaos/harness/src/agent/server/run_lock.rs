@@ -2,8 +2,9 @@
 //!
 //! Two runs that each kill a minority kill a majority, and the connections that one has redirected bypass the faults of the other.
 //!
-//! The lock is a Unix socket in the abstract namespace for each port of the store. Such a name belongs to the network, which is all that
-//! agents share with the store on hosts, in containers and in pods. The kernel releases it when the agent ends, however that happens.
+//! The lock is a Unix socket in the abstract namespace for each port of the store. Such a name belongs to the network namespace, which is
+//! all that agents share with the store on hosts, in containers and in pods. The kernel releases it when the agent ends, however that
+//! happens.
 
 use std::io;
 use std::os::linux::net::SocketAddrExt;
@@ -22,18 +23,18 @@ use super::packet_filter::TABLE_PREFIX;
 
 /// Time for the holder of a lock to say who it is, and for `nft` to list its tables.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(2);
-/// So much is read of what the holder says.
+/// The most bytes that are read of the holder's description.
 const HOLDER_BYTES_MAX: u64 = 300;
 
 /// The locks of this agent. They are released when this is dropped.
 #[derive(Debug, Default)]
 pub(super) struct RunLock {
-    /// Each has a socket, and tells callers who holds it.
+    /// One task per lock, which owns the socket and tells callers who holds the lock.
     sockets: Mutex<JoinSet<()>>,
 }
 
 impl RunLock {
-    /// Locks all these ports of a store, or none. `holder` describes this run to those that are refused.
+    /// Locks all these ports of a store, or none. `holder` describes this run to the runs that are refused.
     pub(super) async fn acquire(&self, ports: &[u16], holder: &str) -> Result<(), LockError> {
         let mut sockets = Vec::new();
         for &port in ports {
@@ -88,7 +89,7 @@ async fn tell_callers(socket: UnixListener, holder: String) {
 
 async fn ask_for_holder(port: u16) -> Option<String> {
     let ask = async {
-        // This waits if the holder is suspended, and many have asked before.
+        // `connect` blocks if the holder is suspended and its backlog is full.
         let connect = spawn_blocking(move || net::UnixStream::connect_addr(&address(port)?));
         let socket = connect.await.ok()?.ok()?;
         socket.set_nonblocking(true).ok()?;
@@ -151,7 +152,7 @@ mod tests {
         // Another cluster on the same host.
         second.acquire(&ports[2..], "bob").await.unwrap();
         first.release().await;
-        // Processes that other tests start have the sockets until they run their own program.
+        // Children forked by other tests hold the sockets until they call `exec`.
         let deadline = testkit::Deadline::start();
         while let Err(error) = second.acquire(&ports[..2], "bob").await {
             tokio::time::sleep(deadline.pause("the lock to be released", &error)).await;

@@ -51,7 +51,7 @@ pub(super) struct Host {
     pub(super) packet_filter: PacketFilter,
     consent: Consent,
     run_lock: RunLock,
-    /// They exist since the gateway is open.
+    /// The fault proxies, created when the gateway is opened.
     proxies: OnceLock<Box<dyn Proxies>>,
     new_proxies: NewProxies,
     /// Watches the disk with the data of the nodes, if files can be created there.

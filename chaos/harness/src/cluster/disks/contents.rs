@@ -1,4 +1,4 @@
-//! What a node sees on its disk, to find out what a power cut takes from it.
+//! What a node sees on its disk, to find out what is lost in a power cut.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File};
@@ -68,7 +68,7 @@ fn read_used(path: &Path) -> io::Result<Vec<u8>> {
     Ok(bytes)
 }
 
-/// Where the space begins that is only reserved.
+/// The offset at which the file's data ends and only preallocated space follows.
 fn end_of_data(file: &File) -> io::Result<u64> {
     let mut end = 0;
     loop {

@@ -1,6 +1,6 @@
 //! Damage to the files of a stopped node, whatever their format.
 //!
-//! It hits only sectors that hold something, because stores fill the space that they reserve with zeros. Half of it hits the file that was
+//! Damage hits only non-zero sectors, because stores fill the space that they reserve with zeros. Half of it hits the file that was
 //! written last, and half of it the end of a file: the latest writes are there, which other nodes may not have.
 
 use std::fs::{self, File, OpenOptions};
@@ -15,7 +15,7 @@ use rand_chacha::ChaCha8Rng;
 use server::faults::DamageKind;
 
 const SECTOR: usize = 512;
-/// So many sectors are the end of a file.
+/// The number of used sectors that count as the end of a file.
 const LAST_SECTORS: usize = 8;
 
 /// One changed sector.
@@ -23,7 +23,7 @@ const LAST_SECTORS: usize = 8;
 pub(crate) struct Damage {
     pub(crate) file: PathBuf,
     sector: u64,
-    /// Both without the zeros at their end, where the store may go on writing.
+    /// The sector before and after the damage, without trailing zeros, where the store may go on writing.
     before: Vec<u8>,
     after: Vec<u8>,
 }
@@ -45,7 +45,7 @@ pub(crate) fn files_in(path: &Path) -> Vec<(PathBuf, SystemTime)> {
 }
 
 impl Damage {
-    /// Damages a file in `data`. `None` if none holds enough for that.
+    /// Damages a file in `data`. `None` if no file has more than one used sector.
     pub(crate) fn inflict(data: &Path, kind: DamageKind, rng: &mut ChaCha8Rng) -> io::Result<Option<Damage>> {
         // Files of a single sector mostly hold settings and ids.
         let mut files = Vec::new();

@@ -1,7 +1,7 @@
 //! Disks whose power can be cut: a file system of its own for the data of each node.
 //!
-//! It lies in an image, a file in the directory of the node. What the node has written but not synced is still in the memory of the
-//! kernel. A power cut aborts the file system, so that nothing of it reaches the image any more. The next mount finds what a machine
+//! The file system is in an image, a file in the directory of the node. What the node has written but not synced is still in the memory of
+//! the kernel. A power cut aborts the file system, so that nothing of it reaches the image any more. The next mount finds what a machine
 //! finds when its power is back.
 //!
 //! This needs root, loop devices, and the programs `mkfs.ext4`, `mount` and `umount`. The system keeps disks mounted after the end of
@@ -28,15 +28,15 @@ use tokio::task::spawn_blocking;
 use crate::node::{copy_all, remove};
 use contents::Contents;
 
-/// Only those who may open it can mount an image.
+/// Mounting an image needs permission to open this device.
 const LOOP_CONTROL: &str = "/dev/loop-control";
 /// Where a disk is mounted, in the directory of its node.
 const ROOT: &str = "disk";
-/// The image takes only as much space as its data.
+/// The size of an image. It is sparse, so it takes only as much space as its data.
 const IMAGE_BYTES: u64 = 1 << 30;
 /// An error must not end in a kernel panic, whatever the defaults of this machine are.
 const MOUNT_OPTIONS: &str = "loop,errors=continue";
-/// Until the system has closed the files of killed processes.
+/// Time for the kernel to close the files of killed processes.
 const UNMOUNT_TIMEOUT: Duration = Duration::from_secs(5);
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
 
@@ -55,7 +55,7 @@ pub enum DiskError {
     /// A program is missing.
     #[error("cannot start `{program}`, which `power-loss` needs: {source}; install {package}")]
     NoProgram {
-        /// Its name.
+        /// The program's name.
         program: String,
         /// The Debian package that contains it.
         package: &'static str,
@@ -67,13 +67,13 @@ pub enum DiskError {
     Failed {
         /// The program and its arguments.
         command: String,
-        /// What it printed.
+        /// What the program printed.
         message: String,
     },
     /// A file on a disk, or the image itself, cannot be used.
     #[error("cannot access {}: {source}", path.display())]
     File {
-        /// Its path.
+        /// The file's path.
         path: PathBuf,
         /// The error of the operating system.
         source: io::Error,
@@ -84,7 +84,7 @@ pub enum DiskError {
 #[derive(Debug, Clone)]
 pub(crate) struct Disk {
     image: PathBuf,
-    /// Where it is mounted.
+    /// The mount point.
     root: PathBuf,
 }
 
@@ -167,7 +167,7 @@ pub(crate) async fn remove_all(nodes: &Path) -> Result<Vec<String>, DiskError> {
     .await
 }
 
-/// Does this on another thread, after what is still being done there.
+/// Runs `work` on a blocking thread, after any disk work that is in progress.
 async fn in_background<T: Send + 'static>(
     work: impl FnOnce() -> Result<T, DiskError> + Send + 'static,
 ) -> Result<T, DiskError> {
@@ -190,7 +190,7 @@ impl Disk {
         }
     }
 
-    /// Where it is mounted.
+    /// The mount point.
     pub(crate) fn root(&self) -> &Path {
         &self.root
     }
@@ -202,7 +202,7 @@ impl Disk {
         let mut format = Command::new("mkfs.ext4");
         run(format.args(["-q", "-F", "-m", "0"]).arg(&self.image))?;
         self.mount()?;
-        // Only file system checks need it, and some stores refuse a directory that is not empty.
+        // Only file system checks need `lost+found`, and some stores refuse a directory that is not empty.
         let recovered = self.root.join("lost+found");
         fs::remove_dir(&recovered).map_err(|source| error_at(&recovered, source))
     }
@@ -217,14 +217,14 @@ impl Disk {
         synced.map_err(|source| error_at(&self.root, source))
     }
 
-    /// Stops everything that is on its way to the image. The file system is read-only from then on.
+    /// Stops all writes to the image. The file system is read-only from then on.
     fn abort(&self) -> Result<(), DiskError> {
         run(Command::new("mount")
             .args(["-o", "remount,abort"])
             .arg(&self.root))
     }
 
-    /// Does nothing if it is not mounted.
+    /// Unmounts the disk, if it is mounted.
     fn unmount(&self) -> Result<(), DiskError> {
         let deadline = Instant::now() + UNMOUNT_TIMEOUT;
         while self.is_mounted() {
@@ -253,7 +253,7 @@ impl Disk {
 
     fn remove(&self) -> Result<(), DiskError> {
         self.unmount()?;
-        // Mounted anew, because it may be without power.
+        // Remount, because a power cut may have aborted the file system.
         let saved = self.mount().and_then(|()| self.save_data());
         if let Err(error) = saved {
             tracing::warn!("the data on {} is not complete: {error}", self.image.display());

@@ -12,7 +12,7 @@ use crate::node::{NodeError, Replacement, remove};
 use crate::store::StoreKind;
 
 impl ChildNode {
-    /// Makes the command for its next start anew.
+    /// Rebuilds the command for the node's next start.
     pub(super) fn renew_command(&mut self) -> Result<(), NodeError> {
         let place = (&self.plan, self.number);
         let command = command(&self.kind, place, !self.has_been_ready, self.replacement.as_ref())?;

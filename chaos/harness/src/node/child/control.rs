@@ -51,7 +51,7 @@ impl Control {
         self.latest.clone()
     }
 
-    /// `None` once the pipe is closed.
+    /// The next reply; `None` once the pipe is closed.
     async fn next_response(&mut self) -> Option<Result<Answer, String>> {
         while let Ok(Some(line)) = self.lines.next_line().await {
             // Other output is meant for people.

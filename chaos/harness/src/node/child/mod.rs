@@ -1,6 +1,6 @@
 //! A node that is a child process of this one.
 //!
-//! It never outlives this process, nor the thread that started it (see [`Installed`](loadgen::target::Installed)). So start
+//! The node never outlives this process, nor the thread that started it (see [`Installed`](loadgen::target::Installed)). So start
 //! nodes on a thread that lives long enough, such as the one that drives the runtime.
 
 mod command;
@@ -33,12 +33,12 @@ use crate::store::StoreKind;
 use command::command;
 use control::Control;
 
-/// For a node of the reference store to stop, and for any node to exit after SIGKILL.
+/// Time for a node of the reference store to stop, and for any node to exit after SIGKILL.
 const STOP_TIMEOUT: Duration = Duration::from_secs(5);
-/// For any other node to stop. A leader of etcd tries for seven seconds to transfer its leadership, and then waits as long for its
+/// Time for any other node to stop. A leader of etcd tries for seven seconds to transfer its leadership, and then waits as long for its
 /// clients.
 const OTHER_STORE_STOP_TIMEOUT: Duration = Duration::from_secs(20);
-/// For a node to execute a command and reply.
+/// Time for a node to execute a command and reply.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(5);
 /// A power cut waits at most this long for a write, so that it hits unsynced data.
 const POWER_CUT_DELAY_MAX: Duration = Duration::from_millis(200);
@@ -46,17 +46,17 @@ const POWER_CUT_DELAY_MAX: Duration = Duration::from_millis(200);
 /// A node with its command line, and with its process while there is one.
 pub(crate) struct ChildNode {
     kind: Arc<dyn StoreKind>,
-    /// How many of its ports other nodes reach through proxies: the last ones.
+    /// How many of the node's ports other nodes reach through proxies: the last ones.
     peer_ports: usize,
     node_spec: NodeSpec,
-    /// Its cluster, and its number in it.
+    /// The plan of the cluster; `number` is this node's index in it.
     plan: Plan,
     number: usize,
-    /// Until then, a store file may start it with another command.
+    /// Whether the node has ever been ready. Until then, a store file may start it with another command.
     has_been_ready: bool,
-    /// Set if it has taken the place of a removed member.
+    /// Set if the node has taken the place of a removed member.
     replacement: Option<Replacement>,
-    /// The length of its log before the last start.
+    /// The length of the node's log before the last start.
     log_from: u64,
     command: Command,
     excuse: Excuse,
@@ -65,23 +65,23 @@ pub(crate) struct ChildNode {
     child: Option<Child>,
     /// The pipes of the current or last process; `None` for stores other than the reference store.
     control: Option<Control>,
-    /// When it got its last command for its disk or clock.
+    /// When the node got its last command for its disk or clock.
     command_sent_at: Duration,
     pid: SharedPid,
     /// How the last process has ended, until the next one is started.
     exit: Option<Exit>,
     /// An exit code that is expected because of an injected fault.
     allowed_exit_code: Option<i32>,
-    /// Set if the last process has ended with that code.
+    /// Set if the last process has ended with `allowed_exit_code`.
     expected_exit: Option<Exit>,
     paused: bool,
     /// The directory of all nodes.
     nodes: PathBuf,
     /// The kernel's count of out-of-memory kills when the process was started.
     oom_kills_at_start: u64,
-    /// The number of copies made of its data.
+    /// The number of copies made of the node's data.
     copies_made: u32,
-    /// Those that were not restored, removed or handed over, by number.
+    /// The copies that were not restored, removed or handed over, by number.
     copies: BTreeMap<u32, FolderCopy>,
 }
 
@@ -131,19 +131,19 @@ impl ChildNode {
         })
     }
 
-    /// Lets it run in a network namespace.
+    /// Makes the node run in a network namespace.
     pub(crate) fn enclose(&mut self, namespace: &Namespace) {
         self.command = namespace.enclose(self.command.as_std()).into();
         self.namespace = Some(namespace.clone());
     }
 
-    /// Lets faults of this machine delay its syncs, and returns what excuses its failures. `executable` has the command `node-exec`.
+    /// Enables sync delays for this local node, and returns the handle that allows it to fail. `executable` has the command `node-exec`.
     pub(crate) fn expose(&mut self, executable: PathBuf) -> Excuse {
         self.tracer.executable = Some(executable);
         self.excuse.clone()
     }
 
-    /// Always the id of the current process.
+    /// A handle that always has the PID of the current process.
     pub(crate) fn shared_pid(&self) -> SharedPid {
         self.pid.clone()
     }
@@ -165,7 +165,7 @@ impl ChildNode {
         }
     }
 
-    /// Its exit, if the process has just ended. Returned once.
+    /// The exit status, if the process has just ended. Returned once.
     fn notice_exit(&mut self) -> Option<Exit> {
         let exit = self.child.as_mut()?.try_wait()?;
         // `control` stays, because replies can still be read.
@@ -187,7 +187,7 @@ impl ChildNode {
         Ok(exit)
     }
 
-    /// Its process, which is about to get this signal.
+    /// The node's process, which is about to get this signal.
     fn child_for(&mut self, signal: Signal) -> Result<&mut Child, NodeError> {
         let not_running = self.child_error(&ChildError::NotRunning(signal));
         self.child.as_mut().ok_or(not_running)
@@ -221,7 +221,7 @@ impl ChildNode {
         open.map_err(|source| self.log_error(source))
     }
 
-    /// What its log says of its last process.
+    /// The errors and last lines that the node's last process has logged.
     fn cause_in_log(&self) -> String {
         Log::read(&self.node_spec.log, self.log_from).cause()
     }

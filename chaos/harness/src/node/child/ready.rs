@@ -52,7 +52,7 @@ impl ChildNode {
         }
     }
 
-    /// From now on, a store file restarts it with its usual command.
+    /// Marks the node as having been ready. From now on, a store file restarts it with its usual command.
     fn become_ready(&mut self) -> Result<(), NodeError> {
         if !std::mem::replace(&mut self.has_been_ready, true) && self.kind.startup().is_some() {
             self.renew_command()?;
@@ -73,7 +73,7 @@ impl ChildNode {
         }
     }
 
-    /// The ports at which it must respond before it counts as started, and how to probe them.
+    /// The ports at which the node must respond before it counts as started, and how to probe them.
     fn probed_ports(&self) -> Vec<(u16, Protocol)> {
         let ports = &self.node_spec.ports;
         let numbers = match self.peer_ports {

@@ -19,7 +19,7 @@ use super::listener::Listener;
 use crate::node::{ExternalStore, NodeAddresses, NodeConfig};
 use crate::store::Store;
 
-/// In case that nobody ends it.
+/// The store exits after this time, in case nobody kills it.
 const LIFETIME: Duration = Duration::from_secs(5 * 60);
 
 /// The process of the store.
@@ -34,17 +34,17 @@ async fn listen(ports: &[&str]) {
     let _ = timeout(LIFETIME, servers.join_next()).await;
 }
 
-/// Dropping it kills whatever listens on its ports by then.
+/// A running fake store. Dropping it kills whatever listens on its ports by then.
 pub(crate) struct FakeStore {
     pub(crate) ports: Vec<u16>,
     process: Child,
-    /// The shell command that starts it.
+    /// The shell command that starts the store.
     command: String,
     _claims: Ports,
 }
 
 impl FakeStore {
-    /// Starts it, and waits until it listens. A test calls this first: see [`Program::new`].
+    /// Starts the store, and waits until it listens. A test calls this first: see [`Program::new`].
     pub(crate) async fn start() -> FakeStore {
         let program = Program::new(listen);
         let mut claims = Ports::default();
@@ -63,19 +63,19 @@ impl FakeStore {
         self.process.id() as i32
     }
 
-    /// Ends it without a request.
+    /// Kills the store, as an unexpected crash.
     pub(crate) fn crash(&mut self) {
         self.process.kill().unwrap();
         self.process.wait().unwrap();
     }
 
-    /// Starts it again after its end, as a supervisor does.
+    /// Starts the store again after its end, as a supervisor does.
     pub(crate) async fn come_back(&mut self) {
         self.process.wait().unwrap();
         self.process = start(&self.command, &self.ports).await;
     }
 
-    /// The command with which its owner starts it again.
+    /// The owner's restart command.
     pub(crate) fn restart(&self) -> String {
         self.command.clone()
     }
@@ -85,7 +85,7 @@ impl FakeStore {
         self.prepare(restart, false).await
     }
 
-    /// The same, as if its process were in another container.
+    /// Like `as_node`, but as if the store's process were in another container.
     pub(crate) async fn as_node_out_of_reach(&self) -> ExternalNode {
         self.prepare(None, true).await
     }
@@ -96,7 +96,7 @@ impl FakeStore {
         ExternalNode::prepare(store, &config, 0).await.unwrap()
     }
 
-    /// What an agent is told about it.
+    /// The configuration that an agent gets for the store.
     pub(crate) fn config(&self, restart: Option<String>, is_out_of_reach: bool) -> NodeConfig {
         let imitated: Store = "etcd".parse().unwrap();
         let store = ExternalStore {
@@ -127,7 +127,7 @@ impl Drop for FakeStore {
     fn drop(&mut self) {
         let _ = self.process.kill();
         let _ = self.process.wait();
-        // One that was started again is no child of this process.
+        // A restarted store is no child of this process.
         if let Ok(listener) = Listener::find(&self.ports) {
             let _ = kill(Pid::from_raw(listener.pid), Signal::SIGKILL);
         }

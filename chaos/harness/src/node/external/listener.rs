@@ -62,7 +62,7 @@ pub(super) fn listening_addresses(ports: &[u16]) -> Result<Vec<SocketAddrV4>, Li
     addresses(&sockets.iter().collect::<Vec<_>>(), ports)
 }
 
-/// The number of a socket that listens on this port. No later one has the same.
+/// The inode of a socket that listens on this port. A later socket has a different inode.
 pub(super) fn listening_socket(port: u16) -> Option<u64> {
     let sockets = listening_sockets(&[port]).ok()?;
     sockets.iter().map(|socket| socket.inode).min()
@@ -104,7 +104,7 @@ fn listening_sockets(ports: &[u16]) -> Result<Vec<Socket>, ListenerError> {
     }
 }
 
-/// A process with those of the wanted sockets that it has open.
+/// A process with the wanted sockets that it has open.
 #[derive(Debug)]
 struct Owner<'a> {
     pid: i32,
@@ -244,8 +244,8 @@ mod tests {
         (listener, port)
     }
 
-    /// Processes that other tests start have the sockets of this one for a moment, until they run their own program. So this
-    /// looks again until the result is the expected one, or it is too late.
+    /// Children forked by other tests hold this test's sockets for a moment, until they call `exec`. So this
+    /// retries until the result is the expected one, or the deadline passes.
     fn find(ports: &[u16], is_expected: impl Fn(&Result<Listener, ListenerError>) -> bool) -> String {
         testkit::eventually("the expected listener", || {
             let found = Listener::find(ports);
@@ -273,7 +273,7 @@ mod tests {
         };
         let found = find_process(std::process::id(), &[second, first]);
         assert_eq!(found, format!("Ok({expected:?})"));
-        // Both ends of a connection outlive the listener, and are none.
+        // Both ends of a connection outlive the listener, and do not count as listeners.
         let _caller = TcpStream::connect(here(second)).unwrap();
         let _connection = other.accept().unwrap();
         drop(other);
@@ -288,7 +288,7 @@ mod tests {
         assert_eq!(listening_addresses(&[port]).unwrap(), [here]);
         let socket = listening_socket(port);
         assert!(socket.is_some() && socket == listening_socket(port));
-        // It is still open until every process that other tests start meanwhile runs its own program.
+        // The socket stays open until every child that other tests fork meanwhile has called `exec`.
         drop(listener);
         testkit::eventually("the socket to close", || {
             (listening_socket(port) != socket).then_some(()).ok_or(socket)
@@ -298,7 +298,7 @@ mod tests {
     #[test]
     fn ports_of_different_processes_are_refused() {
         let ((_own, own_port), (inherited, port)) = (listen("127.0.0.1:0"), listen("127.0.0.1:0"));
-        // It listens without knowing.
+        // The child inherits the listening socket as its standard input.
         let mut child = Command::new("sleep")
             .arg("60")
             .stdin(Stdio::from(OwnedFd::from(inherited)))

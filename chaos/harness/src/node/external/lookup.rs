@@ -51,7 +51,7 @@ pub(super) fn find_process(store: &ExternalStore) -> Result<(ExternalProcess, Ad
     Ok((process, store.ports.iter().map(address).collect()))
 }
 
-/// The ports whose positions are wanted.
+/// The ports whose index `is_wanted` accepts.
 fn ports_with(store: &ExternalStore, is_wanted: impl Fn(usize) -> bool) -> Vec<u16> {
     let wanted = store
         .ports
@@ -70,7 +70,7 @@ pub(super) fn companions(store: &ExternalStore, main: ExternalProcess) -> Vec<Ex
     processes(pids, &[main])
 }
 
-/// What these processes have started, if a node consists of several.
+/// The descendants of these processes, if a node consists of several processes.
 pub(super) fn descendants(store: &ExternalStore, parents: &[ExternalProcess]) -> Vec<ExternalProcess> {
     let roots = parents
         .iter()
@@ -78,7 +78,7 @@ pub(super) fn descendants(store: &ExternalStore, parents: &[ExternalProcess]) ->
     processes(roots.flat_map(|root| process_tree(root.pid())), parents)
 }
 
-/// Each once, without those that are known. An init process only holds ports for a service.
+/// The distinct processes with these PIDs, except the `known` ones and init, which only holds ports for a service.
 fn processes(pids: impl Iterator<Item = i32>, known: &[ExternalProcess]) -> Vec<ExternalProcess> {
     let pids: BTreeSet<i32> = pids.filter(|pid| *pid != INIT).collect();
     let found = pids.into_iter().filter_map(|pid| ExternalProcess::of(pid).ok());

@@ -1,6 +1,6 @@
 //! A member of an external cluster.
 //!
-//! It may be suspended, or killed if its owner has given a restart command. It outlives every run: [`Node::end`] heals it, and a
+//! The member may be suspended, or killed if its owner has given a restart command. It outlives every run: [`Node::end`] heals it, and a
 //! [`CleanupGuard`] does if this process ends before.
 
 #[cfg(test)]
@@ -33,9 +33,9 @@ use restart::Restart;
 pub(crate) use listener::hosts_connected_at;
 pub(crate) use lookup::check_store;
 
-/// Time for it to end after SIGKILL.
+/// Time for the node to exit after SIGKILL.
 const KILL_TIMEOUT: Duration = Duration::from_secs(5);
-/// Time for it to end after SIGTERM. A leader of etcd tries for seven seconds to transfer its leadership, and then waits as long for
+/// Time for the node to exit after SIGTERM. A leader of etcd tries for seven seconds to transfer its leadership, and then waits as long for
 /// its clients.
 const STOP_TIMEOUT: Duration = Duration::from_secs(20);
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
@@ -47,19 +47,19 @@ pub(crate) struct ExternalNode {
     name: String,
     store: ExternalStore,
     kind: Arc<dyn StoreKind>,
-    /// Where it listened before the run.
+    /// Where the node listened before the run.
     addresses: Addresses,
-    /// The ports at which it must respond before it counts as started, counted from 0, and how to probe them.
+    /// The ports at which the node must respond before it counts as started, counted from 0, and how to probe them.
     probed_ports: Vec<(usize, Protocol)>,
-    /// Its main process; nothing while it is down.
+    /// The main process; `None` while the node is down.
     process: Option<ExternalProcess>,
-    /// Its other processes, while they are suspended or being ended.
+    /// The node's other processes, while they are suspended or being ended.
     others: Vec<ExternalProcess>,
     is_paused: bool,
-    /// Whether a request has ended it. Its exit is no crash then, and no other process is looked for until the next start.
+    /// Whether a request has ended the node. Its exit is no crash then, and no other process is looked for until the next start.
     is_ended: bool,
     has_responded: bool,
-    /// Exists while it may be suspended or down because of a request.
+    /// The guard that heals the node. Exists while the node may be suspended or down because of a request.
     cleanup: Option<CleanupGuard>,
 }
 
@@ -108,13 +108,13 @@ impl ExternalNode {
         Ok(process)
     }
 
-    /// Whether operations have changed its state, so that it still has to be healed.
+    /// Whether operations have changed the node's state, so that it still has to be healed.
     fn is_disturbed(&self) -> bool {
         self.cleanup.is_some()
     }
 
-    /// Runs the command of its owner until the store listens. That may go on: some commands wait until there is a quorum. Without a
-    /// command, a supervisor has to start the store.
+    /// Runs the restart command, and waits until the store listens. The command may keep running: some commands wait until there is a
+    /// quorum. Without a command, a supervisor has to start the store.
     async fn restart(&mut self) -> Result<(), NodeError> {
         let restart = self.store.restart.as_deref().map(Restart::run).transpose();
         let mut restart =
@@ -144,7 +144,7 @@ impl ExternalNode {
         }
     }
 
-    /// The first address at which it should respond and does not, with what happens there.
+    /// The first address at which the node fails a probe, with the error.
     async fn silent_address(&self) -> Option<(SocketAddrV4, String)> {
         for (port, protocol) in &self.probed_ports {
             let Some(address) = self.addresses[*port] else {
@@ -160,20 +160,20 @@ impl ExternalNode {
         None
     }
 
-    /// The processes at its other ports.
+    /// The processes at the node's other ports.
     async fn companions(&self, main: ExternalProcess) -> Vec<ExternalProcess> {
         let store = self.store.clone();
         let found = spawn_blocking(move || lookup::companions(&store, main)).await;
         found.unwrap_or_else(|panic| resume_unwind(panic.into_panic()))
     }
 
-    /// Adds what its known processes have started to `others`.
+    /// Adds the descendants of the node's known processes to `others`.
     fn add_descendants(&mut self, main: ExternalProcess) {
         let parents = [&[main][..], &self.others].concat();
         self.others.extend(lookup::descendants(&self.store, &parents));
     }
 
-    /// Whether none of its processes is missing, as far as its ports tell.
+    /// Whether none of the node's processes is missing, as far as its ports tell.
     fn is_complete(&self) -> bool {
         let mut addresses = self.addresses.iter().flatten();
         !self.store.installation.has_several_processes
@@ -188,7 +188,7 @@ impl ExternalNode {
         limit: Duration,
     ) -> Result<(), NodeError> {
         for other in &self.others {
-            // If this fails, it has ended already.
+            // If this fails, the process has ended already.
             let _ = other.end(signal);
         }
         for process in [&[main][..], &self.others].concat() {
@@ -199,7 +199,7 @@ impl ExternalNode {
         Ok(())
     }
 
-    /// From now on, its processes are resumed if this one ends.
+    /// Arms a guard that resumes the node's processes if the agent exits.
     fn arm_resumption(&mut self, main: ExternalProcess) -> Result<(), NodeError> {
         let pids = self
             .others
@@ -209,15 +209,15 @@ impl ExternalNode {
         self.arm_cleanup(&format!("kill -CONT {}", pids.collect::<Vec<_>>().join(" ")))
     }
 
-    /// Also after a crash of the main process, which leaves the others as they are.
+    /// Resumes `others`. Also needed after a crash of the main process, which leaves the others as they are.
     fn resume_others(&mut self) {
         for other in self.others.drain(..) {
-            // If this fails, it has ended.
+            // If this fails, the process has ended.
             let _ = other.signal(Some(Signal::SIGCONT));
         }
     }
 
-    /// Ends it with this signal, and waits until it is gone. Returns its process id.
+    /// Ends the node with this signal, and waits until it is gone. Returns its process id.
     async fn take_down(&mut self, signal: Signal, limit: Duration) -> Result<i32, NodeError> {
         let process = self.known_process().await?;
         let Some(restart) = self.store.restart.clone() else {
@@ -245,7 +245,7 @@ impl ExternalNode {
         self.is_ended = true;
         self.end_processes(process, signal, limit).await?;
         (self.process, self.is_paused) = (None, false);
-        // Its process id may belong to another one soon.
+        // Rearm without the kill: the PID may soon be reused.
         self.arm_cleanup(&restart)?;
         Ok(process.pid())
     }
@@ -264,9 +264,9 @@ impl ExternalNode {
 
     async fn heal(&mut self) -> Result<(), NodeError> {
         match self.process {
-            // A request to end it was not finished.
+            // A request to end the process was not finished.
             Some(process) if self.is_ended => {
-                // If this fails, it has just ended.
+                // If this fails, the process has just ended.
                 let _ = process.end(Signal::SIGKILL);
                 self.end_processes(process, Signal::SIGKILL, KILL_TIMEOUT).await?;
             }
@@ -283,7 +283,7 @@ impl ExternalNode {
         self.ready().await
     }
 
-    /// Its process, for a request that disturbs it. An error if no signal reaches it. An unreported crash is returned instead.
+    /// The node's process, for a request that disturbs it. An error if no signal reaches it. An unreported crash is returned instead.
     async fn known_process(&mut self) -> Result<ExternalProcess, NodeError> {
         if let Some(crash) = self.take_crash() {
             return Err(crash);
@@ -304,10 +304,10 @@ impl ExternalNode {
         }
     }
 
-    /// Looks for the process that listens on its ports.
+    /// Looks for the process that listens on the node's ports.
     async fn find_process(&mut self) -> Result<(), LookupError> {
         let store = self.store.clone();
-        // In a thread of its own: it reads many files, and this one forwards all connections.
+        // On a blocking thread: the lookup reads many files, and the runtime's thread forwards all connections.
         let found = spawn_blocking(move || lookup::find_process(&store)).await;
         let (process, addresses) = found.unwrap_or_else(|panic| resume_unwind(panic.into_panic()))?;
         let both = self.addresses.iter().zip(&addresses);
@@ -322,7 +322,7 @@ impl ExternalNode {
         Ok(())
     }
 
-    /// From now on, this command for a shell runs if this process ends.
+    /// Arms a guard that runs this shell command if the agent exits. Replaces the previous guard.
     fn arm_cleanup(&mut self, command: &str) -> Result<(), NodeError> {
         let cleanup = CleanupGuard::arm(command).map_err(|problem| {
             self.error(&format!(
@@ -371,12 +371,12 @@ impl Node for ExternalNode {
         !self.is_disturbed()
     }
 
-    /// No fault allows it to exit.
+    /// Every exit is a crash: no fault allows an external node to exit.
     fn take_exit(&mut self) -> Option<Result<Exit, NodeError>> {
         self.take_crash().map(Err)
     }
 
-    /// Does nothing if it runs.
+    /// Does nothing if the node runs.
     async fn start(&mut self) -> Result<(), NodeError> {
         if let Some(crash) = self.take_crash() {
             return Err(crash);
@@ -384,7 +384,7 @@ impl Node for ExternalNode {
         if self.process.is_some() {
             return Ok(());
         }
-        // Its supervisor may have started it.
+        // A supervisor may have restarted the node.
         if self.find_process().await.is_err() || !self.is_complete() {
             self.restart().await?;
         }
@@ -448,11 +448,11 @@ impl Node for ExternalNode {
             suspended.map_err(|problem| self.error(&problem.to_string()))?;
         }
         if self.store.installation.has_several_processes {
-            // Only now, when they start no further ones.
+            // List the descendants only now, when their suspended parents cannot fork any more.
             self.add_descendants(process);
             self.arm_resumption(process)?;
             for other in &self.others {
-                // If this fails, it has just ended.
+                // If this fails, the process has just ended.
                 let _ = other.signal(Some(Signal::SIGSTOP));
             }
         }
@@ -460,7 +460,7 @@ impl Node for ExternalNode {
     }
 
     async fn resume(&mut self) -> Result<i32, NodeError> {
-        // If it has ended meanwhile, that is reported as a crash elsewhere.
+        // If the process has ended meanwhile, that is reported as a crash elsewhere.
         let process = self.process.ok_or_else(|| self.error("is not running"))?;
         self.resume_others();
         let resumed = process.resume().await;
@@ -486,7 +486,7 @@ impl Node for ExternalNode {
         Ok(())
     }
 
-    /// Resumes or restarts it, and waits until it responds. An unreported crash is returned afterwards.
+    /// Resumes or restarts the node, and waits until it responds. An unreported crash is returned afterwards.
     async fn end(&mut self) -> Result<(), NodeError> {
         let crash = self.take_crash();
         if self.process.is_none() || self.is_disturbed() {

@@ -16,7 +16,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(5);
 /// The first process of a machine or container, which ignores signals from within.
 pub(super) const INIT: i32 = 1;
 
-/// This process, and no later one with the same id.
+/// A handle to one process, which never refers to a later process with the same PID.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct ExternalProcess {
     pid: i32,
@@ -26,7 +26,7 @@ pub(super) struct ExternalProcess {
 /// What identifies a process, although its PID may be reused.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Mark {
-    /// The moment of its start.
+    /// The start time of the process.
     Start(u64),
     /// A socket that listens on this port: see [`listening_socket`].
     Socket { port: u16, number: u64 },
@@ -60,12 +60,12 @@ impl ExternalProcess {
         self.state().is_some()
     }
 
-    /// Whether this user may send it signals.
+    /// Whether this user may send signals to the process.
     pub(super) fn check_rights(self) -> Result<(), ProcessError> {
         self.signal(None)
     }
 
-    /// Suspends it (SIGSTOP), and waits until the system reports it as stopped.
+    /// Suspends the process (SIGSTOP), and waits until the system reports it as stopped.
     pub(super) async fn suspend(self) -> Result<(), ProcessError> {
         self.signal(Some(Signal::SIGSTOP))?;
         let is_done = |state: Option<char>| matches!(state, Some('T') | None);
@@ -78,7 +78,7 @@ impl ExternalProcess {
         }
     }
 
-    /// Resumes it (SIGCONT), and waits until it runs. Accepts that it may have ended.
+    /// Resumes the process (SIGCONT), and waits until it runs. Accepts that it may have ended.
     pub(super) async fn resume(self) -> Result<(), ProcessError> {
         match self.signal(Some(Signal::SIGCONT)) {
             Ok(()) | Err(ProcessError::Gone { .. }) => {}
@@ -88,17 +88,17 @@ impl ExternalProcess {
         self.wait_until(is_done, Signal::SIGCONT, REACTION_TIMEOUT).await
     }
 
-    /// Sends a signal that ends it; [`ExternalProcess::gone`] waits until it has.
+    /// Sends a signal that ends the process; [`ExternalProcess::gone`] waits until it has.
     pub(super) fn end(self, signal: Signal) -> Result<(), ProcessError> {
         self.signal(Some(signal))
     }
 
-    /// Waits until it has ended after this signal.
+    /// Waits until the process has ended after this signal.
     pub(super) async fn gone(self, signal: Signal, limit: Duration) -> Result<(), ProcessError> {
         self.wait_until(|state| state.is_none(), signal, limit).await
     }
 
-    /// As in [`ProcessStat::state`]; nothing if it has ended.
+    /// As in [`ProcessStat::state`]; `None` if the process has ended.
     fn state(self) -> Option<char> {
         match self.mark {
             Mark::Start(started) => {
@@ -110,7 +110,7 @@ impl ExternalProcess {
         }
     }
 
-    /// Without a signal, only checks the rights.
+    /// Sends a signal. With `None`, only checks the permission to send one.
     pub(super) fn signal(self, signal: Option<Signal>) -> Result<(), ProcessError> {
         let pid = self.pid;
         if pid == INIT {
@@ -205,7 +205,7 @@ mod tests {
         process.resume().await.unwrap();
     }
 
-    /// Its id may belong to any process by then.
+    /// The PID of a process that has ended may be reused.
     #[test]
     fn a_later_process_with_the_same_id_is_another_one() {
         let (mut child, process) = start();

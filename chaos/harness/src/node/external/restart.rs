@@ -15,12 +15,12 @@ const LINES_MAX: usize = 5;
 pub(super) struct Restart {
     command: String,
     shell: Child,
-    /// Not a pipe: the store may inherit it, and write to it for ever.
+    /// The command's output. Not a pipe: the store may inherit it, and write to it for ever.
     output: File,
 }
 
 impl Restart {
-    /// `command` is for a shell.
+    /// Starts `command` in a shell.
     pub(super) fn run(command: &str) -> io::Result<Restart> {
         let output = tempfile::tempfile()?;
         let shell = Command::new("sh")

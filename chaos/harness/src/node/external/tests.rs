@@ -34,7 +34,7 @@ async fn a_store_that_was_killed_or_stopped_is_started_again() {
         node.ready().await.unwrap();
         assert!(node.pid().is_some_and(|pid| pid != earlier) && !node.is_disturbed());
     }
-    // It runs.
+    // Starting a running node does nothing.
     let pid = node.pid();
     node.start().await.unwrap();
     assert_eq!(node.pid(), pid);
@@ -52,13 +52,13 @@ async fn a_store_is_suspended_only_until_the_end() {
     node.pause().await.unwrap();
     node.end().await.unwrap();
     assert!(state(store.pid()).is_some_and(|state| state != 'T') && !node.is_disturbed());
-    // After a violation, it goes on.
+    // After a violation, the store keeps running.
     node.halt().await.unwrap();
     node.discard().await.unwrap();
     assert!(state(store.pid()).is_some_and(|state| state != 'T'));
 }
 
-/// As if the agent were killed.
+/// Dropping the node simulates a killed agent.
 #[tokio::test]
 async fn a_store_that_nobody_heals_any_more_is_resumed() {
     let store = FakeStore::start().await;
@@ -72,7 +72,7 @@ async fn a_store_that_nobody_heals_any_more_is_resumed() {
     assert!(state(store.pid()).is_some_and(|state| state != 'T'));
 }
 
-/// A store that is suspended does not end yet when it is told to stop. A request that nobody waits for stays as it is.
+/// Leaves a stop unfinished: suspends the store, so that SIGTERM stays pending, and then abandons the request.
 async fn begin_to_stop(node: &mut ExternalNode) {
     node.pause().await.unwrap();
     let (pid, deadline) = (node.pid().unwrap(), Deadline::start());
@@ -105,7 +105,7 @@ async fn a_store_that_has_not_ended_yet_is_started_again() {
     assert!(state(store.pid()).is_none() && node.pid().is_some() && !node.is_disturbed());
 }
 
-/// As if the agent were killed.
+/// Dropping the node simulates a killed agent.
 #[tokio::test]
 async fn a_store_that_has_not_ended_yet_is_started_again_even_if_nobody_heals_it() {
     let store = FakeStore::start().await;
@@ -120,7 +120,7 @@ async fn a_store_that_has_not_ended_yet_is_started_again_even_if_nobody_heals_it
     assert!(state(store.pid()).is_none());
 }
 
-/// As systemd does if a service is started too often.
+/// The first restart is refused, as by systemd if a service is started too often.
 #[tokio::test]
 async fn a_store_that_may_not_start_yet_is_started_later() {
     let (store, folder) = (FakeStore::start().await, tempfile::tempdir().unwrap());
@@ -174,7 +174,7 @@ async fn a_crash_is_reported_once_and_the_next_process_found() {
     node.ready().await.unwrap();
 }
 
-/// Its agent shares only its network.
+/// The agent shares only the network namespace with the store.
 #[tokio::test]
 async fn a_store_out_of_reach_gets_no_signals_but_its_crash_is_noticed() {
     let mut store = FakeStore::start().await;

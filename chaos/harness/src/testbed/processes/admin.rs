@@ -16,11 +16,11 @@ use crate::testbed::evidence_of;
 
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// A node as a request names and reaches it.
+/// The names and the address of a node, for admin requests.
 pub(super) struct Member {
-    /// In the run.
+    /// The node's name in the run.
     pub(super) name: String,
-    /// In its cluster.
+    /// The node's name in its cluster.
     own_name: String,
     address: String,
 }

@@ -14,7 +14,7 @@ use crate::testbed::{evidence_of, neutral_evidence};
 /// The copy of one node's data.
 pub(super) struct Backup {
     node: usize,
-    /// `None` once it was restored.
+    /// `None` once the copy was restored.
     copy: Option<DataCopy>,
     /// The node's last sample before the copy: the copy contains at least this much.
     before: Option<NodeSample>,

@@ -11,23 +11,23 @@ use crate::monitor::Monitor;
 use crate::proxy::FaultProxy;
 use crate::testbed::Occurrence;
 
-/// Time between two looks at the counters of the proxies, unless a look takes long.
+/// Time between two polls of the proxies' counters, unless a poll takes long.
 const INTERVAL: Duration = Duration::from_millis(5);
-/// Fewer bytes between two looks are no burst.
+/// The fewest bytes between two polls that count as a burst.
 const BURST_BYTES_MIN: f64 = 8192.0;
 /// By how much a burst exceeds other traffic.
 const BURST_FACTOR: f64 = 4.0;
-/// The weight of the last look in what is usual.
+/// The weight of the last poll in the moving average.
 const SMOOTHING: f64 = 0.05;
 
 /// Follows the bytes that each node gets from the others.
 #[derive(Default)]
 struct Detector {
-    /// The totals at the last look.
+    /// The totals at the last poll.
     received: Option<Vec<u64>>,
-    /// What the busiest node usually gets between two looks.
+    /// The moving average of the bytes that the busiest node gets between two polls.
     usual: f64,
-    /// The node that got a burst then.
+    /// The node that got a burst at the last poll.
     bursting: Option<usize>,
 }
 

@@ -26,7 +26,7 @@ pub(super) struct ClockFault {
     since: NodeReply,
     /// How often the node had read its clock before the fault.
     reads_before: u64,
-    /// One for each period between two changes of the clock.
+    /// One observation for each period between two changes of the clock.
     observations: Vec<ClockObservation>,
 }
 
@@ -36,7 +36,7 @@ type Others = BTreeMap<usize, Vec<ClockFault>>;
 /// The progress of a clock over some period.
 struct ClockObservation {
     what: String,
-    /// Whether it matches the expected skew.
+    /// Whether the progress matches the expected skew.
     matches_fault: bool,
     /// Whether a correct clock could have made the same progress.
     matches_correct_clock: bool,

@@ -24,15 +24,15 @@ use crate::testbed::{DamageLog, Injection, Result};
 
 /// The damage of one node, and the means to repair it.
 pub(super) struct DamagedNode {
-    /// `None` once it was reverted.
+    /// `None` once the damage was reverted.
     damage: Option<Damage>,
-    /// Its data from before the damage, until it has come up.
+    /// The node's data from before the damage, until it has come up.
     copy: Option<DataCopy>,
-    /// How often it had been ready before the damage.
+    /// How often the node had been ready before the damage.
     times_ready: u32,
-    /// Whether it was started on the damaged data.
+    /// Whether the node was started on the damaged data.
     was_started: bool,
-    /// Whether it has gone on with this damage or an earlier one, and may have spread it.
+    /// Whether the node has run with this damage or an earlier one, and may have spread it.
     is_tainted: bool,
 }
 
@@ -157,7 +157,7 @@ impl<C: DerefMut<Target = Cluster>> Processes<C> {
         }
     }
 
-    /// Ends the excuse of each restored node that has got further than any node was when it was killed.
+    /// Ends the excuse of each restored node that has applied more than any node had when it was killed.
     fn end_excuses_of_restores(&mut self) {
         self.restored.retain(|node, since| {
             let process = &self.cluster.nodes()[*node];
@@ -173,7 +173,7 @@ impl<C: DerefMut<Target = Cluster>> Processes<C> {
         });
     }
 
-    /// Repairs the nodes that have exited since.
+    /// Repairs the damaged nodes that have failed since the last call.
     pub(super) async fn tend_damaged_nodes(&mut self) {
         self.end_excuses_of_restores();
         for node in Vec::from_iter(self.damaged.keys().copied()) {

@@ -11,7 +11,7 @@ use crate::agent::{Agent, Request};
 use crate::cluster::Hosts;
 use crate::stalls::{INTERVAL, PastStall, SharedProgress, Stall};
 
-/// Asks other hosts again and again for a sign of life, until it is dropped.
+/// Pings the other hosts periodically, until it is dropped.
 pub(crate) struct HostMonitor {
     clock: RunClock,
     hosts: Vec<(Agent, SharedProgress)>,
@@ -85,7 +85,7 @@ mod tests {
 
     const MS: Nanos = 1_000_000;
 
-    /// Its agent does not reply to questions about the clock, and reports that its disk was stalled for a millisecond.
+    /// The host's agent does not reply to `ReadClock`, and reports that its disk was stalled for a millisecond.
     #[tokio::test]
     async fn stalls_of_a_host_and_of_its_disk_count() {
         let is_silent = Arc::new(AtomicBool::new(false));

@@ -14,7 +14,7 @@ use crate::store::QuotaGauge;
 use crate::store::Settings;
 use crate::testbed::{Freeze, Result, RunErrors, Service, Stall};
 
-/// In the order of a run.
+/// The methods are in the order in which a run calls them.
 impl Processes {
     /// Starts all nodes, and waits until they respond. Returns `None` if `interrupt` turned true before. Then, and after an error,
     /// nothing is left running. `proxy` is for the links between the nodes and to clients, if faults use it.
@@ -30,7 +30,7 @@ impl Processes {
             cluster = &mut start => Some(cluster?),
             () = wait_for_interrupt(interrupt) => None,
         };
-        // Dropping the future ends embedded proxies, and agents end theirs. Those on a server have to be deleted.
+        // Dropping the future ends embedded proxies, and agents end theirs. Proxies on a toxiproxy-server have to be deleted.
         if started.is_none()
             && is_on_server
             && let Ok(mut cluster) = start.await
@@ -40,12 +40,12 @@ impl Processes {
         Ok(started.map(|cluster| Processes::new(cluster, interrupt.clone())))
     }
 
-    /// Its nodes and links.
+    /// The cluster, with its nodes and links.
     pub(crate) fn cluster(&self) -> &Cluster {
         &self.cluster
     }
 
-    /// The same, to ask for the exits of nodes. Faults go through the testbed.
+    /// Mutable access to the cluster, to ask for the exits of nodes. Faults go through the testbed.
     pub(crate) fn cluster_mut(&mut self) -> &mut Cluster {
         &mut self.cluster
     }
@@ -77,12 +77,12 @@ impl Processes {
         self.cluster.quota_gauges()
     }
 
-    /// Leads the connections between the nodes of an external cluster through the proxies. Until then, nothing has been done to them.
+    /// Redirects the connections between the nodes of an external cluster through the proxies. Until then, nothing has been done to them.
     pub(crate) async fn intercept_links(&mut self) -> Result {
         self.cluster.intercept_links().await
     }
 
-    /// Stops and starts each of them once, one at a time, to find out whether that works.
+    /// Stops and starts each external node once, one at a time, to find out whether that works.
     pub(crate) async fn try_restarts(&mut self) -> Result {
         self.restart_in_turn().await
     }
@@ -102,7 +102,7 @@ impl Processes {
         self.cluster.sync_disks().await
     }
 
-    /// What to call at the first safety violation.
+    /// The callback that suspends all nodes at the first safety violation.
     pub(crate) fn freezer(&self) -> Freeze {
         let freezer = self.cluster.freezer();
         Box::new(move || freezer.freeze())
@@ -118,7 +118,7 @@ impl Processes {
         self.host_monitor = hosts.map(|hosts| HostMonitor::start(hosts, clock));
     }
 
-    /// Periods since then in which other machines with nodes, or the connections to them, have stalled. The
+    /// Periods since the start of the load in which other machines with nodes, or the connections to them, have stalled. The
     /// test machine is observed elsewhere.
     pub(crate) async fn stalls(&self) -> Vec<Stall> {
         match &self.host_monitor {
@@ -156,9 +156,9 @@ impl Processes {
         }
     }
 
-    /// Ends everything that it has started. Returns the errors of the whole run that are not the effect of a fault.
+    /// Ends everything that the testbed has started. Returns the errors of the whole run that are not the effect of a fault.
     pub(crate) async fn shut_down(mut self) -> RunErrors {
-        // Nobody asks the nodes any more.
+        // Stop all polling.
         (self._guard, self.host_monitor, self.burst_watch) = (None, None, None);
         self.joining_nodes.clear();
         self.removals.clear();

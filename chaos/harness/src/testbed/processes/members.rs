@@ -17,14 +17,14 @@ impl<C: DerefMut<Target = Cluster>> Processes<C> {
         Ok(())
     }
 
-    /// After members were started: checks that they are the same ones.
+    /// After members were started: checks that their identities are unchanged.
     pub(super) async fn check_restarts(&mut self, nodes: &[usize]) -> Result {
         if !self.cluster.is_external() {
             return Ok(());
         }
         self.restarted.extend(nodes);
         let running = self.cluster.nodes().iter().filter(|node| node.runs()).count();
-        // Otherwise they would not respond, and the next fault would be healed late.
+        // Without a quorum, the members would not respond, and the next fault would be healed late.
         if 2 * running > self.cluster.nodes().len() {
             for &node in nodes {
                 self.cluster.check_identity(node).await?;

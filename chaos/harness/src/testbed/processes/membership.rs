@@ -23,7 +23,7 @@ use crate::cluster::{Cluster, ClusterError};
 use crate::monitor::Monitor;
 use crate::testbed::{MEMBERSHIP_TIMEOUT, Occurrence, evidence_of};
 
-/// Before a refused change is requested again.
+/// The pause before a refused change is requested again.
 const RETRY_PAUSE: Duration = Duration::from_millis(50);
 
 /// The direct address of each node, updated when a node moves.
@@ -165,7 +165,7 @@ async fn change(
     let changed = request_until_committed(name, change, addresses, monitor).await;
     requests.end(name, clock.now(), changed.is_ok());
     if changed.is_ok() {
-        // The node comes after all that the monitor knows.
+        // The joining node gets the index after all monitored nodes.
         monitor.note_now(Occurrence::Membership, monitor.log().polls().len());
     }
     changed

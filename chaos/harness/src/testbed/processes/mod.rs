@@ -56,12 +56,12 @@ const CRASH_CHECK_INTERVAL: Duration = Duration::from_millis(100);
 /// A running cluster and the faults that are in force on it. `C` owns or borrows the cluster.
 pub(crate) struct Processes<C = Box<Cluster>> {
     cluster: C,
-    /// Without samples until the load begins.
+    /// The monitor has no samples until the load begins.
     monitor: Monitor,
     _guard: Option<MonitorGuard>,
-    /// Since the load has begun, if the nodes run on other hosts.
+    /// Set once the load has begun, if the nodes run on other hosts.
     host_monitor: Option<HostMonitor>,
-    /// Starts with the load.
+    /// The run's clock, which starts with the load.
     clock: RunClock,
     interrupt: watch::Receiver<bool>,
     errors: RunErrors,
@@ -76,7 +76,7 @@ pub(crate) struct Processes<C = Box<Cluster>> {
     burst_watch: Option<JoinSet<()>>,
     /// By node, until nothing is left to repair.
     damaged: BTreeMap<usize, DamagedNode>,
-    /// The nodes that have not caught up since they were restored, each with the time of that.
+    /// The nodes that have not caught up since they were restored, each with the time of its restore.
     restored: BTreeMap<usize, Nanos>,
     sync_delays: Vec<SyncDelay>,
     // What has to be undone, keyed by the fault's index in the plan.
@@ -195,7 +195,7 @@ impl<C: DerefMut<Target = Cluster>> Processes<C> {
         }
     }
 
-    /// Waits the moment until killed processes are gone, before an operation that depends on whether a node has one.
+    /// Waits briefly until killed processes are gone, before an operation that depends on whether a node has one.
     async fn await_kills(&mut self) {
         for node in 0..self.cluster.nodes().len() {
             if self.proofs.ending(node) == Some(Ending::Kill) {
@@ -204,7 +204,7 @@ impl<C: DerefMut<Target = Cluster>> Processes<C> {
         }
     }
 
-    /// After a node has got other ports.
+    /// Updates link faults and joining nodes after a node has got other ports.
     fn update_addresses(&mut self) {
         for other in self.links.values_mut() {
             links::update_addresses(&mut other.changes, &self.cluster);
@@ -241,7 +241,7 @@ impl<C: DerefMut<Target = Cluster>> Testbed for Processes<C> {
             tokio::select! {
                 biased;
                 () = wait_for_interrupt(&mut self.interrupt) => return false,
-                // An external cluster is looked at before every fault.
+                // An external cluster is checked for outages before every fault.
                 () = self.monitor.events().wait_for_any(awaited) => {
                     if !self.cluster.is_external() {
                         return true;
@@ -305,7 +305,7 @@ impl<C: DerefMut<Target = Cluster>> Testbed for Processes<C> {
 
     async fn stop(&mut self, injection: &mut Injection<'_>) -> Result {
         self.confirm_restarts().await?;
-        // Beside the schedule, other faults may keep any store from stopping.
+        // While a stop runs in the background, other faults may keep any store from stopping.
         let may_kill = self.proofs.are_deferred || self.cluster.kills_after_stop_timeout();
         let stopped = process::stop(&self.cluster, &self.monitor, injection.nodes, may_kill);
         self.proofs.conclude(self.clock, injection, stopped).await?;
@@ -336,7 +336,7 @@ impl<C: DerefMut<Target = Cluster>> Testbed for Processes<C> {
 
     async fn cut_power(&mut self, torn: bool, injection: &mut Injection<'_>) -> Result {
         if !self.cluster.disks().is_empty() {
-            // All is lost: scenarios that want to keep a part are refused for these stores.
+            // All unsynced data is lost: scenarios that want to keep a part are refused for these stores.
             return outage::cut(&mut self.cluster, &self.monitor, injection).await;
         }
         power::cut(&mut self.cluster, &self.monitor, torn, injection).await

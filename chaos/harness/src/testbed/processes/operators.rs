@@ -15,10 +15,10 @@ use crate::monitor::{Monitor, SAMPLE_INTERVAL};
 use crate::store::{Operators, Order, StoreKind};
 use crate::testbed::evidence_of;
 
-/// For the effect of a request that the store has accepted.
+/// Time to wait for the effect of a request that the store has accepted.
 const EFFECT_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// All that a request needs, so that it can run beside the schedule.
+/// All that a request needs, so that it can run in the background.
 pub(super) struct Operator {
     kind: Arc<dyn StoreKind>,
     pub(super) plan: Plan,
@@ -87,7 +87,7 @@ impl Operator {
     }
 }
 
-/// Waits for the effect of a request. One that has failed may have had it all the same, so that is looked for briefly.
+/// Waits for the effect of a request. A failed request may still have taken effect, so it gets a short wait too.
 async fn observed<T>(asked: Result<(), String>, effect: impl Fn() -> Option<T>) -> Result<T, String> {
     let limit = if asked.is_ok() {
         EFFECT_TIMEOUT

@@ -9,16 +9,16 @@ use crate::testbed::{Injection, PowerCut, Result};
 /// Cuts the power of all nodes at the same moment. Their disks have power again at the end, so that the nodes can be restarted.
 pub(super) async fn cut(cluster: &mut Cluster, monitor: &Monitor, injection: &mut Injection<'_>) -> Result {
     let (nodes, leader) = (injection.nodes, monitor.leader());
-    // First of all: a machine without power does not respond, not even with an error of its disk.
+    // Suspend the nodes first: a machine without power does not respond, not even with an error of its disk.
     let (_, paused) = process::pause(cluster, nodes).await;
     if let Err(error) = paused {
-        // Nobody would resume the others.
+        // Kill the nodes: nobody would resume the suspended ones.
         let _ = kill(cluster, nodes, leader, monitor).await;
         return Err(error);
     }
     let disks: Vec<Disk> = nodes.iter().map(|node| cluster.disks()[*node].clone()).collect();
     let outage = cut_power(disks).await;
-    // Even if that has failed: nobody would resume them.
+    // Kill the nodes even if the power cut has failed: nobody would resume them.
     let killed = kill(cluster, nodes, leader, monitor).await;
     let (losses, killed) = (outage?.end().await?, killed?);
     let mut cut = PowerCut::default();

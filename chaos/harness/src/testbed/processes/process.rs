@@ -51,10 +51,10 @@ pub(super) fn kill(
     let tasks = nodes.iter().map(|&node| -> Task {
         let (mut process, monitor) = (cluster.nodes()[node].shared(), monitor.clone());
         Box::pin(async move {
-            // At once, so that the next fault does not take it for the leader.
+            // At once, so that the next fault does not take the node for the leader.
             monitor.set_down(node, true);
             let killed = process.kill().await;
-            // Again, because it may have been seen to start meanwhile.
+            // Again, because the node may have been seen to start meanwhile.
             monitor.set_down(node, true);
             let process = describe_named(process.name(), killed?, leader == Some(node));
             Ok(evidence_of(true, format!("{process} was killed (SIGKILL)")))
@@ -73,7 +73,7 @@ fn describe_named(name: &str, pid: i32, has_led: bool) -> String {
     format!("process {pid} of {name}{led}")
 }
 
-/// With `may_kill`, a process that does not exit in time is killed.
+/// Stops the nodes with SIGTERM. With `may_kill`, a process that does not exit in time is killed.
 pub(super) fn stop(
     cluster: &Cluster,
     monitor: &Monitor,
@@ -132,7 +132,7 @@ pub(super) fn resume(cluster: &Cluster, nodes: &[usize]) -> impl Future<Output =
     together(cluster, tasks.collect())
 }
 
-/// Starts the nodes that have no process. What it returns waits until each responds, or has been ended again.
+/// Starts the nodes that have no process. The returned future waits until each responds, or has been ended again.
 pub(super) async fn start(
     cluster: &mut Cluster,
     nodes: &[usize],
@@ -144,7 +144,7 @@ pub(super) async fn start(
         if process.pid().is_some() {
             continue;
         }
-        // One that does not start must not keep the others down.
+        // A node that does not start must not keep the others down.
         if let Err(error) = process.start().await {
             tasks.insert(0, Box::pin(std::future::ready(Err(error))));
             continue;

@@ -1,4 +1,4 @@
-//! The parts of faults that take time, and run beside the schedule.
+//! The parts of faults that take time, and run in the background while the schedule goes on.
 
 use std::collections::BTreeMap;
 use std::panic::resume_unwind;
@@ -29,7 +29,7 @@ pub(super) enum Ending {
 /// The proofs that are still to be taken. Dropping this stops them.
 #[derive(Default)]
 pub(super) struct Proofs {
-    /// Whether they run beside the schedule. Otherwise, operations wait for them.
+    /// Whether proofs run in the background. Otherwise, operations wait for them.
     pub(super) are_deferred: bool,
     tasks: JoinSet<Proof>,
     /// By the index of each fault in the plan: the nodes whose processes it is ending.
@@ -37,7 +37,7 @@ pub(super) struct Proofs {
 }
 
 impl Proofs {
-    /// Waits for the rest of an operation, or lets it run beside the schedule.
+    /// Waits for the rest of an operation, or lets it run in the background.
     pub(super) async fn conclude(
         &mut self,
         clock: RunClock,
@@ -49,7 +49,7 @@ impl Proofs {
         }
         let number = injection.number;
         self.pending.insert(number, Vec::new());
-        // Its first step, such as a signal, does not wait for other tasks.
+        // Poll once now, so that the operation's first step, such as a signal, does not wait for other tasks.
         let mut rest = Box::pin(rest);
         let early = rest.as_mut().now_or_never();
         self.tasks.spawn(async move {
@@ -65,7 +65,7 @@ impl Proofs {
                 result,
             }
         });
-        // The wait for a node that is starting has to give way first.
+        // Let a task that waits for the node's start release the node's lock first.
         tokio::task::yield_now().await;
         Ok(())
     }
@@ -86,7 +86,7 @@ impl Proofs {
         self.pending.contains_key(&number)
     }
 
-    /// Those that are complete.
+    /// Takes the proofs that are complete.
     pub(super) fn take(&mut self) -> Vec<Proof> {
         let mut proofs = Vec::new();
         while let Some(proof) = self.tasks.try_join_next() {

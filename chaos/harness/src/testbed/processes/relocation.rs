@@ -14,7 +14,7 @@ use crate::testbed::{Injection, Result, evidence_of};
 /// A connection to a closed port is refused at once.
 const REFUSAL_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// Starts those of the target nodes that are not running, each at a new address that the other nodes do not know.
+/// Starts the target nodes that are not running, each at a new address that the other nodes do not know.
 pub(super) async fn restart_elsewhere(
     cluster: &mut Cluster,
     monitor: &Monitor,

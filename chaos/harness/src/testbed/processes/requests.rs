@@ -10,7 +10,7 @@ use crate::cluster::Cluster;
 use crate::monitor::Monitor;
 use crate::testbed::{Occurrence, evidence_of};
 
-/// All that a request needs, so that it can run beside the schedule.
+/// All that a request needs, so that it can run in the background.
 pub(super) struct Requester {
     nodes: Vec<admin::Member>,
     /// `None` for the reference store.

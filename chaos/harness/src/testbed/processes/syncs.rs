@@ -18,7 +18,7 @@ pub(super) struct SyncDelay {
     node: usize,
     pid: Option<i32>,
     delay: Duration,
-    /// The syncs of the node that were delayed before.
+    /// The number of the node's syncs that were delayed before this fault.
     before: u64,
 }
 
@@ -44,7 +44,7 @@ impl<C: DerefMut<Target = Cluster>> Processes<C> {
         Ok(())
     }
 
-    /// Removes this delay, and records how many syncs it has met.
+    /// Removes this delay, and records how many syncs it has affected.
     pub(super) async fn release_syncs(&mut self, injection: &mut Injection<'_>) -> Result {
         while let Some(place) = self
             .sync_delays
@@ -68,7 +68,7 @@ impl<C: DerefMut<Target = Cluster>> Processes<C> {
         Ok(())
     }
 
-    /// A new process has none of the earlier faults.
+    /// Applies the sum of the delays on the node's current process. A new process has none of the earlier faults.
     async fn apply_sync_delays(&mut self, node: usize) -> Result {
         let process = (node, self.cluster.nodes()[node].pid());
         let delay = self

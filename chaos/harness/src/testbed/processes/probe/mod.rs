@@ -39,7 +39,7 @@ const CLOSE_DELAY: Duration = Duration::from_millis(20);
 const LINKS_PROBED_MAX: usize = 2;
 /// How many links are tried to find those that respond.
 const LINKS_TRIED_MAX: usize = 4;
-/// The fastest of these responses is the baseline.
+/// The number of requests before the fault. The fastest response is the baseline.
 const BASELINE_SAMPLES: u32 = 3;
 
 /// A link that responded before the fault.
@@ -74,7 +74,7 @@ impl Probes {
 struct Refusing {
     name: String,
     address: SocketAddr,
-    /// How many the cluster had opened through it before the fault.
+    /// How many connections the cluster had opened through the link before the fault.
     connections: u64,
 }
 
@@ -109,7 +109,7 @@ pub(super) struct ProofResult {
     pub(super) links: Option<CounterSnapshot>,
 }
 
-/// For a fault that only the traffic of the cluster is to prove, and a connection if it refuses them.
+/// Probes that send no requests: the cluster's traffic proves the fault, as does a connection attempt if the fault refuses connections.
 pub(super) fn without_requests(cluster: &Cluster, symptom: Symptom, changes: &[Change]) -> Probes {
     let is_changed = |link: &&Link| changes.iter().any(|change| change.link == link.name);
     Probes {
@@ -123,7 +123,7 @@ pub(super) fn without_requests(cluster: &Cluster, symptom: Symptom, changes: &[C
     }
 }
 
-/// Those of these links at which a new connection shows the symptom.
+/// The `links` at which a new connection shows the symptom.
 fn refusing(cluster: &Cluster, symptom: Symptom, links: Vec<&Link>) -> Vec<Refusing> {
     let links = links.into_iter();
     let links = links.filter(|link| symptom == Symptom::Refused && !cluster.has_distant_proxy(link));
@@ -235,7 +235,7 @@ impl Proof {
 impl Probe {
     async fn measure_baseline(link: ProbedLink, kind: ProbeKind) -> Option<Probe> {
         let samples = match kind {
-            // Its time proves nothing, and each takes a while.
+            // The time of a forwarded connect proves nothing, and each sample takes a while.
             ProbeKind::Connect if link.is_forwarded => 1,
             _ => BASELINE_SAMPLES,
         };
@@ -293,7 +293,7 @@ pub(super) fn probe_timeout(symptom: Symptom, length: Duration) -> Duration {
 fn is_slowed_down(took: Duration, least: Duration, probe: &Probe) -> bool {
     let is_slower = match probe.link.round_trip {
         None => took > probe.baseline,
-        // The way to a distant host may take as long by itself. Half of the delay is enough, because one request
+        // The round trip to a distant host may take as long by itself. Half of the delay is enough, because one request
         // may be faster than the fastest one before the fault.
         Some(_) => took >= probe.baseline + least / 2,
     };
@@ -329,7 +329,7 @@ fn compare_with_baseline(symptom: Symptom, probe: &Probe, seen: &ProbeResult, li
             let what = format!("{asked} took {took:.1?}, and {baseline}; expected at least {least:.1?}");
             match is_slowed_down(*took, least, probe) {
                 true => evidence_of(true, what),
-                // It was as slow before, because the host is distant or busy, so this proves nothing.
+                // The request was as slow before, because the host is distant or busy, so this proves nothing.
                 false if *took >= least => neutral_evidence(what),
                 false => evidence_of(false, what),
             }
@@ -402,7 +402,7 @@ mod tests {
     use super::*;
     use crate::store::Protocol;
 
-    /// A probe of a link on which a request took so many milliseconds before the fault.
+    /// A probe of a link on which a request took `baseline_ms` milliseconds before the fault.
     fn probe(baseline_ms: u64, round_trip: Option<Duration>) -> Probe {
         Probe {
             link: ProbedLink {

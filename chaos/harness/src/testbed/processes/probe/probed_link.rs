@@ -24,7 +24,7 @@ pub(super) struct ProbedLink {
     pub(super) name: String,
     pub(super) address: SocketAddr,
     pub(super) protocol: Protocol,
-    /// The time for a request to the farthest host at its ends, if the nodes run on other hosts.
+    /// The time for a request to the farthest host at the link's ends, if the nodes run on other hosts.
     pub(super) round_trip: Option<Duration>,
     /// Whether the proxy is on another host. An agent forwards the connections: they are accepted here, and reset a
     /// little later if the proxy refuses them.
@@ -93,7 +93,7 @@ impl ProbedLink {
         timeout(limit, asked).await.unwrap_or(ProbeResult::Timeout)
     }
 
-    /// The time that a probe may need in addition because of the way to other hosts.
+    /// The time that a probe may need in addition because of the round trips to other hosts.
     fn extra_time(&self, kind: ProbeKind) -> Duration {
         let distance = self.round_trip.unwrap_or_default() * ROUND_TRIPS_MAX;
         match kind {
@@ -191,7 +191,7 @@ mod tests {
             "the wait for a reset does not count"
         );
 
-        // So far away that even a busy machine is in time with the reset.
+        // The round trip is so long that even a busy machine is in time with the reset.
         let far = link(WAIT_LIMIT / ROUND_TRIPS_MAX);
         let refuse = async { accept().await.set_zero_linger().unwrap() };
         let (asked, ()) = tokio::join!(far.ask(ProbeKind::Connect, WAIT_LIMIT), refuse);

@@ -1,4 +1,4 @@
-//! One attempt at the next change of members, which runs beside the schedule.
+//! One attempt at the next membership change, which runs in the background.
 
 use proto::raft::{GetMembershipRequest, MemberRole};
 use record::Role;
@@ -14,14 +14,14 @@ use crate::testbed::processes::operators::Operator;
 /// What a node is to become.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Goal {
-    /// Nothing is requested: the members are only looked at.
+    /// Nothing is requested: the membership is only read.
     Known,
     Removed,
     Member,
     Voter,
 }
 
-/// What an attempt has seen of the committed members.
+/// What an attempt has seen of the committed membership.
 #[derive(Debug)]
 pub(super) struct Seen {
     pub(super) is_member: bool,
@@ -62,7 +62,7 @@ pub(super) fn request_removal(
     })
 }
 
-/// Looks at the members, and requests the change if `node` has not reached the goal. Succeeds only if it was seen to have.
+/// Reads the membership, and requests the change if `node` has not reached the goal. Succeeds only if the read shows the goal.
 /// `turn` chooses whom to ask while no leader is known.
 pub(super) fn attempt(
     (cluster, monitor): (&Cluster, &Monitor),
@@ -71,7 +71,7 @@ pub(super) fn attempt(
 ) -> BoxFuture<'static, Result<Seen, String>> {
     match Operator::of(cluster, monitor) {
         Some(operator) => {
-            // Another node than the leader may not know yet that an earlier removal of this one was healed.
+            // Another node than the leader may not know yet that an earlier removal of `node` was healed.
             let needs_leader = goal == Goal::Removed && operator.requests().shows_leader();
             let any = Some(turn % cluster.nodes().len()).filter(|via| !needs_leader && *via != node);
             Box::pin(by_operators(operator, monitor.leader().or(any), (node, goal)))
@@ -143,7 +143,7 @@ async fn by_admin_service(
 const NO_LEADER: &str = "there was no leader";
 const NOT_SHOWN: &str = "the committed members do not show the change";
 
-/// The address of the leader of the latest term, once it has committed an entry of its own. No change that an earlier one has begun can
+/// The address of the leader of the latest term, once it has committed an entry of its own. No change that an earlier leader has begun can
 /// be committed without its knowledge then.
 fn settled_leader(cluster: &Cluster, monitor: &Monitor) -> Option<String> {
     let leader = monitor.leader_name()?;

@@ -23,7 +23,7 @@ use attempt::{Goal, Seen, attempt, request_removal};
 const ATTEMPT_INTERVAL: Nanos = 100_000_000;
 /// How long the schedule waits at a time for the new node to be ready.
 const READY_POLL: Duration = Duration::from_millis(500);
-/// Why a change has not been made is recorded once, after so long.
+/// After this time, the reason why a change has not been made is recorded, once.
 const PATIENCE: Nanos = 8_000_000_000;
 
 /// How far a removal has come.
@@ -37,7 +37,7 @@ enum Stage {
     Removed,
     /// The new node has a process.
     Starting,
-    /// It is a voter, and has yet to respond.
+    /// The new node is a voter, and has yet to respond.
     Joining,
     Done,
 }
@@ -198,7 +198,7 @@ impl<C: DerefMut<Target = Cluster>> Processes<C> {
                 if process.is_paused() {
                     return Ok(());
                 }
-                // Without a process and without a failure, another fault has killed it.
+                // Without a process and without a failure, another fault has killed the node.
                 let is_over = match process.pid() {
                     Some(_) => timeout(READY_POLL, process.ready())
                         .await
@@ -208,7 +208,7 @@ impl<C: DerefMut<Target = Cluster>> Processes<C> {
                     None => true,
                 };
                 if let Some(failure) = process.excuse.take_failure() {
-                    // It may need its peers to start, or the members have changed again.
+                    // The node may need its peers to start, or the members have changed again.
                     removal.complain(format!("the new {name} was started again, because {failure}"));
                     removal.enter(Stage::Until(Goal::Member), now);
                 } else if is_over && process.pid().is_none() {
@@ -279,7 +279,7 @@ impl<C: DerefMut<Target = Cluster>> Processes<C> {
         removal.enter(Stage::Removed, now);
     }
 
-    /// Ends the removed member. From then on, nothing that it has reported is expected of its place.
+    /// Ends the removed member. From then on, nothing that it has reported is expected of its replacement.
     async fn vacate(&mut self, node: usize) -> Result {
         self.cluster.vacate(node).await?;
         self.monitor.set_down(node, true);
