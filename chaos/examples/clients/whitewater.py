@@ -6,7 +6,7 @@
         def __init__(self, node: Node) -> None: ...   # connects to this one node; an exception here is `fail`
         def read(self, key: str) -> str | None: ...   # None: the key is absent
         def write(self, key: str, value: str) -> None: ...
-        # Only those that `operations` in the store file names:
+        # Only the methods that `operations` in the store file names:
         def cas(self, key: str, expected: str, value: str) -> bool: ...   # False: the key held something else
         def create(self, key: str, value: str) -> bool: ...               # False: the key was there
         def delete(self, key: str) -> None: ...
@@ -38,7 +38,7 @@ Message = dict[str, Any]
 _FAILING_AGE_MAX = 1.0
 # Threads are only started when all others are busy; Whitewater limits the open requests.
 _THREADS_MAX = 4096
-# No store causes these, so they end the program.
+# No store causes these exceptions, so they end the program.
 _MISTAKES = (SystemExit, NameError, ImportError)
 
 _answers = os.fdopen(os.dup(1), "w")
@@ -114,7 +114,7 @@ class _Pool:
         spent = []
         with self.lock:
             if answer["type"] == "unknown":
-                # A late response must not be taken for that of the next request. The idle connections may be broken too.
+                # A late response must not be taken for the response to the next request. The idle connections may be broken too.
                 spent, self.idle = [client, *(idle for idle, _ in self.idle)], []
             elif answer["type"] == "fail" and time.monotonic() - made > _FAILING_AGE_MAX:
                 spent = [client]

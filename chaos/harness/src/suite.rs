@@ -29,19 +29,19 @@ struct Measured {
 
 /// A finished run.
 pub struct Ended<'a> {
-    /// Index of its scenario in the suite.
+    /// Index of the run's scenario in the suite.
     pub scenario: usize,
-    /// Its directory, relative to that of the suite.
+    /// The run's directory, relative to the suite's directory.
     pub folder: PathBuf,
-    /// Its random seed.
+    /// The run's random seed.
     pub seed: u64,
-    /// The command that repeats it.
+    /// The command that repeats the run.
     pub command: Vec<String>,
-    /// Time from its start to its verdict.
+    /// Time from the run's start to its verdict.
     pub took: Duration,
-    /// Its result.
+    /// The run's verdict.
     pub verdict: &'a Verdict,
-    /// Its planned faults, in order.
+    /// The run's planned faults, in order.
     pub plan: Vec<String>,
     /// The recovery from each fault; empty if the run was aborted.
     pub faults: &'a [FaultWindow],
@@ -121,7 +121,7 @@ fn findings(verdict: &Verdict) -> Vec<Finding> {
     let found = verdict.checks.iter();
     let found = found.filter(|check| match check.status {
         CheckStatus::Pass | CheckStatus::Skipped => false,
-        // A violation often is the reason.
+        // In a run with a violation, an inconclusive check is often just a consequence of it.
         CheckStatus::Inconclusive => verdict.outcome < Outcome::Liveness,
         _ => true,
     });

@@ -30,7 +30,7 @@ impl Symptom {
             }
         };
         if checks.len() > 1 {
-            // It only reports that another check has stopped the run.
+            // The check `online` only reports that another check has stopped the run.
             checks.retain(|name| *name != CheckName::Online);
         }
         Symptom {
@@ -78,7 +78,7 @@ impl fmt::Display for Symptom {
 /// How many runs reproduced a failure.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Rate {
-    /// Runs that reproduced it.
+    /// Runs that reproduced the failure.
     pub shown: u32,
     /// All runs with a verdict about the store.
     pub runs: u32,

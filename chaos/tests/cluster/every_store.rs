@@ -1,4 +1,4 @@
-//! What holds for the start of every store that the suite starts itself: in any directory, and with its own words if it fails.
+//! Every store that the suite launches starts in any directory, and a failed start reports the store's own error message.
 
 use std::ffi::OsStr;
 use std::fs::{self, DirBuilder, Permissions};
@@ -13,7 +13,7 @@ use crate::runs::{Scratch, block_on, chaos, printed, without_deadlines};
 
 const CHAOS: &str = env!("CARGO_BIN_EXE_chaos");
 
-/// For each built-in store: a setting that only its nodes can refuse, and their words.
+/// For each built-in store: a setting that only its nodes can refuse, and their error message.
 const REFUSED_BY_NODES: &[(&str, &str, &str)] = &[
     (
         "etcd",
@@ -47,7 +47,7 @@ fn installed_stores() -> Vec<&'static str> {
     names
 }
 
-/// A directory that only its owner can enter, and whose name has all that a store may misread, and is too long for a socket.
+/// A directory that only its owner can enter, and whose name has every character that a store may misread, and is too long for a socket.
 fn odd_directory(scratch: &Scratch) -> PathBuf {
     let name = [
         r#"-é 'a' "b" $c #d [e] %f :g ,h \i * ;"#.as_bytes(),
@@ -102,7 +102,7 @@ fn the_reference_store_and_a_file_without_quotes_run_in_any_directory() {
 fn every_built_in_store_runs_in_any_directory() {
     for name in installed_stores() {
         passes_in_an_odd_directory(name, None);
-        // As `loadgen` starts it.
+        // Start the store as `loadgen` does.
         let scratch = Scratch::new();
         let options = LocalOptions {
             nodes: Some(1),

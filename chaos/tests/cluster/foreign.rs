@@ -90,7 +90,7 @@ fn a_store_that_does_not_exit_after_sigterm_is_killed_and_started_again() {
     scratch.wait_until_gone();
 }
 
-/// The same store, started by a shell that deletes its data each time.
+/// The one-file store, started by a shell that deletes its data each time.
 #[test]
 fn a_store_that_loses_its_data_at_a_restart_is_caught() {
     let script = format!("rm -f {{data}}; {}", one_file_store());

@@ -156,8 +156,8 @@ fn a_violation_is_reproduced_by_replay_and_by_shrink() {
     assert_eq!(output.status.code(), Some(0), "{}", all_output(&output));
     let result = lines(&output).pop().unwrap();
     let smallest = ScenarioSpec::load(&folder("small").join("scenario.yaml")).unwrap();
-    // How small it gets within the budget depends on the machine, so `shrink_finds_the_fault_that_causes_the_failure` asserts that in the
-    // simulator. Here, the result is the scenario that was written, and what was measured has reproduced the failure.
+    // How far the scenario shrinks within the budget depends on the machine, so `shrink_finds_the_fault_that_causes_the_failure` asserts
+    // that in the simulator. Here, the result is the scenario that was written, and what was measured has reproduced the failure.
     assert_eq!(result["smallest"]["faults"], smallest.expand().len(), "{result}");
     assert_eq!(
         result["smallest"]["duration"],

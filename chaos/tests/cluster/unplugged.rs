@@ -33,7 +33,7 @@ impl Server {
         }
     }
 
-    /// The names of its proxies.
+    /// The names of the server's proxies.
     fn names(&self) -> Vec<String> {
         block_on(async {
             let server = chaos::proxy::FaultProxy::remote(&self.url).await.unwrap();

@@ -59,7 +59,7 @@ fn connect(endpoints: &[String]) -> Vec<TcpStream> {
 fn wait_until_closed(connections: Vec<TcpStream>) {
     for mut connection in connections {
         let mut rest = Vec::new();
-        // It may end with a reset.
+        // The connection may end with a reset.
         let _ = connection.read_to_end(&mut rest);
     }
 }

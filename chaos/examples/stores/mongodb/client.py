@@ -14,7 +14,7 @@ class Client:
         try:
             return getattr(self.mongo.test.kv, method)(*arguments)
         except (errors.NotPrimaryError, errors.ServerSelectionTimeoutError) as error:
-            # The first class also has InterruptedDueToReplStateChange, after which a write may stay. 10107 is NotWritablePrimary.
+            # NotPrimaryError also covers InterruptedDueToReplStateChange, after which a write may stay. 10107 is NotWritablePrimary.
             if isinstance(error, errors.ServerSelectionTimeoutError) or dict(error.details).get("code") == 10107:
                 raise Fail(error) from error
             raise

@@ -7,20 +7,20 @@ use record::{Event, EventKind, Function, MISMATCH, Nanos};
 use super::writes::AckedWrite;
 use super::{Period, invocations};
 
-/// Clients that pause for more than this part of a deadline have not kept trying.
+/// Clients that pause for more than 1/N of a deadline have not kept trying.
 const PAUSES_PER_DEADLINE: Nanos = 3;
 
 /// The attempts to use one service, such as the reads at one node.
 #[derive(Debug, Default)]
 pub(crate) struct Attempts {
-    /// All of them, in the order of their ends.
+    /// All attempts, ordered by end time.
     tried: Vec<Period>,
     /// When the service gave its answers, in order.
     answered: Vec<Nanos>,
 }
 
 impl Attempts {
-    /// Those of a client that tries all the time during `period`, and of which only the answers are known.
+    /// The attempts of a client that tries continuously during `period`, and of which only the answers are known.
     pub(crate) fn without_pause(period: Period, mut answered: Vec<Nanos>) -> Attempts {
         answered.sort_unstable();
         Attempts {
@@ -29,8 +29,8 @@ impl Attempts {
         }
     }
 
-    /// Those of a watch, which waits from the acknowledgement of each of `changes` until `end`, or until its first message after that
-    /// change was requested: the message may overtake the acknowledgement.
+    /// The attempts of a watch, which waits from the acknowledgement of each of `changes` until `end`, or until its first message after
+    /// that change was requested: the message may overtake the acknowledgement.
     pub(crate) fn of_watch(changes: &[AckedWrite], mut messages: Vec<Nanos>, end: Nanos) -> Attempts {
         messages.sort_unstable();
         let waits = changes.iter().map(|change| {
@@ -53,7 +53,7 @@ impl Attempts {
         self.answered.extend(is_answered.then_some(period.until));
     }
 
-    /// From the first answer to the last one before `until`; `None` without any.
+    /// The period from the first answer to the last one before `until`; `None` without any.
     pub(crate) fn answered_before(&self, until: Nanos) -> Option<Period> {
         let answered = &self.answered[..self.answered.partition_point(|at| *at < until)];
         let (from, until) = (*answered.first()?, *answered.last()?);
@@ -115,11 +115,11 @@ pub(crate) struct Services<'a> {
 /// The attempts at one node.
 #[derive(Debug, Default)]
 pub(crate) struct NodeServices {
-    /// Its reads.
+    /// The reads at the node.
     pub(crate) reads: Attempts,
-    /// Its writes.
+    /// The writes at the node.
     pub(crate) writes: Attempts,
-    /// The same, but a refusal is an answer too.
+    /// The writes at the node, with a refusal counted as an answer.
     pub(crate) writes_or_refusals: Attempts,
 }
 

@@ -1,4 +1,4 @@
-//! What a run without lost writes has shown.
+//! The coverage of a passed `lost_writes` check: how many writes were read back.
 
 use std::collections::HashSet;
 

@@ -15,7 +15,7 @@ impl Invocations {
         self.pair(event).filter(|_| event.kind == EventKind::Ok)
     }
 
-    /// The same for an operation that has ended in any way.
+    /// Like `follow`, for an operation with any outcome.
     fn pair(&mut self, event: &Event) -> Option<Nanos> {
         if event.kind == EventKind::Invoke {
             self.0.insert(event.process, event.time);

@@ -6,12 +6,12 @@ use super::Period;
 
 /// The applied index of one node over time, and the periods in which it had to keep up.
 pub(crate) struct Applied<'a> {
-    /// Its name.
+    /// The name of the node.
     pub(crate) node: &'a str,
     /// The time of each poll, with the index if the node has answered.
     polls: Vec<(Nanos, Option<u64>)>,
     answers: Vec<(Nanos, u64)>,
-    /// Ordered by their starts and by their ends.
+    /// The periods in which the node had to keep up, ordered by their starts and by their ends.
     stretches: Vec<Period>,
 }
 
@@ -20,18 +20,18 @@ pub(crate) struct Applied<'a> {
 pub(crate) struct Lag<'a> {
     /// The node that is behind.
     pub(crate) node: &'a str,
-    /// Its last index; absent if it did not answer in `period`.
+    /// The last applied index of `node`; absent if it did not answer in `period`.
     pub(crate) applied: Option<u64>,
-    /// The other node.
+    /// The node that is ahead.
     pub(crate) ahead: &'a str,
-    /// The index of that one at the start of `period`.
+    /// The applied index of `ahead` at the start of `period`.
     pub(crate) wanted: u64,
-    /// For how long the node was seen to lack it.
+    /// The period in which `node` was seen to stay below `wanted`.
     pub(crate) period: Period,
 }
 
 impl<'a> Applied<'a> {
-    /// From the samples of all nodes, in order of time.
+    /// Extracts the applied indexes of `node` from the samples of all nodes, in order of time.
     pub(crate) fn of(node: &'a str, samples: &[NodeSample], stretches: Vec<Period>) -> Applied<'a> {
         let own = samples.iter().filter(|sample| sample.node == node);
         let polls: Vec<_> = own
@@ -57,14 +57,14 @@ impl<'a> Applied<'a> {
         (stretch.from <= period.from).then_some(*stretch)
     }
 
-    /// Its last answer within `from..=until`.
+    /// The last applied index that the node reported within `from..=until`.
     fn last_answer(&self, from: Nanos, until: Nanos) -> Option<u64> {
         let known = self.answers.partition_point(|(time, _)| *time <= until);
         let (time, applied) = self.answers[..known].last()?;
         (*time >= from).then_some(*applied)
     }
 
-    /// The index that it had at the start of `period` and still had at its end, if it had to keep up all that time.
+    /// The index that the node had at the start of `period` and still had at its end, if it had to keep up all that time.
     fn kept(&self, period: Period) -> Option<u64> {
         let stretch = self.stretch_around(period)?;
         let before = self.last_answer(stretch.from, period.from)?;

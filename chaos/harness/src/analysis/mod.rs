@@ -29,19 +29,19 @@ pub(crate) use coverage::coverage;
 /// A part of a run. It is empty if `until` is before `from`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Period {
-    /// Its start.
+    /// The start of the period.
     pub(crate) from: Nanos,
-    /// Its end.
+    /// The end of the period.
     pub(crate) until: Nanos,
 }
 
 impl Period {
-    /// Zero if it is empty.
+    /// The length of the period; zero if it is empty.
     pub(crate) fn length(self) -> Nanos {
         self.until.saturating_sub(self.from)
     }
 
-    /// What it has in common with another.
+    /// The intersection with `other`.
     pub(crate) fn within(self, other: Period) -> Period {
         Period {
             from: self.from.max(other.from),
@@ -57,7 +57,7 @@ pub(crate) fn last_change(faults: &[(usize, FaultWindow)]) -> Nanos {
     faults.iter().filter_map(change).max().unwrap_or(0)
 }
 
-/// A time in a sentence.
+/// Formats a time in seconds, for messages.
 pub(crate) fn seconds(time: Nanos) -> String {
     format!("{:.2} s", time as f64 / 1e9)
 }

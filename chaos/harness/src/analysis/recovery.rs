@@ -59,16 +59,16 @@ pub(crate) struct Leaders<'a>(Vec<Leader<'a>>);
 /// A leader, as first observed.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Leader<'a> {
-    /// When it was first observed.
+    /// When the leader was first observed.
     pub(crate) at: Nanos,
-    /// May be a joining node, which only other nodes have reported.
+    /// The name of the leader. It may be a joining node, which only other nodes have reported.
     pub(crate) node: &'a str,
-    /// Its term.
+    /// The leader's term.
     pub(crate) term: u64,
 }
 
 impl<'a> Leaders<'a> {
-    /// From samples in order of time.
+    /// Finds the leaders in `samples`, which are in order of time.
     pub(crate) fn from_samples(samples: &'a [NodeSample]) -> Leaders<'a> {
         let mut leaders: Vec<Leader<'_>> = Vec::new();
         for sample in samples {

@@ -13,11 +13,11 @@ use super::Period;
 pub(crate) struct Leadership<'a> {
     /// The leader.
     pub(crate) node: &'a str,
-    /// Its first sample as the leader.
+    /// The time of the node's first sample as the leader.
     pub(crate) from: Nanos,
-    /// Its last one.
+    /// The time of the node's last sample as the leader.
     pub(crate) last_seen: Nanos,
-    /// Its first sample in another role.
+    /// The time of the node's restart or first sample in another role; `Nanos::MAX` without either.
     pub(crate) until: Nanos,
     /// The time and the index of each sample.
     indexes: Vec<(Nanos, u64)>,
@@ -33,9 +33,9 @@ struct Step<'a> {
 
 /// The leaderships of a run, and the progress of its followers.
 pub(crate) struct Replication<'a> {
-    /// In order of their beginning.
+    /// The leaderships, ordered by start time.
     pub(crate) leaderships: Vec<Leadership<'a>>,
-    /// In order of time.
+    /// The changes of the followers' indexes, in order of time.
     steps: Vec<Step<'a>>,
 }
 
@@ -108,7 +108,7 @@ impl<'a> Replication<'a> {
         Replication { leaderships, steps }
     }
 
-    /// Whether the followers report an index that was seen to follow that of a leader.
+    /// Whether the followers report an index that was seen to follow a leader's index.
     pub(crate) fn has_indexes(&self) -> bool {
         self.steps.iter().any(|step| self.source_of(step).is_some())
     }
@@ -194,7 +194,7 @@ impl<'a> Replication<'a> {
         Some(old.last_at_most(last.applied.min(*at_promotion))?.min(last.time))
     }
 
-    /// Whether the data of a leader may have become that of the cluster. Not so if another node has taken over, and no follower had copied
+    /// Whether a leader's data may have become the cluster's data. Not so if another node has taken over, and no follower had copied
     /// it until then.
     pub(crate) fn prevails(&self, leader: &Leadership<'_>) -> bool {
         let successor = self.leaderships.iter().find(|other| other.until > leader.until);

@@ -20,9 +20,9 @@ const BASELINE_PARTS: u64 = 10;
 const RECOVERED_SHARE: f64 = 0.9;
 /// Throughput has dropped below this share of the baseline if the fault had an effect.
 const DEGRADED_SHARE: f64 = 0.5;
-/// Throughput is measured over the time in which this many operations are acknowledged at the baseline rate,
+/// Throughput is measured over the time in which this many operations are acknowledged at the baseline rate.
 const WINDOW_OPERATIONS: f64 = 100.0;
-/// but at least over this time.
+/// Minimum length of the window over which throughput is measured.
 const WINDOW_MIN: Nanos = SECOND / 4;
 
 /// The acknowledged operations of a run. Faults have to be evaluated in order.
@@ -209,7 +209,7 @@ mod tests {
             throughput.loss_after(ms(9000), ms(9000), Some(ms(10_000)), ms(20_000)),
             None
         );
-        // Neither does a fault right after the first acknowledgement, whatever the length of the load before.
+        // A fault right after the first acknowledgement has no baseline, whatever the length of the load before.
         let mut late = Throughput::new(steady(8500, 20_000, 1));
         assert_eq!(
             late.loss_after(ms(9000), ms(9000), Some(ms(10_000)), ms(20_000)),

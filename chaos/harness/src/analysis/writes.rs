@@ -8,16 +8,16 @@ use record::{Event, EventKind, Function, Nanos};
 /// A write that was acknowledged.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct AckedWrite {
-    /// When it was invoked.
+    /// When the write was invoked.
     pub(crate) started: Nanos,
-    /// When it was acknowledged.
+    /// When the write was acknowledged.
     pub(crate) acked: Nanos,
 }
 
 /// The writes of a run, with their times in order.
 #[derive(Debug, Default)]
 pub(crate) struct Writes {
-    /// Ordered by time of acknowledgement.
+    /// The acknowledged writes, ordered by time of acknowledgement.
     pub(crate) acked: Vec<AckedWrite>,
     /// Start times of all writes.
     pub(crate) started: Vec<Nanos>,
@@ -31,7 +31,7 @@ impl Writes {
         Writes::of(events, |f| f != Function::Read)
     }
 
-    /// Those that store a value. A delete changes nothing if its key is absent.
+    /// The writes that store a value. A delete changes nothing if its key is absent.
     pub(crate) fn of_values(events: &[Event]) -> Writes {
         Writes::of(events, |f| matches!(f, Function::Write | Function::Cas))
     }

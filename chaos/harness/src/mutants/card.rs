@@ -45,26 +45,26 @@ impl Class {
 pub struct Card {
     /// Identifier, for example `M07`.
     pub id: String,
-    /// Its effect.
+    /// The effect of the bug.
     pub class: Class,
     /// The system that had the bug, and the report of it.
     pub source: String,
-    /// The conditions under which it takes effect.
+    /// The conditions under which the bug takes effect.
     #[serde(default)]
     pub needs: String,
-    /// The scenario designed to find it.
+    /// The scenario designed to find the bug.
     #[serde(default)]
     pub scenario: Option<String>,
     /// At least one of these checks must fail in that scenario.
     #[serde(default)]
     pub checks: Vec<String>,
-    /// It needs a fault that the random mix never draws, so only the scenario above finds it.
+    /// The bug needs a fault that the random mix never draws, so only the scenario above finds it.
     #[serde(default)]
     pub rare: bool,
-    /// It is in code that the simulator replaces, so only real processes show it.
+    /// The bug is in code that the simulator replaces, so only real processes show it.
     #[serde(default)]
     pub on_processes: bool,
-    /// The test file of the store that finds it, if no scenario can create its conditions.
+    /// The test file of the store that finds the bug, if no scenario can create its conditions.
     #[serde(default)]
     pub test: Option<String>,
     /// For performance bugs: the options of `loadgen run` with which a comparison finds it.
@@ -90,12 +90,12 @@ impl Card {
         Bug::all().find(|bug| bug.id() == self.id)
     }
 
-    /// Whether checks, rather than a benchmark, decide about it.
+    /// Whether checks, rather than a benchmark, have to find the bug.
     pub(crate) fn is_for_checks(&self) -> bool {
         self.class != Class::Performance
     }
 
-    /// Whether simulated runs can find it.
+    /// Whether simulated runs can find the bug.
     pub(crate) fn is_simulated(&self) -> bool {
         self.is_for_checks() && self.left_out.is_none() && !self.on_processes && self.test.is_none()
     }
@@ -113,20 +113,20 @@ pub fn cards() -> Vec<Card> {
 #[derive(Debug, Clone, Default, Deserialize)]
 #[serde(default)]
 pub(crate) struct Marks {
-    /// It was planted after the generator of episodes was frozen, and without a look at it. Its score is kept apart.
+    /// The bug was planted after the episode generator was frozen, and without consulting the generator. It is scored separately.
     pub(crate) held_out: bool,
     /// The suite was improved after it had been scored on this held-out bug, so its score is no longer blind.
     pub(crate) studied: bool,
-    /// Why no client is likely ever to see it. It counts in the total all the same.
+    /// Why no client is likely ever to see the bug. It still counts in the total.
     pub(crate) out_of_reach: Option<String>,
-    /// `chaos mutants` tries it on real processes too.
+    /// `chaos mutants` tries the bug on real processes too.
     pub(crate) also_on_processes: bool,
 }
 
 impl Marks {
     const FIELDS: [&str; 4] = ["held_out", "studied", "out_of_reach", "also_on_processes"];
 
-    /// Those of a card; none, if it is not from `cards.yaml`.
+    /// The marks of a card; none, if it is not from `cards.yaml`.
     pub(crate) fn of(card: &Card) -> Marks {
         let entry = ENTRIES.iter().find(|(known, _)| known.id == card.id);
         entry.map(|(_, marks)| marks.clone()).unwrap_or_default()
@@ -188,7 +188,7 @@ mod tests {
     #[test]
     fn every_bug_that_checks_can_find_has_a_scenario() {
         let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../scenarios");
-        // A scenario for a held-out bug would be a look at it.
+        // With a scenario designed for it, a bug would no longer be held out.
         let is_known = |card: &&Card| card.left_out.is_none() && !Marks::of(card).held_out;
         for card in cards().iter().filter(is_known) {
             let needs_scenario =

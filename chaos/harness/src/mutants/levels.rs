@@ -11,21 +11,21 @@ use super::card::{Card, Class, Marks};
 use crate::scenario::Scenario;
 use crate::sim::{as_simulated, symptoms_by_evidence};
 
-/// Which runs there are.
+/// The seeds, numbers of runs and levels of evidence to score.
 #[derive(Debug, Clone, Copy, Serialize)]
 pub(crate) struct Limits {
     pub(crate) first_seed: u64,
-    /// The runs of the first score, and those of each harmless change.
+    /// The number of runs that the first score counts, and the most that a harmless change gets.
     pub(crate) first_runs: u64,
-    /// The most runs of a bug.
+    /// The maximum number of runs per bug.
     pub(crate) runs: u64,
-    /// The runs of the correct store.
+    /// The number of runs of the correct store.
     #[serde(skip)]
     pub(crate) controls: u64,
-    /// The lowest level that is scored. The runs of a bug end when that has found it.
+    /// The lowest level that is scored. The runs of a bug end when this level has found it.
     #[serde(serialize_with = "by_name")]
     pub(crate) evidence: EvidenceLevel,
-    /// Whether they go on all the same.
+    /// Whether the runs of a bug continue after it was found.
     pub(crate) keeps_going: bool,
 }
 
@@ -37,7 +37,7 @@ fn by_name<S: serde::Serializer>(level: &EvidenceLevel, serializer: S) -> Result
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub(crate) enum Set {
-    /// The patterns were written with these in view.
+    /// The patterns were written with these bugs in view.
     Known,
     /// See [`Marks::studied`].
     Studied,
@@ -54,9 +54,9 @@ pub(crate) struct LevelScore {
     pub(crate) bugs: Vec<BugRuns>,
     /// The runs without a bug.
     pub(crate) controls: u64,
-    /// Those of them that failed at any level, one line each.
+    /// The control runs that failed at any level, one line each.
     pub(crate) alarms: Vec<String>,
-    /// The seeds of those that were inconclusive at the level `service`.
+    /// The seeds of the control runs that were inconclusive at the level `service`.
     pub(crate) inconclusive: Vec<u64>,
 }
 
@@ -67,19 +67,19 @@ pub(crate) struct BugRuns {
     pub(crate) bug: String,
     pub(crate) set: Set,
     pub(crate) runs: u64,
-    /// By the name of the level.
+    /// How each level found the bug, by the name of the level.
     pub(crate) found: BTreeMap<&'static str, Found>,
 }
 
 /// How a level has found a bug.
 #[derive(Debug, Serialize)]
 pub(crate) struct Found {
-    /// The first run that did, from 1.
+    /// The first run that found the bug, counted from 1.
     pub(crate) run: u64,
     pub(crate) seed: u64,
-    /// The checks that failed in it.
+    /// The checks that failed in that run.
     pub(crate) checks: Vec<String>,
-    /// The number of runs that did.
+    /// The number of runs that found the bug.
     pub(crate) times: u64,
 }
 
@@ -96,7 +96,7 @@ struct Subject {
     /// Absent for a store without a bug.
     set: Option<Set>,
     runs_max: u64,
-    /// By the number of the run, from 0.
+    /// The result of each run, by the number of the run, from 0.
     shown: Mutex<BTreeMap<u64, Shown>>,
 }
 
@@ -108,7 +108,7 @@ pub(crate) struct LevelBench {
     /// Indexes of subjects, each with the number of a run and the level that needs it. In case the time runs out, the early runs of all
     /// come first, and the late ones that only `history` needs come last.
     tasks: Vec<(usize, u64, EvidenceLevel)>,
-    /// What the first seeds have drawn, which is the same for all subjects.
+    /// The scenarios drawn from the first seeds, which all subjects share.
     drawn: Vec<OnceLock<Scenario>>,
 }
 
@@ -158,7 +158,7 @@ impl LevelBench {
         }
     }
 
-    /// The number of its tasks. Most need no run.
+    /// The number of tasks. Most need no run.
     pub(crate) fn tasks(&self) -> u64 {
         self.tasks.len() as u64
     }
@@ -220,7 +220,7 @@ impl LevelBench {
     }
 }
 
-/// So many drawn scenarios are kept. Later runs are those of a few bugs.
+/// The maximum number of drawn scenarios to cache. Only a few bugs need later seeds.
 const DRAWN_MAX: u64 = 200;
 
 impl Subject {
@@ -295,7 +295,7 @@ impl Limits {
 }
 
 impl LevelScore {
-    /// The bugs that had fewer runs than this, because the time ran out.
+    /// The bugs that had fewer than `runs` runs, because the time ran out.
     pub(crate) fn cut_short_of(&self, runs: u64) -> impl Iterator<Item = &BugRuns> {
         let lowest = self.limits.evidence.as_str();
         let bugs = self.bugs.iter();
@@ -316,7 +316,7 @@ mod tests {
         let text = "name: a\nduration: 3s\nworkload: { rate: 100/s }\nchecks: { recovers_within: false }\n\
                     faults: [partition: { shape: isolate, target: leader, at: 1s, for: 1s }]";
         let scenario = Scenario::parse("a.yaml", text).unwrap();
-        // Clients see the first, and only the simulator sees the second here. The third keeps a cluster from starting.
+        // Clients see the first bug, and only the simulator sees the second here. The third keeps a cluster from starting.
         let mut cards = cards();
         cards.retain(|card| ["M45", "M32", "M43"].contains(&card.id.as_str()));
         let limits = Limits {

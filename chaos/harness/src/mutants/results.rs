@@ -13,7 +13,7 @@ use super::levels::{BugRuns, LevelScore, Set};
 /// The document `mutants.json`.
 #[derive(Debug, Serialize)]
 pub(crate) struct Results {
-    /// Of the random mix and the designed scenarios.
+    /// The score of the random mix and the designed scenarios.
     #[serde(flatten)]
     pub(crate) scenarios: MutantScore,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -27,11 +27,11 @@ pub(crate) struct Results {
 pub(crate) struct ProcessRuns {
     pub(crate) id: String,
     pub(crate) runs: u64,
-    /// Their time together.
+    /// The total duration of the runs.
     pub(crate) seconds: u64,
     /// The checks that failed in the last run.
     pub(crate) checks: Vec<String>,
-    /// Its folder, if any did.
+    /// The folder of the last run, if a check failed in it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) folder: Option<PathBuf>,
 }

@@ -248,7 +248,7 @@ fn chance(trials: &MutantTrials) -> String {
 mod tests {
     use super::*;
 
-    /// `chaos mutants --table` would overwrite it. `UPDATE_GOLDEN=1` rewrites all but the score.
+    /// `chaos mutants --table` would overwrite such text. `UPDATE_GOLDEN=1` rewrites all but the score.
     #[test]
     fn the_page_has_no_text_that_was_added_by_hand() {
         let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../MUTANTS.md");

@@ -10,7 +10,7 @@ const MARGIN: Duration = Duration::from_millis(500);
 /// The faults of a run and its duration.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct Plan {
-    /// Ordered by time.
+    /// The injections, ordered by time.
     pub faults: Vec<Injection>,
     /// Duration of the load.
     pub duration: Duration,

@@ -1,7 +1,7 @@
 //! Converts between scenarios and plans.
 //!
-//! It works on the serialized form, in which a fault is a name with fields, and `at`, `for`, `every` and `times` define its times. So it
-//! does not depend on the types of faults.
+//! The conversion works on the serialized form, in which a fault is a name with fields, and `at`, `for`, `every` and `times` define its
+//! times. So it does not depend on the types of faults.
 
 use std::time::Duration;
 

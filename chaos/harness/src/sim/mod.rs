@@ -49,7 +49,7 @@ use crate::verdict::{Exploration, LoadPeriod, Measured, RunRecord, measure, verd
 /// The result of a simulated run.
 #[derive(Debug)]
 pub struct Simulated {
-    /// The verdict, as of a run with real processes.
+    /// The verdict, as for a run with real processes.
     pub verdict: Verdict,
     /// The failed invariant, if one that only the simulator can check has ended the run.
     pub inside: Option<String>,
@@ -66,9 +66,9 @@ pub struct Simulated {
 /// What ends a simulated run early, apart from a storm of messages.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Stops {
-    /// An invariant that only the simulator can check.
+    /// Stop at a broken invariant that only the simulator can check.
     oracle: bool,
-    /// The index in a response.
+    /// Stop at a response whose index is out of order.
     indexes: bool,
 }
 

@@ -18,9 +18,9 @@ pub(super) struct SimulatedCluster {
     pub(super) simulation: Simulation,
     pub(super) monitor: Monitor,
     acts_at_once: bool,
-    /// By the index of their fault in the plan.
+    /// The graceful stops in progress, by the index of their fault in the plan.
     stops: BTreeMap<usize, Stopping>,
-    /// Transfers and snapshots, likewise.
+    /// The pending leadership transfers and snapshots, by the index of their fault in the plan.
     requests: BTreeMap<usize, AdminRequests>,
 }
 

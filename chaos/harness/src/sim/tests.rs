@@ -142,7 +142,7 @@ fn a_fault_without_an_effect_is_not_proven() {
 
 #[test]
 fn a_disk_fault_does_not_restart_a_node_that_another_fault_has_killed() {
-    // All three act on the same node, because the first one keeps it behind the others.
+    // All three faults act on the same node, because the first one keeps it behind the others.
     let windows = windows(
         "- partition: { shape: isolate, mode: drop, target: follower, at: 1s, for: 4s }\n\
          - disk: { target: most-behind, effect: slow, delay: 20ms, at: 2s, for: 1s }\n\

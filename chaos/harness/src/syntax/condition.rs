@@ -91,7 +91,7 @@ impl Comparison {
 
 /// The form of a condition, for messages and the schema.
 pub(super) const FORM: &str = "a condition such as `leader == n2`, `leader != none`, `term > 3`, `commit >= 1000` or `follower_lag > 500`";
-/// The same as a regular expression.
+/// The form of a condition as a regular expression.
 pub(super) const PATTERN: &str =
     r"^\s*(leader\s*(==|!=)\s*(none|n[1-9])|(term|commit|follower_lag)\s*(==|!=|<=|>=|<|>)\s*[0-9]+)\s*$";
 

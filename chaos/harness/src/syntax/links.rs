@@ -29,7 +29,7 @@ pub enum Shape {
 }
 
 impl Shape {
-    /// Whether it involves all nodes, in a random order, and has no target.
+    /// Whether the shape involves all nodes, in a random order, and has no target.
     pub fn involves_all(self) -> bool {
         matches!(self, Shape::Ring | Shape::Bridge | Shape::Chain)
     }
@@ -44,7 +44,7 @@ pub enum Links {
     Peers,
     /// Links from clients.
     Clients,
-    /// Both.
+    /// Links to and from other nodes, and links from clients.
     All,
 }
 
@@ -73,12 +73,12 @@ impl Links {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum Mode {
-    /// They are dropped.
+    /// Messages are dropped.
     #[default]
     Drop,
     /// Connections are closed and new ones refused, so both ends notice at once.
     Refuse,
-    /// They are held, and delivered in a burst when the partition heals.
+    /// Messages are held, and delivered in a burst when the partition heals.
     Jam,
 }
 

@@ -29,7 +29,7 @@ impl Time {
         Time::Relative((factor * 1e3).round() as u32)
     }
 
-    /// Whether it depends on `T`.
+    /// Whether the time depends on `T`.
     pub(crate) fn is_relative(self) -> bool {
         matches!(self, Time::Relative(_))
     }
@@ -43,7 +43,7 @@ impl Time {
         self.at(Duration::ZERO)
     }
 
-    /// Its length for a store with this failover time.
+    /// The duration for a store with this failover time.
     pub(crate) fn at(self, failover_time: Duration) -> Duration {
         match self {
             Time::Fixed(duration) => duration,

@@ -60,10 +60,10 @@ impl Within {
     /// The meaning of `true`.
     pub const DEFAULT: Within = Within::By(Span(Duration::from_secs(10)));
 
-    /// `measured`: a run on another store than `raft`, or with episodes, measures the deadline. Elsewhere it is ten seconds, but for the nanosecond
-    /// that marks it.
+    /// `measured`: a run on another store than `raft`, or with episodes, measures the deadline. Elsewhere it is ten seconds, less one
+    /// nanosecond that makes the value a sentinel.
     pub(crate) const MEASURED: Within = Within::By(Span(Duration::new(9, 999_999_999)));
-    /// `adaptive`: the same, and the faults wait for the store.
+    /// `adaptive`: like `measured`, and the faults wait for the store.
     pub(crate) const ADAPTIVE: Within = Within::By(Span(Duration::new(9, 999_999_998)));
     const WORDS: [(Within, &str); 2] = [(Within::MEASURED, "measured"), (Within::ADAPTIVE, "adaptive")];
 

@@ -15,7 +15,7 @@ use tokio::time::{sleep, timeout};
 
 use super::{CHAOS, is_forbidden};
 
-/// The ports are in namespaces, so no other test has them. Each node has the first for TCP and UDP.
+/// The ports are in namespaces, so no other test has them. Each node uses its first port for TCP and UDP.
 const PORTS: [[u16; 2]; 2] = [[20_000, 20_001], [20_010, 20_011]];
 const WAIT_LIMIT: Duration = Duration::from_secs(60);
 
@@ -30,7 +30,7 @@ fn address(port: u16) -> SocketAddr {
 }
 
 impl Pair {
-    /// TCP has no proxies here. Those for UDP are called `to-0` and `to-1`.
+    /// TCP has no proxies here. The proxies for UDP are called `to-0` and `to-1`.
     async fn new() -> Pair {
         let (keeper, proxy) = (
             Keeper::start(Path::new(CHAOS), 2).unwrap(),
@@ -290,7 +290,7 @@ async fn datagrams_meet_the_faults_of_their_link() {
         .add_toxic("to-1", Toxic::new(Stream::Upstream, latency))
         .await
         .unwrap();
-    // Those that are sent while the tunnel closes are lost.
+    // Datagrams that are sent while the tunnel closes are lost.
     let (start, mut buffer) = (Instant::now(), [0; 4]);
     while callee.try_recv(&mut buffer).is_err() {
         caller.send_to(b"late", address(port)).await.unwrap();

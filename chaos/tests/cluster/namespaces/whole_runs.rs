@@ -32,7 +32,7 @@ fn run(prefix: &[&str], scratch: &Scratch, store: &Variant, seconds: u32, faults
     command
 }
 
-/// Lets root be another user, without capabilities.
+/// A command prefix that runs root's command as another user, without capabilities.
 fn as_user() -> &'static [&'static str] {
     match hosts::process::own_uid() {
         0 => &["unshare", "--map-user=1000", "--map-group=1000"],

@@ -1,4 +1,4 @@
-//! A store file reaches every command.
+//! Every command accepts a store file.
 
 use std::fs;
 use std::io::{BufRead, BufReader};

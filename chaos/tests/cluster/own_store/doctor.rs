@@ -41,7 +41,7 @@ fn assert_has(printed: &str, parts: &[&str]) {
     }
 }
 
-/// Asserts that `chaos doctor` fails at this step, and says these things.
+/// Asserts that `chaos doctor` fails at this step, and prints all `parts`.
 #[track_caller]
 fn is_named(variant: &Variant, step: u8, parts: &[&str]) {
     let scratch = Scratch::new();
@@ -52,7 +52,7 @@ fn is_named(variant: &Variant, step: u8, parts: &[&str]) {
     scratch.wait_until_gone();
 }
 
-/// Asserts that a run ends with one of these exit codes, and says these things.
+/// Asserts that a run ends with one of these exit codes, and prints all `parts`.
 #[track_caller]
 fn run_ends(variant: &Variant, codes: &[i32], parts: &[&str]) {
     let scratch = Scratch::new();
@@ -60,12 +60,12 @@ fn run_ends(variant: &Variant, codes: &[i32], parts: &[&str]) {
     let output = scratch.run(&scratch.write(SCENARIO), &["--target", &file]);
     let code = output.status.code().filter(|code| codes.contains(code));
     let printed = printed(&output, code.unwrap_or(codes[0]));
-    // Its lines are wrapped.
+    // The output is line-wrapped.
     assert_has(&printed.split_whitespace().collect::<Vec<_>>().join(" "), parts);
     scratch.wait_until_gone();
 }
 
-/// Asserts the same of `chaos doctor`, and of the guard before the load of a run.
+/// Asserts that both `chaos doctor` and the guard before the load of a run fail, and print all `parts`.
 #[track_caller]
 fn is_named_by_both(variant: &Variant, step: u8, parts: &[&str]) {
     is_named(variant, step, parts);

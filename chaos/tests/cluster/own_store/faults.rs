@@ -1,4 +1,4 @@
-//! The acts of operators and the faults of disks, on a store that knows nothing of this suite.
+//! Operator faults and disk faults, on a store that knows nothing of this suite.
 
 use reports::record::FaultWindow;
 

@@ -1,4 +1,4 @@
-//! A correct store is not accused, and a wrong adapter is not a wrong store.
+//! A correct store gets no violation, and an adapter's mistake is not blamed on the store.
 
 use std::fs;
 use std::process::Output;
@@ -167,7 +167,7 @@ fn a_node_that_never_serves_again_is_found_although_another_is_damaged() {
 fn an_exit_after_the_repair_of_a_node_is_not_excused() {
     let scratch = Scratch::new();
     let rest = format!("duration: 9s\nchecks: {{ converges: 3s }}\nfaults: [{DAMAGE}]");
-    // It does not read its journal, so it runs on the damage.
+    // The store does not read its journal, so it runs despite the damage.
     let output = run(&scratch, &Variant::tiny(), &rest, "bugs=forgets_aborts");
     assert_eq!(
         scratch.status_of("no_crashes"),

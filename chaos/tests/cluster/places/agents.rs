@@ -1,4 +1,4 @@
-//! Agents in trouble: they are killed, lose their connection, inherit orphans, or cannot start. And those of `loadgen`.
+//! Agents in trouble: they are killed, lose their connection, inherit orphans, or cannot start. Also the agents of `loadgen`.
 
 use std::path::Path;
 use std::process::{Child, Stdio};
@@ -74,7 +74,7 @@ fn a_killed_store_leaves_no_zombie_in_its_container() {
 #[test]
 #[ignore = "needs root and Podman with crun"]
 fn a_library_that_an_image_lacks_is_named() {
-    // It has the C library, as that of Debian does.
+    // The image has the C library, as Debian's does.
     let (lab, scratch) = (Lab::with_image_of(&["sh"]), Scratch::new());
     let printed = printed(&lab.run(ALL, &scratch, &["leader-kill"]).output().unwrap(), 5);
     let library = if cfg!(feature = "toxiproxy") {

@@ -12,7 +12,7 @@ import sys
 
 LAB = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
 PODS = os.path.join(LAB, "pods.json")
-# What a cluster adds to the name of a Job for that of its pod.
+# The suffix that Kubernetes adds to the name of a Job to name its pod.
 SUFFIX = "-x7k2p"
 # For each pod that runs already, a folder with an empty file for each container that was added and has not ended.
 ADDED = os.path.join(LAB, "added")
@@ -26,7 +26,7 @@ NOWHERE = {name: subprocess.DEVNULL for name in ["stdin", "stdout", "stderr"]}
 
 
 def on_host(pod, command):
-    """The command that runs another one on the host of a pod. That must not contain single quotes."""
+    """The command that runs another one on the host of a pod. `command` must not contain single quotes."""
     host = "h" + pod.removesuffix(SUFFIX).rpartition("-n")[2]
     words = " ".join(f"'{word}'" for word in command)
     return ["ssh", "-F", os.path.join(LAB, "ssh_config"), host, f"exec {words}"]

@@ -1,7 +1,7 @@
 //! Built-in scenarios on SSH hosts and in containers, with the reference store and with etcd.
 //!
-//! They need an optimised `chaos`, static or not: several runs of another one at once are too much for two cores. `.ci/lab matrix` runs a
-//! few of them, and `.ci/soak matrix` all.
+//! These tests need an optimised `chaos`, static or not: several unoptimised runs at once are too much for two cores. `.ci/lab matrix` runs
+//! a few of them, and `.ci/soak matrix` all.
 
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
@@ -73,7 +73,7 @@ fn pass(lab: &Lab, store: &str, scenario: String) {
     lab.wait_until_clean();
 }
 
-/// With three nodes each.
+/// The built-in scenarios that run unchanged, with three nodes each.
 const UNCHANGED: [&str; 3] = ["leader-kill", "leader-isolated", "leader-pauses"];
 
 #[test]
@@ -121,7 +121,7 @@ fn run_unchanged(mut run: Command) -> Output {
     output
 }
 
-/// The names of the hosts of a run. Those with `ssh` have told their system, which is that of this machine.
+/// The names of the hosts of a run. SSH hosts have reported their system, which has to match this machine's.
 fn hosts_in_record(run: &Path) -> Vec<String> {
     let machine = RunFolder::open(run)
         .unwrap()

@@ -31,7 +31,7 @@ use verdicts::expect_safe;
 
 /// All machines of a lab.
 const ALL: &str = "lab.yaml";
-/// The first three, with a directory for the data.
+/// The first three machines, with a directory for the data.
 const IN_FOLDER: &str = "folder.yaml";
 /// The hosts as pods.
 const PODS: &str = "pods.yaml";
@@ -109,7 +109,7 @@ fn a_scenario_passes_on_hosts() {
     pass_short_scenario(&Lab::with_hosts(), ALL);
 }
 
-/// Its nodes use each other's real addresses.
+/// The store's nodes use each other's real addresses.
 #[test]
 #[ignore = "needs root and sshd (Debian: openssh-server), and /usr/bin/python3"]
 fn a_store_file_passes_on_hosts_and_its_bug_is_found() {

@@ -125,7 +125,7 @@ fn no_run_fills_the_quota_of_etcd() {
     lab.wait_until_clean();
     assert!(lab.put_into_etcd(4));
 
-    // Its owner fills it.
+    // The owner fills etcd up to its quota.
     while lab.put_into_etcd(100_000) {}
     let alarmed = run_to_error(&lab, RUNNING, &Scratch::new(), &load("rate: 1/s"));
     for text in [

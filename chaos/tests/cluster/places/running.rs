@@ -22,7 +22,7 @@ pub(super) const RUNNING: &str = "running.yaml";
 pub(super) const ON_ETCD: [&str; 2] = ["--target", "etcd"];
 pub(super) const ISOLATED_LEADER: &str =
     "partition: { shape: isolate, mode: drop, target: leader, at: 1s, for: 50s }";
-/// Each has to be healed by somebody if the run ends too soon.
+/// Faults that somebody has to heal if the run ends too soon.
 const FAULTS: [&str; 3] = [
     ISOLATED_LEADER,
     "pause: { target: leader, at: 1s, for: 50s }",
@@ -38,7 +38,7 @@ fn included_scenarios_pass_on_a_running_cluster_and_leave_its_data_as_it_was() {
 fn pass_included_scenarios(lab: &Lab, more: &[&str]) {
     let (scratch, before) = (Scratch::new(), lab.keys());
     let scenarios = ["leader-isolated", "leader-kill"];
-    // Each has room for one scenario.
+    // Each scratch folder has room for one scenario.
     let folders = scenarios.map(|name| (name, Scratch::new()));
     let files = folders
         .each_ref()

@@ -15,13 +15,13 @@ faults:
   - kill: { target: n2, at: 14s, for: 1s }
 ";
 
-/// `WHITEWATER_STORES` may name some of them.
+/// `WHITEWATER_STORES` may select some of the stores.
 #[test]
 #[ignore = "needs root, sshd, nftables and all built-in stores"]
 fn every_store_survives_faults_as_an_external_cluster() {
     let wanted = std::env::var("WHITEWATER_STORES").ok();
     for store in stores::builtin::names() {
-        // The same as `redis` but for its name, and not in Debian 12.
+        // Valkey is the same as `redis` but for its name, and Debian 12 lacks it.
         if !wanted
             .as_ref()
             .map_or(store != "valkey", |wanted| wanted.contains(store))

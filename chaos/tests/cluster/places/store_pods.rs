@@ -96,9 +96,9 @@ fn pod_with_claims(set: &Value, token: &Path) -> Vec<Value> {
     pod["spec"]["hostAliases"] = host_aliases(set);
 
     let container = pod["spec"]["containers"][0].as_object_mut().unwrap();
-    // The default of Kubernetes. That of Podman is to ask for a newer image.
+    // The default of Kubernetes. Podman's default is to ask for a newer image.
     container.insert("imagePullPolicy".to_owned(), json!("IfNotPresent"));
-    // Podman 4.3 also opens them in the lab itself, where only one pod can have each.
+    // Podman 4.3 also opens the ports in the lab itself, where only one pod can have each.
     container.remove("ports");
 
     let volumes = pod["spec"]["volumes"].as_array_mut().unwrap();
@@ -133,7 +133,7 @@ fn host_aliases(set: &Value) -> Value {
         .collect()
 }
 
-/// Shows the pods and what they have said if the test fails.
+/// Shows the pods and their logs if the test fails.
 struct LogsOfFailure<'a>(&'a Lab);
 
 impl Drop for LogsOfFailure<'_> {

@@ -7,19 +7,19 @@ use reports::record::{Check, CheckStatus, FaultWindow, Outcome, RunFolder};
 
 use crate::runs::text;
 
-/// On a busy machine, these may be inconclusive. [`expect_effective_faults`] stands in for the last one.
+/// On a busy machine, these checks may be inconclusive. [`expect_effective_faults`] stands in for the last one.
 const CHECKS_OF_SPEED: [&str; 3] = ["recovers_within", "traffic", EFFECT_CHECK];
 const EFFECT_CHECK: &str = "faults_effective";
-/// No store may skip these.
+/// No store may skip these checks.
 const REQUIRED_CHECKS: [&str; 3] = ["linearizable", "lost_writes", "converges"];
-/// So many operations are acknowledged on any machine. Without them, the checks would have nothing to judge.
+/// At least this many operations are acknowledged on any machine. Without them, the checks would have nothing to judge.
 const ACKNOWLEDGED_MIN: u64 = 100;
 
 /// The name and the status of each check that does not depend on the speed of the machine.
 pub(super) type Statuses = Vec<(String, CheckStatus)>;
 
 /// Expects that the faults of the run in this directory have proven their effect, and that all its checks have passed, except that
-/// those of speed may be inconclusive. `output` is that of `chaos`.
+/// the speed checks may be inconclusive. `output` is the output of `chaos`.
 pub(super) fn expect_safe(run: &Path, output: &Output) -> Statuses {
     let printed = text(&output.stdout) + &text(&output.stderr);
     let run = RunFolder::open(run).unwrap_or_else(|error| panic!("{error}: {printed}"));
@@ -28,7 +28,7 @@ pub(super) fn expect_safe(run: &Path, output: &Output) -> Statuses {
         .unwrap()
         .unwrap_or_else(|| panic!("no verdict: {printed}"));
     let judged = [Outcome::Pass, Outcome::Inconclusive];
-    // In a suite, the exit code may be that of another run.
+    // In a suite, the exit code may come from another run.
     let has_code = |outcome: &Outcome| output.status.code() == Some(outcome.exit_code().into());
     assert!(
         judged.contains(&verdict.outcome) && judged.iter().any(has_code),

@@ -7,7 +7,7 @@ use record::{Nanos, NodeSample};
 struct Service {
     /// The starts of the first and of the newest operation that succeeded.
     answered: Option<(Nanos, Nanos)>,
-    /// Whether it was given before the faults.
+    /// Whether the service was available before the faults.
     is_usual: bool,
 }
 
@@ -29,7 +29,7 @@ pub(crate) struct Answers {
     nodes: Vec<[Service; 2]>,
     /// The applied index of each node in its last sample, if it answered.
     applied: Vec<Option<u64>>,
-    /// Each new highest of those, with its time. What no node has any more is removed.
+    /// Each new maximum of `applied`, with the time it was reached. An index that no node has any more is removed.
     highest: Vec<(Nanos, u64)>,
 }
 
@@ -43,7 +43,7 @@ impl Answers {
         }
     }
 
-    /// An operation has succeeded, at one of the initial nodes or elsewhere.
+    /// Records that an operation has succeeded, at one of the initial nodes or elsewhere.
     pub(super) fn answered(&mut self, node: Option<usize>, is_write: bool, began: Nanos) {
         if !is_write {
             self.reads.answer(began);
@@ -64,8 +64,8 @@ impl Answers {
         self.highest.push((since, highest));
     }
 
-    /// Takes the services so far for the usual ones. That of a node is usual only if all nodes have given it at the same time, so that
-    /// it does not depend on who leads.
+    /// Marks the services seen so far as usual. A node's service is usual only if all nodes have provided it at the same time, so that it
+    /// does not depend on who leads.
     pub(crate) fn learn(&mut self) {
         self.reads.is_usual = self.reads.answered.is_some();
         for kind in 0..2 {
@@ -81,17 +81,17 @@ impl Answers {
         }
     }
 
-    /// Whether no read that began since then has succeeded, although that is usual.
+    /// Whether reads worked before the faults, but none that began at or after `since` has succeeded.
     pub(crate) fn owes_reads(&self, since: Nanos) -> bool {
         self.reads.is_owed(since)
     }
 
-    /// The same for the usual services of a node.
+    /// Whether one of the node's usual services has answered no operation that began at or after `since`.
     pub(crate) fn node_owes(&self, node: usize, since: Nanos) -> bool {
         self.nodes[node].iter().any(|service| service.is_owed(since))
     }
 
-    /// Whether a node lacks something that another had applied by then.
+    /// Whether a node has yet to apply an entry that another had applied at `since`.
     pub(crate) fn is_behind(&self, node: usize, since: Nanos) -> bool {
         let by_then = self.highest.partition_point(|(at, _)| *at <= since);
         let wanted = self.highest[..by_then].last().map_or(0, |(_, applied)| *applied);

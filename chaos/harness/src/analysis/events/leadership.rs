@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use record::Nanos;
 use record::sample_log::SAMPLE_INTERVAL;
 
-/// So many writes show whether a store without roles accepts them at one node only.
+/// The number of writes that decides whether a store without roles accepts them at one node only.
 const WRITES_TO_DECIDE: usize = 12;
 /// The response to a poll may be this much older than its arrival.
 const SAMPLE_AGE_MAX: Nanos = 2 * SAMPLE_INTERVAL.as_nanos() as Nanos;
@@ -13,11 +13,11 @@ const SAMPLE_AGE_MAX: Nanos = 2 * SAMPLE_INTERVAL.as_nanos() as Nanos;
 /// Which nodes acknowledge writes.
 enum Writers {
     Leader,
-    /// Clients try all nodes. Those that have acknowledged the first writes, and the number of these writes.
+    /// Clients try all nodes. Holds the nodes that acknowledged the first writes, and the number of these writes.
     Observed(BTreeSet<usize>, usize),
 }
 
-/// A node acts as the leader.
+/// A node's claim to be the leader.
 #[derive(Debug, Clone, Copy)]
 struct Claim {
     term: Option<u64>,
@@ -103,7 +103,7 @@ impl Leadership {
                 term: Some(known), ..
             }) if term <= known => false,
             Some(Claim { term: None, since }) => {
-                // The clients were faster.
+                // An acknowledged write revealed this leader before the poll did.
                 let claim = Claim { since, ..claim };
                 self.claims[node] = Some(claim);
                 if self.leader() == Some(node) {
@@ -112,7 +112,7 @@ impl Leadership {
                 false
             }
             _ if self.claims.iter().flatten().any(|other| other.term > Some(term)) => {
-                // It has been deposed already.
+                // The node has been deposed already.
                 self.claims[node] = Some(claim);
                 false
             }
@@ -132,7 +132,7 @@ impl Leadership {
         (self.claims[node], self.ended[node]) = (None, at);
     }
 
-    /// Returns false for the first leader, which was elected before anybody looked.
+    /// Records a new leader. Returns false for the first one, which was elected before observation began.
     fn elect(&mut self, node: usize, claim: Claim) -> bool {
         if let Some(old) = self.leader().filter(|old| !self.has_roles && *old != node) {
             self.end_claim(old, claim.since);

@@ -20,20 +20,20 @@ use crate::analysis::invocations::Invocations;
 pub(crate) struct ClusterEvent {
     /// What has happened.
     pub(crate) kind: Occurrence,
-    /// Counted from 0. Only an election and a restart are always at one of the initial nodes.
+    /// The index of the node, from 0. Only an election and a restart are always at one of the initial nodes.
     pub(crate) node: usize,
-    /// When it was seen.
+    /// When the event was seen.
     pub(crate) at: Nanos,
 }
 
-/// The events that somebody waits for.
+/// A filter for the events to wait for.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Awaited {
     /// What is to happen.
     pub(crate) kind: Occurrence,
-    /// Earlier ones do not count.
+    /// Earlier events do not count.
     pub(crate) since: Nanos,
-    /// Empty for any node.
+    /// The nodes whose events count; empty for any node.
     pub(crate) nodes: Vec<usize>,
 }
 
@@ -45,7 +45,7 @@ pub(crate) struct ClusterEvents {
 }
 
 struct State {
-    /// Those of the initial nodes.
+    /// The names of the initial nodes.
     names: Vec<String>,
     nodes: Vec<NodeState>,
     leadership: Leadership,
@@ -67,11 +67,11 @@ type Period = (Nanos, Nanos);
 #[derive(Clone, Default)]
 struct NodeState {
     is_down: bool,
-    /// When its present process has last shown that it serves.
+    /// When the node's current process has last shown that it serves.
     served: Option<Nanos>,
-    /// The end of its log in its last sample.
+    /// The last log index in the node's latest sample.
     last_index: Option<u64>,
-    /// Whether the leader had discarded the entries after that.
+    /// Whether the leader had discarded the entries after `last_index`.
     needs_snapshot: bool,
 }
 
@@ -197,7 +197,8 @@ impl ClusterEvents {
         }
     }
 
-    /// The first of these events. A store without a leader has no elections: there, it is the first write that succeeds from then on.
+    /// The first event that matches `awaited`. In a leaderless store, the first successful write that began at or after `awaited.since`
+    /// stands in for an election.
     pub(crate) fn first(&self, awaited: &Awaited) -> Option<ClusterEvent> {
         let state = self.lock();
         let (kind, began_min) = match awaited.kind {
@@ -226,13 +227,13 @@ impl ClusterEvents {
         awaited.iter().any(|awaited| self.first(awaited).is_some())
     }
 
-    /// Waits until one of them has, which may never be.
+    /// Waits, possibly forever, until one of the `awaited` events has happened.
     pub(crate) async fn wait_for_any(&self, awaited: &[Awaited]) {
         if awaited.is_empty() {
             return std::future::pending().await;
         }
         loop {
-            // Before the look, so that no event slips through.
+            // Subscribe before checking, so that no notification is missed.
             let added = self.added.notified();
             if self.has_any(awaited) {
                 return;
@@ -251,7 +252,7 @@ impl ClusterEvents {
         self.lock().leadership.has_roles()
     }
 
-    /// Whether a node has served a client since then, or has reported that it leads or follows.
+    /// Whether a node has served a client at or after `since`, or has reported that it leads or follows.
     pub(crate) fn has_served(&self, node: usize, since: Nanos) -> bool {
         self.lock()
             .nodes
@@ -259,12 +260,12 @@ impl ClusterEvents {
             .is_some_and(|node| node.served >= Some(since))
     }
 
-    /// Whether a write that began since then was acknowledged.
+    /// Whether a write that began at or after `since` was acknowledged.
     pub(crate) fn has_written(&self, since: Nanos) -> bool {
         self.lock().newest_write >= Some(since)
     }
 
-    /// Looks at the services that the nodes have given.
+    /// Calls `look`, under the lock, with the record of the services that the nodes have provided.
     pub(crate) fn answers<T>(&self, look: impl FnOnce(&mut Answers) -> T) -> T {
         look(&mut self.lock().answers)
     }

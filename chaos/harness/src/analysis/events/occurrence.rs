@@ -22,7 +22,7 @@ pub(crate) enum Occurrence {
 }
 
 impl fmt::Display for Occurrence {
-    /// Its name in scenarios.
+    /// Writes the name used in scenarios.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
             Occurrence::Acknowledgement => "acknowledgement",

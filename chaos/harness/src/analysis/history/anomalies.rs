@@ -129,7 +129,7 @@ impl<'a> Search<'a> {
         self.stale_reads_unless(|_, _| false)
     }
 
-    /// `is_excused` gets a write, and a read that has missed it.
+    /// The stale reads that are not excused. `is_excused` gets a write, and a read that has missed it.
     pub(super) fn stale_reads_unless(
         &self,
         is_excused: impl Fn(&Operation, &Operation) -> bool,

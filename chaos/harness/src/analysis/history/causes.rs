@@ -12,9 +12,9 @@ use crate::analysis::seconds;
 pub(crate) struct Events<'a> {
     /// The faults of the run.
     pub(crate) faults: &'a [FaultWindow],
-    /// What each of them did.
+    /// The effect of each fault, in the order of `faults`.
     pub(crate) effects: &'a [FaultEffect],
-    /// In order of time.
+    /// The samples of all nodes, in order of time.
     pub(crate) samples: &'a [NodeSample],
     /// The nodes that hold the data.
     pub(crate) replicas: &'a [String],
@@ -72,7 +72,7 @@ impl Cause<'_> {
         self.window.healed.unwrap_or(Nanos::MAX)
     }
 
-    /// The fault in a sentence.
+    /// The label and time of the fault, for messages.
     pub(super) fn named(self) -> String {
         format!("{} at {}", self.window.label, seconds(self.window.injecting))
     }

@@ -104,7 +104,7 @@ pub(crate) fn corrupt_reads(history: &History) -> Vec<Event> {
     corrupt.filter_map(|one| one.end.clone()).collect()
 }
 
-/// Damage does not produce the value of a failed write: that write was applied.
+/// A predicate for corrupt reads. The value of a failed write is not corrupt: it shows that the write was applied.
 fn corruption_test(recorded: &[Operation]) -> impl Fn(&Operation) -> bool {
     let attempted = recorded
         .iter()
@@ -126,7 +126,7 @@ pub(crate) fn undecided_loss(checks: &[Check]) -> Option<&Check> {
         .filter(is_withdrawn)
 }
 
-/// A cluster loses what a node has lost if that node leads, or if too few others have it.
+/// The losses that altered files can cause. A cluster loses what a node has lost if that node leads, or if too few others have it.
 fn losses(terms: Terms<'_>) -> Vec<Allows> {
     let shows_leader = terms
         .events

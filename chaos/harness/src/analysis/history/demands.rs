@@ -5,10 +5,10 @@ use stores::store::{Allows, Guarantees};
 
 /// The checks that fail a run even if the manual of the store allows what they find.
 pub(crate) trait Demanded {
-    /// What demands a check, as the user wrote it.
+    /// The option or setting that demands a check, as the user wrote it.
     fn source(&self, check: CheckName) -> Option<String>;
 
-    /// What forbids an anomaly. Every one contradicts linearizability.
+    /// The demand that forbids an anomaly, if any. Every anomaly contradicts linearizability.
     fn against(&self, allows: Allows) -> Option<String> {
         let loss = self.source(CheckName::LostWrites).filter(|_| allows.is_loss());
         loss.or_else(|| self.source(CheckName::Linearizable))

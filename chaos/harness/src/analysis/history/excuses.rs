@@ -26,12 +26,12 @@ const ROLE_AGE_MAX: Nanos = 5 * SECOND;
 #[derive(Debug, Clone)]
 pub(super) struct Excuse {
     pub(super) allowance: Allowance,
-    /// Absent if the anomaly needs none.
+    /// The fault or failover behind the anomaly; `None` if the anomaly needs no cause.
     pub(super) cause: Option<String>,
     /// The excuse covers the operations that overlap this period.
     pub(super) from: Nanos,
     pub(super) until: Nanos,
-    /// A crash or a failover may lose old writes, but nobody can miss them before it happens, which is at this time.
+    /// The time of the cause. A crash or a failover may lose older writes, but no read can miss them before this time.
     visible_from: Nanos,
     /// The leaders whose data has survived, and when they led. Their answers in that time are not covered. At other times, they may have
     /// forwarded a request.
@@ -100,7 +100,7 @@ pub(super) fn find(guarantees: &Guarantees, events: Events<'_>) -> Vec<Excuse> {
     find_with(guarantees, events, |separation| separation.caught_up)
 }
 
-/// The same, but crashes count as simultaneous only if the record shows that their nodes had not caught up in between.
+/// Like `find`, but crashes count as simultaneous only if the record shows that their nodes had not caught up in between.
 pub(super) fn find_observed(guarantees: &Guarantees, events: Events<'_>) -> Vec<Excuse> {
     find_with(guarantees, events, |separation| separation.seen_to_lag)
 }
@@ -125,9 +125,9 @@ fn find_with(guarantees: &Guarantees, events: Events<'_>, recovered: Recovered) 
 #[derive(Clone, Copy)]
 struct Separation<'a> {
     cause: Cause<'a>,
-    /// Until when its targets may lag.
+    /// Until when the fault's targets may lag.
     caught_up: Nanos,
-    /// Until when the samples show that, or a healthy node would lag too.
+    /// Until when the samples show the targets lagging, or a healthy node would lag too.
     seen_to_lag: Nanos,
 }
 
@@ -136,7 +136,7 @@ type Recovered = fn(&Separation<'_>) -> Nanos;
 
 struct Finder<'a> {
     replicas: &'a [String],
-    /// No other fault starts or prolongs an excuse.
+    /// The faults that can keep a write from a replica. No other fault starts or prolongs an excuse.
     separations: Vec<Separation<'a>>,
     replication: Replication<'a>,
     recovered: Recovered,

@@ -17,7 +17,7 @@ use crate::analysis::replication::Leadership;
 pub(super) struct Fork {
     /// The writes of this period may be on one branch only.
     writes: Period,
-    /// From when on clients can see that.
+    /// From when on clients can see the fork.
     visible_from: Nanos,
     /// A read that misses an acknowledged write, if that is how the fork was found.
     pub(super) proof_of_loss: Option<Witness>,
@@ -33,7 +33,7 @@ impl Fork {
             .filter(|one| one.written().is_some() && one.finish() >= from && one.start() <= until);
         let diverged: HashSet<&str> = writes.map(Operation::key).collect();
         operations.retain(|one| {
-            // So no read is left without its write.
+            // Cut off writes by their start and reads by their end, so that no read is left without its write.
             let time = if one.written().is_some() {
                 one.start()
             } else {

@@ -32,7 +32,7 @@ pub(crate) use self::operation::FIRST_STRONG_READER;
 use self::operation::{Operation, history_of, witness};
 use self::weaken::weaken;
 
-/// What a history is held to.
+/// The guarantees, demands and faults against which a history is checked.
 #[derive(Clone, Copy)]
 pub(crate) struct Terms<'a> {
     /// What the store documents.
@@ -51,7 +51,7 @@ pub(crate) struct Judged {
     pub(crate) anomalies: Vec<Anomaly>,
 }
 
-/// Runs the checks of `options`, and those of what a weaker store still guarantees.
+/// Runs the checks of `options`, and the checks for what a weaker store still guarantees.
 pub(crate) fn judge(history: &History, options: &Options, terms: Terms<'_>) -> Judged {
     let mut checks = checker::check(history, options);
     let guarantees = terms.guarantees;
@@ -82,8 +82,8 @@ pub(crate) fn judge(history: &History, options: &Options, terms: Terms<'_>) -> J
     judged
 }
 
-/// After a loss, a counter returns the same indexes again, even if all keys are overwritten. A timestamp keeps growing, and so does an index
-/// with an epoch in its upper half, such as a zxid.
+/// Whether the store's indexes would reveal a loss. After one, a counter returns the same indexes again, even if all keys are overwritten.
+/// A timestamp keeps growing, and so does an index with an epoch in its upper half, such as a zxid.
 fn indexes_show_losses(history: &History) -> bool {
     let highest = history.operations().iter().filter_map(|one| one.index()).max();
     highest.is_some_and(|index| u32::try_from(index).is_ok())
@@ -243,7 +243,7 @@ fn cited(statement: Statement) -> Option<Citation> {
     Some(Citation::new(statement.text, statement.source))
 }
 
-/// A history with what it is held to.
+/// A history, with the options and guarantees against which it is checked.
 struct Case<'a> {
     recorded: &'a [Operation],
     options: &'a Options,
@@ -254,25 +254,25 @@ struct Case<'a> {
 /// The result with the excuses of one set of guarantees.
 struct Trial {
     excuses: Vec<Excuse>,
-    /// Of the weakened history.
+    /// The checks of the weakened history.
     checks: Vec<Check>,
     monotonic_reads: Option<Check>,
     violation: Option<Anomaly>,
 }
 
 impl Trial {
-    /// The result of a check of the recorded history.
+    /// The final result of a `check` of the recorded history, given its result on the weakened history.
     fn decide(&self, check: Check) -> Check {
         let weakened = self.checks.iter().find(|weakened| weakened.name == check.name);
         match weakened.map(|weakened| (weakened.status, weakened)) {
             _ if !is_violation(&check) => check,
-            // Its count includes the excused ones.
+            // Keep the recorded check, whose count includes the excused losses.
             Some((CheckStatus::Violation, weakened)) if check.name == CheckName::LostWrites => Check {
                 witness: weakened.witness.clone(),
                 ..check
             },
             Some((CheckStatus::Violation, weakened)) => weakened.clone(),
-            // A search has given up. Of the lost writes, none may be left to look at.
+            // A search has given up. `lost_writes` is exempt: weakening may have left it no writes to check.
             Some((CheckStatus::Inconclusive, weakened)) if check.name != CheckName::LostWrites => Check {
                 detail: format!(
                     "without the anomalies that the manual allows: {}",
@@ -323,7 +323,8 @@ impl Case<'_> {
         })
     }
 
-    /// `recorded_checks` are those of the recorded history, and `found` is its gravest anomaly.
+    /// Checks the history with the excuses that `guarantees` allow. `recorded_checks` are the checks of the recorded history, and `found`
+    /// is its gravest anomaly.
     fn trial(&self, guarantees: &Guarantees, recorded_checks: &[Check], found: Option<&Anomaly>) -> Trial {
         let excuses = excuses::find(guarantees, self.terms.events);
         if excuses.is_empty() {
@@ -445,7 +446,7 @@ impl Case<'_> {
         broken
     }
 
-    /// What only a loss explains, although the final reads have `found` none: the keys were written again.
+    /// An anomaly that only a loss explains, although the final reads have `found` none: the keys were written again.
     fn hidden_loss(&self, found: &Anomaly, excuses: &[Excuse], recorded_checks: &[Check]) -> Option<Anomaly> {
         if found.kind == AnomalyKind::LostWrites || !excuses.iter().any(Excuse::is_loss) {
             return None;
@@ -482,7 +483,7 @@ impl Case<'_> {
             };
             let reached = proof.iter().filter(|one| excuse.reaches(one)).count();
             let is_forbidden = self.terms.demands.against(allows).is_some();
-            // Of several, the first one wins.
+            // Among excuses that fit equally well, the first wins.
             std::cmp::Reverse((
                 is_forbidden,
                 is_its_kind,

@@ -4,7 +4,7 @@ use record::{Event, EventKind, Function, MISMATCH, Nanos, Value, Witness};
 
 use checker::history::History;
 
-/// Processes from this one on read in the strongest way that the store has.
+/// Processes with this ID or a higher one read at the store's strongest consistency level.
 pub(crate) const FIRST_STRONG_READER: u64 = 1 << 42;
 
 /// The content of a key; `None` if it is absent.
@@ -12,14 +12,14 @@ pub(super) type Content<'a> = Option<&'a str>;
 
 #[derive(Debug, Clone, PartialEq)]
 pub(super) struct Operation {
-    /// Its number in the recorded history.
+    /// The index of the operation in the recorded history.
     pub(super) number: usize,
     pub(super) invoke: Event,
     pub(super) end: Option<Event>,
 }
 
 impl Operation {
-    /// In order of invocation.
+    /// All operations of `history`, in order of invocation.
     pub(super) fn all(history: &History) -> Vec<Operation> {
         let operations = (0..history.operations().len()).map(|number| {
             let (invoke, end) = history.both_ends(number);
@@ -44,12 +44,12 @@ impl Operation {
         self.invoke.time
     }
 
-    /// When its client stopped waiting.
+    /// When the client stopped waiting.
     pub(super) fn finish(&self) -> Nanos {
         self.end.as_ref().map_or(Nanos::MAX, |end| end.time)
     }
 
-    /// The latest time at which it can have taken effect.
+    /// The latest time at which the operation can have taken effect.
     pub(super) fn latest(&self) -> Nanos {
         match self.outcome() {
             EventKind::Info => Nanos::MAX,
@@ -65,7 +65,7 @@ impl Operation {
         self.end.as_ref()?.node.as_deref()
     }
 
-    /// The value that it was to write, whatever its outcome.
+    /// The value that the operation was to write, whatever its outcome.
     pub(super) fn attempted(&self) -> Option<&str> {
         match &self.invoke.value {
             Value::One(value) | Value::Pair(_, Some(value)) => Some(value),
@@ -73,7 +73,7 @@ impl Operation {
         }
     }
 
-    /// What it has written, or may have.
+    /// What the operation has written, or may have.
     pub(super) fn written(&self) -> Option<Content<'_>> {
         match (self.invoke.f, &self.invoke.value) {
             _ if self.outcome() == EventKind::Fail => None,
@@ -109,12 +109,12 @@ impl Operation {
         }
     }
 
-    /// Why it has failed, or has an unknown outcome.
+    /// Why the operation has failed, or has an unknown outcome.
     pub(super) fn error(&self) -> Option<&str> {
         self.end.as_ref()?.error.as_deref()
     }
 
-    /// What a compare-and-swap did not find, if the store says no more than that.
+    /// The expected value of a compare-and-swap that got a mismatch, if the store did not return the actual value.
     pub(super) fn missed(&self) -> Option<Content<'_>> {
         match (&self.invoke.value, &self.end.as_ref()?.value) {
             (Value::Pair(expected, _), Value::Absent) if self.error() == Some(MISMATCH) => {
@@ -124,7 +124,7 @@ impl Operation {
         }
     }
 
-    /// The same write without its condition.
+    /// This operation, with a compare-and-swap turned into a plain write.
     pub(super) fn unconditional(&self) -> Operation {
         let mut write = self.clone();
         if let Value::Pair(_, Some(new)) = &self.invoke.value {

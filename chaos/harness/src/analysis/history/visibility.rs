@@ -10,15 +10,15 @@ use super::causes::Cause;
 use super::operation::{FIRST_STRONG_READER, Operation};
 use crate::analysis::Period;
 
-/// Why a loss would have gone unnoticed in a history without indexes, and what to change. Of the faults that do the same to as many nodes,
-/// one has to be looked across.
+/// Why a loss would have gone unnoticed in a history without indexes, and what to change. Among faults with the same effect and number of
+/// targets, at least one has to lie between a write and a read of its key.
 pub(super) fn blind_spot(
     recorded: &[Operation],
     terms: Terms<'_>,
     final_reads_from: Option<Nanos>,
 ) -> Option<String> {
     let guarantees = terms.demands.tighten(terms.guarantees);
-    // Such a store may lose anything, so no read would count.
+    // A store that may diverge may lose anything, so no read would count.
     let allows = |allows| guarantees.allows(allows) && !guarantees.allows(Allows::Divergence);
     let (may_be_stale, may_ignore_condition) = (allows(Allows::StaleReads), allows(Allows::LostUpdates));
     let looks = looks(recorded, |one| {
@@ -29,7 +29,7 @@ pub(super) fn blind_spot(
     });
     let is_looked_across = |fault: &Cause<'_>| {
         let healing = fault.window.healing.unwrap_or(Nanos::MAX);
-        // A node may bring a loss with it when it returns. With stale reads, few of the later operations can show that.
+        // A node may cause a loss only when it rejoins. With stale reads, few of the later operations can show that.
         let after = if may_be_stale {
             fault.healed()
         } else {

@@ -15,7 +15,7 @@ use stores::store::Allows;
 use super::excuses::Excuse;
 use super::operation::{Content, Operation};
 
-/// What is left of the `recorded` operations.
+/// The `recorded` operations without the constraints that `excuses` lift.
 pub(super) fn weaken(
     recorded: &[Operation],
     excuses: &[Excuse],
@@ -39,7 +39,7 @@ pub(super) fn weaken(
     let is_idle = |one: &Operation| {
         one.invoke.f == Function::Delete && one.is_ok() && has_indexes && one.index().is_none()
     };
-    // A write that is set aside may be what such a compare-and-swap has found, unless it expected a later one.
+    // A mismatch may be due to a write that is set aside, unless the compare-and-swap expected the value of a later write.
     let starts = LazyCell::new(|| -> HashMap<(&str, Content<'_>), Nanos> {
         recorded
             .iter()
@@ -97,7 +97,7 @@ pub(super) fn weaken(
 /// What the operations outside of all losses have observed.
 #[derive(Default)]
 struct Seen<'a> {
-    /// By key and value: whether for certain, and not only by a compare-and-swap of unknown outcome.
+    /// By key and value: whether the value was seen for certain, and not only by a compare-and-swap of unknown outcome.
     values: HashMap<(&'a str, &'a str), bool>,
     /// By key: the operations that found it absent, or may have.
     absences: HashMap<&'a str, Vec<&'a Operation>>,
@@ -124,7 +124,7 @@ impl<'a> Seen<'a> {
         seen
     }
 
-    /// What is left of a write that may be lost `until` then.
+    /// The weakened form of a write within a loss that ends at `until`; `None` if the write is set aside.
     fn survivor(&self, write: &Operation, value: Content<'_>, until: Nanos) -> Option<Operation> {
         let key = write.key();
         let is_certain = match value {

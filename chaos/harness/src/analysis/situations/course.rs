@@ -1,4 +1,4 @@
-//! The course of a run, arranged for the questions that situations ask.
+//! The timeline of a run, indexed for counting situations.
 
 use std::collections::{BTreeSet, HashMap};
 
@@ -19,9 +19,9 @@ const ABSENCES: &[Effect] = &[
 pub(super) struct Course<'a> {
     pub(super) observed: Observed<'a>,
     pub(super) writes: Writes,
-    /// In order of their start.
+    /// The leaderships, ordered by start time.
     pub(super) leaderships: Vec<Leadership<'a>>,
-    /// In order of their start.
+    /// The requests, ordered by start time.
     requests: Vec<Request<'a>>,
 }
 
@@ -31,16 +31,16 @@ pub(super) struct Request<'a> {
     pub(super) ended: Nanos,
     pub(super) is_read: bool,
     is_ok: bool,
-    /// Where it was sent, if that is known.
+    /// Where the request was sent, if that is known.
     node: Option<&'a str>,
 }
 
 /// A period in which a node led.
 pub(super) struct Leadership<'a> {
     node: &'a str,
-    /// When it first said so.
+    /// When the node first reported that it leads.
     pub(super) from: Nanos,
-    /// When it stepped down, was replaced, or was hit by an outage that it did not outlast; [`Nanos::MAX`] if it led to the end.
+    /// When the node stepped down, was replaced, or was hit by an outage that it did not outlast; [`Nanos::MAX`] if it led to the end.
     pub(super) until: Nanos,
 }
 
@@ -86,7 +86,7 @@ impl<'a> Course<'a> {
         })
     }
 
-    /// When nodes crashed. Those of one fault share a time.
+    /// When nodes crashed. The crashes of one fault share a time.
     pub(super) fn crash_times(&self) -> BTreeSet<Nanos> {
         self.faults(&[Effect::Crash]).map(|crash| crash.from).collect()
     }
@@ -96,7 +96,7 @@ impl<'a> Course<'a> {
             .any(|fault| fault.node == node && fault.is_in_force(at))
     }
 
-    /// The number of the first nodes on which one of these effects is in force.
+    /// The number of the initial nodes on which one of these effects is in force.
     pub(super) fn nodes_with(&self, effects: &'static [Effect], at: Nanos) -> usize {
         let has_it = |node: &&String| {
             self.faults(effects)
@@ -105,7 +105,7 @@ impl<'a> Course<'a> {
         self.observed.nodes.iter().filter(has_it).count()
     }
 
-    /// The number of the first nodes that neither have an outage nor are removed.
+    /// The number of the initial nodes that neither have an outage nor are removed.
     pub(super) fn taking_part(&self, at: Nanos) -> usize {
         self.observed.nodes.len() - self.nodes_with(ABSENCES, at)
     }
@@ -116,7 +116,7 @@ impl<'a> Course<'a> {
         &later[..later.partition_point(|request| request.started < until)]
     }
 
-    /// Those of them that were sent to this node.
+    /// The requests to `node` that started in `from..until`.
     pub(super) fn requests_to(
         &self,
         node: &str,
@@ -151,8 +151,8 @@ fn requests(observed: Observed<'_>) -> Vec<Request<'_>> {
     requests
 }
 
-/// Terms are not needed: a leadership begins when a node that did not lead says that it does. A deposed leader that goes on saying so
-/// begins none.
+/// The leaderships of a run. Terms are not needed: a leadership begins when a node that did not lead reports that it does. A deposed leader
+/// that keeps reporting so begins none.
 fn leaderships(observed: Observed<'_>) -> Vec<Leadership<'_>> {
     let mut all: Vec<Leadership<'_>> = Vec::new();
     // The nodes that say that they lead, with their terms.
@@ -168,7 +168,7 @@ fn leaderships(observed: Observed<'_>) -> Vec<Leadership<'_>> {
             continue;
         }
         if let Some(last) = all.last_mut().filter(|last| last.until == Nanos::MAX) {
-            // Samples show the end late, and that of a node that is cut off not at all.
+            // Samples show the end of a leadership late, and not at all if the leader is cut off.
             let outages = observed.faults.iter().filter(|fault| {
                 fault.node == last.node && OUTAGES.contains(&fault.effect) && fault.is_in_force(sample.time)
             });

@@ -26,7 +26,7 @@ pub(crate) struct Observed<'a> {
     pub(crate) events: &'a [Event],
     /// The faults that took effect.
     pub(crate) faults: &'a [NodeFault<'a>],
-    /// In order of time.
+    /// The samples of all nodes, in order of time.
     pub(crate) samples: &'a [NodeSample],
     /// T, the time that the store takes to fail over.
     pub(crate) failover_time: Nanos,
@@ -37,7 +37,7 @@ pub(crate) struct Observed<'a> {
 pub(crate) struct NodeFault<'a> {
     /// The node.
     pub(crate) node: &'a str,
-    /// What happened to it.
+    /// What happened to the node.
     pub(crate) effect: Effect,
     /// Start of the injection.
     pub(crate) from: Nanos,
@@ -50,15 +50,15 @@ pub(crate) struct NodeFault<'a> {
 pub(crate) enum Effect {
     /// The process ended without warning.
     Crash,
-    /// It was asked to end.
+    /// The process was asked to exit.
     Stop,
-    /// It was suspended.
+    /// The process was suspended.
     Pause,
-    /// It could not exchange messages with a majority. Clients still reached it.
+    /// The node could not exchange messages with a majority. Clients still reached it.
     Cut,
-    /// Its disk stalled or was slow.
+    /// The node's disk stalled or was slow.
     SlowDisk,
-    /// It was removed from the cluster.
+    /// The node was removed from the cluster.
     Removal,
 }
 
@@ -72,15 +72,15 @@ const ISOLATIONS: &[Effect] = &[Effect::Cut, Effect::Pause];
 /// A situation, and what a run needs to reach it.
 #[derive(Debug)]
 pub(crate) struct Situation {
-    /// Its name in records. Programs rely on it: never change one.
+    /// The situation's name in records. Programs rely on it: never change one.
     pub(crate) name: &'static str,
     /// What happened, as a sentence without a full stop.
     pub(crate) about: &'static str,
-    /// Whether it has to be known who leads.
+    /// Whether the situation can be detected only if the leader is known.
     pub(crate) needs_leader: bool,
-    /// The smallest cluster in which it can arise.
+    /// The smallest cluster in which the situation can arise.
     pub(crate) nodes_min: u32,
-    /// The faults that it takes: one effect of each list.
+    /// The faults that the situation requires: one effect of each list.
     pub(crate) needs: &'static [&'static [Effect]],
     count: fn(&Course<'_>) -> usize,
 }
@@ -283,7 +283,7 @@ fn crashes_with_slow_disks(course: &Course<'_>) -> usize {
     course.faults(&[Effect::Crash]).filter(is_reached).count()
 }
 
-/// Within T of its return, so many others were out that the node was part of the only majority.
+/// Counts the outages of a lagging node that was part of the only possible majority within T of its return.
 fn lagging_nodes_needed(course: &Course<'_>) -> usize {
     let is_reached = |outage: &&NodeFault<'_>| {
         let soon = outage.until..=outage.until.saturating_add(course.observed.failover_time);

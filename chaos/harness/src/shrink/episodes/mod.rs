@@ -79,7 +79,7 @@ pub(crate) async fn smallest(
             .await;
         search.remove_items(|all| all.faults.to_vec(), with_faults).await;
         for episode in 0..search.best.episodes.len() {
-            // From the end, so that the earlier ones keep their places.
+            // From the end, so that the earlier steps keep their indexes.
             for step in (0..search.best.episodes[episode].steps.len()).rev() {
                 search.try_plan(without_step(&search.best, episode, step)).await;
             }
@@ -90,7 +90,7 @@ pub(crate) async fn smallest(
         for group in (0..search.best.workload.groups.len()).rev() {
             let mut fewer = search.best.clone();
             fewer.workload.groups.remove(group);
-            // Without groups, it would have another load.
+            // Without groups, the scenario would have a different workload.
             if !fewer.workload.groups.is_empty() {
                 search.try_plan(fewer).await;
             }
@@ -134,7 +134,7 @@ fn with_background(scenario: &Scenario, background: Vec<Spanned<Step>>) -> Scena
     }
 }
 
-/// The steps that referred to the removed one begin as that did.
+/// The scenario without one step. Steps that referred to it inherit its `with`, `during` and `after`.
 fn without_step(scenario: &Scenario, episode: usize, step: usize) -> Scenario {
     let mut scenario = scenario.clone();
     let steps = &mut scenario.episodes[episode].steps;
@@ -149,7 +149,7 @@ fn without_step(scenario: &Scenario, episode: usize, step: usize) -> Scenario {
     scenario
 }
 
-/// The same scenario if the step has no length, or a short one.
+/// The scenario with the length of one step halved; unchanged if the step has no length, or a short one.
 fn with_half_length(scenario: &Scenario, episode: usize, step: usize) -> Scenario {
     let mut scenario = scenario.clone();
     if let Some(length) = &mut scenario.episodes[episode].steps[step].value.length {

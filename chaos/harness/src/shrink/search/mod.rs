@@ -7,9 +7,9 @@ use super::Plan;
 /// Whether a plan still reproduces the failure.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Answer {
-    /// It does.
+    /// The plan reproduces the failure.
     Yes,
-    /// It does not, or it is invalid.
+    /// The plan does not reproduce the failure, or is invalid.
     No,
     /// The time is up. The search ends.
     Stop,
@@ -44,7 +44,7 @@ pub async fn smallest(
 pub(super) struct Search<P, F> {
     /// The smallest plan so far that reproduces the failure.
     pub(super) best: P,
-    /// Plans that did not, so that none is tried twice.
+    /// Plans that did not reproduce the failure, so that none is tried twice.
     rejected: Vec<P>,
     reproduces: F,
     stopped: bool,
@@ -104,7 +104,7 @@ impl<P: PartialEq, F: AsyncFnMut(&P) -> Answer> Search<P, F> {
                 break;
             }
         }
-        // The failure may need none of them.
+        // The failure may need none of the items.
         self.try_plan(with(&self.best, Vec::new())).await;
     }
 

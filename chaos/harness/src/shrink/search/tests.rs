@@ -64,7 +64,7 @@ fn one_needed_fault_is_isolated_and_shortened() {
 
 #[test]
 fn two_faults_that_are_needed_together_are_both_kept() {
-    // The second has to begin after the first has ended.
+    // The second fault has to begin after the first has ended.
     let fails = |plan: &Plan| {
         let fault = |what| plan.faults.iter().find(|fault| fault.what == what);
         matches!((fault(2), fault(9)), (Some(one), Some(other)) if other.at >= one.at + one.length)

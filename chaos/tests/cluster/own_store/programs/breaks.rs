@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use super::{Bench, LIMIT};
 
-/// Breaks the program with a write, and returns the error of that.
+/// Breaks the program with a write, and returns that write's error.
 async fn broken_by(key: &str, timeout: Duration) -> String {
     let bench = Bench::new(&["plain.py"], "[python3, '{here}/plain.py']");
     bench.target.start_client(timeout).await.unwrap();
@@ -16,7 +16,7 @@ async fn broken_by(key: &str, timeout: Duration) -> String {
         let is_over = matches!(&breaks[..], [only] if only.what == what && only.until.is_some());
         is_over.then_some(()).ok_or(breaks)
     });
-    // No node runs, and the successor says so.
+    // No node runs, and the restarted program says so.
     let next = bench.write("k", "v").await.unwrap_err().to_string();
     assert!(next.contains("ConnectionRefusedError"), "{next}");
     let Bench { target, scratch, .. } = bench;

@@ -72,7 +72,7 @@ async fn conforms(bench: Bench) {
     operations_give_their_answers(&bench).await;
     errors_keep_their_meaning(&bench).await;
 
-    // The first does not end before the second has begun.
+    // The first write does not end before the second has begun.
     let (waits, releases) = tokio::join!(bench.write("waits", "v"), bench.write("releases", "v"));
     assert!(waits.is_ok() && releases.is_ok(), "{waits:?} {releases:?}");
     assert!(bench.log().contains("stray\n"));

@@ -24,7 +24,7 @@ const TIMEOUT: Duration = Duration::from_secs(5 * 60);
 /// A cluster keeps a small machine busy, so there is one at a time.
 static TURN: Mutex<()> = Mutex::new(());
 
-/// What `cluster.sh` builds. It ends when this is dropped, and if the tests are killed.
+/// The cluster that `cluster.sh` builds. It ends when this value is dropped, or if the tests are killed.
 pub(super) struct Cluster {
     /// `unshare`, which waits for the first process.
     starter: Child,
@@ -126,7 +126,7 @@ impl Cluster {
 
 impl Drop for Cluster {
     fn drop(&mut self) {
-        // This closes its standard input.
+        // `wait` closes the standard input of the cluster's first process, which then exits.
         let _ = self.starter.wait();
     }
 }

@@ -11,7 +11,7 @@ use self::cluster::{Cluster, kill_run};
 const USER: &str = "ci";
 /// A pass, or a fault that met too little traffic to tell, as on a busy machine.
 const NO_VIOLATION: [i32; 2] = [0, 4];
-/// What runs have in their namespace.
+/// Lists the Jobs and pods that runs have in their namespace.
 const LEFT: &str = "kubectl --namespace chaos-test get jobs,pods --output name";
 /// A scenario with one long partition.
 const PARTITION: &str = "name: partition\nduration: 10m\nfaults:\n  \
@@ -123,7 +123,7 @@ fn scenarios_pass_in_jobs_and_a_killed_run_leaves_none() {
 fn the_cluster_removes_the_jobs_that_a_run_cannot_delete() {
     let cluster = with_namespace();
     let run = cluster.run_until_injected(USER, "partition.yaml --on staging.yaml --out killed");
-    // Without its login, the run is as helpless as on a machine that has failed.
+    // Without its login, the run cannot clean up, as if its machine had failed.
     cluster.run("rm ci.conf");
     kill_run(run);
     // One pod is lost, and the others do not wait their ten minutes.

@@ -16,7 +16,7 @@ pub(super) const ON_HOSTS: [Member; 3] = [("h1", "10.77.0.11"), ("h2", "10.77.0.
 
 /// What differs between the stores.
 pub(super) struct Cluster {
-    /// The name of its processes.
+    /// The name of the store's processes.
     pub(super) program: &'static str,
     pub(super) members: [Member; 3],
     /// Reads all keys with their values and revisions through the member at this address, which has to reach a majority
@@ -82,7 +82,7 @@ impl Lab {
         text(&output.stdout)
     }
 
-    /// The same on the machine on which `chaos` runs.
+    /// Like `on`, but on the machine on which `chaos` runs.
     pub(crate) fn here(&self, script: &str) -> String {
         let output = self
             .command(Path::new("sh"))

@@ -43,21 +43,21 @@ impl Lab {
         Lab::with_hosts().with_cluster_on_hosts(&RUNS_ON_HOSTS, "etcd.sh")
     }
 
-    /// The same, with one more flag for each member.
+    /// Like `with_running_etcd`, with one more flag for each member.
     pub(crate) fn with_etcd_flag(flag: &str) -> Lab {
         let lab = Lab::with_hosts();
         fs::write(lab.folder.path().join("etcd.flags"), flag).unwrap();
         lab.with_cluster_on_hosts(&RUNS_ON_HOSTS, "etcd.sh")
     }
 
-    /// The same, but clients and members need certificates.
+    /// Like `with_running_etcd`, but clients and members need certificates.
     pub(crate) fn with_encrypted_etcd() -> Lab {
         let lab = Lab::with_hosts();
         issue_certificates(lab.folder.path());
         lab.with_cluster_on_hosts(&RUNS_ON_HOSTS, "etcd.sh")
     }
 
-    /// The same as the first in three containers, and a fourth one whose owner does not allow tests.
+    /// An etcd cluster with data in three containers, and a fourth container whose owner does not allow tests.
     pub(crate) fn with_etcd_containers() -> Lab {
         // The agents do not run in the containers, so this `chaos` need not be static.
         let lab = Lab::start("containers.sh", env!("CARGO_BIN_EXE_chaos").into());
@@ -68,13 +68,13 @@ impl Lab {
         lab.with_data(&RUNS_IN_CONTAINERS)
     }
 
-    /// Writes a value of so many characters of Base64, as the owner. Returns whether etcd has taken it.
+    /// Writes a value of `length` characters of Base64, as the owner. Returns whether etcd has taken it.
     pub(crate) fn put_into_etcd(&self, length: usize) -> bool {
         let order = json!({ "key": "b3JkZXJz", "value": "A".repeat(length) });
         ask(self, ON_HOSTS[0].1, "put", &order).is_some()
     }
 
-    /// Changes with every process of etcd that starts, and with every write.
+    /// A fingerprint that changes with every process of etcd that starts, and with every write.
     pub(crate) fn state_of_etcd(&self) -> Vec<String> {
         let members = self.cluster.unwrap().members;
         let mut find = self.command(Path::new("sh"));
@@ -132,6 +132,6 @@ fn ask(lab: &Lab, address: &str, method: &str, body: &Value) -> Option<Value> {
     let printed = text(&ask.arg(body.to_string()).output().unwrap().stdout);
     let (_, answer) = printed.split_once("\r\n\r\n")?;
     let answer: Value = serde_json::from_str(answer).ok()?;
-    // An error has none.
+    // An error response has no header.
     answer.get("header").is_some().then_some(answer)
 }

@@ -27,9 +27,9 @@ const LIST_PROCESSES: &str = r#"for process in /proc/[0-9]*; do
 done 2>/dev/null"#;
 /// Prints the names of the processes in the network of the host `$0`.
 const LIST_PROCESSES_ON_HOST: &str = r#"for id in $(ip netns pids "$0"); do cat "/proc/$id/comm"; done"#;
-/// What a lab itself consists of, besides its first process and the `cat` for which that one waits.
+/// The lab's own processes, besides its first process and the `cat` that it waits for.
 const OWN_PROCESSES: [&str; 2] = ["(unshare)", "(sshd)"];
-/// What watches over the containers of a cluster that no run has started.
+/// The process that monitors the containers of a cluster that no run has started.
 const CONTAINER_MONITOR: &str = "(conmon)";
 /// Kills `chaos` and its agents at once. No processes outside of the lab are visible there.
 const KILL_PROGRAMS: &str = "kill -s KILL $(grep -l '^chaos' /proc/[0-9]*/comm | cut -d / -f 3)";
@@ -96,7 +96,7 @@ impl Lab {
 
     /// `loadgen coordinate` inside of the lab, like [`Lab::run`].
     pub(crate) fn coordinate(&self, place: &str, scratch: &Scratch) -> Command {
-        // `.ci/build-static` puts them into the same directory.
+        // `.ci/build-static` puts `chaos` and `loadgen` into the same directory.
         let mut command = self.command(&static_chaos().with_file_name("loadgen"));
         command
             .args(["coordinate", "--on"])
@@ -143,7 +143,7 @@ impl Lab {
         command
     }
 
-    /// The programs of the lab come first.
+    /// The `PATH`, with the programs of the lab first.
     fn search_path(&self) -> OsString {
         let mut path = self.folder.path().join("bin").into_os_string();
         path.push(":");
@@ -223,7 +223,7 @@ pub(crate) fn wait_until_empty(traces: impl Fn() -> Vec<String>) {
 
 impl Drop for Lab {
     fn drop(&mut self) {
-        // This closes its standard input.
+        // `wait` closes the standard input of the lab's first process, which then exits.
         let _ = self.starter.wait();
     }
 }

@@ -9,7 +9,7 @@ impl Lab {
     /// Podman with an image of this name, for what `chaos manifests --store` prints.
     pub(crate) fn with_store_image(name: &str) -> Lab {
         let chaos = static_chaos();
-        // `.ci/build-static` puts them into the same directory.
+        // `.ci/build-static` puts `chaos` and `server` into the same directory.
         let server = chaos.with_file_name("server");
         let lab = Lab::start("pods.sh", chaos);
         let mut make = lab.command(Path::new("sh"));

@@ -6,7 +6,7 @@ use std::path::Path;
 use super::{Lab, scripts, static_etcd};
 
 impl Lab {
-    /// Five hosts on which today's etcd comes before that of this machine. This `chaos` is run.
+    /// Five hosts on which the static etcd precedes this machine's etcd in `PATH`. Runs use the given `chaos`.
     pub(crate) fn with_hosts_for(chaos: &Path) -> Lab {
         let lab = Lab::start("hosts.sh", chaos.to_owned());
         lab.install("etcd", &static_etcd());
@@ -18,7 +18,7 @@ impl Lab {
         fs::copy(program, self.folder.path().join("programs").join(name)).unwrap();
     }
 
-    /// Podman with an image of nothing but today's etcd, this `chaos`, which is run, and its libraries if it has any.
+    /// Podman with an image of only the static etcd, the given `chaos` and its libraries, if any. Runs use that `chaos`.
     pub(crate) fn with_containers_for(chaos: &Path) -> Lab {
         let programs = [chaos, &static_etcd()].map(|program| program.display().to_string());
         Lab::start("containers.sh", chaos.to_owned()).with_image(&programs.each_ref().map(String::as_str))
@@ -29,7 +29,7 @@ impl Lab {
         Lab::start("containers.sh", env!("CARGO_BIN_EXE_chaos").into()).with_image(programs)
     }
 
-    /// The same, and with the libraries of that `chaos`. Unlike the static one, it has planted bugs.
+    /// Like `with_image_of`, plus the test build of `chaos` and its libraries. Unlike the static build, it has planted bugs.
     pub(crate) fn with_test_build_in_containers(programs: &[&str]) -> Lab {
         Lab::with_image_of(&[programs, &[env!("CARGO_BIN_EXE_chaos")]].concat())
     }

@@ -27,10 +27,10 @@ const ANSWER_TIMEOUT: Duration = Duration::from_secs(5);
 
 impl Lab {
     /// Five hosts, and on the first three a cluster of the reference store with data, whose owner allows tests. Its members
-    /// obey only operators with a token, as those of `chaos manifests` do.
+    /// obey only operators with a token, as the nodes of `chaos manifests` do.
     pub(crate) fn with_running_raft() -> Lab {
         let lab = Lab::with_hosts();
-        // With a name of its own, by which it is no agent.
+        // The copy has another name, so that its processes are not taken for agents.
         let program = lab.folder.path().join(RUNS_ON_HOSTS.program);
         fs::copy(env!("CARGO_BIN_EXE_chaos"), program).unwrap();
         let token = lab.folder.path().join("token");

@@ -19,16 +19,17 @@ const TRUST: &str = "If it is right, write `trust_errors: true` into the store f
 
 /// Answers that may have been misread.
 pub(super) struct Doubt {
-    /// By their numbers.
+    /// The numbers of the doubted operations.
     pub(super) operations: Vec<usize>,
-    /// Their outcome without the answer. `Fail` takes them out of the history. `Ok` keeps the answer, and takes the condition from a swap.
+    /// The outcome that the operations get instead. `Fail` removes them from the history. `Ok` keeps the answer, but turns a
+    /// compare-and-swap into a plain write.
     pub(super) becomes: EventKind,
     /// The evidence, and what to do.
     pub(super) sentence: String,
 }
 
 impl Doubt {
-    /// `None` without operations. `sentence` gets the first one.
+    /// A doubt about the `doubted` operations; `None` if there are none. `sentence` gets the first operation.
     fn of(
         doubted: &[&Operation],
         becomes: EventKind,
@@ -62,7 +63,7 @@ pub(super) fn is_among(write: &Operation, values: &HashSet<(&str, &str)>) -> boo
         .is_some_and(|value| values.contains(&(write.key(), value)))
 }
 
-/// The rule that says that an operation has failed, and the words of the store.
+/// The rule that says that an operation has failed, and the store's error message.
 fn refusal(operation: &Operation) -> Option<(&str, &str)> {
     match claim_of(operation)? {
         (Claim::Fail(rule), words) => Some((rule, words)),
@@ -156,7 +157,7 @@ pub(super) fn truncated(recorded: &[Operation], events: Events<'_>) -> Option<Do
     let names: HashSet<&str> = recorded.iter().filter_map(Operation::attempted).collect();
     let cause = |one: &Operation| closing_fault(events, one);
     let answers = those(recorded, |one| {
-        // The history says it only of successes. The failures of the same server are taken to be like them.
+        // The history records a missing length only for successes. Assume that the same server's failures lack one too.
         (has_no_length(one) || one.missed().is_some() || refusal(one).is_some())
             && !one.read().flatten().is_some_and(|value| names.contains(value))
             && cause(one).is_some()
@@ -172,7 +173,8 @@ pub(super) fn truncated(recorded: &[Operation], events: Events<'_>) -> Option<Do
     })
 }
 
-/// Reads without a length of a damaged value, whose write has lost its connection to a fault. Only a length would prove what is stored.
+/// Reads of a damaged value, in a response without a length, whose write lost its connection to a fault. Only a length would prove what is
+/// stored.
 pub(super) fn truncated_writes(recorded: &[Operation], events: Events<'_>) -> Option<Doubt> {
     let cut = those(recorded, |one| {
         one.outcome() == EventKind::Info && closing_fault(events, one).is_some()

@@ -20,7 +20,7 @@ use self::doubts::Doubt;
 use super::operation::Operation;
 use super::{Judged, Terms, is_violation, judge};
 
-/// The first process for operations that have become unknown, and so need one each.
+/// The first process ID for operations whose outcome is changed to unknown: each needs a process of its own.
 const FIRST_SPARE_PROCESS: u64 = 1 << 41;
 
 /// The result of [`judge_guarded`].
@@ -70,7 +70,7 @@ pub(crate) fn judge_guarded(
     let texts = texts.filter(|number| recorded[**number].read().flatten().is_some());
     let foreign_values = texts.collect::<HashSet<_>>().len() as u64;
 
-    // Only mismatches without a value make the search necessary. A store is not held to more because it says less.
+    // Only mismatches without a value make the search necessary. A store is not penalized for omitting the value.
     let is_undecided =
         |check: &Check| check.name == CheckName::Linearizable && check.status == CheckStatus::Inconclusive;
     if let Some(mismatches) = mismatches
@@ -115,7 +115,7 @@ pub(crate) fn judge_guarded(
             }
             remaining => {
                 judged = remaining.unwrap_or(judged);
-                // These come last, so that a violation which remains has its swaps in its proof.
+                // Swaps are doubted last, so that a violation which remains has its swaps in its proof.
                 let clears = |swaps: &Doubt| {
                     let with_swaps: Vec<&Doubt> = doubts.iter().chain([swaps]).collect();
                     !is_violated(&without(&with_swaps))
@@ -172,7 +172,7 @@ fn doubted(recorded: &[Operation], doubts: &[&Doubt]) -> History {
     for number in unconditional.flat_map(|doubt| &doubt.operations) {
         operations[*number] = recorded[*number].unconditional();
     }
-    // An unknown write says more than a failed one, so it has the last word.
+    // `Info` comes last and overrides `Fail`: a write with an unknown outcome can explain more than a failed one.
     for kind in [EventKind::Fail, EventKind::Info] {
         let doubts = doubts.iter().filter(|doubt| doubt.becomes == kind);
         for number in doubts.flat_map(|doubt| &doubt.operations) {

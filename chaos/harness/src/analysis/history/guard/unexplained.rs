@@ -1,4 +1,4 @@
-//! What changes no verdict, but may help to mend an adapter.
+//! Notes that change no verdict, but may help to fix an adapter.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -16,10 +16,10 @@ const QUOTED_MAX: usize = 5;
 /// Shorter numbers, such as status codes, tell errors apart. Longer ones tell requests apart.
 const CODE_DIGITS_MAX: usize = 3;
 
-/// What is claimed about an operation without an answer, and the words of the store.
+/// How the adapter classified the error of an operation, and the store's error message.
 pub(super) fn claim_of(operation: &Operation) -> Option<(Claim<'_>, &str)> {
     let (claim, text) = Claim::of(operation.error()?)?;
-    // Before them, the history has the kind of failure and its endpoint.
+    // The history prefixes the message with the kind of failure and its endpoint.
     Some((claim, text.split_once(": ").map_or(text, |(_, words)| words)))
 }
 
@@ -54,7 +54,7 @@ pub(super) fn errors(recorded: &[Operation]) -> Option<String> {
     })
 }
 
-/// Says so if the proof of a violation needs an acknowledged write that nobody has seen.
+/// A note, if the proof of a violation needs an acknowledged write that nobody has seen.
 pub(super) fn unseen_losses(
     recorded: &[Operation],
     anomalies: &[Anomaly],
