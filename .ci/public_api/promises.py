@@ -237,6 +237,9 @@ def of_function(syntax: Syntax, item: Item, path: str, callee: str, outer: Gener
     body = f"{call}.await" if header["is_async"] else call
     if UNNAMEABLE in output:
         body, output = f"let _: {inferred(output.removeprefix(' -> '))} = {body};", ""
+    if any(type.startswith(f"impl {UNNAMEABLE}") for type in inputs):
+        # The compiler cannot infer such an argument. The earlier release, in which it had a plain type, holds the call.
+        body = "any()"
     code = f"{qualifier}fn {NAME}{generics.declaration}({parameters}){output}{generics.where} {{ {body} }}"
     yield Promise(path, "fn", detail, code)
     # With a generic owner, such as a gRPC client, it depends on associated types of its parameters.

@@ -5,7 +5,7 @@
 //	func connect(node Node) (*client, error) // connects to this one node; an error here is `fail`
 //	func (c *client) Read(key string) (value string, found bool, err error)
 //	func (c *client) Write(key, value string) error
-//	// Only those that `operations` in the store file names:
+//	// Only the methods that `operations` in the store file names:
 //	func (c *client) Cas(key, expected, value string) (swapped bool, err error)
 //	func (c *client) Create(key, value string) (created bool, err error)
 //	func (c *client) Delete(key string) error

@@ -55,8 +55,7 @@ impl Injector {
 
     /// Records a fault that could not be injected, and why. Returns its label.
     pub fn give_up(&mut self, planned: usize, fault: &PlannedFault, why: String) -> String {
-        self.injector
-            .give_up(self.clock.now(), planned, (fault, None), why)
+        self.injector.give_up(self.clock.now(), planned, fault, None, why)
     }
 
     /// Heals a fault, and returns its label. `None` if it is not in force, or stays so until a later call.

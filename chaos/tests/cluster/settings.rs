@@ -8,7 +8,7 @@ use reports::record::RunFolder;
 use crate::runs::{Scratch, chaos, printed, without_deadlines};
 
 /// Runs a scenario in a directory with a blank and brackets in its name, which is returned with what was printed.
-fn run(scratch: &Scratch, (cluster, rest): (&str, &str), more: &[&str], code: i32) -> (String, String) {
+fn run(scratch: &Scratch, cluster: &str, rest: &str, more: &[&str], code: i32) -> (String, String) {
     // A store may run as another user.
     fs::set_permissions(scratch.folder.path(), Permissions::from_mode(0o755)).unwrap();
     let scenario = format!(
@@ -37,7 +37,7 @@ fn redis_fails_a_demand_for_a_loss_that_it_is_allowed() {
         "target: redis, nodes: 1, with: { syslog-ident: 0600 }",
     );
     let junit = scratch.folder.path().join("junit.xml").display().to_string();
-    let (out, said) = run(&scratch, (cluster, RESTART), &["--junit", &junit], 0);
+    let (out, said) = run(&scratch, cluster, RESTART, &["--junit", &junit], 0);
     assert!(
         said.starts_with("ALLOWED ANOMALY  ") && !said.contains("PASS"),
         "{said}"
@@ -57,7 +57,7 @@ fn redis_fails_a_demand_for_a_loss_that_it_is_allowed() {
         Scratch::new(),
         format!("{RESTART}\nchecks: {{ lost_writes: none }}"),
     );
-    let (out, said) = run(&scratch, (cluster, &demand), &["--junit", &junit], 1);
+    let (out, said) = run(&scratch, cluster, &demand, &["--junit", &junit], 1);
     assert!(said.contains("`lost_writes: none` in the scenario"), "{said}");
     assert!(fs::read_to_string(&junit).unwrap().contains("<failure"));
     printed(&chaos(&["check", &out]).output().unwrap(), 1);
@@ -74,7 +74,7 @@ fn redis_fails_a_demand_for_a_loss_that_it_is_allowed() {
 fn redis_is_not_tested_with_another_value_than_that_of_the_scenario() {
     let cluster = "target: redis, nodes: 1, with: { appendonly: yes }";
     let more = ["--node-arg=--appendonly", "--node-arg=no"];
-    let (_, said) = run(&Scratch::new(), (cluster, ""), &more, 5);
+    let (_, said) = run(&Scratch::new(), cluster, "", &more, 5);
     assert!(said.contains("the store reports `appendonly: no`"), "{said}");
 }
 
@@ -84,7 +84,8 @@ fn zookeeper_gets_the_word_no() {
     let scratch = Scratch::new();
     let (out, _) = run(
         &scratch,
-        ("target: zookeeper, nodes: 1, with: { forceSync: no }", ""),
+        "target: zookeeper, nodes: 1, with: { forceSync: no }",
+        "",
         &[],
         0,
     );
@@ -96,7 +97,7 @@ fn zookeeper_gets_the_word_no() {
 #[ignore = "needs NATS (Debian: nats-server)"]
 fn nats_is_not_accused_for_servers_without_a_replica() {
     for cluster in ["target: nats, nodes: 5", "target: nats, with: { replicas: 1 }"] {
-        run(&Scratch::new(), (cluster, ""), &[], 0);
+        run(&Scratch::new(), cluster, "", &[], 0);
     }
 }
 
@@ -106,7 +107,8 @@ fn etcd_tells_its_flags() {
     let scratch = Scratch::new();
     let (out, _) = run(
         &scratch,
-        ("target: etcd, nodes: 1", ""),
+        "target: etcd, nodes: 1",
+        "",
         &["--node-arg=--unsafe-no-fsync"],
         0,
     );
@@ -120,7 +122,7 @@ fn galera_tells_its_settings() {
         Scratch::new(),
         "target: galera, nodes: 2, with: { wsrep_provider_options: gcache.size=40M }",
     );
-    let (out, _) = run(&scratch, (cluster, ""), &[], 0);
+    let (out, _) = run(&scratch, cluster, "", &[], 0);
     assert_eq!(in_force(&out, "innodb_flush_log_at_trx_commit"), "1");
 }
 
@@ -131,6 +133,6 @@ fn postgres_tells_its_settings() {
         Scratch::new(),
         "target: postgres, nodes: 1, with: { postgresql.fsync: no }",
     );
-    let (out, _) = run(&scratch, (cluster, ""), &[], 0);
+    let (out, _) = run(&scratch, cluster, "", &[], 0);
     assert_eq!(in_force(&out, "postgresql.fsync"), "off");
 }

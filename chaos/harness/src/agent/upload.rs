@@ -12,7 +12,7 @@ use base64::prelude::BASE64_STANDARD;
 use serde::{Deserialize, Serialize};
 use storefile::StoreFile;
 
-use crate::store::{Settings, Store, companions};
+use crate::store::{Settings, Store, referenced_files};
 
 /// The directory for uploaded files, beside the directories of the nodes.
 pub(super) const UPLOADS: &str = "uploads";
@@ -37,7 +37,7 @@ pub(crate) struct Piece {
 /// The files that the hosts need.
 pub(crate) fn needed_files(file: &StoreFile, settings: &Settings) -> io::Result<Vec<PathBuf>> {
     let (mut files, mut bytes) = (Vec::new(), 0);
-    for named in companions(file, settings, &FIELDS) {
+    for named in referenced_files(file, settings, &FIELDS) {
         let named = file.here().join(named);
         let mut open = vec![named.clone()];
         while let Some(path) = open.pop() {

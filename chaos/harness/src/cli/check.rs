@@ -22,7 +22,7 @@ use super::evidence::EvidenceArgs;
 use super::outputs::open_output;
 use super::{EXIT_FAILED, EXIT_USAGE, print_stdout, usage_error};
 use crate::analysis::coverage;
-use crate::analysis::history::{Events, Judged, Terms, is_violation};
+use crate::analysis::history::{CheckContext, Events, Judged, is_violation};
 use crate::runner::SCENARIO_FILE;
 use crate::scenario::{Demands, Scenario};
 use crate::verdict::{
@@ -154,7 +154,8 @@ pub(super) fn main(arguments: CheckArgs) -> ExitCode {
     } = match &scenario {
         Some(scenario) => judge_run(
             scenario,
-            (manifest.as_ref(), folder.as_ref().and_then(recorded_divergence)),
+            manifest.as_ref(),
+            folder.as_ref().and_then(recorded_divergence),
             &timeline,
             &effects,
             &history,
@@ -177,7 +178,7 @@ pub(super) fn main(arguments: CheckArgs) -> ExitCode {
     let coverage = scenario
         .as_ref()
         .and_then(|_| coverage(&history, options.final_reads_from));
-    let mut judgement = with_recorded((checks, anomalies), coverage, recorded, level);
+    let mut judgement = with_recorded(checks, anomalies, coverage, recorded, level);
     if let Some(scenario) = &scenario {
         judgement.explain_reads(scenario.workload.reads);
     }
@@ -211,7 +212,8 @@ pub(super) fn main(arguments: CheckArgs) -> ExitCode {
 /// Checks the history of a run, with the excuses and the demands in its record.
 fn judge_run(
     scenario: &Scenario,
-    (manifest, divergence): (Option<&Manifest>, Option<Agreement>),
+    manifest: Option<&Manifest>,
+    divergence: Option<Agreement>,
     timeline: &Timeline,
     effects: &[record::effects::FaultEffect],
     history: &History,
@@ -220,7 +222,7 @@ fn judge_run(
     let guarantees = &scenario.guarantees(&recorded_settings(scenario, manifest));
     let nodes = manifest.iter().flat_map(|manifest| &manifest.nodes);
     let nodes: Vec<String> = nodes.map(|node| node.id.clone()).collect();
-    let terms = Terms {
+    let context = CheckContext {
         guarantees,
         demands: &scenario.demands,
         events: Events {
@@ -230,10 +232,10 @@ fn judge_run(
             replicas: &replicas(&nodes, guarantees, &timeline.samples),
         },
     };
-    let mut judged = judge_history(scenario, history, options, terms).judged;
+    let mut judged = judge_history(scenario, history, options, context).judged;
     // A run that was killed has no timeline, so the causes are unknown.
     if timeline.samples.is_empty()
-        && terms
+        && context
             .demands
             .tighten(guarantees)
             .needs_causes(scenario.cuts_power())
@@ -249,7 +251,7 @@ fn judge_run(
     }
     if let Some(divergence) = divergence {
         let divergence = divergence.limited_to(scenario.demands.evidence());
-        divergence.judge(terms, &mut judged.checks, &mut judged.anomalies);
+        divergence.judge(context, &mut judged.checks, &mut judged.anomalies);
     }
     judged
 }
@@ -291,7 +293,8 @@ fn recorded_verdict(path: &Path) -> Result<Option<Verdict>, RecordError> {
 
 /// Adds the recorded checks of nodes, faults and recoveries, which a history cannot reproduce.
 fn with_recorded(
-    (mut checks, anomalies): (Vec<Check>, Vec<Anomaly>),
+    mut checks: Vec<Check>,
+    anomalies: Vec<Anomaly>,
     coverage: Option<String>,
     recorded: Option<Verdict>,
     level: EvidenceLevel,
@@ -496,7 +499,7 @@ mod tests {
                 checks: vec![outage.clone()],
             };
             assert_eq!(
-                with_recorded(Default::default(), None, Some(recorded), EvidenceLevel::All)
+                with_recorded(Vec::new(), Vec::new(), None, Some(recorded), EvidenceLevel::All)
                     .verdict
                     .outcome,
                 outcome

@@ -15,7 +15,7 @@ use super::outputs::new_folder_error;
 use super::store_args::parse_setting;
 use super::{print_stdout, usage_error};
 use crate::cluster::{self, ClusterConfig};
-use crate::doctor::{Event, Finding, Halt, Step, Teller, examine};
+use crate::doctor::{Event, Finding, Halt, ProgressSink, Step, examine};
 use crate::store::{Settings, Store};
 
 /// Apart from the runs, since these are no run folders.
@@ -90,7 +90,8 @@ async fn doctor(arguments: &DoctorArgs, store: Store, settings: Settings) -> Res
         warnings: 0,
     }));
     let shared = Arc::clone(&printer);
-    let tell = Teller::new(move |event| shared.lock().unwrap_or_else(PoisonError::into_inner).event(event));
+    let tell =
+        ProgressSink::new(move |event| shared.lock().unwrap_or_else(PoisonError::into_inner).event(event));
     let ended = examine(&spec, interrupt, &tell).await;
     if ended.is_ok() {
         for node in (0..spec.nodes).map(loadgen::target::node_name) {

@@ -84,7 +84,7 @@ pub(super) fn run(
             .or(selected.scenario.seed)
             .unwrap_or_else(drawn_seed);
         let started = Instant::now();
-        let tally = try_seeds(arguments, selected, (first, seeds), || {
+        let tally = try_seeds(arguments, selected, first, seeds, || {
             // Signals are only handled while the runtime runs.
             runtime.block_on(tokio::task::yield_now());
             *interrupt.borrow()
@@ -122,7 +122,8 @@ pub(super) fn run(
 fn try_seeds(
     arguments: &RunArgs,
     selected: &SelectedScenario,
-    (first, seeds): (u64, u64),
+    first: u64,
+    seeds: u64,
     is_interrupted: impl Fn() -> bool,
 ) -> Tally {
     let mut tally = Tally::default();

@@ -17,7 +17,7 @@ use super::session::print_warnings;
 use super::store_args::StoreArgs;
 use super::{print_stdout, usage_error};
 use crate::fault::PlannedFault;
-use crate::fault::episode::Who;
+use crate::fault::episode::NodeSelector;
 use crate::runner::{QUOTA_PERCENT_MAX, WriteVolume, hazards, needs_trial_restarts};
 use crate::scenario::{Scenario, Target};
 
@@ -271,9 +271,12 @@ impl FaultPreview {
         let mut previews = Vec::new();
         for (title, steps, roles) in scopes {
             previews.extend(steps.iter().map(|step| {
-                let members: Vec<&Who> = step.sides().flat_map(|nodes| nodes.members(roles)).collect();
+                let members: Vec<&NodeSelector> =
+                    step.sides().flat_map(|nodes| nodes.members(roles)).collect();
                 let named = members.iter().map(|who| match who {
-                    Who::Target(Target::Node(number)) => hosts.get(usize::from(*number) - 1).cloned(),
+                    NodeSelector::Target(Target::Node(number)) => {
+                        hosts.get(usize::from(*number) - 1).cloned()
+                    }
                     _ => None,
                 });
                 let named = named

@@ -189,7 +189,7 @@ impl Deployment {
         for ((to, port), links) in links_to {
             let shared = self.take_free_port();
             plan.seats[to].proxies.insert(port, format!("127.0.0.1:{shared}"));
-            for (host, behind) in ports_behind((to, port), &links) {
+            for (host, behind) in ports_behind(to, port, &links) {
                 let to = Destination::Here(behind);
                 forwards[host].push(Forward { port: shared, to });
             }
@@ -201,7 +201,8 @@ impl Deployment {
     pub(super) async fn prepare(
         &self,
         plan: &Plan,
-        (number, node): (usize, usize),
+        number: usize,
+        node: usize,
     ) -> Result<NodeProcess, ClusterError> {
         let nodes = plan.seats.iter().map(|node_spec| NodeAddresses {
             name: node_spec.name.clone(),
@@ -230,7 +231,7 @@ impl Deployment {
 
 /// For each host, the port behind the shared address of this port of node `to`: a proxy's port, or the port
 /// itself on the host of the node.
-fn ports_behind((to, port): (usize, u16), links: &[&Link]) -> Vec<(usize, u16)> {
+fn ports_behind(to: usize, port: u16, links: &[&Link]) -> Vec<(usize, u16)> {
     let proxies = links
         .iter()
         .filter_map(|link| Some((link.from?, link.address.port())));
@@ -333,7 +334,7 @@ mod tests {
         };
         let (first, third) = (link(0, 40_000), link(2, 50_000));
         assert_eq!(
-            ports_behind((1, 20_001), &[&first, &third]),
+            ports_behind(1, 20_001, &[&first, &third]),
             [(0, 40_000), (2, 50_000), (1, 20_001)]
         );
     }

@@ -197,7 +197,7 @@ impl Cluster {
     pub(super) async fn attach_external(&mut self) -> Result<(), ClusterError> {
         let plan = self.plan.clone();
         for node in 0..plan.seats.len() {
-            let process = self.prepare_node(&plan, (node, node)).await?;
+            let process = self.prepare_node(&plan, node, node).await?;
             self.nodes.push(process);
         }
         self.encryption = self.find_encryption().await?;

@@ -37,7 +37,7 @@ pub struct Hosts {
     pub(super) networks: Vec<String>,
     timings: Vec<HostTiming>,
     /// The round-trip time from each host to each other one.
-    distances: Vec<Distance>,
+    distances: Vec<PeerRoundTrip>,
     /// Set if the cluster is external.
     pub(super) external: Option<ExternalCluster>,
 }
@@ -55,7 +55,7 @@ pub struct HostTiming {
 
 /// The round-trip time between two hosts.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Distance {
+pub(crate) struct PeerRoundTrip {
     pub(crate) from: String,
     pub(crate) to: String,
     /// The time between a request of one agent and the response of the other.
@@ -151,7 +151,7 @@ impl Hosts {
             for (other, result) in others.zip(results) {
                 let (from, to) = (name(host), name(other));
                 match result {
-                    Ok(round_trip) => self.distances.push(Distance { from, to, round_trip }),
+                    Ok(round_trip) => self.distances.push(PeerRoundTrip { from, to, round_trip }),
                     Err(what) => return Err(ClusterError::Unreachable { from, to, what }),
                 }
             }
@@ -160,7 +160,7 @@ impl Hosts {
     }
 
     /// The round-trip time from each host to each other one.
-    pub(crate) fn distances(&self) -> &[Distance] {
+    pub(crate) fn distances(&self) -> &[PeerRoundTrip] {
         &self.distances
     }
 

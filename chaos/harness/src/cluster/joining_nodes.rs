@@ -40,7 +40,7 @@ impl Cluster {
             .push(NodeSpec::new(self.folder(), self.next_newcomer(), &port));
         let plan = self.folder.apply(plan);
         let node = plan.seats.len() - 1;
-        let mut process = self.prepare_node(&plan, (number, node)).await?;
+        let mut process = self.prepare_node(&plan, number, node).await?;
         process.as_node().add_argument("--join".to_owned()).await?;
         for ((_, port), router) in &self.peer_routers {
             router.add_route(PeerRoute {

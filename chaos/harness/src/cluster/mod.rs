@@ -58,7 +58,7 @@ pub(crate) use ::hosts::process::ProcessGroups;
 pub use data_copy::DataCopy;
 pub use disks::DiskError;
 pub use error::ClusterError;
-pub(crate) use hosts::Distance;
+pub(crate) use hosts::PeerRoundTrip;
 pub use hosts::{HostTiming, Hosts};
 pub use links::{Link, link_names, still_open};
 pub use loadgen::target::Exit;
@@ -260,7 +260,7 @@ impl Cluster {
         self.shared_plan = plan.clone();
         for node in 0..spec.nodes {
             let plan = self.plan_for_node(node, &plan);
-            let process = self.prepare_node(&plan, (node, node)).await?;
+            let process = self.prepare_node(&plan, node, node).await?;
             self.nodes.push(process);
         }
         for ((to, port), listener) in listeners {
@@ -284,7 +284,8 @@ impl Cluster {
     async fn prepare_node(
         &self,
         plan: &Plan,
-        (number, node): (usize, usize),
+        number: usize,
+        node: usize,
     ) -> Result<NodeProcess, ClusterError> {
         let process = match &self.deployment {
             None => {
@@ -297,7 +298,7 @@ impl Cluster {
                 process.excuse = excuse;
                 process.once_ready(self.port_opener(number))
             }
-            Some(deployment) => deployment.prepare(plan, (number, node)).await?,
+            Some(deployment) => deployment.prepare(plan, number, node).await?,
         };
         // An agent freezes only its child nodes.
         self.freezer.add(&process.shared_pid());

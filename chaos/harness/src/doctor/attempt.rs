@@ -16,7 +16,7 @@ pub(super) struct Attempt {
     pub(super) node: usize,
     pub(super) name: String,
     pub(super) call: Call,
-    pub(super) said: Said,
+    pub(super) classification: Classification,
     /// The requests and responses as they were written. A built-in client has none.
     pub(super) raw: Vec<Row>,
     /// The rule that matched, or else the place of the operation in the file.
@@ -25,7 +25,7 @@ pub(super) struct Attempt {
 
 /// How the client classified an operation. Each error has the message of the store or of the system.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) enum Said {
+pub(super) enum Classification {
     Answer(Answer),
     /// The operation was not executed, according to a rule or to the client program.
     Fail(String),
@@ -41,30 +41,30 @@ pub(super) enum Said {
     BrokenClient(String),
 }
 
-impl Said {
+impl Classification {
     /// The class and the message of an error; `None` for an answer.
     pub(super) fn error(&self) -> Option<(&'static str, &str)> {
         Some(match self {
-            Said::Answer(_) => return None,
-            Said::Fail(words) => ("fail", words),
-            Said::Unknown(words) => ("unknown", words),
-            Said::NoRule(words) => ("no rule", words),
-            Said::NoResponse(words) => ("no response", words),
-            Said::NotSent(words) => ("not sent", words),
-            Said::BrokenClient(words) => ("broken client", words),
+            Classification::Answer(_) => return None,
+            Classification::Fail(words) => ("fail", words),
+            Classification::Unknown(words) => ("unknown", words),
+            Classification::NoRule(words) => ("no rule", words),
+            Classification::NoResponse(words) => ("no response", words),
+            Classification::NotSent(words) => ("not sent", words),
+            Classification::BrokenClient(words) => ("broken client", words),
         })
     }
 
     /// The outcome as text for the user.
     pub(super) fn describe(&self) -> String {
         match self {
-            Said::Answer(Answer::Read {
+            Classification::Answer(Answer::Read {
                 value: Some(value), ..
             }) => format!("the value {value:?}"),
-            Said::Answer(Answer::Read { value: None, .. }) => "absent".to_owned(),
-            Said::Answer(Answer::Mismatch { .. }) => "mismatch".to_owned(),
-            Said::Answer(_) => "ok".to_owned(),
-            Said::NoRule(_) => "unknown, because no rule matches".to_owned(),
+            Classification::Answer(Answer::Read { value: None, .. }) => "absent".to_owned(),
+            Classification::Answer(Answer::Mismatch { .. }) => "mismatch".to_owned(),
+            Classification::Answer(_) => "ok".to_owned(),
+            Classification::NoRule(_) => "unknown, because no rule matches".to_owned(),
             error => {
                 let (meaning, words) = error.error().unwrap_or_default();
                 format!("{meaning}: {words}")
@@ -91,27 +91,30 @@ impl Attempt {
 
     /// The answer to a read: a value, or none.
     pub(super) fn found(&self) -> Option<Option<&str>> {
-        match &self.said {
-            Said::Answer(Answer::Read { value, .. }) => Some(value.as_deref()),
+        match &self.classification {
+            Classification::Answer(Answer::Read { value, .. }) => Some(value.as_deref()),
             _ => None,
         }
     }
 
     pub(super) fn is_answered(&self) -> bool {
-        matches!(self.said, Said::Answer(_))
+        matches!(self.classification, Classification::Answer(_))
     }
 
     pub(super) fn is_acknowledged(&self) -> bool {
-        matches!(&self.said, Said::Answer(answer) if answer.is_acknowledged_write())
+        matches!(&self.classification, Classification::Answer(answer) if answer.is_acknowledged_write())
     }
 
     pub(super) fn is_mismatch(&self) -> bool {
-        matches!(self.said, Said::Answer(Answer::Mismatch { .. }))
+        matches!(
+            self.classification,
+            Classification::Answer(Answer::Mismatch { .. })
+        )
     }
 
     /// Whether the client claims that nothing was changed.
     pub(super) fn is_denied(&self) -> bool {
-        self.is_mismatch() || matches!(self.said, Said::Fail(_))
+        self.is_mismatch() || matches!(self.classification, Classification::Fail(_))
     }
 
     /// The name of the operation in the file.
@@ -138,7 +141,7 @@ impl Attempt {
         };
         let mut rows = vec![(format!("{} at {}", self.operation(), self.name), arguments)];
         rows.extend(self.raw.iter().cloned());
-        rows.push(("  taken as".to_owned(), self.said.describe()));
+        rows.push(("  taken as".to_owned(), self.classification.describe()));
         rows
     }
 }

@@ -15,8 +15,8 @@ use stores::target::{NodeConnection, Plan, Target};
 use stores::wire::{CallError, Options, RpcStatus, Security};
 use tokio::time::timeout;
 
-use super::Teller;
-use super::attempt::{Attempt, Said, operation_of, raw_rows};
+use super::ProgressSink;
+use super::attempt::{Attempt, Classification, operation_of, raw_rows};
 use super::finding::{Finding, Row};
 use crate::cluster::Cluster;
 
@@ -34,12 +34,17 @@ pub(super) struct Caller {
     limit: Duration,
     /// Connections without an open operation, by node.
     idle: Mutex<Vec<Vec<NodeConnection>>>,
-    tell: Teller,
+    tell: ProgressSink,
 }
 
 impl Caller {
     /// A client program must have been started with the same `limit`.
-    pub(super) fn new(launcher: &Launcher, cluster: &Cluster, limit: Duration, tell: &Teller) -> Caller {
+    pub(super) fn new(
+        launcher: &Launcher,
+        cluster: &Cluster,
+        limit: Duration,
+        tell: &ProgressSink,
+    ) -> Caller {
         let endpoints = cluster.client_endpoints().to_vec();
         Caller {
             file: launcher.file,
@@ -98,45 +103,45 @@ impl Caller {
     }
 
     pub(super) async fn attempt(&self, node: usize, call: Call) -> Attempt {
-        let (said, raw, rule) = if self.file.client.http.is_some() {
+        let (classification, raw, rule) = if self.file.client.http.is_some() {
             self.by_http(node, &call).await
         } else {
-            let (said, raw) = self.by_connection(node, &call).await;
-            (said, raw, None)
+            let (classification, raw) = self.by_connection(node, &call).await;
+            (classification, raw, None)
         };
         let attempt = Attempt {
             node,
             name: self.name(node).to_owned(),
             location: rule.or_else(|| self.place_of(operation_of(&call))),
             call,
-            said,
+            classification,
             raw,
         };
         self.tell.exchange(attempt.rows());
         attempt
     }
 
-    async fn by_http(&self, node: usize, call: &Call) -> (Said, Vec<Row>, Option<Location>) {
+    async fn by_http(&self, node: usize, call: &Call) -> (Classification, Vec<Row>, Option<Location>) {
         let (settings, address) = (&self.launcher.settings, &self.endpoints[node]);
         let sent = http::send_call(self.file, settings, call, address, self.limit).await;
         let raw = rows_of(&sent);
         match sent.result {
             Ok(judged) => {
-                let said = match judged.result {
+                let classification = match judged.result {
                     Ok(Answered::Executed(executed)) => self.decode(call, &executed.encode()),
                     Ok(Answered::Report(_)) => unreachable!("only `status` is answered with a report"),
                     Err(status) => self.classify(&status),
                 };
-                (said, raw, judged.rule)
+                (classification, raw, judged.rule)
             }
             Err(error @ (SendError::File(_) | SendError::Connect(_))) => {
-                (Said::NotSent(error.to_string()), raw, None)
+                (Classification::NotSent(error.to_string()), raw, None)
             }
-            Err(error) => (Said::NoResponse(error.to_string()), raw, None),
+            Err(error) => (Classification::NoResponse(error.to_string()), raw, None),
         }
     }
 
-    async fn by_connection(&self, node: usize, call: &Call) -> (Said, Vec<Row>) {
+    async fn by_connection(&self, node: usize, call: &Call) -> (Classification, Vec<Row>) {
         let idle = self.idle()[node].pop();
         let connection = idle.unwrap_or_else(|| self.connect(&self.endpoints[node]));
         let grace = self
@@ -147,20 +152,20 @@ impl Caller {
             .map_or(Duration::ZERO, |_| 2 * self.limit + PROGRAM_GRACE);
         let ended = timeout(self.limit + grace, connection.call(call, false, self.limit)).await;
         let raw = last_exchange(&connection);
-        let said = match ended {
+        let classification = match ended {
             Ok(Ok(answer)) => self.decode(call, answer.body()),
             Ok(Err(CallError::Status(status))) => self.classify(&status),
-            Ok(Err(CallError::NotSent { reason })) => Said::NotSent(reason),
-            Ok(Err(error)) => Said::NoResponse(error.to_string()),
+            Ok(Err(CallError::NotSent { reason })) => Classification::NotSent(reason),
+            Ok(Err(error)) => Classification::NoResponse(error.to_string()),
             Err(_) => {
                 return (
-                    Said::NoResponse(format!("none within {:?}", self.limit + grace)),
+                    Classification::NoResponse(format!("none within {:?}", self.limit + grace)),
                     raw,
                 );
             }
         };
         self.idle()[node].push(connection);
-        (said, raw)
+        (classification, raw)
     }
 
     /// Asks a node for its role as an observer does, only to show the exchange. Returns it with the rule that matched.
@@ -221,22 +226,22 @@ impl Caller {
         NodeConnection::new(&self.target, address, options, Security::default())
     }
 
-    fn decode(&self, call: &Call, body: &[u8]) -> Said {
+    fn decode(&self, call: &Call, body: &[u8]) -> Classification {
         match self.target.answer(call, body) {
-            Ok(reply) => Said::Answer(reply.answer),
-            Err(malformed) => Said::Unknown(malformed.to_string()),
+            Ok(reply) => Classification::Answer(reply.answer),
+            Err(malformed) => Classification::Unknown(malformed.to_string()),
         }
     }
 
-    fn classify(&self, status: &RpcStatus) -> Said {
+    fn classify(&self, status: &RpcStatus) -> Classification {
         match Claim::of(&status.message) {
-            Some((Claim::Fail(_), words)) => Said::Fail(words.to_owned()),
-            Some((Claim::Unknown(_), words)) => Said::Unknown(words.to_owned()),
-            Some((Claim::NoRule, words)) => Said::NoRule(words.to_owned()),
-            Some((Claim::BrokenClient, words)) => Said::BrokenClient(words.to_owned()),
+            Some((Claim::Fail(_), words)) => Classification::Fail(words.to_owned()),
+            Some((Claim::Unknown(_), words)) => Classification::Unknown(words.to_owned()),
+            Some((Claim::NoRule, words)) => Classification::NoRule(words.to_owned()),
+            Some((Claim::BrokenClient, words)) => Classification::BrokenClient(words.to_owned()),
             None => match self.target.disposition(status) {
-                Disposition::Ambiguous(_) => Said::Unknown(status.message.clone()),
-                _ => Said::Fail(status.message.clone()),
+                Disposition::Ambiguous(_) => Classification::Unknown(status.message.clone()),
+                _ => Classification::Fail(status.message.clone()),
             },
         }
     }

@@ -13,10 +13,10 @@ use stores::call::Call;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, timeout_at};
 
-use super::attempt::{Attempt, Said};
+use super::attempt::{Attempt, Classification};
 use super::caller::Caller;
 use super::finding::Finding;
-use super::session::{Patience, Session};
+use super::session::{Backoff, Session};
 use super::{Action, Examination, Halt, wrong};
 use crate::syntax::Shape;
 
@@ -51,7 +51,7 @@ impl Examination<'_> {
         if let Some(broken) = reads
             .iter()
             .chain(&changes)
-            .find(|one| matches!(one.said, Said::BrokenClient(_)))
+            .find(|one| matches!(one.classification, Classification::BrokenClient(_)))
         {
             return Err(wrong::broken_client(&caller, broken).into());
         }
@@ -248,13 +248,13 @@ async fn collect(
 
 /// A read that shows whether a change was applied.
 async fn read_back(session: &mut Session, change: &Attempt) -> Result<Attempt, Finding> {
-    let (mut patience, limit) = (Patience::new(), session.caller.file.starts_within());
+    let (mut backoff, limit) = (Backoff::new(), session.caller.file.starts_within());
     loop {
         let read = session.look_for(change).await?;
         if read.is_answered() {
             return Ok(read);
         }
-        if !patience.lasts(limit).await {
+        if !backoff.lasts(limit).await {
             return Err(wrong::unanswered(&session.caller, &read));
         }
         session.readers = session.caller.nodes();
@@ -263,7 +263,7 @@ async fn read_back(session: &mut Session, change: &Attempt) -> Result<Attempt, F
 
 /// The class of an outcome, and its message without what differs between operations.
 fn kind_of(change: &Attempt) -> (&'static str, String) {
-    match change.said.error() {
+    match change.classification.error() {
         Some((meaning, words)) => {
             let words = words.replace(change.written().unwrap_or_default(), "VALUE");
             (

@@ -12,13 +12,13 @@ use stores::declared::Launcher;
 use tokio::sync::watch;
 use tokio::time::{Instant, timeout};
 
-use super::attempt::{Attempt, Said};
+use super::attempt::{Attempt, Classification};
 use super::caller::Caller;
 use super::finding::Finding;
 use super::leader::{self, Observers};
 use super::ports::PortWatch;
-use super::session::{Session, most_telling};
-use super::{Halt, Step, Teller, launcher, operations, seconds, start, wrong};
+use super::session::{Session, most_informative_error};
+use super::{Halt, ProgressSink, Step, launcher, operations, seconds, start, wrong};
 use crate::cluster::{Cluster, ClusterConfig, ProcessGroups};
 use crate::proxy::{CutMode, FaultProxy};
 use crate::store::{Capability, Guarantees, LocalNetwork, Setup};
@@ -39,7 +39,7 @@ pub(super) struct Examination<'a> {
     pub(super) spec: &'a ClusterConfig,
     pub(super) launcher: &'a Launcher,
     pub(super) testbed: &'a mut Processes,
-    pub(super) tell: &'a Teller,
+    pub(super) tell: &'a ProgressSink,
     pub(super) session: Session,
     pub(super) observers: Observers,
     /// The nodes that had a status before any fault.
@@ -61,7 +61,7 @@ pub(super) enum Action {
 pub(crate) async fn examine(
     spec: &ClusterConfig,
     mut interrupt: watch::Receiver<bool>,
-    tell: &Teller,
+    tell: &ProgressSink,
 ) -> Result<(), Halt> {
     let file = spec.store.file().expect("only store files are examined");
     let launcher = launcher(file, &spec.settings, &spec.command);
@@ -84,7 +84,7 @@ async fn start_and_examine(
     spec: &ClusterConfig,
     launcher: &Launcher,
     interrupt: &mut watch::Receiver<bool>,
-    tell: &Teller,
+    tell: &ProgressSink,
 ) -> Result<(), Halt> {
     let (ports, plan, began) = (PortWatch::default(), OnceLock::new(), Instant::now());
     let on_prepared = |cluster: &Cluster| {
@@ -248,7 +248,7 @@ impl Examination<'_> {
                     "waiting up to {limit:?} (`node.starts_within`) for a write to be acknowledged; so far:"
                 );
                 self.tell
-                    .note(Finding::new(what).rows(most_telling(&errors).rows()));
+                    .note(Finding::new(what).rows(most_informative_error(&errors).rows()));
             }
         }
         self.tell.passed(format!(
@@ -262,7 +262,7 @@ impl Examination<'_> {
     async fn applied_without_rule(&mut self, errors: &[Attempt]) -> Result<Option<Finding>, Finding> {
         for write in errors
             .iter()
-            .filter(|write| matches!(write.said, Said::NoRule(_)))
+            .filter(|write| matches!(write.classification, Classification::NoRule(_)))
         {
             let read = self.session.read(write.node, write.key()).await?;
             if read.found() == Some(write.written()) {

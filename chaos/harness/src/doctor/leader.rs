@@ -5,9 +5,9 @@ use std::time::Duration;
 use loadgen::RunClock;
 use record::{CheckName, NodeSample, Role};
 
-use super::Teller;
+use super::ProgressSink;
 use super::finding::Finding;
-use super::session::{Patience, Session};
+use super::session::{Backoff, Session};
 use crate::cluster::Cluster;
 use crate::monitor::{Monitor, MonitorGuard};
 
@@ -74,14 +74,14 @@ pub(super) async fn find(
     observers: &mut Observers,
     limit: Duration,
 ) -> Result<(usize, u64), Finding> {
-    let (caller, mut patience) = (&session.caller, Patience::new());
+    let (caller, mut backoff) = (&session.caller, Backoff::new());
     let leaders = loop {
         let samples = observers.sample().await;
         let leaders = leaders(&samples);
         if let [leader] = leaders[..] {
             return Ok((leader, samples[leader].as_ref().map_or(0, |sample| sample.term)));
         }
-        if !patience.lasts(limit).await {
+        if !backoff.lasts(limit).await {
             break leaders;
         }
     };
@@ -120,7 +120,7 @@ pub(super) async fn find(
 pub(super) async fn check(
     session: &mut Session,
     observers: &mut Observers,
-    tell: &Teller,
+    tell: &ProgressSink,
 ) -> Result<(), Finding> {
     let mut tries = 0;
     loop {
@@ -160,9 +160,9 @@ pub(super) async fn check(
 pub(super) async fn check_status(
     session: &Session,
     observers: &mut Observers,
-    tell: &Teller,
+    tell: &ProgressSink,
 ) -> Result<(), Finding> {
-    let (caller, mut patience) = (&session.caller, Patience::new());
+    let (caller, mut backoff) = (&session.caller, Backoff::new());
     for node in caller.nodes() {
         tell.exchange(caller.show_status(node).await.0);
     }
@@ -193,7 +193,7 @@ pub(super) async fn check_status(
                 return Ok(());
             }
         };
-        if !patience.lasts(AGREE_WITHIN).await {
+        if !backoff.lasts(AGREE_WITHIN).await {
             let finding = caller
                 .with_status(Finding::new(what), &nodes)
                 .await

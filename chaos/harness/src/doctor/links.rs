@@ -7,7 +7,7 @@ use tokio::time::Instant;
 
 use super::finding::Finding;
 use super::leader::{has_terms, leaders};
-use super::session::Patience;
+use super::session::Backoff;
 use super::{Examination, seconds, wrong};
 use crate::cluster::{Cluster, Link};
 use crate::syntax::Shape;
@@ -155,7 +155,7 @@ impl Examination<'_> {
 
     /// The status has to show the new leader, and in a later term if the store has terms.
     async fn check_successor(&mut self, old: usize, old_term: u64) -> Result<(), Finding> {
-        let (caller, mut patience) = (&self.session.caller, Patience::new());
+        let (caller, mut backoff) = (&self.session.caller, Backoff::new());
         loop {
             let samples = self.observers.sample().await;
             let leaders = leaders(&samples);
@@ -172,7 +172,7 @@ impl Examination<'_> {
                     .passed(format!("the status shows {} as the new leader", caller.name(new)));
                 return Ok(());
             }
-            if !patience.lasts(NOTICED_WITHIN).await {
+            if !backoff.lasts(NOTICED_WITHIN).await {
                 let finding = Finding::new("another node takes writes, but the status shows no new leader");
                 let finding = caller.with_status(finding, &[self.session.writer]).await;
                 self.tell.warning(finding.advice(

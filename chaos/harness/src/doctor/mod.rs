@@ -41,7 +41,7 @@ use session::Session;
 pub(crate) use examination::examine;
 pub(crate) use finding::Finding;
 pub(crate) use ports::PortWatch;
-pub(crate) use progress::{Event, Step, Teller};
+pub(crate) use progress::{Event, ProgressSink, Step};
 
 /// Why an examination has not passed.
 #[derive(Debug)]
@@ -67,7 +67,7 @@ pub(crate) async fn guard(
     load: Workload,
     timeout: Duration,
 ) -> Result<(), Finding> {
-    let quiet = Teller::new(|_| {});
+    let quiet = ProgressSink::new(|_| {});
     let mut session = Session::new(Caller::new(launcher, cluster, timeout, &quiet), load);
     if cluster.is_external() {
         session.avoid_earlier_keys();

@@ -8,10 +8,10 @@ use stores::call::Call;
 use stores::outcome::Answer;
 use tokio::time::sleep;
 
-use super::attempt::{Attempt, Said, name_of};
+use super::attempt::{Attempt, Classification, name_of};
 use super::finding::Finding;
-use super::session::{Session, most_telling};
-use super::{Teller, wrong};
+use super::session::{Session, most_informative_error};
+use super::{ProgressSink, wrong};
 
 /// How often a trial begins anew, on another key, after an error. Some stores have errors without faults.
 const TRIES: usize = 6;
@@ -39,20 +39,20 @@ enum Trial {
 }
 
 /// Why a trial did not complete.
-enum Setback {
+enum TrialError {
     /// An operation had an error, which is inconclusive.
     Error(Box<Attempt>),
     Wrong(Finding),
 }
 
-impl From<Finding> for Setback {
-    fn from(finding: Finding) -> Setback {
-        Setback::Wrong(finding)
+impl From<Finding> for TrialError {
+    fn from(finding: Finding) -> TrialError {
+        TrialError::Wrong(finding)
     }
 }
 
 /// Checks all that a load relies on.
-pub(super) async fn check(session: &mut Session, tell: &Teller) -> Result<(), Finding> {
+pub(super) async fn check(session: &mut Session, tell: &ProgressSink) -> Result<(), Finding> {
     require(session, Trial::Absent).await?;
     let readers = session.caller.names(&session.readers);
     tell.passed(format!(
@@ -105,7 +105,7 @@ pub(super) async fn check(session: &mut Session, tell: &Teller) -> Result<(), Fi
 }
 
 /// Checks values that no load writes. A store may refuse them, but they must not come back changed.
-pub(super) async fn check_awkward_values(session: &mut Session, tell: &Teller) -> Result<(), Finding> {
+pub(super) async fn check_awkward_values(session: &mut Session, tell: &ProgressSink) -> Result<(), Finding> {
     for value in AWKWARD_VALUES {
         if let Some(error) = repeat(session, Trial::Value(value)).await? {
             let what = "a value with blanks, quotes or non-ASCII characters is an error".to_owned();
@@ -121,7 +121,7 @@ pub(super) async fn check_awkward_values(session: &mut Session, tell: &Teller) -
 }
 
 /// Writes at every node, because an error that is taken for success often comes only from followers.
-async fn write_at_each_node(session: &mut Session, tell: &Teller) -> Result<(), Finding> {
+async fn write_at_each_node(session: &mut Session, tell: &ProgressSink) -> Result<(), Finding> {
     let (mut writers, mut errors) = (Vec::new(), Vec::new());
     for node in session.caller.nodes() {
         for tries in 1..=WRITE_TRIES {
@@ -132,7 +132,12 @@ async fn write_at_each_node(session: &mut Session, tell: &Teller) -> Result<(), 
                 writers.push(node);
                 break;
             }
-            if tries == WRITE_TRIES || !matches!(write.said, Said::Unknown(_) | Said::NoRule(_)) {
+            if tries == WRITE_TRIES
+                || !matches!(
+                    write.classification,
+                    Classification::Unknown(_) | Classification::NoRule(_)
+                )
+            {
                 errors.push(write);
                 break;
             }
@@ -150,7 +155,7 @@ async fn write_at_each_node(session: &mut Session, tell: &Teller) -> Result<(), 
         let nodes = session.caller.names(&nodes);
         tell.passed(format!(
             "writes are refused by {nodes} ({})",
-            refusal.said.describe()
+            refusal.classification.describe()
         ));
     }
     if let Some(error) = others.first() {
@@ -176,14 +181,14 @@ async fn repeat(session: &mut Session, trial: Trial) -> Result<Option<Attempt>, 
     while errors.len() < TRIES {
         match try_once(session, trial).await {
             Ok(()) => return Ok(None),
-            Err(Setback::Wrong(finding)) => return Err(finding),
-            Err(Setback::Error(error)) => errors.push(*error),
+            Err(TrialError::Wrong(finding)) => return Err(finding),
+            Err(TrialError::Error(error)) => errors.push(*error),
         }
     }
-    Ok(Some(most_telling(&errors).clone()))
+    Ok(Some(most_informative_error(&errors).clone()))
 }
 
-async fn try_once(session: &mut Session, trial: Trial) -> Result<(), Setback> {
+async fn try_once(session: &mut Session, trial: Trial) -> Result<(), TrialError> {
     // This also finds a node that takes changes now.
     let write = session.write().await?;
     match trial {
@@ -221,7 +226,7 @@ async fn try_once(session: &mut Session, trial: Trial) -> Result<(), Setback> {
     }
 }
 
-async fn absent(session: &mut Session) -> Result<(), Setback> {
+async fn absent(session: &mut Session) -> Result<(), TrialError> {
     let key = session.new_key();
     let (mut readers, mut errors) = (Vec::new(), Vec::new());
     for node in session.caller.nodes() {
@@ -235,20 +240,20 @@ async fn absent(session: &mut Session) -> Result<(), Setback> {
     if readers.is_empty() {
         sleep(ELECTION_PAUSE).await;
         let at_writer = errors.swap_remove(session.writer);
-        return Err(Setback::Error(Box::new(at_writer)));
+        return Err(TrialError::Error(Box::new(at_writer)));
     }
     session.readers = readers;
     Ok(())
 }
 
-async fn overwrite(session: &mut Session, write: &Attempt, value: String) -> Result<(), Setback> {
+async fn overwrite(session: &mut Session, write: &Attempt, value: String) -> Result<(), TrialError> {
     session.await_effect(write, &[None]).await?;
     let key = Arc::clone(write.key());
     let second = change(session, Call::Put { key, value }).await?;
     Ok(session.await_effect(&second, &[None, write.written()]).await?)
 }
 
-async fn swap(session: &mut Session, key: &Arc<str>, expected: Option<&str>) -> Result<Attempt, Setback> {
+async fn swap(session: &mut Session, key: &Arc<str>, expected: Option<&str>) -> Result<Attempt, TrialError> {
     let call = Call::Cas {
         key: Arc::clone(key),
         expected: expected.map(str::to_owned),
@@ -257,7 +262,7 @@ async fn swap(session: &mut Session, key: &Arc<str>, expected: Option<&str>) -> 
     change(session, call).await
 }
 
-async fn confirm_swap(session: &mut Session, swap: &Attempt, before: Option<&str>) -> Result<(), Setback> {
+async fn confirm_swap(session: &mut Session, swap: &Attempt, before: Option<&str>) -> Result<(), TrialError> {
     if swap.is_mismatch() {
         return Err(wrong::false_mismatch(&session.caller, swap).into());
     }
@@ -265,19 +270,19 @@ async fn confirm_swap(session: &mut Session, swap: &Attempt, before: Option<&str
 }
 
 /// Checks that the swap was a mismatch. `check` verifies at the end that no denied write has changed anything.
-fn confirm_mismatch(session: &Session, write: Option<&Attempt>, swap: &Attempt) -> Result<(), Setback> {
-    match swap.said {
-        Said::Answer(Answer::Mismatch { .. }) => Ok(()),
+fn confirm_mismatch(session: &Session, write: Option<&Attempt>, swap: &Attempt) -> Result<(), TrialError> {
+    match swap.classification {
+        Classification::Answer(Answer::Mismatch { .. }) => Ok(()),
         _ => Err(wrong::blind_swap(&session.caller, write, swap).into()),
     }
 }
 
 /// Sends a change to the node that took the last one.
-async fn change(session: &mut Session, call: Call) -> Result<Attempt, Setback> {
+async fn change(session: &mut Session, call: Call) -> Result<Attempt, TrialError> {
     let attempt = session.send(session.writer, call).await?;
     if attempt.is_answered() {
         Ok(attempt)
     } else {
-        Err(Setback::Error(Box::new(attempt)))
+        Err(TrialError::Error(Box::new(attempt)))
     }
 }

@@ -25,16 +25,16 @@ pub(crate) struct PortWatch(OnceLock<Watched>);
 struct Watched {
     file: &'static StoreFile,
     nodes: Vec<NodeSpec>,
-    seen: Arc<Seen>,
+    seen: Arc<ListenerCache>,
     /// The refused connections of each node, if the nodes are in network namespaces.
     refusals: Vec<Refusals>,
     _polling: JoinSet<()>,
 }
 
 /// The listeners of each node, when it last had any.
-struct Seen(Vec<(SharedPid, Mutex<Vec<Listener>>)>);
+struct ListenerCache(Vec<(SharedPid, Mutex<Vec<Listener>>)>);
 
-impl Seen {
+impl ListenerCache {
     fn look(&self) -> Vec<Vec<Listener>> {
         let look = |(pid, last): &(SharedPid, Mutex<Vec<Listener>>)| {
             let now = listeners(&pid.processes());
@@ -56,7 +56,7 @@ impl PortWatch {
         };
         let nodes = cluster.nodes();
         let seen = nodes.iter().map(|node| (node.shared_pid(), Mutex::default()));
-        let seen = Arc::new(Seen(seen.collect()));
+        let seen = Arc::new(ListenerCache(seen.collect()));
         let (polled, mut polling) = (Arc::clone(&seen), JoinSet::new());
         polling.spawn(async move {
             loop {

@@ -7,7 +7,7 @@ use tokio::time::Instant;
 use super::attempt::Attempt;
 use super::finding::Finding;
 use super::links::STAY_WITH_THE_NODE;
-use super::session::Patience;
+use super::session::Backoff;
 use super::{Action, Examination, seconds, start, wrong};
 
 impl Examination<'_> {
@@ -86,7 +86,7 @@ impl Examination<'_> {
         let began = Instant::now();
         self.apply(Action::Restart, &[node]).await?;
         let limit = file.starts_within();
-        let mut patience = Patience::new();
+        let mut backoff = Backoff::new();
         loop {
             let read = self.session.read(node, write.key()).await?;
             if read.found() == Some(write.written()) {
@@ -108,7 +108,7 @@ impl Examination<'_> {
                 return Ok(());
             }
             self.check_running()?;
-            if !patience.lasts(limit).await {
+            if !backoff.lasts(limit).await {
                 let what = format!("{name} does not serve its data {limit:?} after its restart");
                 let finding = Finding::new(what)
                     .rows(read.rows())

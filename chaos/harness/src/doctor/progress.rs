@@ -54,11 +54,11 @@ pub(crate) enum Event {
 
 /// The sink for progress events. Clones share it.
 #[derive(Clone)]
-pub(crate) struct Teller(Arc<dyn Fn(Event) + Send + Sync>);
+pub(crate) struct ProgressSink(Arc<dyn Fn(Event) + Send + Sync>);
 
-impl Teller {
-    pub(crate) fn new(on_event: impl Fn(Event) + Send + Sync + 'static) -> Teller {
-        Teller(Arc::new(on_event))
+impl ProgressSink {
+    pub(crate) fn new(on_event: impl Fn(Event) + Send + Sync + 'static) -> ProgressSink {
+        ProgressSink(Arc::new(on_event))
     }
 
     pub(super) fn begins(&self, step: Step) {

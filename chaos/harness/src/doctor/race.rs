@@ -7,7 +7,7 @@ use stores::call::Call;
 use stores::store::Allows;
 use tokio::task::JoinSet;
 
-use super::attempt::{Attempt, Said};
+use super::attempt::{Attempt, Classification};
 use super::{Examination, Halt, wrong};
 
 /// The number of concurrent swaps. A client program takes at least this many requests for one node at a time.
@@ -42,7 +42,7 @@ impl Examination<'_> {
             let caller = &self.session.caller;
             if let Some(swap) = swaps
                 .iter()
-                .find(|swap| matches!(swap.said, Said::BrokenClient(_)))
+                .find(|swap| matches!(swap.classification, Classification::BrokenClient(_)))
             {
                 return Err(wrong::broken_client(caller, swap).into());
             }

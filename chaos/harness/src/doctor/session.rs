@@ -7,7 +7,7 @@ use loadgen::Workload;
 use stores::call::Call;
 use tokio::time::{Instant, sleep};
 
-use super::attempt::{Attempt, Said};
+use super::attempt::{Attempt, Classification};
 use super::caller::Caller;
 use super::finding::Finding;
 use super::wrong;
@@ -39,14 +39,14 @@ pub(super) struct Session {
 }
 
 /// Exponential backoff with a deadline.
-pub(super) struct Patience {
+pub(super) struct Backoff {
     began: Instant,
     pause: Duration,
 }
 
-impl Patience {
-    pub(super) fn new() -> Patience {
-        Patience {
+impl Backoff {
+    pub(super) fn new() -> Backoff {
+        Backoff {
             began: Instant::now(),
             pause: PAUSES.0,
         }
@@ -109,7 +109,7 @@ impl Session {
     /// Sends an operation to a node, once.
     pub(super) async fn send(&mut self, node: usize, call: Call) -> Result<Attempt, Finding> {
         let attempt = self.caller.attempt(node, call).await;
-        if matches!(attempt.said, Said::BrokenClient(_)) {
+        if matches!(attempt.classification, Classification::BrokenClient(_)) {
             return Err(wrong::broken_client(&self.caller, &attempt));
         }
         if attempt.is_denied() && attempt.written().is_some() {
@@ -131,7 +131,7 @@ impl Session {
         let mut nodes = nodes.to_vec();
         let first = nodes.iter().position(|node| *node == self.writer);
         nodes.rotate_left(first.unwrap_or(0));
-        let mut patience = Patience::new();
+        let mut backoff = Backoff::new();
         loop {
             let mut errors = Vec::new();
             for &node in &nodes {
@@ -143,7 +143,7 @@ impl Session {
                 }
                 errors.push(attempt);
             }
-            if !patience.lasts(limit).await {
+            if !backoff.lasts(limit).await {
                 errors.sort_by_key(|attempt| attempt.node);
                 return Ok(Err(errors));
             }
@@ -172,7 +172,7 @@ impl Session {
         before: &[Option<&str>],
     ) -> Result<(), Finding> {
         let (mut asked, mut is_seen) = (self.readers.clone(), false);
-        let mut patience = Patience::new();
+        let mut backoff = Backoff::new();
         loop {
             let (mut stale, mut errors) = (Vec::new(), Vec::new());
             for node in asked {
@@ -192,11 +192,11 @@ impl Session {
             } else {
                 VISIBLE_WITHIN
             };
-            if !patience.lasts(limit).await {
+            if !backoff.lasts(limit).await {
                 return Err(match stale.first() {
                     Some(read) if is_seen => wrong::not_replicated(&self.caller, change, read, limit),
                     Some(read) => wrong::no_effect(&self.caller, change, read, limit),
-                    None => wrong::unanswered(&self.caller, most_telling(&errors)),
+                    None => wrong::unanswered(&self.caller, most_informative_error(&errors)),
                 });
             }
             asked = if is_seen {
@@ -220,7 +220,7 @@ impl Session {
             reads.push(read);
         }
         let answer = reads.iter().find(|read| read.is_answered());
-        Ok(answer.unwrap_or_else(|| most_telling(&reads)).clone())
+        Ok(answer.unwrap_or_else(|| most_informative_error(&reads)).clone())
     }
 
     /// Finds out anew which nodes answer reads, with a key that has a value everywhere.
@@ -241,7 +241,7 @@ impl Session {
 }
 
 /// The most informative of `errors`, which must not be empty. A refusal, as by a follower, is the last choice.
-pub(super) fn most_telling(errors: &[Attempt]) -> &Attempt {
+pub(super) fn most_informative_error(errors: &[Attempt]) -> &Attempt {
     let other = errors.iter().find(|error| !error.is_denied());
     other.unwrap_or(&errors[0])
 }

@@ -11,7 +11,7 @@ use stores::target::{Log, Plan};
 use super::attempt::name_of;
 use super::finding::{Finding, Row};
 use super::ports::PortWatch;
-use super::{Teller, seconds};
+use super::{ProgressSink, seconds};
 use crate::cluster::{Cluster, ClusterConfig, ClusterError};
 use crate::store::NodeOptions;
 
@@ -19,7 +19,7 @@ use crate::store::NodeOptions;
 pub(super) fn check_programs(
     spec: &ClusterConfig,
     launcher: &Launcher,
-    tell: &Teller,
+    tell: &ProgressSink,
 ) -> Result<(), Finding> {
     let (file, client) = (launcher.file, &launcher.file.client);
     let kind = match (&client.http, &client.builtin) {
@@ -132,7 +132,7 @@ pub(super) fn log(plan: &Plan, node: usize) -> Row {
 }
 
 /// Step 2, once the nodes have started.
-pub(super) fn describe(launcher: &Launcher, cluster: &Cluster, took: Duration, tell: &Teller) {
+pub(super) fn describe(launcher: &Launcher, cluster: &Cluster, took: Duration, tell: &ProgressSink) {
     let set_up = launcher.file.setup.as_ref().map_or("", |_| " and set up");
     let network = if cluster.namespace(0).is_some() {
         "each in a network namespace of its own"
@@ -158,7 +158,7 @@ pub(super) fn describe(launcher: &Launcher, cluster: &Cluster, took: Duration, t
 }
 
 /// Checks the ports once the cluster takes writes. Some nodes do not open all their ports earlier.
-pub(super) fn check_ports(ports: &PortWatch, tell: &Teller) -> Result<(), Finding> {
+pub(super) fn check_ports(ports: &PortWatch, tell: &ProgressSink) -> Result<(), Finding> {
     if let Some(finding) = ports.blocked() {
         return Err(finding);
     }

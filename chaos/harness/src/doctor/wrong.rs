@@ -4,10 +4,10 @@ use std::time::Duration;
 
 use stores::call::Call;
 
-use super::attempt::{Attempt, Said};
+use super::attempt::{Attempt, Classification};
 use super::caller::Caller;
 use super::finding::Finding;
-use super::session::most_telling;
+use super::session::most_informative_error;
 
 /// Advice for a finding that a bug of the store would explain as well.
 const OR_THE_STORE: &str = "if the client is right, the store does this wrong without any fault";
@@ -28,18 +28,18 @@ pub(super) fn broken_client(caller: &Caller, attempt: &Attempt) -> Finding {
 
 /// No write was acknowledged. `errors` has the last attempt at each node.
 pub(super) fn no_write(caller: &Caller, errors: &[Attempt], limit: Duration) -> Finding {
-    let shown = most_telling(errors);
+    let shown = most_informative_error(errors);
     let others = errors.iter().filter(|error| error.node != shown.node);
     let others = others.map(|error| {
-        let (meaning, words) = error.said.error().unwrap_or_default();
+        let (meaning, words) = error.classification.error().unwrap_or_default();
         (format!("write at {}", error.name), format!("{meaning}: {words}"))
     });
     Finding::new(format!("no node has acknowledged a write within {limit:?}"))
         .rows(shown.rows())
         .rows(others)
         .at(caller.file, shown.location)
-        .advice(match shown.said {
-            Said::NoRule(_) => "if this response means success, add a rule with `is: ok`; if it rejects the request, correct that",
+        .advice(match shown.classification {
+            Classification::NoRule(_) => "if this response means success, add a rule with `is: ok`; if it rejects the request, correct that",
             _ => "if the request is right, the nodes have formed no cluster: see their logs, and check the addresses of the peers and `setup`",
         })
 }

@@ -53,7 +53,7 @@ pub(crate) enum Needs<'a> {
 
 /// A fault, and what it has hit.
 #[derive(Clone, Copy)]
-pub(crate) struct Hit<'a> {
+pub(crate) struct InjectedFault<'a> {
     pub(crate) window: &'a FaultWindow,
     pub(crate) fault: &'a Fault,
     /// If it has hit only the links between two sides: how many of its targets are on the first.
@@ -99,23 +99,26 @@ impl Availability {
     /// The ordered `samples` tell who led during a fault, and `first_ack` when the cluster served after a given time. If there are
     /// members `without_data` beside the `nodes`, a quorum has a majority of the `nodes` and one of all members.
     pub(crate) fn new(
-        (nodes, without_data): (&[String], &[String]),
+        nodes: &[String],
+        without_data: &[String],
         tolerance: Tolerance,
-        faults: &[Hit<'_>],
+        faults: &[InjectedFault<'_>],
         samples: &[NodeSample],
         first_ack: &dyn Fn(Nanos) -> Option<Nanos>,
     ) -> Availability {
-        let joining = faults.iter().flat_map(|hit| joins(hit.window, hit.fault));
+        let joining = faults
+            .iter()
+            .flat_map(|injected| joins(injected.window, injected.fault));
         let members = [nodes, without_data].concat();
         let all_nodes: Vec<String> = members.iter().chain(joining).cloned().collect();
         let timed = faults
             .iter()
-            .filter_map(|hit| Some((begins(hit.window, hit.fault)?, *hit)));
+            .filter_map(|injected| Some((begins(injected.window, injected.fault)?, *injected)));
         let mut timed: Vec<_> = timed.collect();
         timed.sort_by_key(|(begins, ..)| *begins);
         let (mut active, mut delays) = (Vec::new(), Vec::new());
-        for (begins, hit) in timed {
-            let Hit { window, fault, .. } = hit;
+        for (begins, injected) in timed {
+            let InjectedFault { window, fault, .. } = injected;
             // A simulated node may be killed and restarted at the same instant, and has been away all the same.
             let healed = window.healed.unwrap_or(Nanos::MAX).max(begins + 1);
             delays.retain(|(_, until)| *until > begins);
@@ -123,11 +126,15 @@ impl Availability {
             if impact == Impact::None {
                 delays.extend(fault.delay().map(|delay| (delay, healed)));
             }
-            let half = || hit.smaller_half().filter(|_| tolerance.failover_time.is_some());
-            let side = hit.smaller_side().or_else(half);
+            let half = || {
+                injected
+                    .smaller_half()
+                    .filter(|_| tolerance.failover_time.is_some())
+            };
+            let side = injected.smaller_side().or_else(half);
             let impaired = side
                 .clone()
-                .or_else(|| impaired((&members, &all_nodes), window, impact, samples));
+                .or_else(|| impaired(&members, &all_nodes, window, impact, samples));
             let disturbed = if side.is_some() || impact == Impact::Leader {
                 window.targets.iter().map(String::as_str).collect()
             } else {
@@ -145,7 +152,7 @@ impl Availability {
             });
         }
         Availability {
-            spans: spans((nodes, &members), tolerance, &active),
+            spans: spans(nodes, &members, tolerance, &active),
         }
     }
 
@@ -205,7 +212,7 @@ impl Availability {
     }
 }
 
-impl<'a> Hit<'a> {
+impl<'a> InjectedFault<'a> {
     /// Of a cut between two sides. The other nodes are connected without it.
     fn smaller_side(self) -> Option<BTreeSet<&'a str>> {
         let first = self.first_side.filter(|_| takes_away(self.fault))?;
@@ -274,7 +281,8 @@ fn joins<'a>(window: &'a FaultWindow, fault: &Fault) -> &'a [String] {
 
 /// Divides the run at each start and end of `faults`, which are ordered by their starts.
 fn spans(
-    (nodes, members): (&[String], &[String]),
+    nodes: &[String],
+    members: &[String],
     tolerance: Tolerance,
     faults: &[ActiveFault<'_>],
 ) -> Vec<Span> {
@@ -364,7 +372,8 @@ fn has_quorum(nodes: &[String], faults: &[&ActiveFault<'_>], out: &BTreeSet<&str
 
 /// The nodes that a fault keeps from serving, among the permanent and the joining ones.
 fn impaired<'a>(
-    (permanent, all_nodes): (&[String], &'a [String]),
+    permanent: &[String],
+    all_nodes: &'a [String],
     window: &FaultWindow,
     impact: Impact,
     samples: &[NodeSample],

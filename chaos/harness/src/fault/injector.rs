@@ -9,7 +9,7 @@ use std::time::Duration;
 use reports::record::{Evidence, FaultWindow, Nanos, Recovery};
 
 use super::target::{TargetPicker, needs_leader};
-use super::{Data, Fault, Hit, NodeEffects, PlannedFault};
+use super::{Data, Fault, InjectedFault, NodeEffects, PlannedFault};
 use crate::cluster::ClusterError;
 use crate::monitor::Monitor;
 use crate::syntax::Condition;
@@ -21,7 +21,7 @@ const HEAL_POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 pub(crate) struct Injector {
     /// Whether injecting and healing only act. What takes time is then proven beside the schedule, and added to the window later.
-    pub(crate) acts_at_once: bool,
+    pub(crate) defers_proofs: bool,
     /// The faults whose proof is still to come, by their index in the plan.
     unproven: BTreeSet<usize>,
     target_picker: TargetPicker,
@@ -68,7 +68,7 @@ impl Injector {
     /// An injector whose random choices are derived from `seed`.
     pub(crate) fn new(seed: u64) -> Injector {
         Injector {
-            acts_at_once: false,
+            defers_proofs: false,
             unproven: BTreeSet::new(),
             target_picker: TargetPicker::new(seed),
             active: Vec::new(),
@@ -97,11 +97,11 @@ impl Injector {
             let monitor = testbed.monitor();
             via = self
                 .target_picker
-                .resolve(target, (&testbed.running(), monitor.leader()), monitor)
+                .resolve(target, &testbed.running(), monitor.leader(), monitor)
                 .pop();
             if via.is_none() {
                 let why = format!("no node matches `via: {target}`; nothing was done");
-                return Ok(self.give_up(testbed.now(), plan_index, (fault, None), why));
+                return Ok(self.give_up(testbed.now(), plan_index, fault, None, why));
             }
         }
         let aim = Aim {
@@ -145,9 +145,9 @@ impl Injector {
         };
         if names.is_empty() {
             let why = format!("no node matches `{}`; nothing was done", fault.target);
-            return Ok(self.give_up(testbed.now(), plan_index, (fault, label), why));
+            return Ok(self.give_up(testbed.now(), plan_index, fault, label, why));
         }
-        let window = self.open(plan_index, (fault, label), names, injecting);
+        let window = self.open(plan_index, fault, label, names, injecting);
         nodes.retain(|&node| {
             let Some(obstacle) = self.obstacle(&fault.kind, node, running[node]) else {
                 return true;
@@ -203,10 +203,11 @@ impl Injector {
         &mut self,
         now: Nanos,
         plan_index: usize,
-        fault: (&PlannedFault, Option<String>),
+        fault: &PlannedFault,
+        label: Option<String>,
         why: String,
     ) -> String {
-        let window = self.open(plan_index, fault, Vec::new(), now);
+        let window = self.open(plan_index, fault, label, Vec::new(), now);
         let window = &mut self.windows[window].1;
         window.evidence.push(evidence_of(false, why));
         window.label.clone()
@@ -215,7 +216,8 @@ impl Injector {
     fn open(
         &mut self,
         plan_index: usize,
-        (fault, own_label): (&PlannedFault, Option<String>),
+        fault: &PlannedFault,
+        own_label: Option<String>,
         names: Vec<String>,
         injecting: Nanos,
     ) -> usize {
@@ -236,7 +238,7 @@ impl Injector {
 
     /// Performs a step and records the evidence. Returns false if the step is still in progress.
     async fn step(&mut self, testbed: &mut impl Testbed, active: &Active, step: Step) -> Result<bool> {
-        testbed.act_at_once(self.acts_at_once);
+        testbed.defer_proofs(self.defers_proofs);
         let rng = self.target_picker.rng();
         let mut injection = Injection::new(active.plan_index, &active.nodes, active.length, rng);
         injection.via = active.via;
@@ -363,7 +365,10 @@ impl Injector {
     }
 
     /// All faults so far, each with its index in `plan`. Only those in force have their sides.
-    pub(super) fn hits<'a>(&'a self, plan: &'a [PlannedFault]) -> impl Iterator<Item = (usize, Hit<'a>)> {
+    pub(super) fn injected_faults<'a>(
+        &'a self,
+        plan: &'a [PlannedFault],
+    ) -> impl Iterator<Item = (usize, InjectedFault<'a>)> {
         self.windows.iter().map(move |(plan_index, window)| {
             let active = self.active.iter().find(|active| active.plan_index == *plan_index);
             let first_side = match active.and_then(|active| active.links).map(|links| links.route) {
@@ -373,7 +378,7 @@ impl Injector {
             let fault = &plan[*plan_index].kind;
             (
                 *plan_index,
-                Hit {
+                InjectedFault {
                     window,
                     fault,
                     first_side,

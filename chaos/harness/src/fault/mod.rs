@@ -7,6 +7,7 @@
 mod availability;
 mod effects;
 pub(crate) mod episode;
+mod estimator;
 #[cfg(test)]
 #[allow(dead_code, unreachable_pub, reason = "it is not in the list")]
 mod example;
@@ -19,7 +20,6 @@ mod list;
 mod listed;
 mod obligations;
 mod pacer;
-mod patience;
 mod planned;
 mod random;
 mod runner;
@@ -35,15 +35,15 @@ use serde::{Deserialize, Serialize};
 use crate::analysis::situations::Effect as Contribution;
 use crate::store::Capability;
 use crate::syntax::Problem;
-pub(crate) use availability::{Availability, Hit, Needs, Tolerance};
+pub(crate) use availability::{Availability, InjectedFault, Needs, Tolerance};
 use episode::Step;
+pub(crate) use estimator::{Deadline, DeadlineEstimator, FAILOVERS_PER_DEADLINE};
 use fields::Fields;
 pub(crate) use kind::Context;
 use kind::FaultKind;
 use list::faults;
 pub(crate) use obligations::Obligations;
 pub(crate) use pacer::Pacer;
-pub(crate) use patience::{Deadline, FAILOVERS_PER_DEADLINE, Patience};
 
 pub use disk::Effect;
 pub(crate) use effects::{Data, Impact, NodeEffects, Process};

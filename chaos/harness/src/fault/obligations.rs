@@ -9,7 +9,7 @@ use rand_chacha::rand_core::SeedableRng;
 use record::requests::Act;
 use record::{Nanos, NodeSample};
 
-use super::availability::{Availability, Hit, Needs, Tolerance};
+use super::availability::{Availability, InjectedFault, Needs, Tolerance};
 use super::{Data, Fault};
 use crate::testbed::{Injection, Result, Testbed};
 
@@ -83,7 +83,7 @@ impl Obligations {
         &self,
         testbed: &impl Testbed,
         since: Nanos,
-        faults: impl Iterator<Item = Hit<'a>>,
+        faults: impl Iterator<Item = InjectedFault<'a>>,
     ) -> bool {
         if testbed.now() >= self.patience_ends(since) {
             return false;
@@ -104,7 +104,7 @@ impl Obligations {
     pub(super) fn excused_nodes<'a>(
         &self,
         testbed: &impl Testbed,
-        faults: impl Iterator<Item = Hit<'a>>,
+        faults: impl Iterator<Item = InjectedFault<'a>>,
     ) -> Option<BTreeSet<usize>> {
         let due = self.due_nodes(testbed, faults)?;
         Some(
@@ -118,18 +118,21 @@ impl Obligations {
     fn due_nodes<'a>(
         &self,
         testbed: &impl Testbed,
-        faults: impl Iterator<Item = Hit<'a>>,
+        faults: impl Iterator<Item = InjectedFault<'a>>,
     ) -> Option<Vec<usize>> {
-        let damages = |hit: &Hit<'_>| hit.fault.node_effects().data != Data::Kept;
-        let unsettles = |hit: &Hit<'_>| self.tolerance.needs_to_settle() && hit.window.healed.is_some();
-        let relevant = faults.filter(|hit| hit.window.healing.is_none() || damages(hit) || unsettles(hit));
-        let relevant: Vec<Hit<'_>> = relevant.collect();
+        let damages = |injected: &InjectedFault<'_>| injected.fault.node_effects().data != Data::Kept;
+        let unsettles = |injected: &InjectedFault<'_>| {
+            self.tolerance.needs_to_settle() && injected.window.healed.is_some()
+        };
+        let relevant = faults
+            .filter(|injected| injected.window.healing.is_none() || damages(injected) || unsettles(injected));
+        let relevant: Vec<InjectedFault<'_>> = relevant.collect();
         let names: Vec<String> = (0..testbed.running().len())
             .map(|node| testbed.name(node))
             .collect();
         let log = testbed.monitor().log();
         let availability = |samples: &[NodeSample]| {
-            Availability::new((&names, &[]), self.tolerance, &relevant, samples, &Some)
+            Availability::new(&names, &[], self.tolerance, &relevant, samples, &Some)
         };
         let availability = if relevant.iter().any(damages) {
             log.with_samples(availability)
@@ -149,11 +152,18 @@ impl Obligations {
     }
 
     /// Whether nothing but requests of an operator has happened to the cluster for a whole deadline.
-    pub(super) fn is_calm<'a>(&self, mut faults: impl Iterator<Item = Hit<'a>>, now: Nanos) -> bool {
+    pub(super) fn is_calm<'a>(
+        &self,
+        mut faults: impl Iterator<Item = InjectedFault<'a>>,
+        now: Nanos,
+    ) -> bool {
         let deadline = self.deadline.as_nanos() as Nanos;
-        faults.all(|hit| {
-            matches!(hit.fault, Fault::Transfer(_) | Fault::Snapshot(_))
-                || hit.window.healed.is_some_and(|healed| healed + deadline <= now)
+        faults.all(|injected| {
+            matches!(injected.fault, Fault::Transfer(_) | Fault::Snapshot(_))
+                || injected
+                    .window
+                    .healed
+                    .is_some_and(|healed| healed + deadline <= now)
         })
     }
 
@@ -173,14 +183,15 @@ impl Obligations {
         &self,
         testbed: &mut impl Testbed,
         number: usize,
-        (act, node): (Act, usize),
+        act: Act,
+        node: usize,
     ) -> Result {
-        if leads_already(testbed, (act, node)) || !testbed.running()[node] {
+        if leads_already(testbed, act, node) || !testbed.running()[node] {
             return Ok(());
         }
         let (requests, name) = (testbed.monitor().log().requests().clone(), testbed.name(node));
         requests.begin(act, &name, testbed.now());
-        let done = self.request_until_done(testbed, number, (act, node)).await;
+        let done = self.request_until_done(testbed, number, act, node).await;
         requests.end(&name, testbed.now(), matches!(done, Ok(true)));
         done.map(drop)
     }
@@ -189,13 +200,14 @@ impl Obligations {
         &self,
         testbed: &mut impl Testbed,
         number: usize,
-        (act, node): (Act, usize),
+        act: Act,
+        node: usize,
     ) -> Result<bool> {
         let (end, nodes) = (self.patience_ends(testbed.now()), [node]);
         let pause = (self.deadline / ATTEMPTS_PER_DEADLINE).as_nanos() as Nanos;
         // A request makes no random choice.
         let mut rng = ChaCha8Rng::seed_from_u64(0);
-        testbed.act_at_once(false);
+        testbed.defer_proofs(false);
         while testbed.now() < end {
             let mut injection = Injection::new(number, &nodes, Duration::ZERO, &mut rng);
             if act == Act::Snapshot {
@@ -209,7 +221,7 @@ impl Obligations {
             if !testbed.wait_until(testbed.now() + pause).await {
                 break;
             }
-            if leads_already(testbed, (act, node)) {
+            if leads_already(testbed, act, node) {
                 return Ok(true);
             }
         }
@@ -217,6 +229,6 @@ impl Obligations {
     }
 }
 
-fn leads_already(testbed: &impl Testbed, (act, node): (Act, usize)) -> bool {
+fn leads_already(testbed: &impl Testbed, act: Act, node: usize) -> bool {
     act == Act::Transfer && testbed.monitor().leader() == Some(node)
 }

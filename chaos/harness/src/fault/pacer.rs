@@ -11,7 +11,7 @@ use std::time::Duration;
 use loadgen::RunClock;
 use record::{Event, EventKind, Function, Nanos};
 
-use super::{Obligations, Patience};
+use super::{DeadlineEstimator, Obligations};
 use crate::monitor::SAMPLE_INTERVAL;
 use crate::testbed::Testbed;
 
@@ -30,7 +30,7 @@ const MARGIN: Nanos = 2 * SECOND;
 pub(crate) struct Pacer(Arc<Mutex<State>>);
 
 struct State {
-    patience: Patience,
+    estimator: DeadlineEstimator,
     is_adaptive: bool,
     /// The start of the open write of each process.
     open: HashMap<u64, Nanos>,
@@ -62,22 +62,22 @@ impl State {
     }
 
     fn is_late(&self, now: Nanos) -> bool {
-        now > self.last_step + self.patience.recovery().limit.as_nanos() as Nanos + MARGIN
+        now > self.last_step + self.estimator.recovery().limit.as_nanos() as Nanos + MARGIN
     }
 
     fn learn(&mut self, took: Nanos, what: &'static str) {
         // A deadline that was missed must stay missed.
         if !self.has_missed_deadline {
-            self.patience.learn(Duration::from_nanos(took), what);
+            self.estimator.learn(Duration::from_nanos(took), what);
         }
     }
 }
 
 impl Pacer {
     /// One that only prolongs the load.
-    pub(crate) fn new(patience: Patience) -> Pacer {
+    pub(crate) fn new(estimator: DeadlineEstimator) -> Pacer {
         Pacer(Arc::new(Mutex::new(State {
-            patience,
+            estimator,
             is_adaptive: false,
             open: HashMap::new(),
             acknowledged: VecDeque::new(),
@@ -112,8 +112,8 @@ impl Pacer {
     }
 
     /// The times of the store so far.
-    pub(crate) fn patience(&self) -> Patience {
-        self.lock().patience.clone()
+    pub(crate) fn estimator(&self) -> DeadlineEstimator {
+        self.lock().estimator.clone()
     }
 
     /// Whether the store has failed to recover in time, and need not be waited for any more.
@@ -181,7 +181,7 @@ impl Pacer {
     }
 
     /// A step has taken this period. A heal includes the restart of nodes.
-    pub(super) fn after(&self, (from, until): (Nanos, Nanos), is_heal: bool) {
+    pub(super) fn after(&self, from: Nanos, until: Nanos, is_heal: bool) {
         let mut state = self.lock();
         state.last_step = until;
         if state.is_adaptive {
@@ -247,7 +247,7 @@ mod tests {
 
     #[test]
     fn the_load_goes_on_until_the_store_has_recovered_or_is_late() {
-        let pacer = Pacer::new(Patience::new(None, Duration::ZERO));
+        let pacer = Pacer::new(DeadlineEstimator::new(None, Duration::ZERO));
         let write = |at: Nanos| {
             for kind in [EventKind::Invoke, EventKind::Ok] {
                 pacer.follow(&Event::bare(
@@ -264,7 +264,7 @@ mod tests {
         (0..RECOVERY_WRITES).for_each(|_| write(1));
         assert!(!may_end(11), "a fault is still to be healed");
         assert!(pacer.may_end(11 * SECOND, 10 * SECOND, false));
-        pacer.after((4 * SECOND, 25 * SECOND), true);
+        pacer.after(4 * SECOND, 25 * SECOND, true);
         pacer.end_faults();
         assert!(!may_end(25 + 84) && may_end(25 + 87), "four times the restart");
         (0..RECOVERY_WRITES).for_each(|_| write(30));

@@ -89,7 +89,7 @@ impl FaultRunner {
 
     /// Also runs these episodes. All faults then act at once, and the load has to go on until [`FaultRunner::run`] returns.
     pub(crate) fn with_episodes(mut self, episodes: Option<EpisodePlan>) -> FaultRunner {
-        self.injector.acts_at_once = episodes.is_some();
+        self.injector.defers_proofs = episodes.is_some();
         self.episodes = episodes.map(Series::new);
         self
     }
@@ -109,7 +109,8 @@ impl FaultRunner {
         &mut self,
         testbed: &mut impl Testbed,
         plan: &[PlannedFault],
-        (begin, length): (Nanos, Duration),
+        begin: Nanos,
+        length: Duration,
         report: impl Fn(FaultProgress),
     ) {
         let mut schedule = Schedule::new(plan, length);
@@ -151,10 +152,13 @@ impl FaultRunner {
                         if self.injector.last_change() == 0 {
                             testbed.monitor().events().answers(|answers| answers.learn());
                         }
-                        let hits = self.injector.hits(&self.faults).map(|(_, hit)| hit);
+                        let injected_faults = self
+                            .injector
+                            .injected_faults(&self.faults)
+                            .map(|(_, injected)| injected);
                         let step = Step {
                             obligations,
-                            impaired: obligations.excused_nodes(testbed, hits),
+                            impaired: obligations.excused_nodes(testbed, injected_faults),
                             needs_leader: action == FaultAction::Inject && needs_leader(fault.target),
                         };
                         if !pacer.before(testbed, step).await {
@@ -170,7 +174,7 @@ impl FaultRunner {
                     let from = testbed.now();
                     let result = self.perform(testbed, action, number, fault).await;
                     if let Some(pacer) = &pacer {
-                        pacer.after((from, testbed.now()), matches!(action, FaultAction::Heal { .. }));
+                        pacer.after(from, testbed.now(), matches!(action, FaultAction::Heal { .. }));
                     }
                     if action == FaultAction::Inject {
                         // An injection may have had to wait for a leader, or for its proof.
@@ -195,7 +199,7 @@ impl FaultRunner {
         for number in schedule.waiting() {
             let why = condition_never_held(&plan[number]);
             self.injector
-                .give_up(testbed.now(), number, (&plan[number], None), why);
+                .give_up(testbed.now(), number, &plan[number], None, why);
         }
     }
 
@@ -203,14 +207,20 @@ impl FaultRunner {
     fn next_step(&mut self, testbed: &impl Testbed, end: Nanos, wakeup: &mut Wakeup) -> Option<Order> {
         let (episodes, obligations) = (self.episodes.as_mut()?, self.obligations.as_mut()?);
         if let Some(pacer) = &self.pacer {
-            obligations.deadline = obligations.deadline.max(pacer.patience().recovery().limit);
+            obligations.deadline = obligations.deadline.max(pacer.estimator().recovery().limit);
         }
         let obligations = &*obligations;
-        let hits = || self.injector.hits(&self.faults).map(|(_, hit)| hit);
+        let injected_faults = || {
+            self.injector
+                .injected_faults(&self.faults)
+                .map(|(_, injected)| injected)
+        };
         let faults = Faults {
             next_number: self.faults.len(),
             obligations,
-            is_service_pending: &|| obligations.is_pending(testbed, self.injector.last_change(), hits()),
+            is_service_pending: &|| {
+                obligations.is_pending(testbed, self.injector.last_change(), injected_faults())
+            },
             is_healing: &|number| self.injector.is_in_force(number) && !self.unhealed.contains(&number),
         };
         episodes.next(testbed, &faults, end, wakeup)
@@ -239,10 +249,13 @@ impl FaultRunner {
     }
 
     fn is_calm(&self, now: Nanos) -> bool {
-        let hits = self.injector.hits(&self.faults).map(|(_, hit)| hit);
+        let injected_faults = self
+            .injector
+            .injected_faults(&self.faults)
+            .map(|(_, injected)| injected);
         self.obligations
             .as_ref()
-            .is_some_and(|obligations| obligations.is_calm(hits, now))
+            .is_some_and(|obligations| obligations.is_calm(injected_faults, now))
     }
 
     /// Repeats the last transfer and the last snapshot that have failed among the faults with these numbers. Returns whether there was one.
@@ -250,19 +263,23 @@ impl FaultRunner {
         let Some(obligations) = &self.obligations else {
             return false;
         };
-        let failed = self.injector.hits(&self.faults).filter_map(|(number, hit)| {
-            let mut evidence = hit.window.evidence.iter();
-            let has_failed = numbers.contains(&number) && evidence.any(|one| !one.effective && !one.neutral);
-            let act = obligations.owed(hit.fault).filter(|_| has_failed)?;
-            (!hit.window.targets.is_empty()).then_some((number, act, &hit.window.targets))
-        });
+        let failed = self
+            .injector
+            .injected_faults(&self.faults)
+            .filter_map(|(number, injected)| {
+                let mut evidence = injected.window.evidence.iter();
+                let has_failed =
+                    numbers.contains(&number) && evidence.any(|one| !one.effective && !one.neutral);
+                let act = obligations.owed(injected.fault).filter(|_| has_failed)?;
+                (!injected.window.targets.is_empty()).then_some((number, act, &injected.window.targets))
+            });
         let failed: Vec<_> = failed.collect();
         let last =
             [Act::Transfer, Act::Snapshot].map(|act| failed.iter().rfind(|(_, other, _)| *other == act));
         for &(number, act, targets) in last.into_iter().flatten() {
             for node in 0..testbed.running().len() {
                 if targets.contains(&testbed.name(node))
-                    && let Err(error) = obligations.repeat(testbed, number, (act, node)).await
+                    && let Err(error) = obligations.repeat(testbed, number, act, node).await
                 {
                     testbed
                         .errors()
@@ -286,7 +303,7 @@ impl FaultRunner {
                 (FaultAction::Inject, next, result.map(Some))
             }
             Order::Skip(fault, label, why) => {
-                let label = self.injector.give_up(from, next, (&fault, Some(label)), why);
+                let label = self.injector.give_up(from, next, &fault, Some(label), why);
                 self.faults.push(fault);
                 (FaultAction::GiveUp, next, Ok(Some(label)))
             }
@@ -300,7 +317,7 @@ impl FaultRunner {
             }
         };
         if let Some(pacer) = &self.pacer {
-            pacer.after((from, testbed.now()), matches!(action, FaultAction::Heal { .. }));
+            pacer.after(from, testbed.now(), matches!(action, FaultAction::Heal { .. }));
         }
         self.report(testbed, action, number, result, report);
     }
@@ -342,7 +359,8 @@ impl FaultRunner {
                 Ok(Some(self.injector.give_up(
                     testbed.now(),
                     number,
-                    (fault, None),
+                    fault,
+                    None,
                     why,
                 )))
             }
@@ -432,7 +450,7 @@ mod tests {
             failing,
             ..Fake::new(3)
         };
-        run_now(runner.run(&mut testbed, &scenario.expand(), (0, scenario.duration.0), |_| {}));
+        run_now(runner.run(&mut testbed, &scenario.expand(), 0, scenario.duration.0, |_| {}));
         run_now(runner.heal_all(&mut testbed));
         testbed
     }

@@ -36,7 +36,8 @@ impl TargetPicker {
         } else {
             self.resolve(
                 fault.kind.effective_target(fault.target),
-                (runs, monitor.leader()),
+                runs,
+                monitor.leader(),
                 monitor,
             )
         }
@@ -46,7 +47,8 @@ impl TargetPicker {
     pub(super) fn resolve(
         &mut self,
         target: Target,
-        (runs, leader): (&[bool], Option<usize>),
+        runs: &[bool],
+        leader: Option<usize>,
         monitor: &Monitor,
     ) -> Vec<usize> {
         let all_nodes = 0..runs.len();

@@ -112,7 +112,7 @@ pub fn cards() -> Vec<Card> {
 /// The further fields of a card, which the released [`Card`] cannot get.
 #[derive(Debug, Clone, Default, Deserialize)]
 #[serde(default)]
-pub(crate) struct Marks {
+pub(crate) struct CardFlags {
     /// The bug was planted after the episode generator was frozen, and without consulting the generator. It is scored separately.
     pub(crate) held_out: bool,
     /// The suite was improved after it had been scored on this held-out bug, so its score is no longer blind.
@@ -123,22 +123,22 @@ pub(crate) struct Marks {
     pub(crate) also_on_processes: bool,
 }
 
-impl Marks {
+impl CardFlags {
     const FIELDS: [&str; 4] = ["held_out", "studied", "out_of_reach", "also_on_processes"];
 
     /// The marks of a card; none, if it is not from `cards.yaml`.
-    pub(crate) fn of(card: &Card) -> Marks {
+    pub(crate) fn of(card: &Card) -> CardFlags {
         let entry = ENTRIES.iter().find(|(known, _)| known.id == card.id);
         entry.map(|(_, marks)| marks.clone()).unwrap_or_default()
     }
 }
 
-static ENTRIES: LazyLock<Vec<(Card, Marks)>> = LazyLock::new(entries);
+static ENTRIES: LazyLock<Vec<(Card, CardFlags)>> = LazyLock::new(entries);
 
-fn entries() -> Vec<(Card, Marks)> {
+fn entries() -> Vec<(Card, CardFlags)> {
     let read = |mut fields: Mapping| {
         let marks = serde_yaml::from_value(fields.clone().into())?;
-        fields.retain(|name, _| !Marks::FIELDS.iter().any(|mark| name == mark));
+        fields.retain(|name, _| !CardFlags::FIELDS.iter().any(|mark| name == mark));
         Ok((serde_yaml::from_value(fields.into())?, marks))
     };
     let all = serde_yaml::from_str::<Vec<Mapping>>(include_str!("../../../mutants/cards.yaml"));
@@ -189,7 +189,7 @@ mod tests {
     fn every_bug_that_checks_can_find_has_a_scenario() {
         let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../scenarios");
         // With a scenario designed for it, a bug would no longer be held out.
-        let is_known = |card: &&Card| card.left_out.is_none() && !Marks::of(card).held_out;
+        let is_known = |card: &&Card| card.left_out.is_none() && !CardFlags::of(card).held_out;
         for card in cards().iter().filter(is_known) {
             let needs_scenario =
                 !matches!(card.class, Class::Performance | Class::Equivalent) && card.test.is_none();

@@ -7,7 +7,7 @@ use record::{EvidenceLevel, Outcome};
 use serde::Serialize;
 use server::simulation::Bug;
 
-use super::card::{Card, Class, Marks};
+use super::card::{Card, CardFlags, Class};
 use crate::scenario::Scenario;
 use crate::sim::{as_simulated, symptoms_by_evidence};
 
@@ -39,9 +39,9 @@ fn by_name<S: serde::Serializer>(level: &EvidenceLevel, serializer: S) -> Result
 pub(crate) enum Set {
     /// The patterns were written with these bugs in view.
     Known,
-    /// See [`Marks::studied`].
+    /// See [`CardFlags::studied`].
     Studied,
-    /// See [`Marks::held_out`].
+    /// See [`CardFlags::held_out`].
     HeldOut,
 }
 
@@ -84,7 +84,7 @@ pub(crate) struct Found {
 }
 
 /// What one run has shown.
-struct Shown {
+struct RunResult {
     is_inconclusive: bool,
     /// The failed checks of each of [`EvidenceLevel::LEVELS`].
     failed: [Vec<String>; 3],
@@ -97,7 +97,7 @@ struct Subject {
     set: Option<Set>,
     runs_max: u64,
     /// The result of each run, by the number of the run, from 0.
-    shown: Mutex<BTreeMap<u64, Shown>>,
+    shown: Mutex<BTreeMap<u64, RunResult>>,
 }
 
 /// Runs one scenario on all stores. Any number of threads may share it: the score does not depend on their order.
@@ -125,14 +125,14 @@ impl LevelBench {
         subjects.extend(
             cards
                 .iter()
-                .filter(|card| card.bug().is_some() && (!card.rare || Marks::of(card).held_out))
+                .filter(|card| card.bug().is_some() && (!card.rare || CardFlags::of(card).held_out))
                 .map(|card| {
                     let set = match card.class {
                         Class::Equivalent => {
                             return subject(card.bug(), None, limits.first_runs.min(limits.controls));
                         }
-                        _ if Marks::of(card).studied => Set::Studied,
-                        _ if Marks::of(card).held_out => Set::HeldOut,
+                        _ if CardFlags::of(card).studied => Set::Studied,
+                        _ if CardFlags::of(card).held_out => Set::HeldOut,
                         _ => Set::Known,
                     };
                     subject(card.bug(), Some(set), limits.runs)
@@ -193,7 +193,7 @@ impl LevelBench {
         });
         let mut history = service.clone();
         history.retain(|check| EvidenceLevel::of_check(check) == EvidenceLevel::History);
-        let shown = Shown {
+        let shown = RunResult {
             is_inconclusive,
             failed: [history, service, all],
         };
@@ -224,7 +224,7 @@ impl LevelBench {
 const DRAWN_MAX: u64 = 200;
 
 impl Subject {
-    fn shown(&self) -> MutexGuard<'_, BTreeMap<u64, Shown>> {
+    fn shown(&self) -> MutexGuard<'_, BTreeMap<u64, RunResult>> {
         self.shown.lock().expect("nothing panics with the lock")
     }
 

@@ -16,7 +16,7 @@ mod results;
 mod score;
 mod table;
 
-pub(crate) use card::Marks;
+pub(crate) use card::CardFlags;
 pub use card::{Card, Class, cards};
 pub(crate) use levels::{LevelBench, LevelScore, Limits};
 pub(crate) use results::{ProcessRuns, Results};

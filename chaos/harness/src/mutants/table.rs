@@ -7,7 +7,7 @@ use record::statistics::{share_interval, told_share};
 use record::{Aim, EvidenceLevel, MutantRuns, MutantScore, MutantTrials};
 use server::mutants::Mutant;
 
-use super::card::{Card, Class, Marks};
+use super::card::{Card, CardFlags, Class};
 use super::levels::{LevelScore, Set};
 use super::results::Results;
 
@@ -124,7 +124,7 @@ fn unmeasured(cards: &[Card]) -> String {
         if let Some(why) = &card.left_out {
             let _ = write!(text, " *Left out*: {why}.");
         }
-        if let Some(why) = Marks::of(card).out_of_reach {
+        if let Some(why) = CardFlags::of(card).out_of_reach {
             let _ = write!(text, " *Out of reach of clients*: {why}.");
         }
         text.push('\n');

@@ -10,7 +10,7 @@ use super::failure::Failure;
 use super::footprint::needs_trial_restarts;
 use super::leftovers::HealError;
 use super::{NODES, Run, RunEvent};
-use crate::cluster::{Distance, HostTiming, Hosts};
+use crate::cluster::{HostTiming, Hosts, PeerRoundTrip};
 use crate::node::ExternalStore;
 use crate::testbed::wait_for_interrupt;
 
@@ -129,8 +129,8 @@ fn describe(timing: &HostTiming) -> String {
 }
 
 /// The shortest and the longest round trip between two hosts; `None` if there is only one host.
-fn describe_distances(distances: &[Distance]) -> Option<String> {
-    let describe = |Distance { from, to, round_trip }: &Distance| {
+fn describe_distances(distances: &[PeerRoundTrip]) -> Option<String> {
+    let describe = |PeerRoundTrip { from, to, round_trip }: &PeerRoundTrip| {
         format!("{:.1} ms ({from} to {to})", round_trip.as_secs_f64() * 1000.0)
     };
     let nearest = distances.iter().min_by_key(|distance| distance.round_trip)?;

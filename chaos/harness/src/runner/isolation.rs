@@ -46,7 +46,7 @@ pub(super) fn check(windows: &mut [FaultWindow], plan: &[PlannedFault], nodes: &
         };
         let cut_off: Vec<&String> = nodes.iter().filter(lacks_majority).collect();
         for node in cut_off {
-            let writes = acknowledged_by(node, events, (from, until));
+            let writes = acknowledged_by(node, events, from, until);
             if writes > 0 {
                 let what = format!(
                     "{node} acknowledged {} while it should have been cut off from the majority, so it has a connection that \
@@ -60,7 +60,7 @@ pub(super) fn check(windows: &mut [FaultWindow], plan: &[PlannedFault], nodes: &
 }
 
 /// The number of writes that began in this period, and that the node has acknowledged in it.
-fn acknowledged_by(node: &str, events: &[Event], (from, until): (Nanos, Nanos)) -> usize {
+fn acknowledged_by(node: &str, events: &[Event], from: Nanos, until: Nanos) -> usize {
     let first = events.partition_point(|event| event.time <= from);
     let within = events[first..].iter().take_while(|event| event.time < until);
     let (mut pending, mut writes) = (HashSet::new(), 0);
@@ -87,7 +87,8 @@ mod tests {
         partition: &str,
         targets: &[&str],
         node: &str,
-        (invoked, answered): (Nanos, Nanos),
+        invoked: Nanos,
+        answered: Nanos,
     ) -> Option<String> {
         let text = format!(
             "name: cut\nduration: 20s\nfaults: [{{ partition: {{ {partition}, at: 5s, for: 1s }} }}]\n"
@@ -120,16 +121,17 @@ mod tests {
 
     #[test]
     fn a_partition_through_which_writes_are_acknowledged_has_not_taken_effect() {
-        let isolated = |node, period| doubt("shape: isolate, target: n2", &["n2"], node, period);
+        let isolated =
+            |node, (invoked, answered)| doubt("shape: isolate, target: n2", &["n2"], node, invoked, answered);
         let found = isolated("n2", (11, 19)).unwrap_or_default();
         assert!(found.starts_with("n2 acknowledged 1 write while"), "{found}");
         for (node, period) in [("n1", (11, 19)), ("n2", (9, 11)), ("n2", (19, 21))] {
             assert_eq!(isolated(node, period), None, "{node} {period:?}");
         }
-        let split = |node| doubt("shape: split, target: majority", &["n1", "n2"], node, (11, 19));
+        let split = |node| doubt("shape: split, target: majority", &["n1", "n2"], node, 11, 19);
         assert!(split("n3").is_some() && split("n2").is_none());
         assert_eq!(
-            doubt("shape: clients-only, target: n2", &["n2"], "n2", (11, 19)),
+            doubt("shape: clients-only, target: n2", &["n2"], "n2", 11, 19),
             None
         );
     }

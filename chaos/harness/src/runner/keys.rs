@@ -46,10 +46,10 @@ impl Keys {
         };
         let own_prefix = run.is_external().then(new_prefix);
         let workload = &run.scenario.workload;
-        Keys::new((workload.shared_keys(), workload.sessions.value), own_prefix)
+        Keys::new(workload.shared_keys(), workload.sessions.value, own_prefix)
     }
 
-    fn new((count, sessions): (u32, u32), own_prefix: Option<String>) -> Keys {
+    fn new(count: u32, sessions: u32, own_prefix: Option<String>) -> Keys {
         Keys {
             count: Arc::new(AtomicU64::new(count.into())),
             sessions,
@@ -166,7 +166,7 @@ mod tests {
     const PREFIX: &str = "whitewater-0000002a-";
 
     fn keys(own_prefix: Option<&str>) -> Keys {
-        Keys::new((20, 2), own_prefix.map(str::to_owned))
+        Keys::new(20, 2, own_prefix.map(str::to_owned))
     }
 
     /// Those of the load.

@@ -115,15 +115,7 @@ async fn start_and_drive(
     let (result, left) = match take_over(run, &mut testbed, &keys).await {
         Ok(quota) => {
             let meter = quota.as_ref().map(QuotaGuard::meter);
-            let result = drive(
-                run,
-                (&mut testbed, began.elapsed()),
-                &keys,
-                ports,
-                proxy_api,
-                meter,
-            )
-            .await;
+            let result = drive(run, &mut testbed, began.elapsed(), &keys, ports, proxy_api, meter).await;
             quota.iter().for_each(QuotaGuard::disarm);
             // First, because a fault that was cut short may have left too few nodes to delete anything.
             testbed.release_nodes().await;

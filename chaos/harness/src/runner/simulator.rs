@@ -11,10 +11,11 @@ use crate::verdict::RunRecord;
 /// Simulates a run on a thread of its own, because the simulation never yields and signals have to be handled.
 pub(super) async fn run(run: &Run<'_>, manifest: &mut Manifest) -> Result<RunRecord, Failure> {
     manifest.nodes = sim::nodes(run.scenario);
-    let stops = sim::Stops::of(&run.scenario.demands, run.options.keep_going);
-    let settings = (run.options.seed, stops);
+    let stops = sim::StopConditions::of(&run.scenario.demands, run.options.keep_going);
+    let seed = run.options.seed;
     let (scenario, folder, interrupt) = (run.scenario.clone(), run.folder.clone(), run.interrupt.clone());
-    let simulated = spawn_blocking(move || sim::simulate_and_record(&scenario, settings, &folder, interrupt));
+    let simulated =
+        spawn_blocking(move || sim::simulate_and_record(&scenario, seed, stops, &folder, interrupt));
     let record = simulated
         .await
         .unwrap_or_else(|panic| std::panic::resume_unwind(panic.into_panic()))?;

@@ -11,14 +11,14 @@ use super::failure::Failure;
 use super::{Run, RunEvent};
 use crate::cluster::Hosts;
 use crate::scenario::Scenario;
-use crate::store::{Capability, companions};
+use crate::store::{Capability, referenced_files};
 use crate::testbed::wait_for_interrupt;
 
 /// Records the name of the store, what it lacks, and a hash of each file beside its store file that it names.
 pub(super) fn begin(scenario: &Scenario, manifest: &mut Manifest) {
     let store = &scenario.cluster.target;
     let Some(file) = store.user_file() else { return };
-    let named = companions(file, &scenario.cluster.settings(), &[]);
+    let named = referenced_files(file, &scenario.cluster.settings(), &[]);
     let files = named.iter().filter(|path| file.here().join(path).is_file());
     let hashes =
         files.filter_map(|path| Some((path.to_str()?, binary_sha256(&file.here().join(path)).ok()?)));

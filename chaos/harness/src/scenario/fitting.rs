@@ -3,7 +3,7 @@
 use storefile::model::Operation;
 
 use super::{Faults, Group, Mix, Scenario, Target};
-use crate::fault::episode::Who;
+use crate::fault::episode::NodeSelector;
 use crate::fault::needs_leader;
 use crate::store::{Assumption, Capability};
 
@@ -80,7 +80,7 @@ impl Scenario {
             .chain(self.steps().flat_map(|step| step.sides()))
             .flat_map(|nodes| &nodes.0);
         let in_episodes = names.filter_map(|who| match who {
-            Who::Target(target) => Some(*target),
+            NodeSelector::Target(target) => Some(*target),
             _ => None,
         });
         (self.ignores_roles() && listed.chain(in_episodes).any(needs_leader)).then(|| {

@@ -33,7 +33,8 @@ fn from_outside(scenario: &Scenario, seed: u64) -> Simulated {
 fn record_of(scenario: &Scenario) -> RunRecord {
     Run::new(
         scenario,
-        (testkit::seed_or(1), Stops::of(&Demands::default(), false)),
+        testkit::seed_or(1),
+        StopConditions::of(&Demands::default(), false),
         None,
     )
     .finish()

@@ -84,8 +84,8 @@ fn a_step_with_a_request_interrupts_it_and_one_after_it_waits_for_it() {
              \x20 - pause: {{ target: a, with: ask, for: 50ms }}\n\
              \x20 - pause: {{ target: b, after: ask, for: 1ms }}\n"
         ));
-        let stops = Stops::of(&Demands::default(), true);
-        let (record, _) = Run::new(&scenario, (testkit::seed_or(1), stops), None).finish();
+        let stops = StopConditions::of(&Demands::default(), true);
+        let (record, _) = Run::new(&scenario, testkit::seed_or(1), stops, None).finish();
         let [ask, with, after] = &record.windows[..] else {
             panic!("{:#?}", record.windows);
         };
@@ -104,8 +104,8 @@ fn a_step_begins_in_the_instant_of_its_event_and_a_stop_delays_no_other_step() {
          \x20 - stop: { id: stop, target: old, on: acknowledgement, for: 1ms }\n\
          \x20 - pause: { target: a, with: stop, for: 1ms }\n",
     );
-    let stops = Stops::of(&Demands::default(), true);
-    let (record, _) = Run::new(&scenario, (testkit::seed_or(1), stops), None).finish();
+    let stops = StopConditions::of(&Demands::default(), true);
+    let (record, _) = Run::new(&scenario, testkit::seed_or(1), stops, None).finish();
     let [stop, pause] = &record.windows[..] else {
         panic!("{:#?}", record.windows);
     };

@@ -65,17 +65,17 @@ pub struct Simulated {
 
 /// What ends a simulated run early, apart from a storm of messages.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Stops {
+pub(crate) struct StopConditions {
     /// Stop at a broken invariant that only the simulator can check.
     oracle: bool,
     /// Stop at a response whose index is out of order.
     indexes: bool,
 }
 
-impl Stops {
-    pub(crate) fn of(demands: &Demands, keep_going: bool) -> Stops {
+impl StopConditions {
+    pub(crate) fn of(demands: &Demands, keep_going: bool) -> StopConditions {
         let sees_all = demands.evidence() == EvidenceLevel::All;
-        Stops {
+        StopConditions {
             oracle: sees_all && !keep_going,
             indexes: sees_all,
         }
@@ -133,7 +133,8 @@ pub(crate) fn symptoms_by_evidence(scenario: &Scenario, seed: u64) -> (Symptom, 
     let [all, service] =
         [EvidenceLevel::All, EvidenceLevel::Service].map(|level| scenario.clone().judged_by(level));
     let names = names(scenario);
-    let (mut record, summary) = Run::new(scenario, (seed, Stops::of(&service.demands, false)), None).finish();
+    let (mut record, summary) =
+        Run::new(scenario, seed, StopConditions::of(&service.demands, false), None).finish();
     let measured = measure(scenario, &names, &mut record);
     let found = |scenario| {
         let verdict = verdict(scenario, &names, &record, &measured).verdict;
@@ -170,8 +171,13 @@ fn judged(scenario: &Scenario, seed: u64, keep_going: bool) -> (Scenario, RunRec
     let ran = as_simulated(scenario, seed);
     let scenario = &ran;
     let names = names(scenario);
-    let (mut record, summary) =
-        Run::new(scenario, (seed, Stops::of(&scenario.demands, keep_going)), None).finish();
+    let (mut record, summary) = Run::new(
+        scenario,
+        seed,
+        StopConditions::of(&scenario.demands, keep_going),
+        None,
+    )
+    .finish();
     let measured: Measured = measure(scenario, &names, &mut record);
     let verdict = verdict(scenario, &names, &record, &measured).verdict;
     (ran, record, summary, verdict)
@@ -181,11 +187,12 @@ fn judged(scenario: &Scenario, seed: u64, keep_going: bool) -> (Scenario, RunRec
 /// the run folder. The load ends early if `interrupt` turns true. The caller computes the verdict.
 pub(crate) fn simulate_and_record(
     scenario: &Scenario,
-    (seed, stops): (u64, Stops),
+    seed: u64,
+    stops: StopConditions,
     folder: &RunFolder,
     interrupt: watch::Receiver<bool>,
 ) -> Result<RunRecord, RecordError> {
-    let run = Run::new(scenario, (seed, stops), Some(interrupt));
+    let run = Run::new(scenario, seed, stops, Some(interrupt));
     let simulation = &run.testbed.simulation;
     for node in 0..simulation.node_count() {
         let data = folder.node_dir(&simulation.name(node)).join("data");
@@ -244,7 +251,8 @@ impl Run {
     /// Runs a scenario. Only a recorded run has an `interrupt`, and keeps its last messages.
     fn new(
         scenario: &Scenario,
-        (seed, stops): (u64, Stops),
+        seed: u64,
+        stops: StopConditions,
         interrupt: Option<watch::Receiver<bool>>,
     ) -> Run {
         let nodes = names(scenario);
@@ -290,7 +298,7 @@ impl Run {
     fn run_phases(&mut self, length: Duration) {
         let testbed = &mut self.testbed;
         if testbed.simulation.start_load() {
-            run_now(self.faults.run(testbed, &self.plan, (0, length), |_| {}));
+            run_now(self.faults.run(testbed, &self.plan, 0, length, |_| {}));
             let end = match &self.faults.episodes {
                 Some(_) => Duration::from_nanos(testbed.simulation.now()),
                 None => length,

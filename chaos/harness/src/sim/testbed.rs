@@ -17,7 +17,7 @@ use crate::testbed::{
 pub(super) struct SimulatedCluster {
     pub(super) simulation: Simulation,
     pub(super) monitor: Monitor,
-    acts_at_once: bool,
+    defers_proofs: bool,
     /// The graceful stops in progress, by the index of their fault in the plan.
     stops: BTreeMap<usize, Stopping>,
     /// The pending leadership transfers and snapshots, by the index of their fault in the plan.
@@ -37,7 +37,7 @@ impl SimulatedCluster {
         SimulatedCluster {
             simulation,
             monitor,
-            acts_at_once: false,
+            defers_proofs: false,
             stops: BTreeMap::new(),
             requests: BTreeMap::new(),
         }
@@ -62,8 +62,8 @@ impl Testbed for SimulatedCluster {
             .run_until_seen(time, Box::new(move || events.has_any(&awaited)))
     }
 
-    fn act_at_once(&mut self, at_once: bool) {
-        self.acts_at_once = at_once;
+    fn defer_proofs(&mut self, at_once: bool) {
+        self.defers_proofs = at_once;
         self.simulation.start_at_once(at_once);
     }
 
@@ -124,7 +124,7 @@ impl Testbed for SimulatedCluster {
     }
 
     async fn stop(&mut self, injection: &mut Injection<'_>) -> Result {
-        if self.acts_at_once {
+        if self.defers_proofs {
             let stopping = self.simulation.begin_stop(injection.nodes);
             self.stops.insert(injection.number, stopping);
         } else {
@@ -235,7 +235,7 @@ impl Testbed for SimulatedCluster {
             toxic: fault.toxic,
             symptom: fault.symptom,
         };
-        let affected = |link| directions(link, fault.route, injection.nodes);
+        let affected = |(from, to)| directions(from, to, fault.route, injection.nodes);
         self.simulation
             .inject_link_fault(injection.number, &effect, &affected, &mut injection.evidence);
         Ok(())
@@ -249,7 +249,7 @@ impl Testbed for SimulatedCluster {
 
     async fn transfer_leadership(&mut self, injection: &mut Injection<'_>) -> Result {
         let (nodes, evidence) = (injection.nodes, &mut injection.evidence);
-        if self.acts_at_once {
+        if self.defers_proofs {
             let requested = self.simulation.request_transfers(nodes, evidence);
             self.requests.insert(injection.number, requested);
         } else {
@@ -259,7 +259,7 @@ impl Testbed for SimulatedCluster {
     }
 
     async fn take_snapshots(&mut self, injection: &mut Injection<'_>) -> Result {
-        if self.acts_at_once {
+        if self.defers_proofs {
             let requested = self.simulation.request_snapshots(injection.nodes);
             self.requests.insert(injection.number, requested);
         } else {

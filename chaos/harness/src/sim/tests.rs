@@ -79,7 +79,8 @@ fn windows(faults: &str) -> Vec<FaultWindow> {
     let scenario = scenario(faults).with_clients_of(Engine::Sim);
     let (record, _) = Run::new(
         &scenario,
-        (testkit::seed_or(1), Stops::of(&Demands::default(), false)),
+        testkit::seed_or(1),
+        StopConditions::of(&Demands::default(), false),
         None,
     )
     .finish();

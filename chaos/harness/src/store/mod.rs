@@ -1,10 +1,10 @@
 //! The store that a scenario names. The package `stores` has a directory for each, which says how it is started and observed.
 
-mod companions;
 #[cfg(test)]
 mod example;
 mod file;
 mod network;
+mod referenced_files;
 mod syntax;
 
 use std::path::Path;
@@ -14,8 +14,8 @@ use storefile::StoreFile;
 use stores::store::StoreInfo;
 use stores::target::Installed;
 
-pub(crate) use companions::companions;
 pub(crate) use network::LocalNetwork;
+pub(crate) use referenced_files::referenced_files;
 pub(crate) use storefile::model::Assumption;
 pub(crate) use stores::store::{
     Capability, Guarantees, Installation, Introduction, NodeOptions, Observer, Operators, Order,

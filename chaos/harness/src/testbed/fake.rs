@@ -110,7 +110,7 @@ impl Testbed for Fake {
         self.not_serving(since).is_empty()
     }
 
-    fn act_at_once(&mut self, _: bool) {}
+    fn defer_proofs(&mut self, _: bool) {}
 
     fn is_proving(&self, _: usize) -> bool {
         false

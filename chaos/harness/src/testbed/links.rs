@@ -46,11 +46,7 @@ impl Route {
 }
 
 /// The directions in which a fault on `nodes` affects the link from `from` (`None` for clients) to `to`.
-pub(crate) fn directions(
-    (from, to): (Option<usize>, usize),
-    route: Route,
-    nodes: &[usize],
-) -> &'static [Stream] {
+pub(crate) fn directions(from: Option<usize>, to: usize, route: Route, nodes: &[usize]) -> &'static [Stream] {
     const NONE: &[Stream] = &[];
     const BOTH: &[Stream] = &Stream::BOTH;
     let hit = |node: usize| nodes.contains(&node);
@@ -117,7 +113,7 @@ mod tests {
         let order: Vec<usize> = (0..count).collect();
         let sees = |one: usize| {
             let linked = |other: &usize| {
-                *other == one || directions((Some(one), *other), Route::Cut(shape), &order).is_empty()
+                *other == one || directions(Some(one), *other, Route::Cut(shape), &order).is_empty()
             };
             (0..count).filter(linked).collect()
         };
@@ -203,7 +199,7 @@ mod tests {
             (Route::All(Links::All), Some(1), 2, &[0], &[]),
         ];
         for (route, from, to, nodes, expected) in table {
-            let got = directions((from, to), route, nodes);
+            let got = directions(from, to, route, nodes);
             assert_eq!(got, expected, "{route:?} of {nodes:?} on {from:?} -> {to}");
         }
     }

@@ -3,7 +3,7 @@
 use record::{Anomaly, AnomalyKind, Check, CheckStatus, Citation, EvidenceLevel};
 use stores::store::Allows;
 
-use crate::analysis::history::Terms;
+use crate::analysis::history::CheckContext;
 
 /// Whether the nodes had the same data after the load.
 #[derive(Debug, Clone)]
@@ -24,14 +24,19 @@ impl Agreement {
     }
 
     /// Adds the check. If the manual allows nodes to differ, that is an anomaly and no lack of liveness.
-    pub(crate) fn judge(self, terms: Terms<'_>, checks: &mut Vec<Check>, anomalies: &mut Vec<Anomaly>) {
+    pub(crate) fn judge(
+        self,
+        context: CheckContext<'_>,
+        checks: &mut Vec<Check>,
+        anomalies: &mut Vec<Anomaly>,
+    ) {
         let mut check = self.check;
-        let mut allowances = terms.guarantees.allowances.iter();
+        let mut allowances = context.guarantees.allowances.iter();
         let allowance = allowances.find(|allowance| allowance.allows == Allows::Divergence);
         if let Some((counts, allowance)) = self.differing.zip(allowance) {
             let mut anomaly = Anomaly::new(AnomalyKind::Divergence, counts, None);
             anomaly.guarantee = Some(Citation::new(allowance.manual.text, allowance.manual.source));
-            anomaly.demand = terms.demands.against(Allows::Divergence);
+            anomaly.demand = context.demands.against(Allows::Divergence);
             (anomaly.allowed, anomaly.excused) = (anomaly.demand.is_none(), anomaly.count);
             anomaly.checks.push(check.name.clone());
             check.status = if anomaly.allowed {

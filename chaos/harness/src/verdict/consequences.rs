@@ -5,7 +5,7 @@ use record::{Check, CheckName, CheckStatus, FaultWindow, Function, Nanos, Role};
 use stores::store::Ending;
 
 use super::{Measured, RunRecord, invariants, liveness};
-use crate::analysis::history::{CATCH_UP, Terms, must_survive_damage, undecided_loss};
+use crate::analysis::history::{CATCH_UP, CheckContext, must_survive_damage, undecided_loss};
 use crate::analysis::seconds;
 use crate::scenario::Scenario;
 
@@ -22,12 +22,12 @@ pub(super) fn withdraw(
     scenario: &Scenario,
     record: &RunRecord,
     measured: &Measured,
-    terms: Terms<'_>,
+    context: CheckContext<'_>,
     checks: &mut [Check],
 ) {
-    let Some(breakage) = loss_to_altered_files(terms, checks)
-        .or_else(|| outage_after_altered_files(record, measured, terms))
-        .or_else(|| total_outage(scenario, record, measured, terms))
+    let Some(breakage) = loss_to_altered_files(context, checks)
+        .or_else(|| outage_after_altered_files(record, measured, context))
+        .or_else(|| total_outage(scenario, record, measured, context))
     else {
         return;
     };
@@ -35,12 +35,12 @@ pub(super) fn withdraw(
     let mut earlier = invariants(scenario, &record.unsupported_checks).judge(samples);
     earlier.extend(liveness::checks_until(
         scenario,
-        terms.events.replicas,
+        context.events.replicas,
         record,
         measured,
         breakage.at,
     ));
-    let has_crashed = has_crashed_before(terms, breakage.at);
+    let has_crashed = has_crashed_before(context, breakage.at);
     for check in checks
         .iter_mut()
         .filter(|check| breakage.explains.contains(&check.status))
@@ -57,9 +57,9 @@ pub(super) fn withdraw(
 }
 
 /// Once a cluster has lost committed writes to a damaged or restored node, the nodes that still have them contradict its leader.
-fn loss_to_altered_files(terms: Terms<'_>, checks: &[Check]) -> Option<Breakage> {
+fn loss_to_altered_files(context: CheckContext<'_>, checks: &[Check]) -> Option<Breakage> {
     let proof = undecided_loss(checks)
-        .filter(|_| !must_survive_damage(terms))?
+        .filter(|_| !must_survive_damage(context))?
         .witness
         .as_ref()?;
     let writes = proof
@@ -67,7 +67,7 @@ fn loss_to_altered_files(terms: Terms<'_>, checks: &[Check]) -> Option<Breakage>
         .iter()
         .filter(|(invoke, _)| invoke.f != Function::Read);
     let lost_write = writes.map(|(invoke, _)| invoke.time).max().unwrap_or(0);
-    let faults = terms.events.faults.iter().zip(terms.events.effects);
+    let faults = context.events.faults.iter().zip(context.events.effects);
     // A fault that was over long before the write has not taken it.
     let altering = faults.filter(|(window, effect)| {
         effect.alters_files() && window.healed.is_none_or(|at| at + CATCH_UP >= lost_write)
@@ -82,11 +82,15 @@ fn loss_to_altered_files(terms: Terms<'_>, checks: &[Check]) -> Option<Breakage>
 
 /// A node that returns on altered files while no majority of the others is available decides what the cluster knows. Patroni, for one,
 /// was seen to promote no standby after that.
-fn outage_after_altered_files(record: &RunRecord, measured: &Measured, terms: Terms<'_>) -> Option<Breakage> {
-    if must_survive_damage(terms) || record.final_write_acknowledged == Some(true) {
+fn outage_after_altered_files(
+    record: &RunRecord,
+    measured: &Measured,
+    context: CheckContext<'_>,
+) -> Option<Breakage> {
+    if must_survive_damage(context) || record.final_write_acknowledged == Some(true) {
         return None;
     }
-    let faults = || terms.events.faults.iter().zip(terms.events.effects);
+    let faults = || context.events.faults.iter().zip(context.events.effects);
     let is_away = |node: &String, at: Nanos| {
         faults().any(|(window, effect)| {
             (effect.blocks_replication || effect.alters_files())
@@ -94,7 +98,7 @@ fn outage_after_altered_files(record: &RunRecord, measured: &Measured, terms: Te
                 && (effect.begins(window)..=window.healed.unwrap_or(Nanos::MAX)).contains(&at)
         })
     };
-    let replicas = terms.events.replicas;
+    let replicas = context.events.replicas;
     faults()
         .filter(|(_, effect)| effect.alters_files())
         .find_map(|(window, _)| {
@@ -120,13 +124,13 @@ fn total_outage(
     scenario: &Scenario,
     record: &RunRecord,
     measured: &Measured,
-    terms: Terms<'_>,
+    context: CheckContext<'_>,
 ) -> Option<Breakage> {
     let file = scenario.cluster.target.file()?;
     if file.episodes.survives_total_outages || record.final_write_acknowledged == Some(true) {
         return None;
     }
-    let window = endings(terms).find(|window| {
+    let window = endings(context).find(|window| {
         measured.availability.requires_progress(window) == Some(false)
             && window
                 .healing
@@ -144,20 +148,20 @@ fn total_outage(
 }
 
 /// The faults that have ended processes.
-fn endings(terms: Terms<'_>) -> impl Iterator<Item = &FaultWindow> {
-    let faults = terms.events.faults.iter().zip(terms.events.effects);
+fn endings(context: CheckContext<'_>) -> impl Iterator<Item = &FaultWindow> {
+    let faults = context.events.faults.iter().zip(context.events.effects);
     faults.filter_map(|(window, effect)| Ending::Restart.includes(*effect).then_some(window))
 }
 
 /// Whether a node was down before `time`, although no fault had ended it.
-fn has_crashed_before(terms: Terms<'_>, time: Nanos) -> bool {
-    let earlier = terms
+fn has_crashed_before(context: CheckContext<'_>, time: Nanos) -> bool {
+    let earlier = context
         .events
         .samples
         .iter()
         .take_while(|sample| sample.time < time);
     earlier.filter(|sample| sample.role == Role::Down).any(|down| {
-        !endings(terms).any(|fault| {
+        !endings(context).any(|fault| {
             fault.targets.contains(&down.node)
                 && fault.injecting <= down.time
                 && fault.healed.is_none_or(|at| down.time <= at)

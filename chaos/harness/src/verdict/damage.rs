@@ -6,15 +6,15 @@ use checker::history::History;
 use record::{Event, NodeSample, Role};
 
 use super::RunRecord;
-use crate::analysis::history::{Terms, corrupt_reads, must_survive_damage};
+use crate::analysis::history::{CheckContext, corrupt_reads, must_survive_damage};
 
 /// The samples that the invariants apply to. A damaged node may have another digest. Unless its store has to survive damage, it may also
 /// have forgotten its term and its index.
-pub(super) fn binding_samples<'a>(record: &'a RunRecord, terms: Terms<'_>) -> Cow<'a, [NodeSample]> {
+pub(super) fn binding_samples<'a>(record: &'a RunRecord, context: CheckContext<'_>) -> Cow<'a, [NodeSample]> {
     let is_damaged = |sample: &NodeSample| record.errors.damage.covers(&sample.node, sample.time);
     let mut samples = Cow::Borrowed(&record.samples[..]);
     if samples.iter().any(is_damaged) {
-        let must_survive = must_survive_damage(terms);
+        let must_survive = must_survive_damage(context);
         for sample in samples.to_mut().iter_mut().filter(|sample| is_damaged(sample)) {
             if must_survive {
                 (sample.digest, sample.compared) = (None, None);
@@ -27,8 +27,8 @@ pub(super) fn binding_samples<'a>(record: &'a RunRecord, terms: Terms<'_>) -> Co
 }
 
 /// Whether only damaged nodes and their followers have returned values that nobody wrote, in a store that need not survive damage.
-pub(super) fn explains_corrupt_reads(record: &RunRecord, terms: Terms<'_>) -> bool {
-    if must_survive_damage(terms) {
+pub(super) fn explains_corrupt_reads(record: &RunRecord, context: CheckContext<'_>) -> bool {
+    if must_survive_damage(context) {
         return false;
     }
     // The other nodes copy a leader.

@@ -32,7 +32,7 @@ use record::{
 use stores::declared::Adapter;
 
 use crate::analysis::coverage;
-use crate::analysis::history::{self, Events, Guarded, Judged, Terms};
+use crate::analysis::history::{self, CheckContext, Events, Guarded, Judged};
 use crate::analysis::recovery::{self, Leaders};
 use crate::analysis::writes::Writes;
 
@@ -44,7 +44,7 @@ pub(crate) use self::exploration::{Exploration, suspect};
 pub(crate) use self::nodes::{convergence_check, invariants};
 use self::nodes::{invariant_checks, node_checks};
 pub(crate) use self::reason::Judgement;
-use crate::fault::{Availability, Hit, PlannedFault, Process};
+use crate::fault::{Availability, InjectedFault, PlannedFault, Process};
 use crate::scenario::{LostWrites, Scenario, Target};
 use crate::store::{Assumption, Guarantees, Settings};
 use crate::testbed::{RunErrors, Stall, evidence_of, neutral_evidence};
@@ -195,20 +195,21 @@ pub(crate) fn measure(scenario: &Scenario, nodes: &[String], record: &mut RunRec
     let writes = Writes::from_events(&record.events);
     let end = record.load.ended;
     let faults = record.windows.iter().zip(&record.plan);
-    let faults = faults.map(|(window, planned)| Hit {
+    let faults = faults.map(|(window, planned)| InjectedFault {
         window,
         fault: &planned.kind,
         first_side: None,
     });
-    let mut faults: Vec<Hit<'_>> = faults.collect();
+    let mut faults: Vec<InjectedFault<'_>> = faults.collect();
     for step in record.episodes.steps() {
-        if let Some(hit) = faults.get_mut(step.fault) {
-            hit.first_side = step.between.first().map(Vec::len);
+        if let Some(injected) = faults.get_mut(step.fault) {
+            injected.first_side = step.between.first().map(Vec::len);
         }
     }
     let first_ack = |from| writes.first_ack_from(from);
     let availability = Availability::new(
-        (nodes, &without_data(scenario, nodes, record)),
+        nodes,
+        &without_data(scenario, nodes, record),
         scenario.tolerance(),
         &faults,
         &record.samples,
@@ -252,7 +253,7 @@ pub(crate) fn verdict(
     measured: &Measured,
 ) -> Judgement {
     let writes = &measured.writes;
-    let terms = Terms {
+    let context = CheckContext {
         guarantees: &scenario.guarantees(&record.settings_in_force),
         demands: &scenario.demands,
         events: Events {
@@ -263,19 +264,19 @@ pub(crate) fn verdict(
         },
     };
     let level = scenario.demands.evidence();
-    let (Guarded { judged, notes, .. }, coverage) = history_checks(scenario, record, terms, level);
+    let (Guarded { judged, notes, .. }, coverage) = history_checks(scenario, record, context, level);
     let Judged {
         mut checks,
         mut anomalies,
     } = judged;
     checks.extend(unobserved(scenario, record));
-    checks.extend(invariant_checks(scenario, record, terms));
+    checks.extend(invariant_checks(scenario, record, context));
     let agreement = record.agreement.clone();
     let agreement = agreement.map(|agreement| agreement.limited_to(level));
     if let Some(agreement) = agreement.filter(|_| scenario.checks.converges.deadline().is_some()) {
-        agreement.judge(terms, &mut checks, &mut anomalies);
+        agreement.judge(context, &mut checks, &mut anomalies);
     }
-    checks.extend(node_checks(scenario, terms, record, measured.is_external));
+    checks.extend(node_checks(scenario, context, record, measured.is_external));
     // Added last: the same violation found in the full history is the better reason, with a name and witnesses.
     checks.extend(record.halt.as_ref().map(online_check));
     // A load that was stopped early says nothing about the remaining faults and recoveries.
@@ -295,7 +296,7 @@ pub(crate) fn verdict(
         checks.extend(latency::check(scenario, record));
     }
     adapter::revise(scenario, record, &mut checks);
-    consequences::withdraw(scenario, record, measured, terms, &mut checks);
+    consequences::withdraw(scenario, record, measured, context, &mut checks);
     limit_checks(&mut checks, level);
     let mut judgement = Judgement::new(checks, anomalies, coverage);
     judgement.explain_reads(scenario.workload.reads);
@@ -340,11 +341,11 @@ pub(crate) fn judge_history(
     scenario: &Scenario,
     history: &History,
     options: &Options,
-    terms: Terms<'_>,
+    context: CheckContext<'_>,
 ) -> Guarded {
     match scenario.cluster.target.file().and_then(Adapter::of) {
-        Some(adapter) => history::judge_guarded(history, options, terms, &adapter),
-        None => history::judge(history, options, terms).into(),
+        Some(adapter) => history::judge_guarded(history, options, context, &adapter),
+        None => history::judge(history, options, context).into(),
     }
 }
 
@@ -352,7 +353,7 @@ pub(crate) fn judge_history(
 fn history_checks(
     scenario: &Scenario,
     record: &RunRecord,
-    terms: Terms<'_>,
+    context: CheckContext<'_>,
     level: EvidenceLevel,
 ) -> (Guarded, Option<String>) {
     let from = record.final_reads_from;
@@ -361,7 +362,7 @@ fn history_checks(
             let options = history_options(scenario, from);
             let observed = checker::check_observations(&history, &record.observations, from);
             let left_out = limit_history(&mut history, &options, level);
-            let mut guarded = judge_history(scenario, &history, &options, terms);
+            let mut guarded = judge_history(scenario, &history, &options, context);
             guarded.judged.checks.extend(left_out.into_iter().chain(observed));
             (guarded, coverage(&history, from))
         }
@@ -379,7 +380,7 @@ fn history_checks(
             CheckStatus::Pass,
             "every value read was intact and had been written to its key".to_owned(),
         ),
-        _ if damage::explains_corrupt_reads(record, terms) => (
+        _ if damage::explains_corrupt_reads(record, context) => (
             CheckStatus::Inconclusive,
             record::format::count(damaged, "read")
                 + " returned a corrupt value from a damaged node; but the store does not promise to survive damage",

@@ -7,7 +7,7 @@ use checker::{self, Invariants};
 use record::{Check, CheckName, CheckStatus, Nanos, NodeSample, Role};
 
 use super::{RunRecord, damage, reason};
-use crate::analysis::history::{self, Terms, is_violation};
+use crate::analysis::history::{self, CheckContext, is_violation};
 use crate::fault::{Data, PlannedFault};
 use crate::node::Cause;
 use crate::scenario::Scenario;
@@ -15,14 +15,18 @@ use crate::store::{Assumption, Capability};
 use crate::testbed::{RunErrors, Stall, stalled};
 
 /// The invariants of Raft. A node that may lose what it has not synced breaks them across that moment, but at no other.
-pub(super) fn invariant_checks(scenario: &Scenario, record: &RunRecord, terms: Terms<'_>) -> Vec<Check> {
-    let samples = damage::binding_samples(record, terms);
+pub(super) fn invariant_checks(
+    scenario: &Scenario,
+    record: &RunRecord,
+    context: CheckContext<'_>,
+) -> Vec<Check> {
+    let samples = damage::binding_samples(record, context);
     let judge = |samples: &[NodeSample]| invariants(scenario, &record.unsupported_checks).judge(samples);
     let mut checks = judge(&samples);
     if !checks.iter().any(is_violation) {
         return checks;
     }
-    let losses = history::unsynced_losses(terms);
+    let losses = history::unsynced_losses(context);
     if losses.is_empty() {
         return checks;
     }
@@ -40,10 +44,10 @@ pub(super) fn invariant_checks(scenario: &Scenario, record: &RunRecord, terms: T
             .filter(is_violation)
             .collect()
     };
-    let scopes = terms.events.replicas.iter().map(Some).chain([None]);
+    let scopes = context.events.replicas.iter().map(Some).chain([None]);
     let within: Vec<Check> = scopes.flat_map(violations).collect();
     for check in checks.iter_mut().filter(|check| is_violation(check)) {
-        let demand = CheckName::parse(&check.name).and_then(|name| terms.demands.source(name));
+        let demand = CheckName::parse(&check.name).and_then(|name| context.demands.source(name));
         if demand.is_none() && within.iter().all(|broken| broken.name != check.name) {
             check.status = CheckStatus::NotPromised;
         }
@@ -54,7 +58,7 @@ pub(super) fn invariant_checks(scenario: &Scenario, record: &RunRecord, terms: T
 /// Checks of convergence and of node crashes.
 pub(super) fn node_checks(
     scenario: &Scenario,
-    terms: Terms<'_>,
+    context: CheckContext<'_>,
     record: &RunRecord,
     is_external: bool,
 ) -> Vec<Check> {
@@ -62,8 +66,8 @@ pub(super) fn node_checks(
     let settled = record
         .final_reads_from
         .filter(|_| record.halt.is_none() && scenario.cluster.target.assumes(Assumption::ExactSamples));
-    let replicas = record.errors.damage.sound(terms.events.replicas);
-    if settled.is_some() && replicas.len() < terms.events.replicas.len().min(2) {
+    let replicas = record.errors.damage.sound(context.events.replicas);
+    if settled.is_some() && replicas.len() < context.events.replicas.len().min(2) {
         checks.push(CheckName::Converges.check(
             CheckStatus::Skipped,
             "fewer than two nodes hold data that was not damaged".to_owned(),
@@ -71,7 +75,7 @@ pub(super) fn node_checks(
     } else if let (Some(within), Some(from)) = (record.convergence_limit(scenario), settled) {
         let converges = convergence_check(is_external);
         // The nodes need not get back to an index that they were allowed to lose.
-        let last_loss = history::unsynced_losses(terms)
+        let last_loss = history::unsynced_losses(context)
             .iter()
             .map(|(at, _)| *at)
             .max()
@@ -79,7 +83,7 @@ pub(super) fn node_checks(
         let since = record.samples.partition_point(|sample| sample.time < last_loss);
         let mut samples = Cow::Borrowed(&record.samples[since..]);
         // Damage may have changed the index that a node reports.
-        for damaged in terms
+        for damaged in context
             .events
             .replicas
             .iter()

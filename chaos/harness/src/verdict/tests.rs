@@ -172,7 +172,7 @@ fn only_external_nodes_converge_without_having_applied_the_same() {
     record.samples = vec![sample("n1", 7), sample("n2", 8)];
     let nodes = ["n1", "n2"].map(str::to_owned);
     let converge = |is_external| {
-        let terms = Terms {
+        let context = CheckContext {
             guarantees: &Guarantees::linearizable(),
             demands: &Demands::default(),
             events: Events {
@@ -182,7 +182,7 @@ fn only_external_nodes_converge_without_having_applied_the_same() {
                 replicas: &nodes,
             },
         };
-        let checks = node_checks(&scenario, terms, &record, is_external);
+        let checks = node_checks(&scenario, context, &record, is_external);
         let check = checks.iter().find(|check| check.name == "converges");
         check.unwrap().status == CheckStatus::Pass
     };

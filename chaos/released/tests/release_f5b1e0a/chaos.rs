@@ -1563,7 +1563,7 @@ fn _581(v: &chaos::scenario::Feature) {
 }
 fn _582() where chaos::scenario::Feature: Clone + Copy + Eq + PartialEq + Send + Sync + Unpin + std::fmt::Debug + std::fmt::Display {}
 const _: () = { use chaos::scenario::Feature::*; };
-fn _583() -> Option<chaos::scenario::Feature> { <chaos::scenario::Feature>::needed_for(any()) }
+fn _583() -> Option<chaos::scenario::Feature> { any() }
 fn _584() where chaos::scenario::Generator: Clone + PartialEq + Send + Sync + Unpin + std::fmt::Debug {}
 fn _585(v: *const chaos::scenario::Generator) { let _: *const chaos::scenario::Generator = v; }
 fn _586(v: *const chaos::scenario::Impairment) { let _: *const chaos::scenario::Impairment = v; }

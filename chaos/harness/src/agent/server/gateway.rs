@@ -3,7 +3,7 @@
 //! A node reaches the nodes of other hosts at ports of its own loopback interface, where its agent listens. The
 //! agent passes the connections on to the gateway of the other host, which connects to the port of the node.
 //!
-//! The gateway closes connections that do not begin with the right [`greeting`], and those to
+//! The gateway closes connections that do not begin with the right [`handshake`], and those to
 //! ports that belong to none of its nodes.
 
 use std::collections::BTreeMap;
@@ -20,7 +20,7 @@ use tokio::net::{TcpListener, TcpSocket, TcpStream};
 use tokio::sync::Semaphore;
 use tokio::task::JoinSet;
 
-use super::greeting::{self, connect_through, round_trip_to};
+use super::handshake::{self, connect_through, round_trip_to};
 use crate::agent::{Destination, Forward, Gateway, own_network};
 
 /// The limit on concurrent handshakes, so that unauthenticated callers cannot use up the file descriptors.
@@ -203,7 +203,7 @@ impl Gate {
         let permit = self.greetings.try_acquire();
         let _permit = permit
             .map_err(|_| io::Error::other("too many callers have not shown yet that they know the token"))?;
-        let port = greeting::admit(caller, &self.token).await?;
+        let port = handshake::admit(caller, &self.token).await?;
         match port {
             Some(port) if !self.ports.contains(port) => {
                 Err(io::Error::other(format!("port {port} belongs to no node here")))

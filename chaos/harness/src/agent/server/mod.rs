@@ -3,7 +3,7 @@
 mod consent;
 mod fetch;
 mod gateway;
-mod greeting;
+mod handshake;
 mod init;
 mod leftovers;
 mod nodes;

@@ -66,12 +66,7 @@ impl Leadership {
     }
 
     /// A node has acknowledged a write that was open during this period. Returns whether that shows an election.
-    pub(super) fn acknowledged(
-        &mut self,
-        node: usize,
-        term: Option<u64>,
-        (began, at): (Nanos, Nanos),
-    ) -> bool {
+    pub(super) fn acknowledged(&mut self, node: usize, term: Option<u64>, began: Nanos, at: Nanos) -> bool {
         if !self.only_leader_writes(node) || began < self.ended[node] {
             return false;
         }
@@ -166,15 +161,15 @@ mod tests {
         for term_of in [Some, |_| None] as [fn(u64) -> Option<u64>; 2] {
             let mut seen = Leadership::new(3, false);
             assert!(!seen.reports_leading(0, 1, 1), "it led from the start");
-            assert!(!seen.acknowledged(0, term_of(1), (2, 3)));
-            assert!(seen.acknowledged(1, term_of(2), (4, 5)));
+            assert!(!seen.acknowledged(0, term_of(1), 2, 3));
+            assert!(seen.acknowledged(1, term_of(2), 4, 5));
             seen.reports_following(1, 6);
             assert_eq!(seen.leader(), Some(1), "that response is older than the write");
             assert!(!seen.reports_leading(1, 2, 7));
-            assert!(!seen.acknowledged(0, term_of(1), (3, 8)), "a late response");
+            assert!(!seen.acknowledged(0, term_of(1), 3, 8), "a late response");
             assert!(!seen.reports_leading(0, 1, 9), "it has not noticed its successor");
             assert!(seen.reports_leading(2, 3, SECOND));
-            assert!(!seen.acknowledged(2, term_of(3), (SECOND + 1, SECOND + 2)));
+            assert!(!seen.acknowledged(2, term_of(3), SECOND + 1, SECOND + 2));
             assert_eq!(seen.leader(), Some(2));
         }
     }
@@ -182,10 +177,10 @@ mod tests {
     #[test]
     fn a_single_node_is_elected_again_after_a_restart() {
         let mut seen = Leadership::new(1, false);
-        seen.acknowledged(0, None, (1, 2));
+        seen.acknowledged(0, None, 1, 2);
         seen.end_claim(0, 10);
-        assert!(!seen.acknowledged(0, None, (9, 11)) && seen.leader().is_none());
-        assert!(seen.acknowledged(0, None, (20, 21)));
+        assert!(!seen.acknowledged(0, None, 9, 11) && seen.leader().is_none());
+        assert!(seen.acknowledged(0, None, 20, 21));
     }
 
     #[test]
@@ -194,14 +189,14 @@ mod tests {
             let mut seen = Leadership::new(3, true);
             for write in 0..WRITES_TO_DECIDE {
                 seen.reports_following(0, write as Nanos * SECOND);
-                assert!(!seen.acknowledged(write % nodes, None, (1, 2)));
+                assert!(!seen.acknowledged(write % nodes, None, 1, 2));
             }
             seen
         };
         let mut one = after_writes_to(1);
         assert_eq!(one.leader(), Some(0));
-        assert!(one.acknowledged(2, None, (3, 4)) && one.acknowledged(0, None, (5, 6)));
+        assert!(one.acknowledged(2, None, 3, 4) && one.acknowledged(0, None, 5, 6));
         let mut all = after_writes_to(3);
-        assert!(!all.acknowledged(2, None, (3, 4)) && all.is_leaderless());
+        assert!(!all.acknowledged(2, None, 3, 4) && all.is_leaderless());
     }
 }

@@ -147,7 +147,7 @@ impl ClusterEvents {
         state.newest_write = state.newest_write.max(Some(began));
         let node = known.unwrap_or(state.names.len());
         self.add(state, Occurrence::Acknowledgement, node, period);
-        if known.is_some() && state.leadership.acknowledged(node, event.term, period) {
+        if known.is_some() && state.leadership.acknowledged(node, event.term, began, event.time) {
             self.add(state, Occurrence::Election, node, (event.time, event.time));
         }
     }

@@ -32,7 +32,8 @@ fn who(operation: &Operation) -> &str {
 /// Pairs every one of `later` with the one of `earlier` that has the highest rank among those that had completed before it
 /// began. Only operations of the same group are compared.
 fn after_best<'a, G: Ord, R: Ord>(
-    (earlier, later): (&[&'a Operation], &[&'a Operation]),
+    earlier: &[&'a Operation],
+    later: &[&'a Operation],
     group: impl Fn(&'a Operation) -> G,
     rank: impl Fn(&'a Operation) -> R,
 ) -> Vec<(&'a Operation, &'a Operation)> {
@@ -136,7 +137,7 @@ impl<'a> Search<'a> {
     ) -> Option<Anomaly> {
         let writes = self.those(Operation::is_acknowledged_write);
         let rank = |write: &Operation| (write.index(), write.start());
-        let mut pairs = after_best((&writes, &self.reads()), Operation::key, rank);
+        let mut pairs = after_best(&writes, &self.reads(), Operation::key, rank);
         pairs.retain(|(write, read)| self.is_before(read, write, write.index()) && !is_excused(write, read));
         self.anomaly(AnomalyKind::StaleReads, pairs, is_read, |(write, read)| {
             let newer = write.written().flatten().unwrap_or("a delete");
@@ -158,7 +159,7 @@ impl<'a> Search<'a> {
             .filter(|read| self.source(read).is_some())
             .collect();
         let rank = |read: &'a Operation| (read.index(), self.source(read).map(Operation::start));
-        let mut pairs = after_best((&of_values, &reads), |read| (read.key(), read.node()), rank);
+        let mut pairs = after_best(&of_values, &reads, |read| (read.key(), read.node()), rank);
         pairs.retain(|(first, second)| {
             self.source(first)
                 .is_some_and(|write| self.is_before(second, write, first.index()))
@@ -259,7 +260,7 @@ impl<'a> Search<'a> {
 
     pub(super) fn write_order(&self) -> Option<Anomaly> {
         let writes = self.those(|one| one.is_acknowledged_write() && one.index().is_some());
-        let mut pairs = after_best((&writes, &writes), Operation::key, Operation::index);
+        let mut pairs = after_best(&writes, &writes, Operation::key, Operation::index);
         pairs.retain(|(first, second)| second.index() <= first.index());
         self.anomaly(AnomalyKind::WriteOrder, pairs, Operation::is_acknowledged_write, |(first, second)| {
             let [high, low] = [first, second].map(|write| write.index().unwrap_or_default());

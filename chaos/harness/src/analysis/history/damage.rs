@@ -14,31 +14,36 @@ use stores::store::{Allows, Crashed, Ending};
 use super::anomalies::Search;
 use super::causes::Cause;
 use super::operation::Operation;
-use super::{Judged, Terms, fork, is_violation, judge, undecide};
+use super::{CheckContext, Judged, fork, is_violation, judge, mark_inconclusive};
 
 /// Makes the violations in `judged` inconclusive if altered files explain all of them.
-pub(super) fn withdraw(judged: &mut Judged, recorded: &[Operation], options: &Options, terms: Terms<'_>) {
-    let faults: Vec<Cause<'_>> = terms
+pub(super) fn withdraw(
+    judged: &mut Judged,
+    recorded: &[Operation],
+    options: &Options,
+    context: CheckContext<'_>,
+) {
+    let faults: Vec<Cause<'_>> = context
         .events
         .causes()
         .filter(|cause| cause.effect.alters_files())
         .collect();
     let violation = judged.anomalies.iter().position(|anomaly| !anomaly.allowed);
-    let Some(violation) = violation.filter(|_| !faults.is_empty() && !must_survive_damage(terms)) else {
+    let Some(violation) = violation.filter(|_| !faults.is_empty() && !must_survive_damage(context)) else {
         return;
     };
-    let mut guarantees = terms.guarantees.clone();
+    let mut guarantees = context.guarantees.clone();
     guarantees.survives_damage = true;
-    for loss in losses(terms) {
+    for loss in losses(context) {
         guarantees.allow(
             loss,
             "a node may lose what its files no longer have",
             "`survives_damage`",
         );
     }
-    let lenient = Terms {
+    let lenient = CheckContext {
         guarantees: &guarantees,
-        ..terms
+        ..context
     };
     let fails = |rest: &[&Operation]| {
         judge(&history(rest), options, lenient)
@@ -46,7 +51,7 @@ pub(super) fn withdraw(judged: &mut Judged, recorded: &[Operation], options: &Op
             .iter()
             .any(is_violation)
     };
-    let mut rest = without_reads_of_altered_data(recorded, &faults, terms.events.samples);
+    let mut rest = without_reads_of_altered_data(recorded, &faults, context.events.samples);
     let mut proof_of_loss = None;
     if fails(&rest) {
         let forks = fork::find(recorded, &faults, lenient);
@@ -69,7 +74,7 @@ pub(super) fn withdraw(judged: &mut Judged, recorded: &[Operation], options: &Op
         judged.anomalies.remove(violation).headline(),
         causes.join(" or ")
     );
-    undecide(&mut judged.checks, CheckStatus::Violation, &detail);
+    mark_inconclusive(&mut judged.checks, CheckStatus::Violation, &detail);
     // The final reads may have been answered by a node that still has the writes.
     let proof_of_loss =
         proof_of_loss.or_else(|| undecided_loss(&judged.checks).and_then(|_| first_loss(recorded, options)));
@@ -91,9 +96,9 @@ fn first_loss(recorded: &[Operation], options: &Options) -> Option<Witness> {
 }
 
 /// Whether the store promises to survive altered files, or the user demands it.
-pub(crate) fn must_survive_damage(terms: Terms<'_>) -> bool {
-    let is_forbidden = |loss| terms.demands.against(loss).is_some();
-    terms.guarantees.survives_damage || losses(terms).into_iter().any(is_forbidden)
+pub(crate) fn must_survive_damage(context: CheckContext<'_>) -> bool {
+    let is_forbidden = |loss| context.demands.against(loss).is_some();
+    context.guarantees.survives_damage || losses(context).into_iter().any(is_forbidden)
 }
 
 /// The responses with a value that nobody has tried to write to their key.
@@ -127,8 +132,8 @@ pub(crate) fn undecided_loss(checks: &[Check]) -> Option<&Check> {
 }
 
 /// The losses that altered files can cause. A cluster loses what a node has lost if that node leads, or if too few others have it.
-fn losses(terms: Terms<'_>) -> Vec<Allows> {
-    let shows_leader = terms
+fn losses(context: CheckContext<'_>) -> Vec<Allows> {
+    let shows_leader = context
         .events
         .samples
         .iter()

@@ -5,7 +5,7 @@ use std::collections::HashSet;
 use record::{Nanos, Witness};
 use stores::store::{Allows, Crashed, Ending};
 
-use super::Terms;
+use super::CheckContext;
 use super::anomalies::Search;
 use super::causes::Cause;
 use super::excuses::{self, CATCH_UP, Excuse};
@@ -44,9 +44,9 @@ impl Fork {
     }
 }
 
-/// The forks after `faults`, which have altered files. `terms` allow the losses that follow from them.
-pub(super) fn find(recorded: &[Operation], faults: &[Cause<'_>], terms: Terms<'_>) -> Vec<Fork> {
-    let after_loss = loss_by_majority(recorded, terms).map(|(loss, proof)| {
+/// The forks after `faults`, which have altered files. `context` allow the losses that follow from them.
+pub(super) fn find(recorded: &[Operation], faults: &[Cause<'_>], context: CheckContext<'_>) -> Vec<Fork> {
+    let after_loss = loss_by_majority(recorded, context).map(|(loss, proof)| {
         // A node that has applied the lost writes cannot undo them, and skips as many that take their place in the log.
         let replaced = loss.until.saturating_add(loss.until.saturating_sub(loss.from));
         Fork {
@@ -58,19 +58,19 @@ pub(super) fn find(recorded: &[Operation], faults: &[Cause<'_>], terms: Terms<'_
             proof_of_loss: Some(proof),
         }
     });
-    let leaderships = terms.events.replication().leaderships;
+    let leaderships = context.events.replication().leaderships;
     let split = faults
         .iter()
-        .filter_map(|fault| split_brain(*fault, &leaderships, terms));
+        .filter_map(|fault| split_brain(*fault, &leaderships, context));
     after_loss.into_iter().chain(split).collect()
 }
 
 /// A node that has lost its membership with its log may lead a cluster of its own. It then begins to lead beside a leader that no fault has
 /// cut off, and that does not step down.
-fn split_brain(fault: Cause<'_>, leaderships: &[Leadership<'_>], terms: Terms<'_>) -> Option<Fork> {
+fn split_brain(fault: Cause<'_>, leaderships: &[Leadership<'_>], context: CheckContext<'_>) -> Option<Fork> {
     let from = fault.window.healing?;
     let is_cut_off = |node: &str, at: Nanos| {
-        let mut causes = terms.events.causes();
+        let mut causes = context.events.causes();
         causes.any(|cause| {
             cause.separates() && cause.hits(node) && (cause.begins()..=cause.healed()).contains(&at)
         })
@@ -99,8 +99,8 @@ fn split_brain(fault: Cause<'_>, leaderships: &[Leadership<'_>], terms: Terms<'_
 }
 
 /// The first time that altered files left a majority without some writes, and a later read that misses one of them.
-fn loss_by_majority(recorded: &[Operation], terms: Terms<'_>) -> Option<(Excuse, Witness)> {
-    let excuses = excuses::find(terms.guarantees, terms.events);
+fn loss_by_majority(recorded: &[Operation], context: CheckContext<'_>) -> Option<(Excuse, Witness)> {
+    let excuses = excuses::find(context.guarantees, context.events);
     let is_of_majority = |excuse: &&Excuse| {
         matches!(
             excuse.allowance.allows,

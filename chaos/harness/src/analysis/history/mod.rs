@@ -34,7 +34,7 @@ use self::weaken::weaken;
 
 /// The guarantees, demands and faults against which a history is checked.
 #[derive(Clone, Copy)]
-pub(crate) struct Terms<'a> {
+pub(crate) struct CheckContext<'a> {
     /// What the store documents.
     pub(crate) guarantees: &'a Guarantees,
     /// What the user demands beyond that.
@@ -52,13 +52,13 @@ pub(crate) struct Judged {
 }
 
 /// Runs the checks of `options`, and the checks for what a weaker store still guarantees.
-pub(crate) fn judge(history: &History, options: &Options, terms: Terms<'_>) -> Judged {
+pub(crate) fn judge(history: &History, options: &Options, context: CheckContext<'_>) -> Judged {
     let mut checks = checker::check(history, options);
-    let guarantees = terms.guarantees;
+    let guarantees = context.guarantees;
     let recorded = LazyCell::new(|| Operation::all(history));
     if let Some(check) = passed_lost_writes(&mut checks)
-        && !(terms.events.faults.is_empty() || indexes_show_losses(history))
-        && let Some(why) = visibility::blind_spot(&recorded, terms, options.final_reads_from)
+        && !(context.events.faults.is_empty() || indexes_show_losses(history))
+        && let Some(why) = visibility::blind_spot(&recorded, context, options.final_reads_from)
     {
         (check.status, check.detail) = (CheckStatus::Inconclusive, why);
     }
@@ -72,13 +72,13 @@ pub(crate) fn judge(history: &History, options: &Options, terms: Terms<'_>) -> J
     let case = Case {
         recorded: &recorded,
         options,
-        terms,
+        context,
         checks_writes: is_weak && options.linearizable,
     };
     checks.extend(case.check_writes(&recorded));
     let mut judged = classify(&case, checks);
     doubt_assumed_lag(&case, &mut judged);
-    damage::withdraw(&mut judged, &recorded, options, terms);
+    damage::withdraw(&mut judged, &recorded, options, context);
     judged
 }
 
@@ -93,10 +93,10 @@ fn indexes_show_losses(history: &History) -> bool {
 fn doubt_assumed_lag(case: &Case<'_>, judged: &mut Judged) {
     let (
         [loss],
-        Terms {
+        CheckContext {
             guarantees, events, ..
         },
-    ) = (&judged.anomalies[..], case.terms)
+    ) = (&judged.anomalies[..], case.context)
     else {
         return;
     };
@@ -121,11 +121,11 @@ fn doubt_assumed_lag(case: &Case<'_>, judged: &mut Judged) {
         crate::analysis::seconds(CATCH_UP)
     );
     judged.anomalies.clear();
-    undecide(&mut judged.checks, CheckStatus::NotPromised, &detail);
+    mark_inconclusive(&mut judged.checks, CheckStatus::NotPromised, &detail);
 }
 
 /// Makes the checks with this `status` inconclusive. Only the proof of a loss stays, for [`undecided_loss`].
-fn undecide(checks: &mut [Check], status: CheckStatus, detail: &str) {
+fn mark_inconclusive(checks: &mut [Check], status: CheckStatus, detail: &str) {
     for check in checks.iter_mut().filter(|check| check.status == status) {
         (check.status, check.detail) = (CheckStatus::Inconclusive, detail.to_owned());
         check.witness.take_if(|_| check.name != CheckName::LostWrites);
@@ -134,9 +134,9 @@ fn undecide(checks: &mut [Check], status: CheckStatus, detail: &str) {
 
 /// Divides what fails the checks of the recorded history into a violation and an allowed anomaly.
 fn classify(case: &Case<'_>, checks: Vec<Check>) -> Judged {
-    let Terms {
+    let CheckContext {
         guarantees, demands, ..
-    } = case.terms;
+    } = case.context;
     let found = case.anomaly(case.recorded, &checks);
     let by_manual = case.trial(guarantees, &checks, found.as_ref());
     let tightened = demands.tighten(guarantees);
@@ -211,10 +211,10 @@ fn passed_lost_writes(checks: &mut [Check]) -> Option<&mut Check> {
 
 /// The moments at which nodes may have lost what they had not synced, as far as the guarantees allow that. The nodes are the targets of a
 /// crash, or all if the cluster may have lost writes with them.
-pub(crate) fn unsynced_losses(terms: Terms<'_>) -> Vec<(Nanos, &[String])> {
-    let guarantees = terms.demands.tighten(terms.guarantees);
-    let excuses = LazyCell::new(|| excuses::find(&guarantees, terms.events));
-    let crashes = terms.events.causes().filter(|cause| {
+pub(crate) fn unsynced_losses(context: CheckContext<'_>) -> Vec<(Nanos, &[String])> {
+    let guarantees = context.demands.tighten(context.guarantees);
+    let excuses = LazyCell::new(|| excuses::find(&guarantees, context.events));
+    let crashes = context.events.causes().filter(|cause| {
         let mut allowed = guarantees.allowances.iter().map(|allowance| allowance.allows);
         allowed
             .any(|allows| matches!(allows, Allows::LossInCrash { after, .. } if after.includes(cause.effect)))
@@ -225,7 +225,7 @@ pub(crate) fn unsynced_losses(terms: Terms<'_>) -> Vec<(Nanos, &[String])> {
             .iter()
             .any(|excuse| excuse.is_loss() && (excuse.from..=excuse.until).contains(&crash.begins()));
         let nodes = if spreads {
-            terms.events.replicas
+            context.events.replicas
         } else {
             &crash.window.targets
         };
@@ -247,7 +247,7 @@ fn cited(statement: Statement) -> Option<Citation> {
 struct Case<'a> {
     recorded: &'a [Operation],
     options: &'a Options,
-    terms: Terms<'a>,
+    context: CheckContext<'a>,
     checks_writes: bool,
 }
 
@@ -326,7 +326,7 @@ impl Case<'_> {
     /// Checks the history with the excuses that `guarantees` allow. `recorded_checks` are the checks of the recorded history, and `found`
     /// is its gravest anomaly.
     fn trial(&self, guarantees: &Guarantees, recorded_checks: &[Check], found: Option<&Anomaly>) -> Trial {
-        let excuses = excuses::find(guarantees, self.terms.events);
+        let excuses = excuses::find(guarantees, self.context.events);
         if excuses.is_empty() {
             let violation = found.cloned();
             return Trial {
@@ -433,7 +433,7 @@ impl Case<'_> {
     /// A `violation` with the guarantee that it breaks. If more writes were `found` lost, the others are excused.
     fn broken_guarantee(&self, violation: &Anomaly, found: Option<&Anomaly>, excuses: &[Excuse]) -> Anomaly {
         let mut broken = violation.clone();
-        broken.guarantee = broken.guarantee.or(cited(self.terms.guarantees.guarantee));
+        broken.guarantee = broken.guarantee.or(cited(self.context.guarantees.guarantee));
         let is_more = |found: &&Anomaly| found.kind == violation.kind && found.count > violation.count;
         if let Some(found) = found
             .filter(is_more)
@@ -451,7 +451,7 @@ impl Case<'_> {
         if found.kind == AnomalyKind::LostWrites || !excuses.iter().any(Excuse::is_loss) {
             return None;
         }
-        let mut without_losses = self.terms.guarantees.clone();
+        let mut without_losses = self.context.guarantees.clone();
         without_losses
             .allowances
             .retain(|allowance| !allowance.allows.is_loss());
@@ -482,7 +482,7 @@ impl Case<'_> {
                 _ => false,
             };
             let reached = proof.iter().filter(|one| excuse.reaches(one)).count();
-            let is_forbidden = self.terms.demands.against(allows).is_some();
+            let is_forbidden = self.context.demands.against(allows).is_some();
             // Among excuses that fit equally well, the first wins.
             std::cmp::Reverse((
                 is_forbidden,
@@ -499,7 +499,7 @@ impl Case<'_> {
             }
             anomaly.cause.clone_from(&excuse.cause);
             anomaly.guarantee = cited(excuse.allowance.manual);
-            anomaly.demand = self.terms.demands.against(excuse.allowance.allows);
+            anomaly.demand = self.context.demands.against(excuse.allowance.allows);
         }
         anomaly.excused = anomaly.count;
         anomaly

@@ -5,7 +5,7 @@ use std::collections::HashMap;
 use record::Nanos;
 use stores::store::Allows;
 
-use super::Terms;
+use super::CheckContext;
 use super::causes::Cause;
 use super::operation::{FIRST_STRONG_READER, Operation};
 use crate::analysis::Period;
@@ -14,10 +14,10 @@ use crate::analysis::Period;
 /// targets, at least one has to lie between a write and a read of its key.
 pub(super) fn blind_spot(
     recorded: &[Operation],
-    terms: Terms<'_>,
+    context: CheckContext<'_>,
     final_reads_from: Option<Nanos>,
 ) -> Option<String> {
-    let guarantees = terms.demands.tighten(terms.guarantees);
+    let guarantees = context.demands.tighten(context.guarantees);
     // A store that may diverge may lose anything, so no read would count.
     let allows = |allows| guarantees.allows(allows) && !guarantees.allows(Allows::Divergence);
     let (may_be_stale, may_ignore_condition) = (allows(Allows::StaleReads), allows(Allows::LostUpdates));
@@ -39,7 +39,7 @@ pub(super) fn blind_spot(
             .iter()
             .any(|look| look.from <= healing && (look.until > after || after == Nanos::MAX))
     };
-    let mut faults: Vec<Cause<'_>> = terms.events.causes().collect();
+    let mut faults: Vec<Cause<'_>> = context.events.causes().collect();
     if faults.iter().any(|fault| fault.separates()) {
         faults.retain(|fault| fault.separates());
     }

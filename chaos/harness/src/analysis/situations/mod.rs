@@ -4,15 +4,15 @@
 //! of the faults, and who led. They never decide the verdict of a run. A situation counts once for each fault or leader at which it arose,
 //! however many operations were involved.
 
-mod course;
 #[cfg(test)]
 mod tests;
+mod timeline;
 
 use std::collections::BTreeMap;
 
 use record::{Event, Nanos, NodeSample};
 
-use self::course::{Course, Request};
+use self::timeline::{Request, RunTimeline};
 
 /// A crash this soon after an acknowledgement finds the write in the buffers of a store that does not sync before it responds.
 const SOON_AFTER_ACKNOWLEDGEMENT: Nanos = 10_000_000;
@@ -82,7 +82,7 @@ pub(crate) struct Situation {
     pub(crate) nodes_min: u32,
     /// The faults that the situation requires: one effect of each list.
     pub(crate) needs: &'static [&'static [Effect]],
-    count: fn(&Course<'_>) -> usize,
+    count: fn(&RunTimeline<'_>) -> usize,
 }
 
 /// All situations.
@@ -182,10 +182,10 @@ pub(crate) type Reached = BTreeMap<&'static str, u64>;
 
 /// Counts the situations of a run.
 pub(crate) fn reached(observed: Observed<'_>) -> Reached {
-    let course = Course::of(observed);
+    let timeline = RunTimeline::of(observed);
     let counts = SITUATIONS
         .iter()
-        .map(|one| (one.name, (one.count)(&course) as u64));
+        .map(|one| (one.name, (one.count)(&timeline) as u64));
     counts.filter(|(_, count)| *count > 0).collect()
 }
 
@@ -195,119 +195,119 @@ impl NodeFault<'_> {
     }
 }
 
-fn reads_at_deposed_leaders(course: &Course<'_>) -> usize {
+fn reads_at_deposed_leaders(timeline: &RunTimeline<'_>) -> usize {
     let is_reached = |fault: &&NodeFault<'_>| {
-        course.first_write_of_successor(fault).is_some_and(|written| {
-            let mut requests = course.requests_to(fault.node, written, fault.until);
+        timeline.first_write_of_successor(fault).is_some_and(|written| {
+            let mut requests = timeline.requests_to(fault.node, written, fault.until);
             requests.any(|request| request.is_read)
         })
     };
-    course.faults_of_leaders(ISOLATIONS).filter(is_reached).count()
+    timeline.faults_of_leaders(ISOLATIONS).filter(is_reached).count()
 }
 
-fn reads_at_paused_leaders(course: &Course<'_>) -> usize {
+fn reads_at_paused_leaders(timeline: &RunTimeline<'_>) -> usize {
     let is_reached = |pause: &&NodeFault<'_>| {
-        let mut requests = course.requests_to(pause.node, pause.from, pause.until);
+        let mut requests = timeline.requests_to(pause.node, pause.from, pause.until);
         requests.any(|request| request.is_read && request.ended >= pause.until)
     };
-    course
+    timeline
         .faults_of_leaders(&[Effect::Pause])
         .filter(is_reached)
         .count()
 }
 
-fn writes_at_isolated_leaders(course: &Course<'_>) -> usize {
+fn writes_at_isolated_leaders(timeline: &RunTimeline<'_>) -> usize {
     let is_reached = |cut: &&NodeFault<'_>| {
-        let mut requests = course.requests_to(cut.node, cut.from, cut.until);
+        let mut requests = timeline.requests_to(cut.node, cut.from, cut.until);
         requests.any(|request| !request.is_read)
     };
-    course
+    timeline
         .faults_of_leaders(&[Effect::Cut])
         .filter(is_reached)
         .count()
 }
 
 /// The first leader was elected before the first sample, so its age is unknown.
-fn short_leaderships(course: &Course<'_>) -> usize {
-    let later = course.leaderships.iter().skip(1);
+fn short_leaderships(timeline: &RunTimeline<'_>) -> usize {
+    let later = timeline.leaderships.iter().skip(1);
     later
-        .filter(|one| one.until != Nanos::MAX && one.until - one.from < course.observed.failover_time)
+        .filter(|one| one.until != Nanos::MAX && one.until - one.from < timeline.observed.failover_time)
         .count()
 }
 
 /// An election lasts from the end of one leadership to the next, and takes a majority: without one, the restart only makes it possible.
-fn restarts_during_elections(course: &Course<'_>) -> usize {
+fn restarts_during_elections(timeline: &RunTimeline<'_>) -> usize {
     let is_reached = |end: &&NodeFault<'_>| {
         let is_within =
-            |pair: &[course::Leadership<'_>]| pair[0].until <= end.until && end.until < pair[1].from;
-        course.leaderships.windows(2).any(is_within)
-            && course.taking_part(end.until.saturating_sub(1)) >= course.majority()
+            |pair: &[timeline::Leadership<'_>]| pair[0].until <= end.until && end.until < pair[1].from;
+        timeline.leaderships.windows(2).any(is_within)
+            && timeline.taking_part(end.until.saturating_sub(1)) >= timeline.majority()
     };
-    course.faults(ENDS).filter(is_reached).count()
+    timeline.faults(ENDS).filter(is_reached).count()
 }
 
-fn crashes_after_acknowledgements(course: &Course<'_>) -> usize {
+fn crashes_after_acknowledgements(timeline: &RunTimeline<'_>) -> usize {
     let is_reached = |at: &Nanos| {
-        course
+        timeline
             .writes
             .count_acked(at.saturating_sub(SOON_AFTER_ACKNOWLEDGEMENT), *at)
             > 0
     };
-    course.crash_times().into_iter().filter(is_reached).count()
+    timeline.crash_times().into_iter().filter(is_reached).count()
 }
 
 /// A write counts if it was sent while a majority still ran: no store can have accepted a later one.
-fn total_outages(course: &Course<'_>) -> usize {
-    let down = |at: Nanos| course.nodes_with(ENDS, at);
-    let all = course.observed.nodes.len();
+fn total_outages(timeline: &RunTimeline<'_>) -> usize {
+    let down = |at: Nanos| timeline.nodes_with(ENDS, at);
+    let all = timeline.observed.nodes.len();
     let is_reached = |last: &Nanos| {
-        let crashes = course.faults(ENDS).filter(|end| end.is_in_force(*last));
+        let crashes = timeline.faults(ENDS).filter(|end| end.is_in_force(*last));
         let without_majority = crashes
             .map(|end| end.from)
-            .filter(|at| all - down(*at) < course.majority());
+            .filter(|at| all - down(*at) < timeline.majority());
         let is_in_flight = |at: Nanos| {
             let is_pending = |request: &Request<'_>| !request.is_read && request.ended >= at;
-            course.requests_between(0, at).iter().rev().any(is_pending)
+            timeline.requests_between(0, at).iter().rev().any(is_pending)
         };
         down(*last) == all && without_majority.min().is_some_and(is_in_flight)
     };
-    course.crash_times().into_iter().filter(is_reached).count()
+    timeline.crash_times().into_iter().filter(is_reached).count()
 }
 
-fn crashes_with_slow_disks(course: &Course<'_>) -> usize {
+fn crashes_with_slow_disks(timeline: &RunTimeline<'_>) -> usize {
     let is_reached = |crash: &&NodeFault<'_>| {
-        let mut disks = course.faults(&[Effect::SlowDisk]);
+        let mut disks = timeline.faults(&[Effect::SlowDisk]);
         // A disk that is healed in the instant of the crash has synced nothing more.
         disks.any(|disk| disk.node == crash.node && disk.from < crash.from && crash.from <= disk.until)
     };
-    course.faults(&[Effect::Crash]).filter(is_reached).count()
+    timeline.faults(&[Effect::Crash]).filter(is_reached).count()
 }
 
 /// Counts the outages of a lagging node that was part of the only possible majority within T of its return.
-fn lagging_nodes_needed(course: &Course<'_>) -> usize {
+fn lagging_nodes_needed(timeline: &RunTimeline<'_>) -> usize {
     let is_reached = |outage: &&NodeFault<'_>| {
-        let soon = outage.until..=outage.until.saturating_add(course.observed.failover_time);
-        let later = course.faults(OUTAGES).map(|other| other.from);
+        let soon = outage.until..=outage.until.saturating_add(timeline.observed.failover_time);
+        let later = timeline.faults(OUTAGES).map(|other| other.from);
         let mut moments = later.filter(|at| soon.contains(at)).chain([outage.until]);
-        moments.any(|at| !course.is_out(outage.node, at) && course.taking_part(at) == course.majority())
+        moments.any(|at| !timeline.is_out(outage.node, at) && timeline.taking_part(at) == timeline.majority())
     };
-    let can_spare_one = course.observed.nodes.len() > course.majority();
-    course.outages_with_lag().filter(is_reached).count() * usize::from(can_spare_one)
+    let can_spare_one = timeline.observed.nodes.len() > timeline.majority();
+    timeline.outages_with_lag().filter(is_reached).count() * usize::from(can_spare_one)
 }
 
-fn crashes_during_catch_up(course: &Course<'_>) -> usize {
+fn crashes_during_catch_up(timeline: &RunTimeline<'_>) -> usize {
     let is_reached = |outage: &&NodeFault<'_>| {
-        let soon = outage.until + 1..outage.until.saturating_add(course.observed.failover_time);
-        let mut crashes = course.faults(&[Effect::Crash]);
+        let soon = outage.until + 1..outage.until.saturating_add(timeline.observed.failover_time);
+        let mut crashes = timeline.faults(&[Effect::Crash]);
         crashes.any(|crash| crash.node == outage.node && soon.contains(&crash.from))
     };
-    course.outages_with_lag().filter(is_reached).count()
+    timeline.outages_with_lag().filter(is_reached).count()
 }
 
-fn removals_while_cut_off(course: &Course<'_>) -> usize {
+fn removals_while_cut_off(timeline: &RunTimeline<'_>) -> usize {
     let is_reached = |removal: &&NodeFault<'_>| {
-        let mut cuts = course.faults(&[Effect::Cut]);
+        let mut cuts = timeline.faults(&[Effect::Cut]);
         cuts.any(|cut| cut.node == removal.node && cut.is_in_force(removal.from))
     };
-    course.faults(&[Effect::Removal]).filter(is_reached).count()
+    timeline.faults(&[Effect::Removal]).filter(is_reached).count()
 }

@@ -92,10 +92,7 @@ impl Hunter<'_> {
             }
             match (self.arguments.engine, entry.is_kept) {
                 (Engine::Process, false) => remove(&folder)?,
-                (Engine::Sim, true) => {
-                    self.record_simulation(&scenario, (seed, &verdict), &folder)
-                        .await?
-                }
+                (Engine::Sim, true) => self.record_simulation(&scenario, seed, &verdict, &folder).await?,
                 _ => {}
             }
             if entry.is_kept && !entry.keeps_data {
@@ -154,7 +151,8 @@ impl Hunter<'_> {
     async fn record_simulation(
         &self,
         scenario: &Scenario,
-        (seed, verdict): (u64, &Verdict),
+        seed: u64,
+        verdict: &Verdict,
         folder: &Path,
     ) -> Result<(), Box<dyn Error>> {
         let (again, _) = self.execute(scenario, seed, folder).await?;
@@ -198,7 +196,7 @@ impl Hunter<'_> {
             return Ok(());
         };
         let started = Instant::now();
-        let result = self.reproduce(find, (run, &symptom), budget).await;
+        let result = self.reproduce(find, run, &symptom, budget).await;
         let reproduction = result.as_ref().map_or(Reproduction::NotTried, Clone::clone);
         match &reproduction {
             Reproduction::NotTried => {}
@@ -216,7 +214,8 @@ impl Hunter<'_> {
     async fn reproduce(
         &self,
         find: usize,
-        (run, symptom): (&Path, &Symptom),
+        run: &Path,
+        symptom: &Symptom,
         budget: Duration,
     ) -> Result<Reproduction, Box<dyn Error>> {
         let recorded = RecordedRun::read(run, self.arguments.on.as_deref())?;
@@ -231,7 +230,7 @@ impl Hunter<'_> {
         let name = format!("shrunk/{}", self.ledger().name_of(find));
         let folder = self.folder.path().join(&name);
         Ok(
-            match shrink_run((recorded, symptom), &folder, effort, self.interrupt.clone()).await? {
+            match shrink_run(recorded, symptom, &folder, effort, self.interrupt.clone()).await? {
                 Shrinking::NotReproduced { runs: 0 } => Reproduction::NotTried,
                 Shrinking::NotReproduced { runs } => Reproduction::NotReproduced { runs },
                 Shrinking::Found(smallest) => {

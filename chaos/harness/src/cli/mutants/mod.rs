@@ -23,7 +23,7 @@ use super::outputs::{folder_error, open_output};
 use super::parallel::ParallelRuns;
 use super::selection::{Conditions, SelectedScenario, checkout_folder, select_scenarios};
 use super::{print_stderr, print_stdout, usage_error};
-use crate::mutants::{Bench, Card, LevelBench, LevelScore, Limits, Marks, Results, cards, page};
+use crate::mutants::{Bench, Card, CardFlags, LevelBench, LevelScore, Limits, Results, cards, page};
 use crate::runner::Engine;
 use crate::scenario::INCLUDED;
 
@@ -263,14 +263,16 @@ fn run(
     if arguments.parts.contains(&Part::Processes) {
         let mut bugs = arguments.on_processes.clone();
         if bugs.is_empty() {
-            let marked = mutants.iter().filter(|card| Marks::of(card).also_on_processes);
+            let marked = mutants
+                .iter()
+                .filter(|card| CardFlags::of(card).also_on_processes);
             bugs.extend(marked.map(|card| card.id.clone()));
         }
         results.processes = processes::run(session, episodes, &bugs)?;
     }
     if arguments.parts.contains(&Part::Scenarios) {
         let mut known = mutants.to_vec();
-        known.retain(|card| !Marks::of(card).held_out);
+        known.retain(|card| !CardFlags::of(card).held_out);
         let others = others.into_iter().map(|one| one.scenario).collect();
         let bench = Bench::new(others, GENERIC_SCENARIO, &known, arguments.everywhere);
         scenarios::run(session, bench, &mut results.scenarios);
@@ -314,7 +316,8 @@ impl Session<'_> {
     /// Executes so many runs on all threads, until the part [is over](Session::is_over).
     fn simulate<T: Send>(
         &self,
-        (label, count): (&str, u64),
+        label: &str,
+        count: u64,
         started: Instant,
         work: impl Fn(u64) -> T + Sync,
     ) -> Vec<T> {
@@ -350,7 +353,7 @@ impl Session<'_> {
             keeps_going: arguments.keep_going,
         };
         let bench = LevelBench::new(selected.scenario.clone(), mutants, limits);
-        self.simulate((EPISODES_SCENARIO, bench.tasks()), Instant::now(), |task| {
+        self.simulate(EPISODES_SCENARIO, bench.tasks(), Instant::now(), |task| {
             bench.run(task)
         });
         let score = bench.score();

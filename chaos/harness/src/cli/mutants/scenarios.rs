@@ -17,7 +17,7 @@ pub(super) fn run(session: &Session<'_>, mut bench: Bench, score: &mut MutantSco
             break;
         }
         let work = |number| bench.run(tasks[number as usize]);
-        let ended = session.simulate(("planted bugs", tasks.len() as u64), started, work);
+        let ended = session.simulate("planted bugs", tasks.len() as u64, started, work);
         for false_alarm in ended.into_iter().filter_map(|ended| bench.note(ended)) {
             print_stderr(&format!("false alarm: {false_alarm}"));
         }

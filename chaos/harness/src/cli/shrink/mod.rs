@@ -113,7 +113,7 @@ async fn shrink(
         is_part_of_hunt: false,
     };
     let original = describe(&recorded.scenario.scenario);
-    let shrunk = shrink_run((recorded, &symptom), &folder, effort, interrupt.clone()).await?;
+    let shrunk = shrink_run(recorded, &symptom, &folder, effort, interrupt.clone()).await?;
     match &shrunk {
         Shrinking::Found(smallest) => print_stdout(if arguments.json {
             format!("{}\n", smallest.document)

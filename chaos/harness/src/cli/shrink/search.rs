@@ -72,7 +72,8 @@ struct Searched {
 
 /// Searches for the smallest scenario that fails like a recorded run, and writes it into a new directory with an example run.
 pub(in crate::cli) async fn shrink_run(
-    (recorded, symptom): (RecordedRun, &Symptom),
+    recorded: RecordedRun,
+    symptom: &Symptom,
     folder: &Path,
     effort: Effort,
     interrupt: watch::Receiver<bool>,
@@ -83,7 +84,8 @@ pub(in crate::cli) async fn shrink_run(
         recorded.folder.path().to_owned(),
     );
     let mut trials = TrialRunner::new(
-        (recorded, symptom.clone()),
+        recorded,
+        symptom.clone(),
         folder.path().to_owned(),
         interrupt,
         effort,
@@ -190,7 +192,7 @@ async fn search(
         FINAL_RUNS
     };
     let last_accepted = accepted.last().map(|candidate| candidate.scenario.clone());
-    let (smallest, rate) = confirm(trials, accepted, (tries, final_runs), rule, end).await?;
+    let (smallest, rate) = confirm(trials, accepted, tries, final_runs, rule, end).await?;
     // The search went on from that scenario, so it has not tried everything that is smaller than this one.
     let was_misled = last_accepted.is_some_and(|scenario| scenario != smallest.scenario);
     let stopped_because =
@@ -252,7 +254,8 @@ fn with_about(scenario: &Scenario, about: &str) -> Scenario {
 async fn confirm(
     trials: &mut TrialRunner,
     mut accepted: Vec<Candidate>,
-    (tries, final_runs): (u32, u32),
+    tries: u32,
+    final_runs: u32,
     rule: Rule,
     until: Instant,
 ) -> Result<(Candidate, Rate), Box<dyn Error>> {

@@ -70,7 +70,8 @@ pub(super) struct TrialRunner {
 
 impl TrialRunner {
     pub(super) fn new(
-        (recorded, symptom): (RecordedRun, Symptom),
+        recorded: RecordedRun,
+        symptom: Symptom,
         folder: PathBuf,
         interrupt: watch::Receiver<bool>,
         effort: Effort,
@@ -129,7 +130,7 @@ impl TrialRunner {
                 (Example { seed, folder: None }, verdict, explored.suspect, None)
             } else {
                 let folder = self.folder.join(TRIALS_FOLDER).join(self.runs.to_string());
-                let finished = self.run_one(scenario, (&folder, self.seed), until).await?;
+                let finished = self.run_one(scenario, &folder, self.seed, until).await?;
                 let halted_at = finished.halt().map(|halt| Duration::from_nanos(halt.seen));
                 let (seed, folder) = (self.seed, Some(folder));
                 (
@@ -172,7 +173,7 @@ impl TrialRunner {
             }
             // An interrupted run would show nothing.
             Some(Example { seed, folder: None }) if !self.is_interrupted() => {
-                self.run_one(scenario, (&kept, seed), Instant::now() + RECORDING_TIME_MAX)
+                self.run_one(scenario, &kept, seed, Instant::now() + RECORDING_TIME_MAX)
                     .await?;
             }
             _ => return Ok(None),
@@ -202,7 +203,8 @@ impl TrialRunner {
     async fn run_one(
         &self,
         scenario: &Scenario,
-        (folder, seed): (&Path, u64),
+        folder: &Path,
+        seed: u64,
         until: Instant,
     ) -> Result<Finished, Box<dyn Error>> {
         // The path that the scenario has if this run is kept.

@@ -19,7 +19,7 @@ use std::time::Duration;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-pub(crate) use self::nodes::{Nodes, Who};
+pub(crate) use self::nodes::{NodeSelector, Nodes};
 pub(super) use self::order::{Faults, Order, Wakeup};
 pub(crate) use self::series::{EpisodePlan, Series};
 pub(crate) use self::trigger::Trigger;
@@ -97,8 +97,9 @@ impl Episode {
                 .offset
                 .map_or(Duration::ZERO, |offset| offset.at(failover_time));
             let members = step.sides().flat_map(|nodes| nodes.members(&self.roles));
-            let may_wait = step.on.is_some() || members.into_iter().any(|who| *who == Who::Successor);
-            let delay = offset + step.patience(failover_time) * u32::from(may_wait);
+            let may_wait =
+                step.on.is_some() || members.into_iter().any(|who| *who == NodeSelector::Successor);
+            let delay = offset + step.wait_timeout(failover_time) * u32::from(may_wait);
             let start = match step.anchor(&self.steps[..periods.len()]) {
                 None => delay,
                 Some((Relation::During, index)) if self.steps[index].length.is_some() => periods[index].1,
@@ -157,7 +158,7 @@ impl Step {
     }
 
     /// How long it waits for its event, or for its nodes.
-    fn patience(&self, failover_time: Duration) -> Duration {
+    fn wait_timeout(&self, failover_time: Duration) -> Duration {
         self.within
             .map_or(WITHIN_DEFAULT, |within| within.value)
             .at(failover_time)

@@ -13,7 +13,7 @@ use crate::syntax::{Spanned, Target};
 
 /// One name for nodes.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) enum Who {
+pub(crate) enum NodeSelector {
     /// In `roles`, it is resolved when the episode begins; in a step, when that does.
     Target(Target),
     /// The first node that becomes leader during the episode, other than the one that led at its start.
@@ -28,13 +28,13 @@ pub(crate) enum Who {
 
 /// All nodes of some names.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Nodes(pub(crate) Vec<Who>);
+pub(crate) struct Nodes(pub(crate) Vec<NodeSelector>);
 
-impl Who {
-    const WORDS: [(&'static str, Who); 3] = [
-        ("successor", Who::Successor),
-        ("rest", Who::Rest),
-        ("source", Who::Source),
+impl NodeSelector {
+    const WORDS: [(&'static str, NodeSelector); 3] = [
+        ("successor", NodeSelector::Successor),
+        ("rest", NodeSelector::Rest),
+        ("source", NodeSelector::Source),
     ];
 
     /// Whether a target is a single node in a cluster of any size.
@@ -44,14 +44,14 @@ impl Who {
 
     /// The words that have a meaning of their own.
     pub(crate) fn words() -> Vec<&'static str> {
-        let own = Who::WORDS.into_iter().map(|(word, _)| word);
+        let own = NodeSelector::WORDS.into_iter().map(|(word, _)| word);
         own.chain(Target::NAMES.iter().copied()).collect()
     }
 }
 
 impl From<Target> for Nodes {
     fn from(target: Target) -> Nodes {
-        Nodes(vec![Who::Target(target)])
+        Nodes(vec![NodeSelector::Target(target)])
     }
 }
 
@@ -59,15 +59,18 @@ impl Nodes {
     /// The target, if these nodes are named as in a list of faults.
     pub(crate) fn as_target(&self) -> Option<Target> {
         match self.0[..] {
-            [Who::Target(target)] => Some(target),
+            [NodeSelector::Target(target)] => Some(target),
             _ => None,
         }
     }
 
     /// Its names, with the members of each role in the place of that. No role may contain itself.
-    pub(crate) fn members<'a>(&'a self, roles: &'a BTreeMap<String, Spanned<Nodes>>) -> Vec<&'a Who> {
-        let members = |who: &'a Who| match who {
-            Who::Role(name) => roles
+    pub(crate) fn members<'a>(
+        &'a self,
+        roles: &'a BTreeMap<String, Spanned<Nodes>>,
+    ) -> Vec<&'a NodeSelector> {
+        let members = |who: &'a NodeSelector| match who {
+            NodeSelector::Role(name) => roles
                 .get(name)
                 .map_or_else(Vec::new, |nodes| nodes.members(roles)),
             other => vec![other],
@@ -77,11 +80,11 @@ impl Nodes {
 
     /// How many they can be at most, in a cluster of `nodes`.
     pub(crate) fn count_max(&self, roles: &BTreeMap<String, Spanned<Nodes>>, nodes: usize) -> usize {
-        let is_chosen = |role: &&Spanned<Nodes>| matches!(role.0[..], [Who::Target(target)] if Who::is_one(target) && !matches!(target, Target::Node(_)));
-        let count = |who: &Who| match who {
-            Who::Target(target) => target.count(nodes),
-            Who::Rest => nodes.saturating_sub(roles.values().filter(is_chosen).count()),
-            Who::Successor | Who::Source | Who::Role(_) => 1,
+        let is_chosen = |role: &&Spanned<Nodes>| matches!(role.0[..], [NodeSelector::Target(target)] if NodeSelector::is_one(target) && !matches!(target, Target::Node(_)));
+        let count = |who: &NodeSelector| match who {
+            NodeSelector::Target(target) => target.count(nodes),
+            NodeSelector::Rest => nodes.saturating_sub(roles.values().filter(is_chosen).count()),
+            NodeSelector::Successor | NodeSelector::Source | NodeSelector::Role(_) => 1,
         };
         self.members(roles)
             .into_iter()
@@ -91,26 +94,26 @@ impl Nodes {
     }
 }
 
-impl From<&str> for Who {
+impl From<&str> for NodeSelector {
     /// Every word without a meaning of its own is a role.
-    fn from(word: &str) -> Who {
-        let special = Who::WORDS.into_iter().find(|(known, _)| *known == word);
+    fn from(word: &str) -> NodeSelector {
+        let special = NodeSelector::WORDS.into_iter().find(|(known, _)| *known == word);
         match (special, Target::from_str(word)) {
             (Some((_, who)), _) => who,
-            (None, Ok(target)) => Who::Target(target),
-            (None, Err(())) => Who::Role(word.to_owned()),
+            (None, Ok(target)) => NodeSelector::Target(target),
+            (None, Err(())) => NodeSelector::Role(word.to_owned()),
         }
     }
 }
 
-impl fmt::Display for Who {
+impl fmt::Display for NodeSelector {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Who::Target(target) => target.fmt(f),
-            Who::Successor => f.write_str("successor"),
-            Who::Rest => f.write_str("rest"),
-            Who::Source => f.write_str("source"),
-            Who::Role(name) => f.write_str(name),
+            NodeSelector::Target(target) => target.fmt(f),
+            NodeSelector::Successor => f.write_str("successor"),
+            NodeSelector::Rest => f.write_str("rest"),
+            NodeSelector::Source => f.write_str("source"),
+            NodeSelector::Role(name) => f.write_str(name),
         }
     }
 }
@@ -124,7 +127,7 @@ impl From<&str> for Nodes {
 
 impl fmt::Display for Nodes {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let names: Vec<String> = self.0.iter().map(Who::to_string).collect();
+        let names: Vec<String> = self.0.iter().map(NodeSelector::to_string).collect();
         f.write_str(&names.join("+"))
     }
 }
@@ -133,7 +136,7 @@ impl Serialize for Nodes {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         match &self.0[..] {
             [one] => serializer.collect_str(one),
-            all => serializer.collect_seq(all.iter().map(Who::to_string)),
+            all => serializer.collect_seq(all.iter().map(NodeSelector::to_string)),
         }
     }
 }

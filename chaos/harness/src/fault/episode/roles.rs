@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use reports::record::Nanos;
 
-use super::{Nodes, Who};
+use super::{NodeSelector, Nodes};
 use crate::fault::target::{TargetPicker, needs_leader};
 use crate::syntax::{Occurrence, Spanned, Target};
 use crate::testbed::{Awaited, Testbed};
@@ -49,7 +49,7 @@ impl Roles {
             let mut others = Vec::new();
             for who in &nodes.0 {
                 match who {
-                    Who::Target(target) => targets.push((name, *target)),
+                    NodeSelector::Target(target) => targets.push((name, *target)),
                     other => others.push(other.clone()),
                 }
             }
@@ -70,25 +70,25 @@ impl Roles {
             } else {
                 target
             };
-            let nodes = if Who::is_one(target) {
+            let nodes = if NodeSelector::is_one(target) {
                 let free = |must_run: bool| -> Vec<bool> {
                     let is_free = |node| !taken.contains(&node) && (running[node] || !must_run);
                     (0..running.len()).map(is_free).collect()
                 };
-                let mut nodes = picker.resolve(target, (&free(true), leader), monitor);
+                let mut nodes = picker.resolve(target, &free(true), leader, monitor);
                 if nodes.is_empty() {
                     // It may be running again when its step is due.
-                    nodes = picker.resolve(target, (&free(false), leader), monitor);
+                    nodes = picker.resolve(target, &free(false), leader, monitor);
                 }
                 taken.extend(&nodes);
                 nodes
             } else {
-                picker.resolve(target, (&running, leader), monitor)
+                picker.resolve(target, &running, leader, monitor)
             };
             let role = bound.entry(name.clone()).or_default();
             match role {
                 Some(Nodes(names)) if !nodes.is_empty() => {
-                    names.extend(nodes.into_iter().map(|node| Who::Target(named(node))))
+                    names.extend(nodes.into_iter().map(|node| NodeSelector::Target(named(node))))
                 }
                 _ => *role = None,
             }
@@ -120,7 +120,7 @@ impl Roles {
     /// The nodes of these names now, each once, in the order in which they are named.
     pub(super) fn find(
         &self,
-        names: &[Who],
+        names: &[NodeSelector],
         testbed: &impl Testbed,
         choice: &mut Choice<'_>,
     ) -> Result<Vec<usize>, Missing> {
@@ -137,26 +137,26 @@ impl Roles {
 
     fn find_one(
         &self,
-        who: &Who,
+        who: &NodeSelector,
         testbed: &impl Testbed,
         choice: &mut Choice<'_>,
     ) -> Result<Vec<usize>, Missing> {
         let running = testbed.running();
         let successor = || self.successor(testbed);
         let mut nodes: Vec<usize> = match who {
-            Who::Role(name) => match self.bound.get(name) {
+            NodeSelector::Role(name) => match self.bound.get(name) {
                 Some(Some(nodes)) => self.find(&nodes.0, testbed, choice)?,
                 _ => Vec::new(),
             },
-            Who::Successor => {
+            NodeSelector::Successor => {
                 vec![successor().ok_or_else(|| Missing::Yet("no successor was elected".to_owned()))?]
             }
-            Who::Source => choice.source.into_iter().collect(),
-            Who::Rest => {
+            NodeSelector::Source => choice.source.into_iter().collect(),
+            NodeSelector::Rest => {
                 let has_role = |node: &usize| self.taken.contains(node) || Some(*node) == successor();
                 (0..running.len()).filter(|node| !has_role(node)).collect()
             }
-            Who::Target(target) => {
+            NodeSelector::Target(target) => {
                 let (monitor, leader) = (testbed.monitor(), testbed.leader());
                 let target = match *target {
                     target if !needs_leader(target) || leader.is_some() => target,
@@ -165,7 +165,7 @@ impl Roles {
                     }
                     _ => Target::Random,
                 };
-                choice.picker.resolve(target, (&running, leader), monitor)
+                choice.picker.resolve(target, &running, leader, monitor)
             }
         };
         // An event may be that of a node that has joined.
@@ -182,11 +182,11 @@ impl Roles {
         testbed: &impl Testbed,
         choice: &mut Choice<'_>,
     ) -> BTreeMap<String, Vec<String>> {
-        let roles = self.bound.keys().map(|name| Who::Role(name.clone()));
-        let known = roles.chain([Who::Successor]).filter_map(|who| {
+        let roles = self.bound.keys().map(|name| NodeSelector::Role(name.clone()));
+        let known = roles.chain([NodeSelector::Successor]).filter_map(|who| {
             let nodes = self.find_one(&who, testbed, choice).unwrap_or_default();
             let names: Vec<String> = nodes.into_iter().map(|node| testbed.name(node)).collect();
-            (who != Who::Successor || !names.is_empty()).then(|| (who.to_string(), names))
+            (who != NodeSelector::Successor || !names.is_empty()).then(|| (who.to_string(), names))
         });
         known.collect()
     }

@@ -121,10 +121,10 @@ impl Series {
             self.stage = match &mut self.stage {
                 Stage::New => Stage::Wait(now, Then::Background),
                 &mut Stage::Wait(since, then) => {
-                    self.wait((since, then), (testbed, faults.obligations), wakeup)?
+                    self.wait(since, then, testbed, faults.obligations, wakeup)?
                 }
                 &mut Stage::Quiet(since, then) => {
-                    self.be_quiet((since, then), (testbed, faults.obligations), wakeup)?
+                    self.be_quiet(since, then, testbed, faults.obligations, wakeup)?
                 }
                 &mut Stage::Settle(until) if now < until => {
                     wakeup.by(until);
@@ -158,8 +158,10 @@ impl Series {
 
     fn wait(
         &mut self,
-        (since, then): (Nanos, Then),
-        (testbed, obligations): (&impl Testbed, &Obligations),
+        since: Nanos,
+        then: Then,
+        testbed: &impl Testbed,
+        obligations: &Obligations,
         wakeup: &mut Wakeup,
     ) -> Option<Stage> {
         let (now, unready) = (testbed.now(), || obligations.unready_nodes(testbed, since));
@@ -190,8 +192,10 @@ impl Series {
 
     fn be_quiet(
         &mut self,
-        (since, then): (Nanos, Then),
-        (testbed, obligations): (&impl Testbed, &Obligations),
+        since: Nanos,
+        then: Then,
+        testbed: &impl Testbed,
+        obligations: &Obligations,
         wakeup: &mut Wakeup,
     ) -> Option<Stage> {
         let next_write = |since: Nanos| {
@@ -229,7 +233,8 @@ impl Series {
         let mut steps = Steps::begin(
             background,
             (plan.listed, 0),
-            (plan.failover_time, plan.seed),
+            plan.failover_time,
+            plan.seed,
             testbed,
         );
         steps.holds = true;
@@ -260,8 +265,8 @@ impl Series {
                 .map(|episode| episode.steps.len())
                 .sum();
             let first_line = (plan.listed + plan.background.len() + before, repetition);
-            let times = (plan.failover_time, plan.seed_of(index, repetition));
-            let mut steps = Steps::begin(episode.clone(), first_line, times, testbed);
+            let seed = plan.seed_of(index, repetition);
+            let mut steps = Steps::begin(episode.clone(), first_line, plan.failover_time, seed, testbed);
             self.record.runs.push(steps.record(index, testbed));
             return Stage::Episode(Box::new(steps));
         }

@@ -10,7 +10,7 @@ use record::{EpisodeRun, Nanos, StepRun};
 
 use super::order::{Faults, Order, Wakeup};
 use super::roles::{Choice, Missing, Roles, named};
-use super::{Episode, Nodes, Relation, Step, Trigger, Who};
+use super::{Episode, NodeSelector, Nodes, Relation, Step, Trigger};
 use crate::fault::PlannedFault;
 use crate::fault::injector::{Aim, HEAL_TIMEOUT};
 use crate::fault::target::TargetPicker;
@@ -76,7 +76,7 @@ enum State {
 }
 
 /// What a step wants now. Of several, the least comes first.
-enum Wish {
+enum Intent {
     Skip(String),
     /// The node may be the target of the next step.
     Restore,
@@ -97,14 +97,14 @@ impl Progress {
     }
 }
 
-impl Wish {
+impl Intent {
     fn rank(&self) -> u8 {
         match self {
-            Wish::Skip(_) => 0,
-            Wish::Restore => 1,
-            Wish::Strike(_) => 2,
-            Wish::Heal => 3,
-            Wish::Request(_) => 4,
+            Intent::Skip(_) => 0,
+            Intent::Restore => 1,
+            Intent::Strike(_) => 2,
+            Intent::Heal => 3,
+            Intent::Request(_) => 4,
         }
     }
 }
@@ -118,7 +118,8 @@ impl Steps {
     pub(super) fn begin(
         episode: Episode,
         first_line: (usize, u32),
-        (failover_time, seed): (Duration, u64),
+        failover_time: Duration,
+        seed: u64,
         testbed: &impl Testbed,
     ) -> Steps {
         let mut picker = TargetPicker::new(seed);
@@ -206,11 +207,11 @@ impl Steps {
         faults: &Faults<'_>,
         wakeup: &mut Wakeup,
     ) -> Option<Order> {
-        let (indexes, mut wishes, mut are_done) = (0..self.progress.len(), Vec::new(), true);
+        let (indexes, mut intents, mut are_done) = (0..self.progress.len(), Vec::new(), true);
         for index in indexes.clone() {
             if !self.progress[index].is_done() {
-                if let Some(wish) = self.advance(index, testbed, faults, wakeup) {
-                    wishes.push((index, wish));
+                if let Some(intent) = self.advance(index, testbed, faults, wakeup) {
+                    intents.push((index, intent));
                 }
                 are_done &= self.progress[index].is_done();
             }
@@ -220,15 +221,15 @@ impl Steps {
             let last = indexes
                 .rev()
                 .find(|index| self.progress[*index].state == State::InForce(None));
-            wishes.extend(last.map(|index| (index, Wish::Heal)));
+            intents.extend(last.map(|index| (index, Intent::Heal)));
         }
-        let (index, wish) = wishes.into_iter().min_by_key(|(_, wish)| wish.rank())?;
-        Some(match wish {
-            Wish::Skip(why) => self.skip(index, why, testbed, faults.next_number),
-            Wish::Strike(sides) | Wish::Request(sides) => {
+        let (index, intent) = intents.into_iter().min_by_key(|(_, intent)| intent.rank())?;
+        Some(match intent {
+            Intent::Skip(why) => self.skip(index, why, testbed, faults.next_number),
+            Intent::Strike(sides) | Intent::Request(sides) => {
                 self.inject(index, sides, testbed, faults.next_number)
             }
-            Wish::Restore | Wish::Heal => self.heal(index, testbed.now()),
+            Intent::Restore | Intent::Heal => self.heal(index, testbed.now()),
         })
     }
 
@@ -239,23 +240,29 @@ impl Steps {
         testbed: &impl Testbed,
         faults: &Faults<'_>,
         wakeup: &mut Wakeup,
-    ) -> Option<Wish> {
+    ) -> Option<Intent> {
         let (now, episode) = (testbed.now(), Arc::clone(&self.episode));
         let step = &episode.steps[index].value;
         let is_outage = || step.kind.node_effects().is_outage();
         let is_strike = || is_outage() || step.kind.on_links().is_some();
-        let heal = || if is_outage() { Wish::Restore } else { Wish::Heal };
+        let heal = || {
+            if is_outage() {
+                Intent::Restore
+            } else {
+                Intent::Heal
+            }
+        };
         loop {
             self.progress[index].state = match self.progress[index].state {
                 State::Pending => match self.start(index, step, testbed, wakeup) {
                     Ok(start) => State::Due(start?),
-                    Err(why) => return Some(Wish::Skip(why)),
+                    Err(why) => return Some(Intent::Skip(why)),
                 },
                 State::Due(at) => {
-                    return match self.aim(index, (step, at), testbed, wakeup) {
-                        Ok(Some(sides)) if is_strike() => Some(Wish::Strike(sides)),
-                        Ok(sides) => sides.map(Wish::Request),
-                        Err(why) => Some(Wish::Skip(why)),
+                    return match self.aim(index, step, at, testbed, wakeup) {
+                        Ok(Some(sides)) if is_strike() => Some(Intent::Strike(sides)),
+                        Ok(sides) => sides.map(Intent::Request),
+                        Err(why) => Some(Intent::Skip(why)),
                     };
                 }
                 State::Injecting if step.is_open_ended() => State::InForce(None),
@@ -263,8 +270,8 @@ impl Steps {
                 State::InForce(end) => {
                     let (end, began) = (end?, self.progress[index].began?);
                     let until = step.until.as_ref();
-                    let has_come = until
-                        .is_some_and(|until| self.comes(until, (began, index), testbed, wakeup).is_some());
+                    let has_come =
+                        until.is_some_and(|until| self.comes(until, began, index, testbed, wakeup).is_some());
                     if !has_come && now < end {
                         wakeup.by(end);
                         return None;
@@ -328,7 +335,7 @@ impl Steps {
         };
         let deadline = self.deadline(step, from);
         let earlier = anchor.map_or(index, |(_, other)| other);
-        match self.comes(on, (from, earlier), testbed, wakeup) {
+        match self.comes(on, from, earlier, testbed, wakeup) {
             Some((at, source)) if at <= deadline => {
                 self.progress[index].source = source;
                 Ok(Some(at + offset.unwrap_or(0)))
@@ -349,7 +356,7 @@ impl Steps {
 
     /// Until when a step waits that has begun to wait at `from`.
     fn deadline(&self, step: &Step, from: Nanos) -> Nanos {
-        let own = from + nanos(step.patience(self.failover_time));
+        let own = from + nanos(step.wait_timeout(self.failover_time));
         let enclosing = self
             .enclosing(step)
             .filter(|other| self.episode.steps[*other].length.is_some());
@@ -367,7 +374,8 @@ impl Steps {
     fn comes(
         &mut self,
         trigger: &Trigger,
-        (since, earlier): (Nanos, usize),
+        since: Nanos,
+        earlier: usize,
         testbed: &impl Testbed,
         wakeup: &mut Wakeup,
     ) -> Option<(Nanos, Option<ClusterEvent>)> {
@@ -400,7 +408,8 @@ impl Steps {
     fn aim(
         &self,
         index: usize,
-        (step, at): (&Step, Nanos),
+        step: &Step,
+        at: Nanos,
         testbed: &impl Testbed,
         wakeup: &mut Wakeup,
     ) -> Result<Option<Sides>, String> {
@@ -422,7 +431,7 @@ impl Steps {
         let via = step.kind.via().map(|via| (&via.value, true));
         for (names, is_via) in step.sides().map(|names| (names, false)).chain(via) {
             let effective = names.0.iter().map(|who| match who {
-                Who::Target(target) => Who::Target(kind.effective_target(*target)),
+                NodeSelector::Target(target) => NodeSelector::Target(kind.effective_target(*target)),
                 other => other.clone(),
             });
             match self

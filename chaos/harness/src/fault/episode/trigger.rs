@@ -7,7 +7,7 @@ use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::de::{self, IntoDeserializer, Unexpected, Visitor};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-use super::Who;
+use super::NodeSelector;
 use crate::syntax::{Condition, Occurrence};
 
 const FORM: &str =
@@ -17,7 +17,7 @@ const FORM: &str =
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Trigger {
     /// The next such event, at any node or at one of these.
-    Event(Occurrence, Option<Who>),
+    Event(Occurrence, Option<NodeSelector>),
     Holds(Condition),
 }
 

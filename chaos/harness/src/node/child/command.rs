@@ -14,8 +14,13 @@ use crate::store::StoreKind;
 impl ChildNode {
     /// Rebuilds the command for the node's next start.
     pub(super) fn renew_command(&mut self) -> Result<(), NodeError> {
-        let place = (&self.plan, self.number);
-        let command = command(&self.kind, place, !self.has_been_ready, self.replacement.as_ref())?;
+        let command = command(
+            &self.kind,
+            &self.plan,
+            self.number,
+            !self.has_been_ready,
+            self.replacement.as_ref(),
+        )?;
         self.command = match &self.namespace {
             Some(namespace) => namespace.enclose(command.as_std()).into(),
             None => command,
@@ -38,7 +43,8 @@ impl ChildNode {
 /// The command that starts node number `node` of `plan`, for the very first time or again.
 pub(super) fn command(
     kind: &Arc<dyn StoreKind>,
-    (plan, node): (&Plan, usize),
+    plan: &Plan,
+    node: usize,
     is_first: bool,
     replacement: Option<&Replacement>,
 ) -> Result<Command, NodeError> {

@@ -98,7 +98,7 @@ impl ChildNode {
             Some(startup) => startup.write_files(plan, node)?,
             None => plan.prepare(node, kind.files(plan, node))?,
         }
-        let command = command(kind, (plan, node), true, None)?;
+        let command = command(kind, plan, node, true, None)?;
         Ok(ChildNode {
             kind: Arc::clone(kind),
             peer_ports,

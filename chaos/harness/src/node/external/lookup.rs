@@ -62,7 +62,7 @@ fn ports_with(store: &ExternalStore, is_wanted: impl Fn(usize) -> bool) -> Vec<u
 }
 
 /// The processes at the ports of a node that consists of several, without the main one. This reads the open files of every process.
-pub(super) fn companions(store: &ExternalStore, main: ExternalProcess) -> Vec<ExternalProcess> {
+pub(super) fn sibling_processes(store: &ExternalStore, main: ExternalProcess) -> Vec<ExternalProcess> {
     let ports = ports_with(store, |_| store.installation.has_several_processes);
     let pids = ports
         .into_iter()

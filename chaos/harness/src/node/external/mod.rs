@@ -161,9 +161,9 @@ impl ExternalNode {
     }
 
     /// The processes at the node's other ports.
-    async fn companions(&self, main: ExternalProcess) -> Vec<ExternalProcess> {
+    async fn sibling_processes(&self, main: ExternalProcess) -> Vec<ExternalProcess> {
         let store = self.store.clone();
-        let found = spawn_blocking(move || lookup::companions(&store, main)).await;
+        let found = spawn_blocking(move || lookup::sibling_processes(&store, main)).await;
         found.unwrap_or_else(|panic| resume_unwind(panic.into_panic()))
     }
 
@@ -226,7 +226,7 @@ impl ExternalNode {
                  command to `running:` in the file given with --on",
             ));
         };
-        self.others = self.companions(process).await;
+        self.others = self.sibling_processes(process).await;
         // After SIGTERM, each process ends its children in its own order.
         if signal == Signal::SIGKILL {
             self.add_descendants(process);
@@ -439,7 +439,7 @@ impl Node for ExternalNode {
 
     async fn pause(&mut self) -> Result<i32, NodeError> {
         let process = self.known_process().await?;
-        self.others = self.companions(process).await;
+        self.others = self.sibling_processes(process).await;
         self.arm_resumption(process)?;
         // Before the signal: this request may never be finished.
         self.is_paused = true;

@@ -20,12 +20,12 @@ pub(super) const INIT: i32 = 1;
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct ExternalProcess {
     pid: i32,
-    mark: Mark,
+    mark: ProcessIdentity,
 }
 
 /// What identifies a process, although its PID may be reused.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Mark {
+enum ProcessIdentity {
     /// The start time of the process.
     Start(u64),
     /// A socket that listens on this port: see [`listening_socket`].
@@ -38,7 +38,7 @@ impl ExternalProcess {
         let stat = ProcessStat::of(pid).ok_or(ProcessError::Gone { pid })?;
         Ok(ExternalProcess {
             pid,
-            mark: Mark::Start(stat.started),
+            mark: ProcessIdentity::Start(stat.started),
         })
     }
 
@@ -48,7 +48,7 @@ impl ExternalProcess {
         let number = listening_socket(port)?;
         Some(ExternalProcess {
             pid: INIT,
-            mark: Mark::Socket { port, number },
+            mark: ProcessIdentity::Socket { port, number },
         })
     }
 
@@ -101,12 +101,14 @@ impl ExternalProcess {
     /// As in [`ProcessStat::state`]; `None` if the process has ended.
     fn state(self) -> Option<char> {
         match self.mark {
-            Mark::Start(started) => {
+            ProcessIdentity::Start(started) => {
                 let stat = ProcessStat::of(self.pid)?;
                 (stat.started == started).then_some(stat.state)
             }
             // Whether it runs or sleeps is not visible.
-            Mark::Socket { port, number } => (listening_socket(port) == Some(number)).then_some('S'),
+            ProcessIdentity::Socket { port, number } => {
+                (listening_socket(port) == Some(number)).then_some('S')
+            }
         }
     }
 
@@ -209,11 +211,11 @@ mod tests {
     #[test]
     fn a_later_process_with_the_same_id_is_another_one() {
         let (mut child, process) = start();
-        let Mark::Start(started) = process.mark else {
+        let ProcessIdentity::Start(started) = process.mark else {
             panic!("{process:?}")
         };
         let earlier = ExternalProcess {
-            mark: Mark::Start(started - 1),
+            mark: ProcessIdentity::Start(started - 1),
             ..process
         };
         let error = earlier.end(Signal::SIGKILL).unwrap_err();
@@ -227,7 +229,7 @@ mod tests {
     fn the_first_process_is_refused() {
         let process = ExternalProcess {
             pid: INIT,
-            mark: Mark::Start(0),
+            mark: ProcessIdentity::Start(0),
         };
         let error = process.check_rights().unwrap_err();
         assert!(matches!(error, ProcessError::Init), "{error}");

@@ -22,7 +22,7 @@ impl Driver<'_> {
         workload: &Workload,
         record: &mut RunRecord,
     ) -> Result<FinalReadPlan, Failure> {
-        let (scenario, limit) = (self.run.scenario, self.patience_after_load());
+        let (scenario, limit) = (self.run.scenario, self.timeout_after_load());
         let mut serves = self.write_last(&self.client, limit).await.is_some();
         record.final_write_acknowledged = Some(serves);
         if !serves && self.serves_new_client().await? {

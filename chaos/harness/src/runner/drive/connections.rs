@@ -62,12 +62,13 @@ impl Driver<'_> {
         let nodes = service.nodes.iter().filter(|node| replicas.contains(&node.id));
         let readers = nodes.map(|node| {
             let clients = vec![
-                node_client(scenario, service, node, (strongest.clone(), Reads::Linearizable))?,
+                node_client(scenario, service, node, strongest.clone(), Reads::Linearizable)?,
                 node_client(
                     scenario,
                     service,
                     node,
-                    (service.target.clone(), Reads::Serializable),
+                    service.target.clone(),
+                    Reads::Serializable,
                 )?,
             ];
             let name = node.id.clone();
@@ -82,7 +83,8 @@ pub(super) fn node_client(
     scenario: &Scenario,
     service: &Service,
     node: &NodeInfo,
-    (target, reads): (Arc<dyn Target>, Reads),
+    target: Arc<dyn Target>,
+    reads: Reads,
 ) -> Result<Client, Failure> {
     let options = ClientOptions {
         retries: Some(0),

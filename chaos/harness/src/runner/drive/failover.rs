@@ -60,11 +60,15 @@ pub(super) async fn measure(
 ) -> Result<Duration, Failure> {
     let (scenario, service) = (run.scenario, testbed.service());
     let file = scenario.cluster.target.file();
-    let protocol = || (service.target.clone(), Reads::Linearizable);
-    let clients = service
-        .nodes
-        .iter()
-        .map(|node| node_client(scenario, &service, node, protocol()));
+    let clients = service.nodes.iter().map(|node| {
+        node_client(
+            scenario,
+            &service,
+            node,
+            service.target.clone(),
+            Reads::Linearizable,
+        )
+    });
     let in_file = file.and_then(|file| file.recovery_time());
     let mut writer = Writer {
         clients: clients.collect::<Result<_, _>>()?,

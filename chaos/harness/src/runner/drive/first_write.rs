@@ -15,13 +15,14 @@ use crate::testbed::Processes;
 /// How often the nodes are looked at meanwhile.
 const WATCH_INTERVAL: Duration = Duration::from_millis(250);
 /// A built-in store that has settled, and refuses every write in the same words for so long, will go on doing so.
-const REFUSAL_PATIENCE: Duration = Duration::from_secs(4);
+const REFUSAL_TIMEOUT: Duration = Duration::from_secs(4);
 
 /// Waits until the nodes agree on who leads, and accept a write to this key. Fails at once if a node ends, or has ignored a setting.
 pub(super) async fn wait(
     run: &Run<'_>,
     testbed: &Processes,
-    (client, key): (&Client, &str),
+    client: &Client,
+    key: &str,
     limit: Duration,
 ) -> Result<(), Failure> {
     let (cluster, began) = (testbed.cluster(), Instant::now());
@@ -74,7 +75,7 @@ async fn write(run: &Run<'_>, client: &Client, key: &str, limit: Duration) -> Re
         if !(knows_refusals && is_refusal && failure.detail == standing.0) {
             standing = (failure.detail.clone(), Instant::now());
         }
-        if standing.1.elapsed() >= REFUSAL_PATIENCE || began.elapsed() >= limit {
+        if standing.1.elapsed() >= REFUSAL_TIMEOUT || began.elapsed() >= limit {
             return Err(failure.to_string());
         }
         sleep(SAMPLE_INTERVAL).await;

@@ -82,7 +82,8 @@ struct Driver<'a> {
 /// testbed collects. The nodes have taken `start` until they were ready.
 pub(super) async fn drive(
     run: &Run<'_>,
-    (testbed, start): (&mut Processes, Duration),
+    testbed: &mut Processes,
+    start: Duration,
     keys: &Keys,
     ports: PortWatch,
     proxy_api: Option<SocketAddr>,
@@ -295,7 +296,8 @@ impl Driver<'_> {
     async fn generate_load(
         &self,
         config: LoadConfig,
-        (client, groups): (Client, Option<GroupLoad>),
+        client: Client,
+        groups: Option<GroupLoad>,
         strong_reader: Option<(Client, Workload)>,
         outputs: Outputs,
         end: impl Future<Output = ()> + Send,
@@ -359,7 +361,7 @@ impl Driver<'_> {
         if self.pacer.is_some() {
             config.duration += PROLONGATION_MAX;
         }
-        let client = self.load_clients().await?;
+        let (client, groups) = self.load_clients().await?;
         let strong_reader = self.strong_reader(&config)?;
         let begin = self.clock.now();
         let (failed, faults_over, load_over) = (Notify::new(), Notify::new(), Notify::new());
@@ -373,7 +375,7 @@ impl Driver<'_> {
                 }
             };
             let load = self
-                .generate_load(config, client, strong_reader, outputs, end)
+                .generate_load(config, client, groups, strong_reader, outputs, end)
                 .await;
             load_over.notify_one();
             if load.is_err() {
@@ -389,7 +391,7 @@ impl Driver<'_> {
         let pacer = self.pacer.as_ref();
         let mut obligations = scenario.obligations();
         if let (Some(obligations), Some(pacer)) = (&mut obligations, pacer) {
-            obligations.deadline = obligations.deadline.max(pacer.patience().recovery().limit);
+            obligations.deadline = obligations.deadline.max(pacer.estimator().recovery().limit);
         }
         let mut faults = faults
             .with_obligations(obligations)
@@ -406,7 +408,7 @@ impl Driver<'_> {
         let inject_faults = async {
             // Faults in progress are left as they are when the cluster is paused.
             tokio::select! {
-                () = faults.run(testbed, &plan, (begin, scenario.duration.0), report) => {}
+                () = faults.run(testbed, &plan, begin, scenario.duration.0, report) => {}
                 () = self.online.halted() => {}
                 // Without load, faults show nothing.
                 () = failed.notified() => {}
@@ -495,7 +497,7 @@ async fn prepare(run: &Run<'_>, testbed: &mut Processes, client: &Client, key: &
     let file = run.scenario.cluster.target.file();
     let slow = file.filter(|file| !file.assumes(Assumption::ShortTimeouts));
     let limit = slow.map_or(READY_TIMEOUT, |file| file.starts_within());
-    first_write::wait(run, testbed, (client, key), limit).await?;
+    first_write::wait(run, testbed, client, key, limit).await?;
     adapter::guard(run, testbed).await
 }
 
@@ -566,7 +568,7 @@ fn attempt_timeout(scenario: &Scenario) -> Duration {
 
 /// Writes a key until a write is acknowledged. Returns its index, or nothing after `limit`.
 async fn write_once(scenario: &Scenario, client: &Client, key: &str, limit: Duration) -> Option<u64> {
-    write_value(scenario, client, (key, &probe_value()), limit).await
+    write_value(scenario, client, key, &probe_value(), limit).await
 }
 
 /// Another value each time. Some stores, such as Galera, do not replicate a write that changes nothing, so it would show no quorum.
@@ -578,7 +580,8 @@ fn probe_value() -> String {
 async fn write_value(
     scenario: &Scenario,
     client: &Client,
-    (key, value): (&str, &str),
+    key: &str,
+    value: &str,
     limit: Duration,
 ) -> Option<u64> {
     let deadline = Instant::now() + limit;

@@ -43,7 +43,7 @@ pub(super) fn clients(scenario: &Scenario, service: &Service) -> Result<Vec<(Str
         Reads::Linearizable
     };
     let clients = service.nodes.iter().map(|node| {
-        let client = node_client(scenario, service, node, (service.target.clone(), reads))?;
+        let client = node_client(scenario, service, node, service.target.clone(), reads)?;
         Ok((node.id.clone(), client))
     });
     clients.collect()
@@ -103,8 +103,8 @@ impl Driver<'_> {
             .convergence_limit(scenario)
             .filter(|_| must_agree)
             .or(record.recovery_limit(scenario));
-        let patience = limit.unwrap_or(CONVERGE_TIMEOUT);
-        let deadline = (since + patience).max(Instant::now() + READ_TIMEOUT);
+        let estimator = limit.unwrap_or(CONVERGE_TIMEOUT);
+        let deadline = (since + estimator).max(Instant::now() + READ_TIMEOUT);
         let clients = clients(scenario, &self.service)?;
         // Otherwise a healthy node may stop responding when it stops leading.
         let do_followers_respond = self.responding.len() > 1;

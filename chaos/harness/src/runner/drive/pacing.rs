@@ -7,7 +7,7 @@ use stores::store::Allows;
 
 use super::settle::{CONVERGE_TIMEOUT, FINAL_READS_TIMEOUT};
 use super::{Driver, Run};
-use crate::fault::{Deadline, Pacer, Patience, PlannedFault};
+use crate::fault::{Deadline, DeadlineEstimator, Pacer, PlannedFault};
 use crate::store::Assumption;
 use crate::syntax::Within;
 use crate::verdict::Deadlines;
@@ -28,8 +28,8 @@ pub(super) fn pacer(run: &Run<'_>, start: Duration) -> Option<Pacer> {
     let within = scenario.checks.recovers_within;
     let in_file = file.recovery_time().zip(file.recovers_within.as_ref());
     let in_file = in_file.map(|(limit, field)| Deadline::written(limit, &file.cite(field.location())));
-    let patience = Patience::new(written(within).or(in_file), start);
-    let pacer = Pacer::new(patience.with_failover_time(scenario.failover_time.map(|time| time.0)));
+    let estimator = DeadlineEstimator::new(written(within).or(in_file), start);
+    let pacer = Pacer::new(estimator.with_failover_time(scenario.failover_time.map(|time| time.0)));
     // With `suitable-scenarios`, the faults in an external cluster last no longer than `chaos validate` has announced.
     if within == Within::ADAPTIVE && !(run.is_external() && file.assumes(Assumption::SuitableScenarios)) {
         pacer.adapt();
@@ -58,19 +58,19 @@ impl Driver<'_> {
     }
 
     /// The time for the first answer after the load.
-    pub(super) fn patience_after_load(&self) -> Duration {
+    pub(super) fn timeout_after_load(&self) -> Duration {
         let pacer = self
             .pacer
             .as_ref()
             .filter(|pacer| !pacer.has_missed_deadline(self.clock.now()));
         pacer
-            .map_or(Duration::ZERO, |pacer| pacer.patience().recovery().limit)
+            .map_or(Duration::ZERO, |pacer| pacer.estimator().recovery().limit)
             .max(FINAL_READS_TIMEOUT)
     }
 
     /// The deadlines after a load of this length.
     pub(super) fn deadlines(&self, length: Nanos) -> Option<Deadlines> {
-        let (scenario, patience) = (self.run.scenario, self.pacer.as_ref()?.patience());
+        let (scenario, estimator) = (self.run.scenario, self.pacer.as_ref()?.estimator());
         let need_not_agree =
             self.guarantees.allows(Allows::Divergence) || scenario.checks.converges == Within::Off;
         let convergence = match written(scenario.checks.converges) {
@@ -79,10 +79,10 @@ impl Driver<'_> {
                 limit: CONVERGE_TIMEOUT,
                 why: format!("{} s, since the nodes need not agree", CONVERGE_TIMEOUT.as_secs()),
             },
-            None => patience.measured(),
+            None => estimator.measured(),
         };
         Some(Deadlines {
-            recovery: patience.recovery(),
+            recovery: estimator.recovery(),
             convergence,
             waited: length.saturating_sub(scenario.duration.0.as_nanos() as Nanos),
         })

@@ -61,7 +61,7 @@ impl Driver<'_> {
         let plan = if has_exact_samples {
             FinalReadPlan {
                 client: self.client.clone(),
-                limit: self.patience_after_load(),
+                limit: self.timeout_after_load(),
                 at_nodes: true,
             }
         } else {
@@ -123,7 +123,7 @@ impl Driver<'_> {
 
     /// Writes once more after the load. Returns the index of that write, or nothing after `limit`.
     pub(super) async fn write_last(&self, client: &Client, limit: Duration) -> Option<u64> {
-        write_value(self.run.scenario, client, (self.keys.probe(), LAST_VALUE), limit).await
+        write_value(self.run.scenario, client, self.keys.probe(), LAST_VALUE, limit).await
     }
 
     /// Makes a last write, which every watch has to deliver, and waits until all nodes agree.

@@ -48,7 +48,7 @@ impl Topic {
 
     /// All items, in the order in which a run that takes `hand` of them should try them. Consecutive seeds take consecutive items of a
     /// sequence that has each item once in each round, and another order in each. So a few runs have every item, and in many combinations.
-    pub(super) fn deal<T: Clone>(self, items: &[T], hand: usize, (seed, number): (u64, u64)) -> Vec<T> {
+    pub(super) fn deal<T: Clone>(self, items: &[T], hand: usize, seed: u64, number: u64) -> Vec<T> {
         if items.is_empty() {
             return Vec::new();
         }
@@ -200,7 +200,7 @@ mod tests {
     fn consecutive_seeds_get_every_item_before_any_gets_one_again() {
         let items: Vec<u32> = (0..12).collect();
         let hands = |seeds: std::ops::RangeInclusive<u64>| -> Vec<u32> {
-            let hand = |seed| Topic::Patterns.deal(&items, 3, (seed, 0)).into_iter().take(3);
+            let hand = |seed| Topic::Patterns.deal(&items, 3, seed, 0).into_iter().take(3);
             seeds.flat_map(hand).collect()
         };
         let (first, second) = (hands(1..=4), hands(5..=8));

@@ -3,7 +3,7 @@
 use storefile::model::Episodes;
 
 use super::Generator;
-use crate::fault::episode::{Episode, Step, Who};
+use crate::fault::episode::{Episode, NodeSelector, Step};
 use crate::fault::{Data, Impact, Process};
 use crate::scenario::{Scenario, Spanned, Target, lint};
 use crate::store::Capability;
@@ -58,7 +58,8 @@ impl Limits<'_> {
 
     /// Whether each role gets nodes of its own, whichever node leads.
     fn has_nodes_for(&self, episode: &Episode) -> bool {
-        let is_follower = |who: &&Who| matches!(who, Who::Target(Target::Follower | Target::Node(_)));
+        let is_follower =
+            |who: &&NodeSelector| matches!(who, NodeSelector::Target(Target::Follower | Target::Node(_)));
         let followers = episode
             .roles
             .values()
@@ -70,7 +71,7 @@ impl Limits<'_> {
             .flat_map(|step| step.sides())
             .flat_map(|nodes| &nodes.0);
         // Two nodes elect no leader without each other.
-        let needs_third = named.any(|who| matches!(who, Who::Successor | Who::Rest));
+        let needs_third = named.any(|who| matches!(who, NodeSelector::Successor | NodeSelector::Rest));
         followers.count() < self.nodes() && (!needs_third || self.nodes() > 2)
     }
 
@@ -90,7 +91,7 @@ impl Limits<'_> {
                 // Only a role is the same node each time.
                 if !roles.contains(&nodes) {
                     down += nodes.count_max(&episode.roles, self.nodes());
-                    roles.extend(matches!(nodes.0[..], [Who::Role(_)]).then_some(nodes));
+                    roles.extend(matches!(nodes.0[..], [NodeSelector::Role(_)]).then_some(nodes));
                 }
             }
         }
@@ -103,5 +104,5 @@ fn can_begin(episode: &Episode) -> bool {
     let first = episode.steps.iter().take(1).flat_map(|step| step.sides());
     !first
         .flat_map(|nodes| &nodes.0)
-        .any(|who| matches!(who, Who::Successor))
+        .any(|who| matches!(who, NodeSelector::Successor))
 }

@@ -132,7 +132,7 @@ impl Generator {
             scenario: &scenario,
             generator: self,
             store,
-            removes: Topic::Removal.deal(&REMOVALS, 1, (seed, 0))[0]
+            removes: Topic::Removal.deal(&REMOVALS, 1, seed, 0)[0]
                 && self.offers(Capability::Removal, &scenario.cluster.target),
         };
         let swarm = Swarm::deal(library, limits, seed);
@@ -196,7 +196,7 @@ impl<'a> Swarm<'a> {
             .into_iter()
             .filter(&mut is_possible)
             .collect();
-        let dealt = Topic::Patterns.deal(&Weighted::copies(&library.patterns), runs.patterns, (seed, 0));
+        let dealt = Topic::Patterns.deal(&Weighted::copies(&library.patterns), runs.patterns, seed, 0);
         let patterns = dealt
             .into_iter()
             .filter(is_possible)
@@ -213,7 +213,7 @@ impl<'a> Swarm<'a> {
             .into_iter()
             .filter(&mut is_possible)
             .collect();
-        let dealt = Topic::Faults.deal(&Weighted::copies(&steps.faults), runs.faults, (seed, 0));
+        let dealt = Topic::Faults.deal(&Weighted::copies(&steps.faults), runs.faults, seed, 0);
         faults.extend(dealt.into_iter().filter(is_possible).take(runs.faults));
         (swarm.patterns, swarm.regular, swarm.faults) = (patterns, regular, faults);
         swarm
@@ -305,7 +305,7 @@ impl<'a> Swarm<'a> {
             &self.library.runs.backgrounds,
             &mut Topic::Background.rng(self.seed, 0),
         );
-        let dealt = Topic::Background.deal(&Weighted::copies(all), 1, (self.seed, 0));
+        let dealt = Topic::Background.deal(&Weighted::copies(all), 1, self.seed, 0);
         let backgrounds = dealt
             .into_iter()
             .filter_map(|one| one.decide(rng).read::<Background>().ok());

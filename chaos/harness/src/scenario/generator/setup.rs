@@ -22,7 +22,7 @@ impl Scenario {
         let mut sizes = runs.sizes.clone();
         sizes.retain(|size| store.nodes.contains(size));
         sizes.extend(store.nodes.iter().filter(|size| !runs.sizes.contains(size)));
-        for size in Topic::Size.deal(&sizes, 1, (seed, 0)) {
+        for size in Topic::Size.deal(&sizes, 1, seed, 0) {
             self.cluster.nodes = size.into();
             if lint::accepts(self) {
                 return;
@@ -43,7 +43,7 @@ impl Scenario {
             if entries.iter().any(is_given) {
                 continue;
             }
-            let dealt = Topic::Settings.deal(entries, 1, (seed, number));
+            let dealt = Topic::Settings.deal(entries, 1, seed, number);
             if let Some(entry) = dealt.iter().find(|entry| self.objection_to(entry).is_none()) {
                 let settings = entry
                     .iter()
@@ -118,7 +118,7 @@ impl Scenario {
         if !has_no_load {
             return;
         }
-        for load in Topic::Load.deal(&Weighted::copies(&runs.loads), 1, (seed, 0)) {
+        for load in Topic::Load.deal(&Weighted::copies(&runs.loads), 1, seed, 0) {
             let Ok(Load { groups, value_size }) = load.decide(rng).read() else {
                 continue;
             };

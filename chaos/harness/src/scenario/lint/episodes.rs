@@ -9,7 +9,7 @@ use super::super::{Links, Location, Problem, Scenario, Shape, Span, Spanned, Tar
 use super::faults::check_target;
 use super::overlaps::{RESTART_NOTE, restart_while_growing};
 use super::positive;
-use crate::fault::episode::{Episode, Nodes, Relation, Step, Trigger, Who};
+use crate::fault::episode::{Episode, NodeSelector, Nodes, Relation, Step, Trigger};
 use crate::fault::{Context, Fault, INJECTIONS_MAX, Impact};
 use crate::testbed::Route;
 
@@ -169,7 +169,7 @@ impl Scope<'_> {
     fn check_roles(&mut self) {
         for (name, nodes) in self.roles {
             let place = nodes.location();
-            if !matches!(Who::from(name.as_str()), Who::Role(_)) {
+            if !matches!(NodeSelector::from(name.as_str()), NodeSelector::Role(_)) {
                 let note = format!(
                     "choose another name, as in `old: {name}`; a step can also aim at `{name}` without a role"
                 );
@@ -183,8 +183,8 @@ impl Scope<'_> {
                 self.error(place, format!("`{name}` is not a valid name for a role"), note);
             }
             self.check_names(&nodes.0, place, false);
-            let is_role = |who: &Who| matches!(who, Who::Role(_));
-            let is_group = |who: &&Who| matches!(who, Who::Role(name) if self.roles.get(name).is_some_and(|nodes| nodes.0.iter().any(is_role)));
+            let is_role = |who: &NodeSelector| matches!(who, NodeSelector::Role(_));
+            let is_group = |who: &&NodeSelector| matches!(who, NodeSelector::Role(name) if self.roles.get(name).is_some_and(|nodes| nodes.0.iter().any(is_role)));
             if let Some(group) = nodes.0.iter().find(is_group) {
                 let message = format!("`{group}` consists of roles, so it cannot be part of another role");
                 self.error(place, message, "list its members here");
@@ -193,7 +193,7 @@ impl Scope<'_> {
     }
 
     /// Checks that there are such nodes. Only with an event, there is a `source`.
-    fn check_names(&mut self, names: &[Who], place: Option<Location>, has_event: bool) {
+    fn check_names(&mut self, names: &[NodeSelector], place: Option<Location>, has_event: bool) {
         if names.is_empty() {
             self.error(
                 place,
@@ -203,8 +203,10 @@ impl Scope<'_> {
         }
         for who in names {
             match who {
-                Who::Target(target) => self.problems.extend(check_target(self.scenario, *target, place)),
-                Who::Source if !has_event => {
+                NodeSelector::Target(target) => {
+                    self.problems.extend(check_target(self.scenario, *target, place))
+                }
+                NodeSelector::Source if !has_event => {
                     let note = "it is allowed as the target of a step that has an event in `on`";
                     self.error(
                         place,
@@ -212,9 +214,9 @@ impl Scope<'_> {
                         note,
                     );
                 }
-                Who::Role(name) if !self.roles.contains_key(name) => {
+                NodeSelector::Role(name) if !self.roles.contains_key(name) => {
                     let mut allowed: Vec<&str> = self.roles.keys().map(String::as_str).collect();
-                    allowed.append(&mut Who::words());
+                    allowed.append(&mut NodeSelector::words());
                     self.unknown(place, format!("there is no role `{name}`"), name, &allowed);
                 }
                 _ => {}
@@ -297,12 +299,14 @@ impl Scope<'_> {
 
     /// Whether both have a target in common that is always the same node.
     fn always_meet(&self, one: &Step, other: &Step) -> bool {
-        let fixed = |step: &Step| -> Vec<Who> {
+        let fixed = |step: &Step| -> Vec<NodeSelector> {
             let names = step.sides().flat_map(|nodes| &nodes.0).cloned();
-            let is_fixed = |who: &Who| {
+            let is_fixed = |who: &NodeSelector| {
                 matches!(
                     who,
-                    Who::Role(_) | Who::Successor | Who::Target(Target::Node(_) | Target::All)
+                    NodeSelector::Role(_)
+                        | NodeSelector::Successor
+                        | NodeSelector::Target(Target::Node(_) | Target::All)
                 )
             };
             names.filter(is_fixed).collect()
@@ -444,7 +448,9 @@ impl Scope<'_> {
                 [one, other],
                 Some(Route::Cut(Shape::Isolate | Shape::Split | Shape::OneWay) | Route::All(Links::Peers)),
             ) => {
-                let is_twice = |who: &&Who| one.0.contains(*who) && **who != Who::Target(Target::Random);
+                let is_twice = |who: &&NodeSelector| {
+                    one.0.contains(*who) && **who != NodeSelector::Target(Target::Random)
+                };
                 if let Some(who) = other.0.iter().find(is_twice) {
                     self.error(
                         place,

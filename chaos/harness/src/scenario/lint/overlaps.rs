@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::super::{Fault, Location, PlannedFault, Problem, Scenario, Target};
-use crate::fault::episode::{Nodes, Who};
+use crate::fault::episode::{NodeSelector, Nodes};
 use crate::fault::{Data, Process};
 
 /// Checks faults that are active at the same time: some exclude each other, and some leave no majority.
@@ -110,14 +110,14 @@ fn damage_by_steps(scenario: &Scenario) -> Vec<Damage> {
                 target
                     .0
                     .iter()
-                    .all(|who| matches!(who, Who::Role(_)))
+                    .all(|who| matches!(who, NodeSelector::Role(_)))
                     .then_some(target),
             );
             found.extend(target.members(roles).into_iter().map(|who| Damage {
                 what: fault.describe(&target.to_string()),
                 place: target.location(),
                 node: match who {
-                    Who::Target(Target::Node(number)) => Some(*number),
+                    NodeSelector::Target(Target::Node(number)) => Some(*number),
                     _ => None,
                 },
                 count: times * Nodes(vec![who.clone()]).count_max(roles, nodes),

@@ -59,7 +59,8 @@ pub(super) fn is_pending(backups: &[Backup]) -> bool {
 pub(super) async fn restore(
     cluster: &mut Cluster,
     backups: &mut [Backup],
-    (monitor, clock): (&Monitor, RunClock),
+    monitor: &Monitor,
+    clock: RunClock,
     evidence: &mut Vec<Evidence>,
 ) -> Result<(), ClusterError> {
     for backup in backups.iter().filter(|backup| backup.copy.is_some()) {

@@ -52,7 +52,8 @@ impl ClockObservation {
 pub(super) async fn skew(
     cluster: &mut Cluster,
     others: &mut Others,
-    (jump, drift): (Jump, Drift),
+    jump: Jump,
+    drift: Drift,
     clocks: &mut Vec<ClockFault>,
     injection: &mut Injection<'_>,
 ) -> Result<(), ClusterError> {

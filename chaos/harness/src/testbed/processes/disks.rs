@@ -79,7 +79,8 @@ impl DiskFault {
             let process = cluster.node_mut(before.node);
             match end_on_node(
                 process,
-                (before, combined_trouble(others, before)),
+                before,
+                combined_trouble(others, before),
                 self.trouble,
                 evidence,
             )
@@ -106,7 +107,8 @@ fn combined_trouble(others: &[&DiskFault], reply: &NodeReply) -> DiskFaults {
 /// Removes the fault from one node. Returns true if the node has exited because of it.
 async fn end_on_node(
     process: &mut NodeProcess,
-    (before, remaining): (&NodeReply, DiskFaults),
+    before: &NodeReply,
+    remaining: DiskFaults,
     trouble: DiskFaults,
     evidence: &mut Vec<Evidence>,
 ) -> Result<bool, ClusterError> {

@@ -101,7 +101,7 @@ pub(super) fn changes(cluster: &Cluster, number: usize, fault: &LinkFault, nodes
                 kind,
             });
         };
-        let streams = directions((link.from, link.to), fault.route, nodes);
+        let streams = directions(link.from, link.to, fault.route, nodes);
         match fault.toxic {
             Some(kind) => {
                 for stream in streams {

@@ -67,19 +67,19 @@ pub(super) async fn join(
         leave: Some(leave),
         result: tokio::spawn(async move {
             let mut result = MembershipResult::default();
-            let added = change(&name, &Change::Add(address), &addresses, (&monitor, clock)).await;
+            let added = change(&name, &Change::Add(address), &addresses, &monitor, clock).await;
             let is_added = added.is_ok();
             result
                 .evidence
                 .push(change_evidence(&name, ["joined", "join"], added));
             if is_added {
-                let promoted = change(&name, &Change::Promote, &addresses, (&monitor, clock)).await;
+                let promoted = change(&name, &Change::Promote, &addresses, &monitor, clock).await;
                 result
                     .evidence
                     .push(change_evidence(&name, ["got a vote", "get a vote"], promoted));
             }
             let _ = leave_requested.await;
-            let removed = change(&name, &Change::Remove, &addresses, (&monitor, clock)).await;
+            let removed = change(&name, &Change::Remove, &addresses, &monitor, clock).await;
             result.is_removed = removed.is_ok();
             result
                 .evidence
@@ -153,7 +153,8 @@ async fn change(
     name: &str,
     change: &Change,
     addresses: &Addresses,
-    (monitor, clock): (&Monitor, RunClock),
+    monitor: &Monitor,
+    clock: RunClock,
 ) -> Result<u64, Status> {
     let act = match change {
         Change::Add(_) => Act::Join,

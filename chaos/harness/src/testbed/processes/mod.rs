@@ -263,7 +263,7 @@ impl<C: DerefMut<Target = Cluster>> Testbed for Processes<C> {
         }
     }
 
-    fn act_at_once(&mut self, at_once: bool) {
+    fn defer_proofs(&mut self, at_once: bool) {
         // Each step on an external cluster has to succeed before the next one begins.
         self.proofs.are_deferred = at_once && !self.cluster.is_external();
     }
@@ -387,7 +387,7 @@ impl<C: DerefMut<Target = Cluster>> Testbed for Processes<C> {
 
     async fn skew_clocks(&mut self, jump: Jump, drift: Drift, injection: &mut Injection<'_>) -> Result {
         let (mut clocks, others) = (Vec::new(), &mut self.clocks);
-        let set = clocks::skew(&mut self.cluster, others, (jump, drift), &mut clocks, injection).await;
+        let set = clocks::skew(&mut self.cluster, others, jump, drift, &mut clocks, injection).await;
         self.clocks.insert(injection.number, clocks);
         set
     }
@@ -431,8 +431,14 @@ impl<C: DerefMut<Target = Cluster>> Testbed for Processes<C> {
         let Some(copies) = self.copies.get_mut(&injection.number) else {
             return Ok(());
         };
-        let seen = (&self.monitor, self.clock);
-        backup::restore(&mut self.cluster, copies, seen, &mut injection.evidence).await
+        backup::restore(
+            &mut self.cluster,
+            copies,
+            &self.monitor,
+            self.clock,
+            &mut injection.evidence,
+        )
+        .await
     }
 
     fn discard_copies(&mut self, injection: &mut Injection<'_>) {

@@ -133,7 +133,7 @@ fn a_damaged_node_that_leads_beside_the_leader_explains_the_losses_of_that_time(
         // n2 has passed the write on to n1.
         let story = Story::default()
             .write(100, "a")
-            .swap(lost_at, "n2", ("a", "b"))
+            .swap(lost_at, "n2", "a", "b")
             .in_the_end(Some("a"));
         let story = story.fault(40_000, fault, &["n1"]).with_states(split);
         assert_eq!(

@@ -10,7 +10,7 @@ use record::{
     Value,
 };
 
-use crate::analysis::history::{Events, FIRST_STRONG_READER, Judged, Terms, is_violation, judge};
+use crate::analysis::history::{CheckContext, Events, FIRST_STRONG_READER, Judged, is_violation, judge};
 use crate::fault::Fault;
 use crate::fault::tests::window;
 use crate::scenario::{Demands, Scenario, Store};
@@ -37,7 +37,7 @@ struct Story {
 }
 
 impl Story {
-    fn operation(mut self, at: u64, node: &str, f: Function, (asked, answer): (Value, Value)) -> Story {
+    fn operation(mut self, at: u64, node: &str, f: Function, asked: Value, answer: Value) -> Story {
         let process = self.events.len() as u64;
         let event = |kind, value, at| Event::bare(process, kind, f, "k".to_owned(), value, at * MILLISECOND);
         self.events.push(event(EventKind::Invoke, asked, at));
@@ -50,17 +50,17 @@ impl Story {
 
     fn write(self, at: u64, value: &str) -> Story {
         let value = Value::One(value.to_owned());
-        self.operation(at, "n1", Function::Write, (value.clone(), value))
+        self.operation(at, "n1", Function::Write, value.clone(), value)
     }
 
-    fn swap(self, at: u64, node: &str, (from, to): (&str, &str)) -> Story {
+    fn swap(self, at: u64, node: &str, from: &str, to: &str) -> Story {
         let value = Value::Pair(Some(from.to_owned()), Some(to.to_owned()));
-        self.operation(at, node, Function::Cas, (value.clone(), value))
+        self.operation(at, node, Function::Cas, value.clone(), value)
     }
 
     fn read(self, at: u64, node: &str, value: Option<&str>) -> Story {
         let value = value.map_or(Value::Absent, |value| Value::One(value.to_owned()));
-        self.operation(at, node, Function::Read, (Value::Absent, value))
+        self.operation(at, node, Function::Read, Value::Absent, value)
     }
 
     fn in_the_end(self, value: Option<&str>) -> Story {
@@ -137,7 +137,7 @@ impl Story {
                 }
             })
         });
-        let terms = Terms {
+        let context = CheckContext {
             guarantees: &scenario.guarantees(&scenario.given_settings(&[])),
             demands,
             events: Events {
@@ -151,7 +151,7 @@ impl Story {
             final_reads_from: Some(FINAL_READS * MILLISECOND),
             ..Options::default()
         };
-        judge(&History::new(&self.events).unwrap(), &options, terms)
+        judge(&History::new(&self.events).unwrap(), &options, context)
     }
 
     /// The leading anomaly, and whether it is allowed. The checks have to agree.
@@ -428,7 +428,7 @@ fn stale_reads_excuse_no_loss_and_no_other_anomaly() {
             finding(start().index(273).write(300, "x").index(1)),
             Some((AnomalyKind::WriteOrder, false))
         );
-        let twice = start().swap(300, "n1", ("b", "x")).swap(400, "n1", ("b", "y"));
+        let twice = start().swap(300, "n1", "b", "x").swap(400, "n1", "b", "y");
         assert_eq!(finding(twice), Some((AnomalyKind::LostUpdates, false)));
     }
     for cluster in ["target: nats", "target: zookeeper"] {
@@ -459,8 +459,8 @@ fn galera_may_only_lose_updates_of_concurrent_transactions() {
         format!("target: galera, with: {{ cas: transaction, innodb_snapshot_isolation: {more} }}")
     };
     let swaps = |at, node| {
-        let first = Story::default().write(100, "a").swap(200, "n1", ("a", "b"));
-        first.swap(at, node, ("a", "c")).in_the_end(Some("c"))
+        let first = Story::default().write(100, "a").swap(200, "n1", "a", "b");
+        first.swap(at, node, "a", "c").in_the_end(Some("c"))
     };
     let lost = |allowed| Some((AnomalyKind::LostUpdates, allowed));
     assert_eq!(swaps(200, "n1").finding(&cluster("OFF")), lost(true));

@@ -257,7 +257,7 @@ fn lost_writes_are_in_the_first_line_whatever_else_has_failed() {
 fn a_failover_excuses_nothing_that_the_new_leader_has_acknowledged() {
     let story = Story::default()
         .write(100, "a")
-        .swap(47_000, "n2", ("a", "b"))
+        .swap(47_000, "n2", "a", "b")
         .in_the_end(Some("a"));
     let story = story.fault(40_000, "partition", &["n1"]).failover(44_000, 50_000);
     assert_eq!(story.finding("target: redis"), LOST);
@@ -353,7 +353,7 @@ fn a_power_loss_lets_only_the_nodes_go_back_that_it_can_reach() {
         (20_500, &["n2"], CheckStatus::Violation),
     ] {
         let story = Story::default().fault(at, "power-loss", targets);
-        let terms = Terms {
+        let context = CheckContext {
             guarantees: &scenario.guarantees(&scenario.given_settings(&[])),
             demands: &Demands::default(),
             events: Events {
@@ -363,7 +363,7 @@ fn a_power_loss_lets_only_the_nodes_go_back_that_it_can_reach() {
                 replicas: &ALL.map(str::to_owned),
             },
         };
-        let checks = crate::verdict::nodes::invariant_checks(&scenario, &record, terms);
+        let checks = crate::verdict::nodes::invariant_checks(&scenario, &record, context);
         let check = checks
             .iter()
             .find(|check| check.name == CheckName::Monotonic)
@@ -376,7 +376,7 @@ fn a_power_loss_lets_only_the_nodes_go_back_that_it_can_reach() {
 fn a_failover_excuses_what_the_new_leader_had_forwarded_as_a_follower() {
     let story = Story::default()
         .write(100, "a")
-        .swap(39_500, "n2", ("a", "b"))
+        .swap(39_500, "n2", "a", "b")
         .in_the_end(Some("a"));
     let story = story.fault(40_000, "kill", &["n1"]).failover(44_000, 40_000);
     assert_eq!(story.finding(DURABLE_REDIS), ALLOWED_LOSS);
@@ -426,7 +426,7 @@ fn a_former_leader_may_be_seen_to_lag_too() {
     for (lost_at, expected) in [(50_000, ALLOWED_LOSS), (25_000, LOST)] {
         let story = Story::default()
             .write(100, "a")
-            .swap(lost_at, "n2", ("a", "b"))
+            .swap(lost_at, "n2", "a", "b")
             .in_the_end(Some("a"));
         let story = story
             .fault(10_000, "kill", &["n1"])

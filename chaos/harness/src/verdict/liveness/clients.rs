@@ -49,7 +49,7 @@ pub(super) fn serves_clients(facts: &Facts<'_>) -> Option<Check> {
         // An outage of the whole store is a finding of `recovers_within`.
         let is_due = facts.writes.count_acked(outage.from, outage.until - facts.limit) > 0;
         let what = facts.although(what, outage, Needs::AllNodes);
-        is_due.then(|| facts.missed(name, (outage, patience), &what))
+        is_due.then(|| facts.missed(name, outage, patience, &what))
     });
     let reads = outage(
         facts,
@@ -122,7 +122,7 @@ fn outage(
     what: &str,
 ) -> Option<Check> {
     let outage = attempts.first_outage(&facts.during_load(needs), facts.limit)?;
-    Some(facts.missed(name, (outage, facts.limit), &facts.although(what, outage, needs)))
+    Some(facts.missed(name, outage, facts.limit, &facts.although(what, outage, needs)))
 }
 
 impl Facts<'_> {

@@ -154,7 +154,7 @@ impl<'a> Facts<'a> {
 
     /// The result for a deadline that was missed in `period`: inconclusive if the clients could not have seen a service, or if the
     /// machine never ran for that long without a stall.
-    fn missed(&self, name: CheckName, (period, limit): (Period, Nanos), what: &str) -> Check {
+    fn missed(&self, name: CheckName, period: Period, limit: Nanos, what: &str) -> Check {
         let what = format!("{what} (limit {})", seconds(limit));
         if let Some(why) = self.blind_clients(name, period, limit) {
             return name.check(CheckStatus::Inconclusive, format!("{what}; but {why}"));

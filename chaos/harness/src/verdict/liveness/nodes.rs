@@ -60,7 +60,7 @@ pub(super) fn catches_up(facts: &Facts<'_>) -> Option<Check> {
             None => format!("{} did not report its state", lag.node),
         };
         let what = facts.although(&what, lag.period, Needs::Node(lag.node));
-        facts.missed(name, (lag.period, limit), &what)
+        facts.missed(name, lag.period, limit, &what)
     });
     let passed = format!("no node stayed behind for {} without a fault", seconds(limit));
     Some(conclude(
@@ -129,7 +129,7 @@ fn rival_leaders(facts: &Facts<'_>, period: Period, leaders: &[&str]) -> Option<
         calm,
         Needs::AllNodes,
     );
-    Some(facts.missed(CheckName::CatchesUp, (calm, limit), &what))
+    Some(facts.missed(CheckName::CatchesUp, calm, limit, &what))
 }
 
 /// The result for a wait after an episode that the nodes did not end. The wait before the first shows that they can.
@@ -155,7 +155,8 @@ fn endless_wait(facts: &Facts<'_>) -> Option<Check> {
         let due = due.find(|due| due.length() > limit)?;
         Some(facts.missed(
             CheckName::CatchesUp,
-            (due, limit),
+            due,
+            limit,
             &facts.although(&what, due, needs),
         ))
     })
@@ -176,11 +177,7 @@ pub(super) fn elections_end(facts: &Facts<'_>) -> Check {
         .filter(|(churn, _)| churn.length() > limit)
         .map(|(churn, leaders)| {
             let what = format!("{} replaced each other", count(leaders, "leader"));
-            facts.missed(
-                name,
-                (churn, limit),
-                &facts.although(&what, churn, Needs::Majority),
-            )
+            facts.missed(name, churn, limit, &facts.although(&what, churn, Needs::Majority))
         });
     let passed = format!("no series of elections without a fault lasted {}", seconds(limit));
     conclude(name, missed, passed)

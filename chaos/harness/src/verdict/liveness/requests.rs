@@ -52,7 +52,7 @@ fn overdue(facts: &Facts<'_>, request: &Request) -> Option<Check> {
         Act::Replacement => format!("{node} was not replaced"),
     };
     let what = facts.although(&what, wait, needs);
-    let mut check = facts.missed(CheckName::RequestsFinish, (wait, limit), &what);
+    let mut check = facts.missed(CheckName::RequestsFinish, wait, limit, &what);
     let mut requests = facts.record.requests.iter();
     if !facts.scenario.cluster.target.assumes(Assumption::CorrectAdapter)
         && !requests.any(|other| other.act == request.act && other.is_done)

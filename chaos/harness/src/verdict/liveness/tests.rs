@@ -74,7 +74,8 @@ fn judge_all(faults: &[(FaultWindow, PlannedFault)], writes: &Writes, end: Nanos
         record.events.extend(operation(
             Function::Write,
             "n1",
-            (write.started, write.acked),
+            write.started,
+            write.acked,
             EventKind::Ok,
         ));
     }
@@ -99,7 +100,7 @@ fn record(faults: &[(FaultWindow, PlannedFault)], end: Nanos) -> RunRecord {
     record
 }
 
-fn operation(f: Function, node: &str, (from, until): (Nanos, Nanos), end: EventKind) -> [Event; 2] {
+fn operation(f: Function, node: &str, from: Nanos, until: Nanos, end: EventKind) -> [Event; 2] {
     [(EventKind::Invoke, from), (end, until)].map(|(kind, time)| Event {
         node: Some(node.to_owned()),
         ..Event::bare(0, kind, f, "k".to_owned(), Value::Absent, time)
@@ -115,7 +116,7 @@ fn busy(faults: &[(FaultWindow, PlannedFault)], end: impl Fn(Function, &str, u64
             for f in [Function::Read, Function::Write] {
                 record
                     .events
-                    .extend(operation(f, node, (at, at + 1), end(f, node, tenth / 10)));
+                    .extend(operation(f, node, at, at + 1, end(f, node, tenth / 10)));
             }
             let role = if node == "n1" {
                 Role::Leader
@@ -432,7 +433,7 @@ fn a_trickle_of_writes_is_no_service() {
     for at in (1..8).map(|second| second * SECOND) {
         record
             .events
-            .extend(operation(Function::Write, "n1", (at, at + 1), EventKind::Ok));
+            .extend(operation(Function::Write, "n1", at, at + 1, EventKind::Ok));
     }
     assert_eq!(violated(&scenario(""), record), ["recovers_within"]);
 }

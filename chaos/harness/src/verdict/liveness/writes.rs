@@ -44,7 +44,7 @@ pub(super) fn check(facts: &Facts<'_>) -> Check {
         ))
     };
     if let Some((period, what)) = late.or_else(outage).or_else(|| trickle(facts)) {
-        return facts.missed(CheckName::RecoversWithin, (period, limit), &what);
+        return facts.missed(CheckName::RecoversWithin, period, limit, &what);
     }
     let slowest = slowest.map(|(took, window)| (took.length(), window));
     let without_quorum = facts.availability.time_without_quorum(facts.end);

@@ -18,7 +18,7 @@ use stores::store::Allows;
 
 use self::doubts::Doubt;
 use super::operation::Operation;
-use super::{Judged, Terms, is_violation, judge};
+use super::{CheckContext, Judged, is_violation, judge};
 
 /// The first process ID for operations whose outcome is changed to unknown: each needs a process of its own.
 const FIRST_SPARE_PROCESS: u64 = 1 << 41;
@@ -48,20 +48,20 @@ impl From<Judged> for Guarded {
 pub(crate) fn judge_guarded(
     history: &History,
     options: &Options,
-    terms: Terms<'_>,
+    context: CheckContext<'_>,
     adapter: &Adapter,
 ) -> Guarded {
     let recorded = Operation::all(history);
-    let without = |doubts: &[&Doubt]| judge(&doubted(&recorded, doubts), options, terms);
+    let without = |doubts: &[&Doubt]| judge(&doubted(&recorded, doubts), options, context);
     let is_violated = |judged: &Judged| judged.checks.iter().any(is_violation);
-    let mut judged = judge(history, options, terms);
+    let mut judged = judge(history, options, context);
     let mut notes = Vec::from_iter(unexplained::errors(&recorded));
     let (mismatches, foreign) = (
         doubts::mismatches(&recorded, adapter),
         doubts::foreign_values(&recorded, adapter),
     );
-    let truncated = doubts::truncated(&recorded, terms.events);
-    let truncated_writes = doubts::truncated_writes(&recorded, terms.events);
+    let truncated = doubts::truncated(&recorded, context.events);
+    let truncated_writes = doubts::truncated_writes(&recorded, context.events);
     let texts = foreign
         .iter()
         .chain(&truncated)
@@ -88,7 +88,7 @@ pub(crate) fn judge_guarded(
             doubts::refused_deletes(&recorded),
             // Where reads may be stale, a value that comes back is no sign of a mistake.
             doubts::false_absences(&recorded, adapter)
-                .filter(|_| !terms.guarantees.allows(Allows::StaleReads)),
+                .filter(|_| !context.guarantees.allows(Allows::StaleReads)),
             mismatches,
         ];
         let claims = claims.into_iter().filter(|_| !adapter.trusts_errors);
@@ -96,7 +96,7 @@ pub(crate) fn judge_guarded(
             truncated,
             truncated_writes,
             foreign,
-            doubts::acknowledged_while_down(&recorded, terms.events, adapter),
+            doubts::acknowledged_while_down(&recorded, context.events, adapter),
         ];
         let doubts: Vec<Doubt> = misread.into_iter().chain(claims).flatten().collect();
         let mut needed: Vec<&Doubt> = doubts.iter().collect();
@@ -121,7 +121,7 @@ pub(crate) fn judge_guarded(
                     !is_violated(&without(&with_swaps))
                 };
                 let all = doubts::all_swaps(&recorded, adapter).filter(clears);
-                let raced = doubts::raced_swaps(&recorded, terms.events.faults, adapter);
+                let raced = doubts::raced_swaps(&recorded, context.events.faults, adapter);
                 if let Some(raced) =
                     raced.filter(|swaps| all.is_some() && !adapter.trusts_errors && clears(swaps))
                 {

@@ -31,7 +31,8 @@ impl Script {
     fn add(
         mut self,
         f: Function,
-        (asked, answered): (Value, Value),
+        asked: Value,
+        answered: Value,
         kind: EventKind,
         error: Option<String>,
     ) -> Script {
@@ -50,7 +51,7 @@ impl Script {
     }
 
     fn write(self, value: &str) -> Script {
-        self.add(Function::Write, (one(value), one(value)), EventKind::Ok, None)
+        self.add(Function::Write, one(value), one(value), EventKind::Ok, None)
     }
 
     fn error(self, value: &str, claim: Claim<'_>, words: &str) -> Script {
@@ -60,13 +61,14 @@ impl Script {
             EventKind::Fail
         };
         let error = format!("no answer, at 127.0.0.1:1: {}", claim.error(words).message);
-        self.add(Function::Write, (one(value), one(value)), kind, Some(error))
+        self.add(Function::Write, one(value), one(value), kind, Some(error))
     }
 
     fn read(self, value: Option<&str>) -> Script {
         self.add(
             Function::Read,
-            (Value::Absent, value.map_or(Value::Absent, one)),
+            Value::Absent,
+            value.map_or(Value::Absent, one),
             EventKind::Ok,
             None,
         )
@@ -76,7 +78,8 @@ impl Script {
         let asked = Value::Pair(Some(expected.to_owned()), Some(new.to_owned()));
         self.add(
             Function::Cas,
-            (asked, Value::Absent),
+            asked,
+            Value::Absent,
             EventKind::Fail,
             Some(MISMATCH.to_owned()),
         )
@@ -100,7 +103,7 @@ impl Script {
         for allows in &self.allows {
             guarantees.allow(*allows, "it may", "manual");
         }
-        let terms = Terms {
+        let context = CheckContext {
             guarantees: &guarantees,
             demands: &Lenient,
             events: Events {
@@ -115,7 +118,7 @@ impl Script {
             },
         };
         let history = History::new(&self.events).unwrap();
-        judge_guarded(&history, options, terms, &adapter).judged
+        judge_guarded(&history, options, context, &adapter).judged
     }
 
     fn is_withdrawn_for(&self, evidence: &str, if_trusted: CheckStatus) {
@@ -165,7 +168,7 @@ fn a_mismatch_is_checked_and_then_doubted() {
 fn swaps_that_race_without_a_fault_are_doubted() {
     let swap = |script: Script, new: &str| {
         let pair = Value::Pair(Some("a".to_owned()), Some(new.to_owned()));
-        script.add(Function::Cas, (pair.clone(), pair), EventKind::Ok, None)
+        script.add(Function::Cas, pair.clone(), pair, EventKind::Ok, None)
     };
     let is_violation_with_note = |script: &Script| {
         let (status, detail) = script.judge(false);

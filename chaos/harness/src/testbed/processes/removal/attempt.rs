@@ -23,7 +23,7 @@ pub(super) enum Goal {
 
 /// What an attempt has seen of the committed membership.
 #[derive(Debug)]
-pub(super) struct Seen {
+pub(super) struct MembershipStatus {
     pub(super) is_member: bool,
     pub(super) is_voter: bool,
     /// All nodes that are no members, if the store needs to know them.
@@ -31,7 +31,7 @@ pub(super) struct Seen {
 }
 
 impl Goal {
-    fn is_reached(self, seen: &Seen) -> bool {
+    fn is_reached(self, seen: &MembershipStatus) -> bool {
         match self {
             Goal::Known => true,
             Goal::Removed => !seen.is_member,
@@ -43,7 +43,8 @@ impl Goal {
 
 /// Sends the request to remove `node` to the node `via`, and returns its answer.
 pub(super) fn request_removal(
-    (cluster, monitor): (&Cluster, &Monitor),
+    cluster: &Cluster,
+    monitor: &Monitor,
     via: usize,
     node: usize,
 ) -> BoxFuture<'static, Result<(), String>> {
@@ -65,16 +66,18 @@ pub(super) fn request_removal(
 /// Reads the membership, and requests the change if `node` has not reached the goal. Succeeds only if the read shows the goal.
 /// `turn` chooses whom to ask while no leader is known.
 pub(super) fn attempt(
-    (cluster, monitor): (&Cluster, &Monitor),
-    (node, goal): (usize, Goal),
+    cluster: &Cluster,
+    monitor: &Monitor,
+    node: usize,
+    goal: Goal,
     turn: usize,
-) -> BoxFuture<'static, Result<Seen, String>> {
+) -> BoxFuture<'static, Result<MembershipStatus, String>> {
     match Operator::of(cluster, monitor) {
         Some(operator) => {
             // Another node than the leader may not know yet that an earlier removal of `node` was healed.
             let needs_leader = goal == Goal::Removed && operator.requests().shows_leader();
             let any = Some(turn % cluster.nodes().len()).filter(|via| !needs_leader && *via != node);
-            Box::pin(by_operators(operator, monitor.leader().or(any), (node, goal)))
+            Box::pin(by_operators(operator, monitor.leader().or(any), node, goal))
         }
         None => {
             let change = match goal {
@@ -86,7 +89,8 @@ pub(super) fn attempt(
             Box::pin(by_admin_service(
                 settled_leader(cluster, monitor),
                 cluster.own_name(node),
-                (goal, change),
+                goal,
+                change,
             ))
         }
     }
@@ -95,12 +99,13 @@ pub(super) fn attempt(
 async fn by_operators(
     operator: Operator,
     via: Option<usize>,
-    (node, goal): (usize, Goal),
-) -> Result<Seen, String> {
+    node: usize,
+    goal: Goal,
+) -> Result<MembershipStatus, String> {
     let (via, requests) = (via.ok_or(NO_LEADER)?, operator.requests());
     let absent = requests.absent(&operator.plan, via).await?;
     let is_member = !absent.contains(&node);
-    let seen = Seen {
+    let seen = MembershipStatus {
         is_member,
         is_voter: is_member,
         absent,
@@ -116,15 +121,16 @@ async fn by_operators(
 async fn by_admin_service(
     leader: Option<String>,
     name: String,
-    (goal, change): (Goal, Option<Change>),
-) -> Result<Seen, String> {
+    goal: Goal,
+    change: Option<Change>,
+) -> Result<MembershipStatus, String> {
     let leader = leader.ok_or(NO_LEADER)?;
     let answer = client(&leader)
         .get_membership(with_timeout(GetMembershipRequest {}))
         .await;
     let membership = answer.map_err(|status| status.message().to_owned())?.into_inner();
     let member = membership.members.iter().find(|member| member.node_id == name);
-    let seen = Seen {
+    let seen = MembershipStatus {
         is_member: member.is_some(),
         is_voter: member.is_some_and(|member| member.role() == MemberRole::Voter),
         absent: Vec::new(),

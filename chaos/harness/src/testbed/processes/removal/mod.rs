@@ -17,7 +17,7 @@ use super::Processes;
 use crate::cluster::Cluster;
 use crate::node::Cause;
 use crate::testbed::{Injection, Occurrence, Result, evidence_of};
-use attempt::{Goal, Seen, attempt, request_removal};
+use attempt::{Goal, MembershipStatus, attempt, request_removal};
 
 /// After an attempt has begun, the next one waits at least this long.
 const ATTEMPT_INTERVAL: Nanos = 100_000_000;
@@ -48,7 +48,7 @@ pub(super) struct Removal {
     stage: Stage,
     since: Nanos,
     request: JoinSet<Evidence>,
-    attempt: JoinSet<std::result::Result<Seen, String>>,
+    attempt: JoinSet<std::result::Result<MembershipStatus, String>>,
     attempts: usize,
     last_attempt: Nanos,
     has_complained: bool,
@@ -98,7 +98,7 @@ impl<C: DerefMut<Target = Cluster>> Processes<C> {
                 .log()
                 .last_sample(via)
                 .is_some_and(|sample| sample.role == Role::Leader);
-            let answer = request_removal((&self.cluster, &self.monitor), via, node);
+            let answer = request_removal(&self.cluster, &self.monitor, via, node);
             removal.stage = Stage::Asked(via);
             removal.request.spawn(async move {
                 let (answer, role) = (answer.await, if led { ", which led," } else { "" });
@@ -241,7 +241,7 @@ impl<C: DerefMut<Target = Cluster>> Processes<C> {
     }
 
     /// Starts the next attempt if one is due. Returns what the last one has seen, if that is the goal.
-    fn poll_attempt(&self, removal: &mut Removal, goal: Goal) -> Option<Seen> {
+    fn poll_attempt(&self, removal: &mut Removal, goal: Goal) -> Option<MembershipStatus> {
         let now = self.clock.now();
         match removal.attempt.try_join_next() {
             Some(Ok(Ok(seen))) => return Some(seen),
@@ -260,11 +260,7 @@ impl<C: DerefMut<Target = Cluster>> Processes<C> {
             && (removal.attempts == 0 || now >= removal.last_attempt + ATTEMPT_INTERVAL)
         {
             (removal.attempts, removal.last_attempt) = (removal.attempts + 1, now);
-            let next = attempt(
-                (&self.cluster, &self.monitor),
-                (removal.node, goal),
-                removal.attempts,
-            );
+            let next = attempt(&self.cluster, &self.monitor, removal.node, goal, removal.attempts);
             removal.attempt.spawn(next);
         }
         None

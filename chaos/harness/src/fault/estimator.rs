@@ -21,7 +21,7 @@ pub(crate) struct Deadline {
 
 /// The longest that a store has needed for anything in this run.
 #[derive(Debug, Clone)]
-pub(crate) struct Patience {
+pub(crate) struct DeadlineEstimator {
     /// The deadline for recoveries that the user has written.
     written: Option<Deadline>,
     slowest: (Duration, &'static str),
@@ -36,11 +36,11 @@ impl Deadline {
     }
 }
 
-impl Patience {
+impl DeadlineEstimator {
     /// For a cluster that has taken `start` until its first write.
-    pub(crate) fn new(written: Option<Deadline>, start: Duration) -> Patience {
+    pub(crate) fn new(written: Option<Deadline>, start: Duration) -> DeadlineEstimator {
         let slowest = (start, "start");
-        Patience {
+        DeadlineEstimator {
             written,
             slowest,
             failover_time: Duration::ZERO,
@@ -48,8 +48,8 @@ impl Patience {
     }
 
     /// The same for a store whose failover time may be known.
-    pub(crate) fn with_failover_time(self, failover_time: Option<Duration>) -> Patience {
-        Patience {
+    pub(crate) fn with_failover_time(self, failover_time: Option<Duration>) -> DeadlineEstimator {
+        DeadlineEstimator {
             failover_time: failover_time.unwrap_or_default(),
             ..self
         }
@@ -97,18 +97,18 @@ mod tests {
     #[test]
     fn a_deadline_follows_the_slowest_step_unless_it_is_written() {
         let seconds = Duration::from_secs;
-        let mut patience = Patience::new(None, seconds(1));
-        assert_eq!(patience.recovery().limit, MEASURED_MIN);
-        patience.learn(seconds(21), "restart");
-        patience.learn(seconds(10), "return to steady service");
-        let Deadline { limit, why } = patience.recovery();
+        let mut estimator = DeadlineEstimator::new(None, seconds(1));
+        assert_eq!(estimator.recovery().limit, MEASURED_MIN);
+        estimator.learn(seconds(21), "restart");
+        estimator.learn(seconds(10), "return to steady service");
+        let Deadline { limit, why } = estimator.recovery();
         assert!(
             limit == seconds(84) && why.contains("a restart of 21.0 s"),
             "{why}"
         );
-        patience = patience.with_failover_time(Some(seconds(5)));
-        assert_eq!(patience.recovery().limit, seconds(100));
-        patience.written = Some(Deadline::written(seconds(3), "a.yaml:7"));
-        assert_eq!(patience.recovery().why, "3s, as written in a.yaml:7");
+        estimator = estimator.with_failover_time(Some(seconds(5)));
+        assert_eq!(estimator.recovery().limit, seconds(100));
+        estimator.written = Some(Deadline::written(seconds(3), "a.yaml:7"));
+        assert_eq!(estimator.recovery().why, "3s, as written in a.yaml:7");
     }
 }

@@ -16,7 +16,7 @@ const ABSENCES: &[Effect] = &[
     Effect::Removal,
 ];
 
-pub(super) struct Course<'a> {
+pub(super) struct RunTimeline<'a> {
     pub(super) observed: Observed<'a>,
     pub(super) writes: Writes,
     /// The leaderships, ordered by start time.
@@ -44,9 +44,9 @@ pub(super) struct Leadership<'a> {
     pub(super) until: Nanos,
 }
 
-impl<'a> Course<'a> {
-    pub(super) fn of(observed: Observed<'a>) -> Course<'a> {
-        Course {
+impl<'a> RunTimeline<'a> {
+    pub(super) fn of(observed: Observed<'a>) -> RunTimeline<'a> {
+        RunTimeline {
             observed,
             writes: Writes::from_events(observed.events),
             leaderships: leaderships(observed),

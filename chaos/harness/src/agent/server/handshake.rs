@@ -108,8 +108,8 @@ fn prove(token: &str, challenge: &[u8]) -> Proof {
     hash.finalize().into()
 }
 
-async fn within_limit<T>(greeting: impl Future<Output = io::Result<T>>) -> io::Result<T> {
-    let greeted = timeout(GREETING_TIMEOUT, greeting).await;
+async fn within_limit<T>(handshake: impl Future<Output = io::Result<T>>) -> io::Result<T> {
+    let greeted = timeout(GREETING_TIMEOUT, handshake).await;
     greeted.unwrap_or_else(|_| {
         let what = format!("no answer within {GREETING_TIMEOUT:?}");
         Err(io::Error::new(io::ErrorKind::TimedOut, what))

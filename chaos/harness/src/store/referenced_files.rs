@@ -12,7 +12,7 @@ const HERE: &str = "{here}";
 
 /// The files and directories that exist and that these top-level fields name, by their paths from `{here}`; all fields if `fields` is
 /// empty. The empty path stands for `{here}` itself.
-pub(crate) fn companions(file: &StoreFile, settings: &Settings, fields: &[&str]) -> BTreeSet<PathBuf> {
+pub(crate) fn referenced_files(file: &StoreFile, settings: &Settings, fields: &[&str]) -> BTreeSet<PathBuf> {
     let document: Value = serde_yaml::from_str(&file.text).unwrap_or_default();
     let mut values: Vec<&Value> = match fields {
         [] => vec![&document],
