@@ -20,7 +20,7 @@ pub use harness::cluster::{
 pub struct ClusterSpec {
     /// The number of nodes; their names are `n1`, `n2` and so on.
     pub nodes: usize,
-    /// The directory for data and logs; those of node `n1` go to `n1/`.
+    /// The directory for data and logs; the files of node `n1` go to `n1/`.
     pub folder: PathBuf,
     /// The store under test.
     pub store: Store,
@@ -106,7 +106,7 @@ impl Cluster {
         self.0.node_mut(node)
     }
 
-    /// The addresses for clients, in the order of the nodes: those of the proxies.
+    /// The addresses of the client proxies, in the order of the nodes.
     pub fn client_endpoints(&self) -> &[String] {
         self.0.client_endpoints()
     }

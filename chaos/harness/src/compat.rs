@@ -17,7 +17,7 @@ pub struct Injector {
     injector: injector::Injector,
     monitor: Monitor,
     clock: RunClock,
-    /// What has to be undone. `None` during a [`Loan`].
+    /// The testbed, which tracks what has to be undone. `None` during a [`Loan`].
     testbed: Option<Processes<()>>,
 }
 
@@ -151,7 +151,7 @@ impl Symptom {
 
 #[doc(hidden)]
 impl NodeProcess {
-    /// The contents of its log. Empty if it cannot be read, and for a node on another host.
+    /// The contents of the node's log. Empty if it cannot be read, and for a node on another host.
     #[deprecated(since = "0.2.0", note = "use `log`")]
     pub fn said(&self) -> String {
         match self.host() {

@@ -107,31 +107,31 @@ impl Fault {
         Fault::from_working(first).expect("a released fault has released parts")
     }
 
-    /// Whether it makes processes unavailable.
+    /// Whether the fault makes processes unavailable.
     #[deprecated(since = "0.2.0", note = "use `PlannedFault::is_outage`")]
     pub fn is_outage(&self) -> bool {
         self.properties().is_outage
     }
 
-    /// Whether a process ends because of it, and another one takes its place.
+    /// Whether a process ends because of the fault, and another one takes its place.
     #[deprecated(since = "0.2.0", note = "match on the `Fault`")]
     pub fn ends_processes(&self) -> bool {
         self.properties().ends_processes
     }
 
-    /// Whether nodes inject it into themselves.
+    /// Whether nodes inject the fault into themselves.
     #[deprecated(since = "0.2.0", note = "match on the `Fault`")]
     pub fn is_obeyed(&self) -> bool {
         self.properties().is_obeyed
     }
 
-    /// Whether it has no effect on a node that is not running.
+    /// Whether the fault has no effect on a node that is not running.
     #[deprecated(since = "0.2.0", note = "match on the `Fault`")]
     pub fn needs_process(&self) -> bool {
         self.properties().needs_process
     }
 
-    /// Whether it changes what links do.
+    /// Whether the fault changes what links do.
     #[deprecated(since = "0.2.0", note = "match on the `Fault`")]
     pub fn is_on_links(&self) -> bool {
         self.properties().is_on_links

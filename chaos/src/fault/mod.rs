@@ -18,11 +18,11 @@ pub use kinds::*;
 /// When a fault begins and ends, how often it repeats, and under which conditions.
 #[derive(Debug, Clone, Copy)]
 pub struct Timing<'a> {
-    /// From the start of the load.
+    /// The start time, from the start of the load.
     pub at: &'a Spanned<Span>,
     /// `None` for a fault without a duration.
     pub length: Option<&'a Spanned<Span>>,
-    /// From the start of one repetition to the start of the next.
+    /// The time from the start of one repetition to the start of the next.
     pub every: Option<&'a Spanned<Span>>,
     /// The number of repetitions.
     pub times: Option<&'a Spanned<u32>>,
@@ -35,9 +35,9 @@ pub struct Timing<'a> {
 /// One injection of a fault.
 #[derive(Debug, Clone, PartialEq)]
 pub struct PlannedFault {
-    /// When to inject it, from the start of the load.
+    /// When to inject the fault, from the start of the load.
     pub at: Duration,
-    /// How long until it is healed, or at most that long with `until`. Zero for faults without a duration.
+    /// How long until the fault is healed, or at most that long with `until`. Zero for faults without a duration.
     pub length: Duration,
     /// After `at`, the injection waits for this condition.
     pub when: Option<Condition>,

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use crate::syntax::{ByteRate, Span};
 
-// No alias, through which variants could not be imported. A re-export cannot be deprecated.
+// A re-export, because variants cannot be imported through an alias. A re-export cannot be deprecated.
 #[doc(hidden)]
 pub use crate::fault::Fault as Action;
 
@@ -26,7 +26,7 @@ pub enum Impairment {
     LimitData { bytes: u32 },
 }
 
-/// Its parameters after a space; nothing if it has none.
+/// Writes the impairment's parameters after a space; nothing if it has none.
 impl fmt::Display for Impairment {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match *self {

@@ -276,7 +276,7 @@ fn released<T: Frozen>(items: Vec<Spanned<T::Working>>, errors: &mut Vec<NeedsSp
     released
 }
 
-/// The `released` items, and at their former indexes those of the `original` list that the frozen type cannot hold.
+/// The `released` items, and at their former indexes the items of the `original` list that the frozen type cannot hold.
 fn merged<T: Frozen<Working: Clone>>(
     released: &[Spanned<T>],
     original: Vec<Spanned<T::Working>>,

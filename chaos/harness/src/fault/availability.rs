@@ -25,14 +25,14 @@ pub(super) type Impaired<'a> = Option<BTreeSet<&'a str>>;
 /// Which faults a store has to withstand.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Tolerance {
-    /// Whether it has to serve while a minority is away.
+    /// Whether the store has to serve while a minority is away.
     pub(crate) fails_over: bool,
-    /// Whether it is the reference store, whose leader steps down if its disk stalls.
+    /// Whether the store is the reference store, whose leader steps down if its disk stalls.
     pub(crate) is_reference: bool,
     pub(crate) failover_time: Option<Duration>,
-    /// Whether its failover time tells which delays are harmless.
+    /// Whether the store's failover time tells which delays are harmless.
     pub(crate) survives_delays: bool,
-    /// How long all nodes have to be available before it has to withstand the loss of one; absent if any majority serves.
+    /// How long all nodes have to be available before the store has to withstand the loss of one; absent if any majority serves.
     pub(crate) settle_time: Option<Duration>,
 }
 
@@ -56,23 +56,23 @@ pub(crate) enum Needs<'a> {
 pub(crate) struct InjectedFault<'a> {
     pub(crate) window: &'a FaultWindow,
     pub(crate) fault: &'a Fault,
-    /// If it has hit only the links between two sides: how many of its targets are on the first.
+    /// If the fault has hit only the links between two sides: how many of its targets are on the first.
     pub(crate) first_side: Option<usize>,
 }
 
 /// The effect of a fault on the quorum, and its period.
 struct ActiveFault<'a> {
     begins: Nanos,
-    /// From then on, its nodes count for a quorum again.
+    /// When the fault's nodes count for a quorum again.
     ends: Nanos,
-    /// From then on, they have to recover.
+    /// When the fault was healed. From then on, its nodes have to recover.
     healed: Nanos,
     impaired: Impaired<'a>,
-    /// The nodes that it disturbs, even if they count for a quorum.
+    /// The nodes that the fault disturbs, even if they count for a quorum.
     disturbed: BTreeSet<&'a str>,
-    /// Whether it does so by removing them from the cluster.
+    /// Whether the fault removes the disturbed nodes from the cluster.
     removes: bool,
-    /// Whether its nodes may win elections that they cannot use.
+    /// Whether the fault's nodes may win elections that they cannot use.
     is_erratic: bool,
     /// Nodes that may vote during this period only.
     joins: &'a [String],
@@ -213,7 +213,7 @@ impl Availability {
 }
 
 impl<'a> InjectedFault<'a> {
-    /// Of a cut between two sides. The other nodes are connected without it.
+    /// The smaller side of a cut between two sides. The other nodes are connected without it.
     fn smaller_side(self) -> Option<BTreeSet<&'a str>> {
         let first = self.first_side.filter(|_| takes_away(self.fault))?;
         let (one, other) = self.window.targets.split_at_checked(first)?;
@@ -221,7 +221,7 @@ impl<'a> InjectedFault<'a> {
         Some(side.iter().map(String::as_str).collect())
     }
 
-    /// Of a bridge, whose first node connects the halves. The other nodes are connected without it.
+    /// The smaller half of a bridge, whose first node connects the halves. The other nodes are connected without it.
     fn smaller_half(self) -> Option<BTreeSet<&'a str>> {
         let is_bridge = self.fault.on_links()?.route == Route::Cut(Shape::Bridge);
         let order = &self.window.targets;

@@ -12,7 +12,7 @@ use crate::syntax::Links;
 
 /// With no more delay than this for each message or sync, a replica stays within the lag that every excuse allows for.
 const UNBLOCKED_DELAY_MAX: Duration = Duration::from_millis(250);
-/// Neither does a link hold a replica back that carries so many times the load.
+/// A link that carries this many times the load does not make a replica lag.
 const UNBLOCKED_HEADROOM: u64 = 10;
 
 /// What a fault does to nodes. The default leaves processes and data alone, and skips nodes that are not running.
@@ -38,19 +38,19 @@ pub(crate) struct NodeEffects {
 /// What happens to the process of a target node.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(crate) enum Process {
-    /// It keeps running.
+    /// The process keeps running.
     #[default]
     Runs,
-    /// It is suspended until the fault is healed.
+    /// The process is suspended until the fault is healed.
     Paused,
-    /// It ends, and a new process replaces it.
+    /// The process ends, and a new process replaces it.
     Ends,
 }
 
 /// The data that a node restarts with.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(crate) enum Data {
-    /// Everything that it had synced.
+    /// Everything that the node had synced.
     #[default]
     Kept,
     /// Damaged data; the node must detect this.

@@ -29,7 +29,7 @@ pub(crate) struct DeadlineEstimator {
 }
 
 impl Deadline {
-    /// One that the user has written into this `place`.
+    /// A deadline that the user has written into this `place`.
     pub(crate) fn written(limit: Duration, place: &str) -> Deadline {
         let why = format!("{}, as written in {place}", Span(limit));
         Deadline { limit, why }
@@ -37,7 +37,7 @@ impl Deadline {
 }
 
 impl DeadlineEstimator {
-    /// For a cluster that has taken `start` until its first write.
+    /// An estimator for a cluster that has taken `start` until its first write.
     pub(crate) fn new(written: Option<Deadline>, start: Duration) -> DeadlineEstimator {
         let slowest = (start, "start");
         DeadlineEstimator {
@@ -47,7 +47,7 @@ impl DeadlineEstimator {
         }
     }
 
-    /// The same for a store whose failover time may be known.
+    /// Sets the failover time of the store, if it is known.
     pub(crate) fn with_failover_time(self, failover_time: Option<Duration>) -> DeadlineEstimator {
         DeadlineEstimator {
             failover_time: failover_time.unwrap_or_default(),

@@ -25,7 +25,7 @@ fields! {
 
 impl FaultKind for CrashLoop {
     const NAME: &'static str = "crash-loop";
-    /// For the operations in `inject` and `heal`. Where one is missing, the scenario is refused before anything starts.
+    /// The capabilities for the operations in `inject` and `heal`. Where one is missing, the scenario is refused before anything starts.
     const NEEDS: &'static [Capability] = &[Capability::Kill, Capability::Restart];
 
     fn node_effects(&self) -> NodeEffects {
@@ -39,7 +39,7 @@ impl FaultKind for CrashLoop {
         format!("{} {target} ({} crashes)", Self::NAME, self.crashes.value)
     }
 
-    /// What makes no sense.
+    /// Reports invalid fields.
     fn check(&self, _: Context, found: &mut Vec<Problem>) {
         if self.crashes.value < 2 {
             let message = format!("a crash loop with `crashes: {}`", self.crashes.value);
@@ -48,7 +48,7 @@ impl FaultKind for CrashLoop {
         }
     }
 
-    /// How `faults: { random: [crash-loop] }` draws it.
+    /// How `faults: { random: [crash-loop] }` draws the fault.
     fn random(params: &mut RandomParams<'_>) -> CrashLoop {
         let crashes: u32 = params.rng.random_range(2..=5);
         CrashLoop {
@@ -56,8 +56,8 @@ impl FaultKind for CrashLoop {
         }
     }
 
-    /// What it does. The testbed adds the evidence that each process has ended. `for` begins after the last crash, and other faults wait
-    /// until then.
+    /// Injects the fault. The testbed adds the evidence that each process has ended. `for` begins after the last crash, and other faults
+    /// wait until then.
     async fn inject(&self, testbed: &mut impl Testbed, injection: &mut Injection<'_>) -> Result {
         testbed.kill(injection).await?;
         for _ in 1..self.crashes.value {

@@ -192,19 +192,19 @@ macro_rules! fields {
                 /// Begins when the earlier step with this `id` does.
                 #[serde(default, skip_serializing_if = "Option::is_none")]
                 with: Option<Spanned<String>>,
-                /// Begins while that step is in force: at a random moment, unless `on` or `offset` says when.
+                /// Begins while the earlier step with this `id` is in force: at a random moment, unless `on` or `offset` says when.
                 #[serde(default, skip_serializing_if = "Option::is_none")]
                 during: Option<Spanned<String>>,
-                /// Begins when that step ends.
+                /// Begins when the earlier step with this `id` ends.
                 #[serde(default, skip_serializing_if = "Option::is_none")]
                 after: Option<Spanned<String>>,
-                /// From then on, waits for this. If it does not come, the step is skipped.
+                /// Once the step could begin, waits for this event or condition. If it does not come, the step is skipped.
                 #[serde(default, skip_serializing_if = "Option::is_none")]
                 on: Option<Spanned<Trigger>>,
-                /// How long it waits for `on`, or for a leader or successor that it aims at. The default is 5T.
+                /// How long the step waits for `on`, or for a leader or successor that it aims at. The default is 5T.
                 #[serde(default, skip_serializing_if = "Option::is_none")]
                 within: Option<Spanned<Time>>,
-                /// Begins this much later.
+                /// Delays the start of the step by this time.
                 #[serde(default, skip_serializing_if = "Option::is_none")]
                 offset: Option<Spanned<Time>>,
                 /// Duration, or maximum duration with `until`. Without it, the fault lasts until the other steps are over.
@@ -213,8 +213,8 @@ macro_rules! fields {
                 /// Ends the fault early.
                 #[serde(default, skip_serializing_if = "Option::is_none")]
                 until: Option<Spanned<Trigger>>,
-                /// Afterwards, the fault stays until the cluster serves in spite of it, or has missed its deadline. It does not if no
-                /// majority is available.
+                /// After `for` or `until`, the fault stays until the cluster serves in spite of it, or has missed its deadline. It does not
+                /// if no majority is available.
                 #[serde(default, skip_serializing_if = "std::ops::Not::not")]
                 hold: bool,
             }

@@ -20,13 +20,14 @@ pub(super) const HEAL_TIMEOUT: Duration = Duration::from_secs(35);
 const HEAL_POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 pub(crate) struct Injector {
-    /// Whether injecting and healing only act. What takes time is then proven beside the schedule, and added to the window later.
+    /// Whether injecting and healing return without waiting for proof. Slow proofs then run concurrently, and are added to the window
+    /// later.
     pub(crate) defers_proofs: bool,
     /// The faults whose proof is still to come, by their index in the plan.
     unproven: BTreeSet<usize>,
     target_picker: TargetPicker,
     active: Vec<Active>,
-    /// Each with the index of its fault in the plan.
+    /// The fault windows, each with the index of its fault in the plan.
     windows: Vec<(usize, FaultWindow)>,
     /// Damage that a node read without reporting it, one sentence each.
     overlooked: Vec<String>,
@@ -39,7 +40,7 @@ struct Active {
     length: Duration,
     /// The nodes that the fault was applied to, and that have to be healed. A node that was already down belongs to another fault.
     nodes: Vec<usize>,
-    /// Set if it hits other links than those of its kind.
+    /// Set if the fault hits other links than those of its kind.
     links: Option<LinkFault>,
     via: Option<usize>,
 }
@@ -47,7 +48,7 @@ struct Active {
 /// What a fault hits.
 #[derive(Debug, Default)]
 pub(crate) struct Aim {
-    /// Their order matters to some routes. Empty for a fault that adds its own node.
+    /// The target nodes. Their order matters to some routes. Empty for a fault that adds its own node.
     pub(crate) nodes: Vec<usize>,
     /// Replaces the route of a fault of links.
     pub(crate) route: Option<Route>,
@@ -155,7 +156,7 @@ impl Injector {
             let (name, window) = (testbed.name(node), &mut self.windows[window].1);
             let what = format!("{name} {obstacle}; nothing was done to it");
             window.evidence.push(evidence_of(false, what));
-            // The other fault excuses it, and only until it is healed.
+            // The other fault excuses the node, and only until that fault is healed.
             window.targets.retain(|target| *target != name);
             false
         });
@@ -271,7 +272,7 @@ impl Injector {
         let window = &mut self.windows[active.window].1;
         window.evidence.extend(evidence);
         if took_effect.is_some() && window.injected.is_some() {
-            // Its nodes served normally until then, so the outage starts here.
+            // The fault's nodes served normally until then, so the outage starts here.
             (window.injected, window.healing) = (took_effect, took_effect);
         }
         result
@@ -322,7 +323,7 @@ impl Injector {
         self.windows[window].1.healing.get_or_insert(testbed.now());
         let healed = self.step(testbed, &active, Step::Heal).await;
         if !matches!(healed, Ok(true)) {
-            // It is still in force, at least in part.
+            // The fault is still in force, at least in part.
             self.active.insert(at, active);
             return healed.map(|_| None);
         }
@@ -443,7 +444,7 @@ impl Injector {
 }
 
 impl Fault {
-    /// Whether it has no effect on a node that is not running.
+    /// Whether the fault has no effect on a node that is not running.
     pub(crate) fn needs_running_node(&self) -> bool {
         self.on_links().is_none() && !self.node_effects().adds_member
     }

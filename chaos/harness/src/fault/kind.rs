@@ -15,7 +15,7 @@ use crate::testbed::{Injection, LinkFault, Result, Testbed};
 
 /// A kind of fault. The rest of the suite uses faults only through this trait.
 pub(crate) trait FaultKind: Fields + Sized {
-    /// Its name in records and reports.
+    /// The name of the kind in records and reports.
     const NAME: &'static str;
     /// All that a [`random`](FaultKind::random) fault of this kind may need. A refusal names the first one that is missing.
     const NEEDS: &'static [Capability];
@@ -26,18 +26,18 @@ pub(crate) trait FaultKind: Fields + Sized {
     /// A multiple of `T` in a field is rounded to a multiple of this duration, and is at least as long.
     const RESOLUTION: Duration = DELAY_MIN;
 
-    /// What this very fault needs to be injected and healed. A fault of links only needs those that it affects.
+    /// The capabilities needed to inject and heal this particular fault. A link fault needs only the links that it affects.
     fn capabilities(&self) -> Vec<Capability> {
         self.on_links()
             .map_or_else(|| Self::NEEDS.to_vec(), |fault| fault.route.needs())
     }
 
-    /// What it does to nodes; the linter and the verdict use this.
+    /// What the fault does to nodes; the linter and the verdict use this.
     fn node_effects(&self) -> NodeEffects {
         NodeEffects::default()
     }
 
-    /// How it affects the cluster's availability.
+    /// How the fault affects the cluster's availability.
     fn impact(&self) -> Impact {
         Impact::Targets
     }
@@ -58,12 +58,12 @@ pub(crate) trait FaultKind: Fields + Sized {
         }
     }
 
-    /// By how much it delays each message or sync at most, if it does nothing else.
+    /// By how much the fault delays each message or sync at most, if it does nothing else.
     fn delay(&self) -> Option<Duration> {
         None
     }
 
-    /// The bytes per second that it still lets through, if it does nothing else.
+    /// The bytes per second that the fault still lets through, if it does nothing else.
     fn throughput(&self) -> Option<u64> {
         None
     }

@@ -19,10 +19,10 @@ macro_rules! faults {
         }
 
         impl RandomKind {
-            /// All kinds. Those of a plain `random` come first, so that a new kind at the end does not change the schedule of a seed.
+            /// All kinds. The kinds in a plain `random` come first, so that a new kind at the end does not change the schedule of a seed.
             pub(crate) const ALL: &'static [RandomKind] = &[$(RandomKind::$random,)*];
 
-            /// Its name in records and reports.
+            /// The name of the kind in records and reports.
             pub fn name(self) -> &'static str {
                 match self {
                     $(RandomKind::$random => $module::$random::NAME,)*

@@ -12,7 +12,7 @@ pub(crate) const INJECTIONS_MAX: u32 = 10_000;
 /// One entry in a scenario's list of faults.
 #[derive(Debug, Clone, PartialEq)]
 pub struct ListedFault {
-    /// What is done.
+    /// The kind of fault, with its own fields.
     pub kind: Fault,
     /// `None` if the kind takes no target.
     pub(crate) target: Option<Spanned<Target>>,

@@ -28,7 +28,7 @@ impl FaultKind for Membership {
         Impact::None
     }
 
-    /// It has no target: the name of the new node is known only at injection.
+    /// The fault has no target: the name of the new node is known only at injection.
     fn describe(&self, target: &str) -> String {
         if target == Target::All.to_string() {
             Self::NAME.to_owned()

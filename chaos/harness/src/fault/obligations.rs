@@ -1,4 +1,4 @@
-//! What a store owes right now. A run waits for it until the deadline, so that its record shows whether that was missed.
+//! The liveness that a store has to show right now. A run waits for it until the deadline, so that the record shows any miss.
 
 use std::collections::BTreeSet;
 use std::sync::{Mutex, PoisonError};
@@ -13,12 +13,12 @@ use super::availability::{Availability, InjectedFault, Needs, Tolerance};
 use super::{Data, Fault};
 use crate::testbed::{Injection, Result, Testbed};
 
-/// A deadline is waited out by this much, so that the history shows that it was missed.
+/// The run waits this long past a deadline, so that the history shows that the deadline was missed.
 const MARGIN: Duration = Duration::from_secs(2);
 /// A request is repeated so many times within the deadline.
 const ATTEMPTS_PER_DEADLINE: u32 = 20;
 
-/// The terms on which a run waits for its store.
+/// What a run waits for from its store, and for how long.
 #[derive(Debug)]
 pub(crate) struct Obligations {
     pub(crate) deadline: Duration,
@@ -52,7 +52,7 @@ impl Obligations {
         since + (self.deadline + MARGIN).as_nanos() as Nanos
     }
 
-    /// With all faults healed: the nodes that have not been fully of use since then.
+    /// With all faults healed: the nodes that have not served, or not caught up, after `since`.
     pub(super) fn unready_nodes(&self, testbed: &impl Testbed, since: Nanos) -> Vec<usize> {
         let (silent, events) = (testbed.not_serving(since), testbed.monitor().events());
         let is_unready = |node: &usize| {
@@ -78,7 +78,7 @@ impl Obligations {
         })
     }
 
-    /// Whether a service is due with the faults so far, has not been given `since` they last changed, and still has time.
+    /// Whether the store has to serve with the faults so far, has not done so `since` they last changed, and still has time.
     pub(super) fn is_pending<'a>(
         &self,
         testbed: &impl Testbed,

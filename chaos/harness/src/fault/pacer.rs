@@ -22,7 +22,7 @@ const RECOVERY_WRITES: usize = 10;
 const RECOVERY_GAP: Nanos = 3 * SECOND / 2;
 /// After a late recovery, clients get this time to notice what it has done.
 const AFTERMATH: Nanos = SECOND;
-/// A deadline is waited out by this much, so that the history shows that it was missed.
+/// The run waits this long past a deadline, so that the history shows that the deadline was missed.
 const MARGIN: Nanos = 2 * SECOND;
 
 /// Follows the load and the faults of a run. Clones share their state.
@@ -74,7 +74,7 @@ impl State {
 }
 
 impl Pacer {
-    /// One that only prolongs the load.
+    /// A pacer that only prolongs the load.
     pub(crate) fn new(estimator: DeadlineEstimator) -> Pacer {
         Pacer(Arc::new(Mutex::new(State {
             estimator,
@@ -111,7 +111,7 @@ impl Pacer {
         }
     }
 
-    /// The times of the store so far.
+    /// The deadline estimator, with the store's times so far.
     pub(crate) fn estimator(&self) -> DeadlineEstimator {
         self.lock().estimator.clone()
     }
@@ -180,7 +180,7 @@ impl Pacer {
         goes_on
     }
 
-    /// A step has taken this period. A heal includes the restart of nodes.
+    /// Records that a step took this period. A heal includes the restart of nodes.
     pub(super) fn after(&self, from: Nanos, until: Nanos, is_heal: bool) {
         let mut state = self.lock();
         state.last_step = until;

@@ -9,9 +9,9 @@ use crate::syntax::{Condition, Span, Target};
 /// One injection of a fault.
 #[derive(Debug, Clone, PartialEq)]
 pub struct PlannedFault {
-    /// When to inject it, from the start of the load.
+    /// When to inject the fault, from the start of the load.
     pub at: Duration,
-    /// How long until it is healed, or at most that long with `until`. Zero for faults without a duration.
+    /// How long until the fault is healed, or at most that long with `until`. Zero for faults without a duration.
     pub length: Duration,
     /// After `at`, the injection waits for this condition.
     pub when: Option<Condition>,
@@ -28,7 +28,7 @@ pub struct PlannedFault {
 }
 
 impl PlannedFault {
-    /// When to heal it.
+    /// When to heal the fault.
     pub fn end(&self) -> Duration {
         self.at + self.length
     }
@@ -38,7 +38,7 @@ impl PlannedFault {
         self.kind.via()?.as_target()
     }
 
-    /// Whether it makes the target's process unavailable.
+    /// Whether the fault makes the target's process unavailable.
     pub fn is_outage(&self) -> bool {
         self.kind.node_effects().is_outage()
     }

@@ -63,7 +63,7 @@ impl RandomKind {
         self == RandomKind::PowerLoss
     }
 
-    /// Whether a plain `random` may draw it for this store.
+    /// Whether a plain `random` may draw this kind for this store.
     pub(crate) fn is_default_for(self, store: &Store) -> bool {
         // The schedule of a seed must not depend on the `operators` of a store file.
         if matches!(self, RandomKind::Transfer | RandomKind::Snapshot) && *store != Store::Raft {
@@ -74,7 +74,7 @@ impl RandomKind {
     }
 }
 
-/// The character of one run's faults.
+/// The distribution from which one run's faults are drawn.
 pub(crate) struct FaultProfile<'a> {
     nodes: u32,
     store: &'a Store,

@@ -22,26 +22,26 @@ pub(crate) struct FaultRunner {
     /// Set if the run waits for its store.
     pub(crate) pacer: Option<Pacer>,
     pub(crate) episodes: Option<Series>,
-    /// Without them, nothing waits for the store, and there are no episodes.
+    /// What the run waits for. With `None`, nothing waits for the store, and there are no episodes.
     obligations: Option<Obligations>,
     /// The requests with lower numbers have succeeded, or were repeated.
     requests_settled: usize,
     /// The faults by their numbers: those of the plan, and then the steps that became due.
     pub(crate) faults: Vec<PlannedFault>,
-    /// The numbers of those that an error has left in force.
+    /// The numbers of the faults that an error has left in force.
     unhealed: BTreeSet<usize>,
 }
 
 /// The progress of a fault.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum FaultStep {
-    /// It is in force.
+    /// The fault is in force.
     Began,
-    /// It was injected, and has no duration.
+    /// The fault was injected, and has no duration.
     Happened,
-    /// It was healed.
+    /// The fault was healed.
     Ended,
-    /// It could not be injected or healed.
+    /// The fault could not be injected or healed.
     Failed,
 }
 
@@ -82,7 +82,7 @@ impl FaultRunner {
         }
     }
 
-    /// Waits for the store on these terms.
+    /// Makes the runner wait until the store meets these obligations.
     pub(crate) fn with_obligations(self, obligations: Option<Obligations>) -> FaultRunner {
         FaultRunner { obligations, ..self }
     }
@@ -94,8 +94,8 @@ impl FaultRunner {
         self
     }
 
-    /// The same for an external cluster. It injects nothing more after the first fault that cannot be injected or healed, nor once a
-    /// node is down unexpectedly, and [aborts](crate::testbed::RunErrors::abort_after) the run: the next fault might take the majority for good.
+    /// A runner for an external cluster. It injects nothing more after the first fault that cannot be injected or healed, nor once a node
+    /// is down unexpectedly, and [aborts](crate::testbed::RunErrors::abort_after) the run: the next fault might take the majority for good.
     pub(crate) fn for_external_cluster(seed: u64) -> FaultRunner {
         FaultRunner {
             aborts: true,
@@ -182,7 +182,7 @@ impl FaultRunner {
                         schedule.schedule_heal(number, Duration::from_nanos(at.saturating_sub(begin())));
                     }
                     let heals = matches!(action, FaultAction::Heal { .. }) && result.is_ok();
-                    // After the end of the run, `heal_all` takes care of it.
+                    // After the end of the run, `heal_all` finishes the healing.
                     if heals && self.injector.is_in_force(number) && elapsed(testbed, begin()) < length {
                         schedule.retry_heal(number, elapsed(testbed, begin()));
                     }
@@ -412,7 +412,7 @@ impl FaultRunner {
                     _ if self.aborts => testbed
                         .errors()
                         .abort_after(&format!("{fault} could not be {done}"), &error),
-                    // Its targets are excused until it is undone, like those of a complete fault, and not for longer.
+                    // The fault's targets are excused until it is undone, like those of a complete fault, and not for longer.
                     FaultAction::Inject => testbed.errors().add_tool_error(&error, &doing),
                     _ => testbed.errors().add(&error, &doing),
                 }

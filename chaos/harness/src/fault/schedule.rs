@@ -14,7 +14,7 @@ use crate::syntax::Condition;
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum FaultAction {
     Inject,
-    /// Its `when` condition did not hold in time.
+    /// The fault's `when` condition did not hold in time.
     GiveUp,
     /// `early` if its `until` condition holds.
     Heal {

@@ -19,7 +19,7 @@ impl TargetPicker {
         TargetPicker(ChaCha8Rng::seed_from_u64(seed))
     }
 
-    /// For random choices within a fault.
+    /// The generator for random choices within a fault.
     pub(super) fn rng(&mut self) -> &mut ChaCha8Rng {
         &mut self.0
     }

@@ -1,4 +1,4 @@
-//! What a fault declares is what it uses.
+//! Tests that each fault declares the capabilities that it uses.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;

@@ -46,7 +46,7 @@ impl CutMode {
     }
 }
 
-/// Its own name, so that a cut can be added to a proxy that already has a latency or timeout toxic.
+/// A cut has its own toxic name, so that it can be added to a proxy that already has a latency or timeout toxic.
 fn cut_toxic_name(stream: Stream) -> String {
     format!("cut_{stream}")
 }

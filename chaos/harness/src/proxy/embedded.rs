@@ -37,7 +37,7 @@ impl Embedded {
         Self::admitting(Callers::default(), seed)
     }
 
-    /// The same, with proxies that only these callers may use.
+    /// Like `new`, but only `callers` may use the proxies.
     pub(crate) fn admitting(callers: Callers, seed: u64) -> Self {
         Self {
             registry: Arc::new(Registry::new(callers, seed)),

@@ -52,7 +52,7 @@ impl FaultProxy {
         matches!(self, Self::Embedded(_) | Self::OnHosts(_))
     }
 
-    /// Whether its proxies [count](Self::counters) their traffic.
+    /// Whether the proxies [count](Self::counters) their traffic.
     pub(crate) fn has_counters(&self) -> bool {
         !matches!(self, Self::Remote(_))
     }

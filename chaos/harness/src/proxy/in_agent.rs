@@ -9,7 +9,7 @@ use super::request::handle;
 use super::{Embedded, ProxyError};
 use crate::agent::Proxies;
 
-/// No proxies at first. They admit these callers.
+/// An empty proxy server for an agent. Its proxies admit only `callers`.
 pub(crate) fn for_agent(callers: Callers, seed: u64) -> Box<dyn Proxies> {
     Box::new(Embedded::admitting(callers, seed))
 }

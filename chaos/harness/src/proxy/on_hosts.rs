@@ -14,11 +14,11 @@ use crate::agent::{Agent, AgentError, Request};
 
 /// The proxies on this machine, and those on the hosts of the nodes.
 ///
-/// Dropping it leaves those on other hosts to their agents, which close them when they end.
+/// Dropping this value leaves the proxies on other hosts to their agents, which close them when they end.
 #[derive(Debug)]
 pub struct OnHosts {
     here: Embedded,
-    /// In the order of the nodes.
+    /// The agents, in the order of the nodes.
     agents: Vec<Agent>,
 }
 
@@ -38,7 +38,7 @@ impl OnHosts {
         })
     }
 
-    /// The agents keep running.
+    /// Closes the proxies on all hosts. The agents keep running.
     pub(super) async fn shutdown(&self) {
         let ((), elsewhere) = tokio::join!(self.here.shutdown(), self.broadcast(&ProxyRequest::DeleteAll));
         if let Err(error) = elsewhere {
@@ -75,7 +75,7 @@ impl OnHosts {
     }
 }
 
-/// One result from those of all hosts: either nothing, or their proxies, ordered by name.
+/// Merges the results of all hosts: either nothing, or their proxies, ordered by name.
 fn joined(here: Value, elsewhere: Vec<Value>) -> Value {
     let Value::Array(mut proxies) = here else {
         return here;

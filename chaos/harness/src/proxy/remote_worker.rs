@@ -422,7 +422,7 @@ impl ProxyResponse {
         }
     }
 
-    /// Whether it is enabled and has no toxics.
+    /// Whether the proxy is enabled and has no toxics.
     fn is_clean(&self) -> bool {
         self.enabled && self.toxics.is_empty()
     }

@@ -26,7 +26,7 @@ pub(super) enum ProxyRequest {
 }
 
 impl ProxyRequest {
-    /// The proxy that it is for; `None` if it is for all.
+    /// The proxy that the request is for; `None` if it is for all proxies.
     pub(super) fn proxy(&self) -> Option<&str> {
         match self {
             Self::CreateAt(proxy, ..)
@@ -53,7 +53,7 @@ impl ProxyRequest {
         }
     }
 
-    /// For an agent.
+    /// The request as it is sent to an agent.
     pub(super) fn as_json(&self) -> Value {
         serde_json::to_value(self).expect("a request can be written as JSON")
     }

@@ -20,8 +20,8 @@ const CHECKS: [(CheckName, &str); 3] = [
 /// Stands for `--strict` in a manifest.
 const ALL: &str = "all";
 
-/// The checks that fail a run even if the manual of the store allows what they find. By default there are none.
-/// Beside them, what a run may judge by: by default, everything.
+/// The checks that fail a run even if the manual of the store allows what they find. By default there are none. Also the evidence that a
+/// run may judge by: by default, all of it.
 ///
 /// A check that a scenario file names is a demand.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -56,7 +56,7 @@ impl Demands {
         self
     }
 
-    /// The same for a run that may judge only by this evidence.
+    /// Limits the evidence that a run may judge by.
     pub(crate) fn with_evidence(mut self, evidence: EvidenceLevel) -> Demands {
         self.evidence = evidence;
         self
@@ -66,7 +66,7 @@ impl Demands {
         self.evidence
     }
 
-    /// Those of a scenario file with this text. The copy in a run folder may have every default written out, so its manifest decides.
+    /// The demands of a scenario file with this text. The copy in a run folder may have every default written out, so its manifest decides.
     pub(crate) fn of_file(path: &Path, text: &str) -> Demands {
         let folder = path.parent().filter(|_| path.ends_with(super::SCENARIO_FILE));
         let folder = folder.and_then(|folder| RunFolder::open(Path::new(".").join(folder)).ok());
@@ -77,7 +77,7 @@ impl Demands {
         }
     }
 
-    /// Those of a recorded run. Runs of version 0.1.0 have none.
+    /// The demands of a recorded run. Runs of version 0.1.0 have none.
     pub(crate) fn recorded(manifest: &Manifest) -> Demands {
         let names = manifest.configuration["checks"]["demanded"].as_array();
         let has = |name: &str| names.is_some_and(|names| names.contains(&json!(name)));
@@ -206,7 +206,7 @@ mod tests {
         }
     }
 
-    /// They run on every store, with `--target`.
+    /// Built-in scenarios run on every store, with `--target`.
     #[test]
     fn built_in_scenarios_demand_nothing() {
         for included in INCLUDED {

@@ -13,7 +13,7 @@ const NOMINAL_FAILOVER_TIME: Duration = Duration::from_secs(1);
 const OVERTIME_MAX: Duration = Duration::from_secs(3600);
 
 impl Scenario {
-    /// Its episodes for a run with this seed, if it has any. The failover time has to be known if they refer to it.
+    /// The scenario's episodes for a run with this seed, if it has any. The failover time has to be known if they refer to it.
     pub(crate) fn episode_plan(&self, seed: u64) -> Option<EpisodePlan> {
         let failover_time = self.failover_time_or_nominal();
         (!self.episodes.is_empty()).then(|| EpisodePlan {
@@ -25,19 +25,19 @@ impl Scenario {
         })
     }
 
-    /// Whether it has episodes, or is going to draw some.
+    /// Whether the scenario has episodes, or is going to draw some.
     pub(super) fn has_episodes(&self) -> bool {
         !self.episodes.is_empty() || matches!(self.faults, super::Faults::Episodes(_))
     }
 
-    /// Whether its run takes the deadlines that are not written from the times of its store. With episodes and `short-timeouts`, they follow
+    /// Whether a run takes the deadlines that are not written from the times of its store. With episodes and `short-timeouts`, they follow
     /// from the failover time alone.
     pub(crate) fn measures_deadlines(&self) -> bool {
         let store = &self.cluster.target;
         store.file().is_some() && !(self.has_episodes() && store.assumes(Assumption::ShortTimeouts))
     }
 
-    /// Which faults its store has to withstand.
+    /// Which faults the store has to withstand.
     pub(crate) fn tolerance(&self) -> Tolerance {
         let store = &self.cluster.target.value;
         let episodes = store
@@ -53,7 +53,7 @@ impl Scenario {
         }
     }
 
-    /// The terms on which its run waits for the store; `None` if it has neither episodes nor a deadline for recoveries.
+    /// What a run waits for from the store; `None` if the scenario has neither episodes nor a deadline for recoveries.
     pub(crate) fn obligations(&self) -> Option<Obligations> {
         let (recovers, converges) = (
             self.checks.recovers_within.deadline(),
@@ -87,7 +87,7 @@ impl Scenario {
         listed.chain(in_steps).any(is_meant)
     }
 
-    /// Whether it has multiples of `T`, and does not say how long that is.
+    /// Whether the scenario has multiples of `T`, and does not say how long that is.
     pub(crate) fn lacks_failover_time(&self) -> bool {
         let mut timeouts = self.workload.groups.iter().filter_map(|group| group.timeout);
         let is_used = timeouts.any(|timeout| timeout.is_relative())

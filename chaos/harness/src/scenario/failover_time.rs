@@ -10,7 +10,7 @@ use crate::testbed::Engine;
 
 /// The shortest deadline for the reference store.
 const DEADLINE_MIN: Duration = Duration::from_secs(5);
-/// The same for other built-in stores, which have timeouts of several seconds besides those of elections.
+/// The shortest deadline for other stores, which may have timeouts of several seconds besides those of elections.
 const OTHER_STORE_DEADLINE_MIN: Duration = Duration::from_secs(20);
 
 impl Scenario {
@@ -49,7 +49,7 @@ impl Scenario {
         self
     }
 
-    /// The time that its store gets to recover, if nothing else says so.
+    /// The time that the store gets to recover, if nothing else says so.
     pub(super) fn usual_deadline(&self) -> Duration {
         let least = if self.cluster.target.value == Store::Raft {
             DEADLINE_MIN

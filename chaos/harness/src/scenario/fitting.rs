@@ -1,4 +1,4 @@
-//! Fits a scenario to a store that a user's file describes: what the store lacks is left out and named, and never held against it.
+//! Fits a scenario to its store: what the store lacks is left out and named, and never held against it.
 
 use storefile::model::Operation;
 
@@ -8,7 +8,7 @@ use crate::fault::needs_leader;
 use crate::store::{Assumption, Capability};
 
 impl Scenario {
-    /// The operations and the auxiliary clients that no load on its store has. Empty unless a user's file describes the store.
+    /// The operations and the auxiliary clients that the store lacks. Empty unless a user's file describes the store.
     pub(crate) fn lacks_of_load(&self) -> Vec<&'static str> {
         let store = &self.cluster.target;
         if store.user_file().is_none() {

@@ -18,12 +18,12 @@ const HOT_KEYS: u32 = 2;
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct Group {
-    /// Where its operations go.
+    /// Where the group's operations go.
     #[serde(default)]
     pub(crate) at: Spanned<At>,
     /// Relative frequency of each operation.
     pub(crate) mix: Spanned<Mix>,
-    /// Its keys.
+    /// The keys that the group uses.
     #[serde(default)]
     pub(crate) keys: Spanned<GroupKeys>,
     /// Number of clients in each pool.
@@ -70,12 +70,12 @@ pub(crate) enum GroupKeys {
 }
 
 impl Group {
-    /// The number of its pools in a cluster of so many nodes.
+    /// The number of the group's pools in a cluster of so many nodes.
     pub(crate) fn pools(&self, nodes: u32) -> u32 {
         if self.at.value == At::EachNode { nodes } else { 1 }
     }
 
-    /// Whether it reaches the leader, whichever of so many nodes that is.
+    /// Whether the group reaches the leader, whichever of so many nodes that is.
     pub(crate) fn is_anywhere(&self, nodes: u32) -> bool {
         nodes == 1 || !matches!(self.at.value, At::Node(_))
     }
@@ -86,14 +86,14 @@ impl Group {
 }
 
 impl Mix {
-    /// Whether some of its operations write a value.
+    /// Whether some of the operations write a value.
     pub(super) fn has_values(&self) -> bool {
         self.put > 0 || self.cas > 0
     }
 }
 
 impl GroupKeys {
-    /// How many of the keys that all groups share these are; `None` for write-once keys.
+    /// The number of shared keys that the group uses; `None` for write-once keys.
     pub(crate) fn shared(self) -> Option<u32> {
         match self {
             GroupKeys::Hot => Some(HOT_KEYS),

@@ -1,13 +1,13 @@
-//! The built-in scenarios: the files of `chaos/scenarios`, which the program has with it wherever it runs.
+//! The built-in scenarios: the files of `chaos/scenarios`, compiled into the program.
 
 use super::{Scenario, ScenarioError, Store};
 
 /// A built-in scenario.
 #[derive(Debug)]
 pub(crate) struct Included {
-    /// Its name, which its file has too.
+    /// The name of the scenario and of its file.
     pub(crate) name: &'static str,
-    /// The contents of its file.
+    /// The contents of the scenario file.
     pub(crate) text: &'static str,
 }
 
@@ -65,12 +65,12 @@ pub(crate) const INCLUDED: &[Included] = included! {
 };
 
 impl Included {
-    /// The one with this name.
+    /// The built-in scenario with this name.
     pub(crate) fn find(name: &str) -> Option<&'static Included> {
         INCLUDED.iter().find(|one| one.name == name)
     }
 
-    /// Parses it; `store` replaces the one that it names.
+    /// Parses the scenario; `store` replaces the store that it names.
     pub(crate) fn load(&self, store: Option<&Store>) -> Result<Scenario, ScenarioError> {
         Scenario::parse_for(self.name, self.text, store)
     }

@@ -23,7 +23,7 @@ macro_rules! limits {
         impl LatencyLimits {
             const NAMES: &[&str] = &[$($name,)*];
 
-            /// Those that are set, from the lowest percentile.
+            /// The limits that are set, from the lowest percentile.
             pub(crate) fn each(&self) -> impl Iterator<Item = LatencyLimit> + use<> {
                 [$(self.$field.map(|time| LatencyLimit { name: $name, millionths: $millionths, time }),)*].into_iter().flatten()
             }
@@ -50,7 +50,7 @@ limits! {
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct LatencyLimit {
     pub(crate) name: &'static str,
-    /// The share of the operations that have to meet it.
+    /// The share of the operations that have to meet the limit.
     pub(crate) millionths: u32,
     pub(crate) time: Spanned<Span>,
 }

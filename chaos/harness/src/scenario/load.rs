@@ -12,7 +12,7 @@ use super::{At, Pace, Scenario, Share};
 const LATENESS_LIMIT: Duration = Duration::from_millis(20);
 
 impl Scenario {
-    /// The groups of clients, with their times in figures. The failover time has to be known if they refer to it.
+    /// The groups of clients, with their times resolved to durations. The failover time has to be known if they refer to it.
     pub(crate) fn client_groups(&self) -> Vec<groups::Group> {
         let failover_time = self.failover_time_or_nominal();
         let resolved = self.workload.groups.iter().map(|group| groups::Group {

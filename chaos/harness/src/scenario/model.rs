@@ -47,7 +47,7 @@ pub struct Scenario {
     /// What the run must satisfy.
     #[serde(default)]
     pub checks: Checks,
-    /// The checks that its file names, and what the command line demands besides.
+    /// The checks that the scenario's file names, and what the command line demands besides.
     #[serde(skip)]
     pub demands: Demands,
 }
@@ -101,7 +101,7 @@ pub struct Workload {
     /// Open loop: operations per second of all clients together. The default is 400/s, unless the loop is `closed`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub rate: Option<Spanned<Rate>>,
-    /// From the command line, for the load that the generator of episodes draws.
+    /// The rate from the command line, for the load that the generator of episodes draws.
     #[serde(skip)]
     pub(crate) rate_when_drawn: Option<Rate>,
     /// Closed loop: each client waits for a response before it starts its next operation.

@@ -21,9 +21,9 @@ use super::{
 /// What a command line changes in a scenario.
 #[derive(Debug, Clone, Copy, Default)]
 pub(crate) struct Overrides<'a> {
-    /// Replaces its store.
+    /// Replaces the scenario's store.
     pub(crate) store: Option<&'a Store>,
-    /// Settings by name, which take precedence over its own.
+    /// Settings by name, which take precedence over the scenario's own.
     pub(crate) settings: &'a [(String, String)],
     pub(crate) scale: Scale,
 }
@@ -166,7 +166,7 @@ impl Scenario {
             .collect()
     }
 
-    /// Writes it into a run folder, with a copy of its store file. Returns its path.
+    /// Writes the scenario into a run folder, with a copy of its store file. Returns its path.
     pub(crate) fn write_to(&self, folder: &RunFolder) -> Result<PathBuf, RecordError> {
         let (mut scenario, store) = (self.clone(), &self.cluster.target);
         if let Some(file) = store.user_file() {
@@ -223,8 +223,8 @@ impl Checks {
         self.recovers_within = named.recovers_within.unwrap_or(Within::MEASURED);
     }
 
-    /// For another store: replaces the limits that suit the reference store. These are the defaults, and those of a built-in scenario.
-    /// `text` is that of the scenario.
+    /// For a run that measures its deadlines: replaces the limits that suit the reference store. These are the defaults, and the limits of
+    /// a built-in scenario. `text` is the scenario's YAML.
     fn leave_to_the_run(&mut self, text: &str) {
         let named = Written::parse(text).unwrap_or_default().checks;
         let is_built_in = INCLUDED.iter().any(|included| included.text == text);

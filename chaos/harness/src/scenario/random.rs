@@ -135,7 +135,7 @@ mod tests {
         assert_eq!(plan, expected);
     }
 
-    /// These plans are those of the release in which the links of the two stores could not fail.
+    /// These plans come from the release in which the links of the two stores could not fail.
     #[test]
     fn zookeeper_and_galera_draw_link_faults_only_if_they_are_named() {
         for (store, second) in [("zookeeper", "most-up-to-date"), ("galera", "random")] {

@@ -10,7 +10,7 @@ const RATE_STEP: f64 = 0.001;
 pub(crate) struct Scale {
     pub(crate) duration: Option<Span>,
     pub(crate) nodes: Option<u32>,
-    /// Of all clients together.
+    /// The rate of all clients together.
     pub(crate) rate: Option<Rate>,
 }
 
@@ -98,7 +98,7 @@ impl Scale {
 }
 
 impl Scenario {
-    /// Draws its episodes, and gives what is drawn the rate of the command line.
+    /// Draws the scenario's episodes, and gives what is drawn the rate of the command line.
     pub(super) fn drawn_by(mut self, generator: &Generator, seed: u64) -> Scenario {
         let Some(rate) = self.workload.rate_when_drawn.take() else {
             return generator.draw(self, seed).fitted();
@@ -112,7 +112,7 @@ impl Scenario {
         if lint::accepts(&drawn) {
             return drawn;
         }
-        // The groups would write too many keys. A load that has a rate gets none.
+        // The groups would write too many keys. A load that has a rate gets no groups.
         self.set_rate(rate);
         draw(self)
     }

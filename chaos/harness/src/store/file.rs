@@ -14,7 +14,7 @@ const VERSION_CHARACTERS_MAX: usize = 60;
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Reference {
     pub(super) path: String,
-    /// Where its text is, if not at `path`.
+    /// Where the file's text is, if not at `path`.
     pub(super) copy: Option<String>,
 }
 
@@ -38,7 +38,7 @@ impl Store {
         }
     }
 
-    /// The same store, after the file that it names has been read. Relative paths start at `directory`.
+    /// This store, after the file that it names has been read. Relative paths start at `directory`.
     pub(crate) fn resolved(&self, directory: &Path) -> Result<Store, FileError> {
         let Store::Unread(Reference { path, copy }) = self else {
             return Ok(self.clone());
@@ -52,12 +52,12 @@ impl Store {
             path: copy.clone(),
             source,
         })?;
-        // In its own place first, so that a mistake is shown there.
+        // Parse the copy under its own path first, so that errors point to the copy.
         StoreFile::parse(&copy, &text)?;
         StoreFile::parse(&path, &text).map(Store::File)
     }
 
-    /// The same store in a scenario that lies beside this copy of its file.
+    /// This store in a scenario that lies beside this copy of its file.
     pub(crate) fn with_copy(&self, copy: &str) -> Store {
         match self.user_file() {
             Some(file) => Store::Unread(Reference {
@@ -68,19 +68,20 @@ impl Store {
         }
     }
 
-    /// What the command `version` of its file says on this machine: the version number, or else the first line. Blocks until it has ended.
+    /// What the command `version` of a user's store file prints on this machine: the version number, or else the first line. Blocks until
+    /// it has ended.
     pub(crate) fn declared_version(&self, settings: &Settings) -> Option<String> {
         let printed = declared::version(self.user_file()?, settings)?;
         let version = declared::version_number(&printed).or(printed.lines().next())?;
         Some(version.chars().take(VERSION_CHARACTERS_MAX).collect())
     }
 
-    /// Whether a user's file describes it, read or not.
+    /// Whether a user's file describes the store, read or not.
     pub(crate) fn has_user_file(&self) -> bool {
         self.user_file().is_some() || matches!(self, Store::Unread(_))
     }
 
-    /// The program of its nodes with its arguments, if the scenario names them.
+    /// The program of the store's nodes with its arguments, if the scenario names them.
     pub fn own_command(&self) -> Option<&[String]> {
         match self {
             Store::Command(words) => Some(words),

@@ -1,4 +1,4 @@
-//! The store that a scenario names. The package `stores` has a directory for each, which says how it is started and observed.
+//! The store that a scenario names. The package `stores` starts and observes it.
 
 #[cfg(test)]
 mod example;
@@ -73,7 +73,7 @@ impl Store {
         }
     }
 
-    /// Whether a run may take this for granted. All assumptions hold for the protocol of the reference store.
+    /// Whether a run may rely on this assumption. All assumptions hold for the protocol of the reference store.
     pub(crate) fn assumes(&self, assumption: Assumption) -> bool {
         self.file().is_none_or(|file| file.assumes(assumption))
     }
@@ -85,7 +85,7 @@ impl Store {
         declared.any(|capability| capability.feature() == Some(feature))
     }
 
-    /// Whether scenarios for this store may need this.
+    /// Whether scenarios for this store may use this capability.
     pub(crate) fn offers(&self, capability: Capability) -> bool {
         let info = self.info();
         match capability {
@@ -96,7 +96,7 @@ impl Store {
             | Capability::ClientLinks
             | Capability::PeerLinks
             | Capability::Settings => true,
-            // Their data directory has to be known.
+            // The nodes' data directory has to be known.
             Capability::PowerLoss | Capability::Copies | Capability::Corruption | Capability::SlowSyncs => {
                 match (self.file(), self.own_command()) {
                     (Some(file), _) => file.uses(|name| name == "data"),
@@ -195,7 +195,7 @@ impl Store {
         Some(version.unwrap_or("of an unknown version").to_owned())
     }
 
-    /// The program of its nodes, if it is given by a path that starts at the working directory.
+    /// The program of the store's nodes, if it is given by a path that starts at the working directory.
     pub(crate) fn relative_program(&self) -> Option<&str> {
         let program = self.own_command()?.first()?;
         let path = Path::new(program);

@@ -9,21 +9,22 @@ use super::Store;
 /// How the nodes on this machine reach each other.
 #[derive(Debug, Clone, PartialEq)]
 pub(crate) enum LocalNetwork {
-    /// Each has a network namespace, in which the real addresses of the others lead through proxies.
+    /// Each node has a network namespace, in which the real addresses of the others lead through proxies.
     Namespaces,
-    /// They share the network of the machine, and advertise addresses that lead through proxies.
+    /// The nodes share the network of the machine, and advertise addresses that lead through proxies.
     Advertised,
-    /// They share it and connect directly, so their links cannot fail. The store wants that, unless namespaces are unavailable.
+    /// The nodes share the network of the machine and connect directly, so their links cannot fail. If the store wants namespaces, this
+    /// holds the reason why they are unavailable.
     Direct(Option<Unavailable>),
 }
 
 impl Store {
-    /// The network of its nodes. If it wants namespaces, they are tried with `executable`.
+    /// The network of the store's nodes. If the store wants namespaces, they are tried with `executable`.
     pub(crate) fn local_network(&self, executable: &Path) -> LocalNetwork {
         let info = self.info();
         match info.wants_namespaces.then(|| forbidden(executable)) {
             Some(None) => LocalNetwork::Namespaces,
-            // Datagrams to an advertised address would have no way, and those to the real one would pass a partition.
+            // Datagrams to an advertised address would have no route, and those to the real one would pass a partition.
             _ if info.advertises && self.udp_ports().is_empty() => LocalNetwork::Advertised,
             unavailable => LocalNetwork::Direct(unavailable.flatten()),
         }

@@ -69,7 +69,7 @@ impl Store {
 }
 
 impl fmt::Display for Store {
-    /// Its name, or the path of a file that is not read yet.
+    /// The store's name, or the path of a file that is not read yet.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
             Store::Unread(file) => &file.path,
@@ -284,7 +284,7 @@ mod tests {
             "{}",
             error()
         );
-        // It is not needed then.
+        // A store file is not read if another store replaces it.
         assert!(Scenario::load_for(&path, Some(&Store::built_in("etcd").unwrap())).is_ok());
     }
 }

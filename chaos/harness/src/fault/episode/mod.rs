@@ -33,20 +33,21 @@ const WITHIN_DEFAULT: Time = Time::Relative(5_000);
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct Episode {
-    /// Its name in reports: lower-case letters, digits and hyphens. Several episodes may have the same.
+    /// The name of the episode in reports: lower-case letters, digits and hyphens. Several episodes may share a name.
     pub(crate) name: Spanned<String>,
     /// Names for nodes and groups, such as `old: leader` or `both: [a, b]`. They are bound once, when the episode begins.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub(crate) roles: BTreeMap<String, Spanned<Nodes>>,
     /// The faults. A step begins with the episode, unless it refers to an earlier one.
     pub(crate) steps: Vec<Spanned<Step>>,
-    /// Whether it waits until every node serves. If not, it hits the recovery from the episode before.
+    /// Whether the episode waits until every node serves. If not, it hits the recovery from the episode before.
     #[serde(default = "yes", skip_serializing_if = "Clone::clone")]
     pub(crate) wait: bool,
-    /// How often it runs in a row, each time with new roles. The default is once.
+    /// How often the episode runs in a row, each time with new roles. The default is once.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) times: Option<Spanned<u32>>,
-    /// With the seed of the run, decides its random choices. By default, its name and the number of earlier episodes with that name do.
+    /// With the seed of the run, decides the episode's random choices. By default, its name and the number of earlier episodes with that
+    /// name do.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) stream: Option<u32>,
 }
@@ -61,7 +62,7 @@ pub(crate) struct Step {
     pub(crate) kind: Fault,
     pub(crate) id: Option<Spanned<String>>,
     pub(crate) target: Option<Spanned<Nodes>>,
-    /// Two sides.
+    /// The two sides whose links the fault hits.
     pub(crate) between: Option<Spanned<Vec<Nodes>>>,
     /// `for`.
     pub(crate) length: Option<Spanned<Time>>,
@@ -84,12 +85,12 @@ pub(crate) enum Relation {
 }
 
 impl Episode {
-    /// How often it runs.
+    /// How often the episode runs.
     pub(crate) fn repetitions(&self) -> u32 {
         self.times.map_or(1, |times| times.value)
     }
 
-    /// The latest time at which its last step ends, from its start, if faults act at once.
+    /// The latest time at which the episode's last step ends, from its start, if faults act at once.
     pub(crate) fn longest(&self, failover_time: Duration) -> Duration {
         let mut periods: Vec<(Duration, Duration)> = Vec::new();
         for step in &self.steps {
@@ -114,7 +115,7 @@ impl Episode {
 }
 
 impl Step {
-    /// The steps that it refers to. In a valid scenario, that is at most one.
+    /// The steps that the step refers to. In a valid scenario, that is at most one.
     pub(crate) fn relations(&self) -> impl Iterator<Item = (Relation, &Spanned<String>)> {
         let all = [
             (Relation::With, &self.with),
@@ -125,25 +126,25 @@ impl Step {
             .filter_map(|(relation, id)| Some((relation, id.as_ref()?)))
     }
 
-    /// Its relation to one of these steps, with the index of that.
+    /// The step's relation to one of `steps`, and the index of that step.
     pub(crate) fn anchor(&self, steps: &[Spanned<Step>]) -> Option<(Relation, usize)> {
         let (relation, id) = self.relations().next()?;
         let index = steps.iter().position(|step| step.id.as_ref() == Some(id))?;
         Some((relation, index))
     }
 
-    /// Its target, or its two sides.
+    /// The step's target, or its two sides.
     pub(crate) fn sides(&self) -> impl Iterator<Item = &Nodes> {
         let target = self.target.iter().map(|target| &target.value);
         target.chain(self.between.iter().flat_map(|sides| &sides.value))
     }
 
-    /// Its `on` and its `until`.
+    /// The step's `on` and its `until`.
     pub(crate) fn triggers(&self) -> impl Iterator<Item = &Spanned<Trigger>> {
         self.on.iter().chain(&self.until)
     }
 
-    /// Whether any of its times depends on `T`.
+    /// Whether any of the step's times depends on `T`.
     pub(crate) fn uses_failover_time(&self) -> bool {
         let mut times = [self.length, self.within, self.offset]
             .into_iter()
@@ -152,19 +153,19 @@ impl Step {
         times.any(|time| time.is_relative())
     }
 
-    /// Whether it lasts until the other steps are over.
+    /// Whether the step lasts until the other steps are over.
     pub(crate) fn is_open_ended(&self) -> bool {
         self.length.is_none() && self.kind.is_lasting()
     }
 
-    /// How long it waits for its event, or for its nodes.
+    /// How long the step waits for its event, or for its nodes.
     fn wait_timeout(&self, failover_time: Duration) -> Duration {
         self.within
             .map_or(WITHIN_DEFAULT, |within| within.value)
             .at(failover_time)
     }
 
-    /// Its `for`; zero without one.
+    /// The step's `for`; zero without one.
     pub(crate) fn length_at(&self, failover_time: Duration) -> Duration {
         self.length
             .map_or(Duration::ZERO, |length| length.at(failover_time))

@@ -14,7 +14,7 @@ use crate::syntax::{Spanned, Target};
 /// One name for nodes.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum NodeSelector {
-    /// In `roles`, it is resolved when the episode begins; in a step, when that does.
+    /// A target as in a list of faults. In `roles`, it is resolved when the episode begins; in a step, when the step begins.
     Target(Target),
     /// The first node that becomes leader during the episode, other than the one that led at its start.
     Successor,
@@ -26,7 +26,7 @@ pub(crate) enum NodeSelector {
     Role(String),
 }
 
-/// All nodes of some names.
+/// The union of the nodes that some selectors match.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Nodes(pub(crate) Vec<NodeSelector>);
 
@@ -64,7 +64,7 @@ impl Nodes {
         }
     }
 
-    /// Its names, with the members of each role in the place of that. No role may contain itself.
+    /// The selectors, with each role replaced by its members. No role may contain itself.
     pub(crate) fn members<'a>(
         &'a self,
         roles: &'a BTreeMap<String, Spanned<Nodes>>,
@@ -78,7 +78,7 @@ impl Nodes {
         self.0.iter().flat_map(members).collect()
     }
 
-    /// How many they can be at most, in a cluster of `nodes`.
+    /// How many nodes the selectors match at most, in a cluster of `nodes`.
     pub(crate) fn count_max(&self, roles: &BTreeMap<String, Spanned<Nodes>>, nodes: usize) -> usize {
         let is_chosen = |role: &&Spanned<Nodes>| matches!(role.0[..], [NodeSelector::Target(target)] if NodeSelector::is_one(target) && !matches!(target, Target::Node(_)));
         let count = |who: &NodeSelector| match who {
@@ -119,7 +119,7 @@ impl fmt::Display for NodeSelector {
 }
 
 impl From<&str> for Nodes {
-    /// Those of one name.
+    /// Parses a single selector.
     fn from(word: &str) -> Nodes {
         Nodes(vec![word.into()])
     }

@@ -9,23 +9,23 @@ use crate::testbed::Awaited;
 /// What the runner is to do.
 #[derive(Debug)]
 pub(crate) enum Order {
-    /// Inject this as the next fault of the run, with this seed for its random choices.
+    /// Inject this fault as the next fault of the run, with this seed for its random choices.
     Inject(PlannedFault, Aim, u64),
-    /// Record it as the next fault, with its label, and why nothing was done.
+    /// Record a skipped step as the next fault, with its label and the reason.
     Skip(PlannedFault, String, String),
     /// Heal the fault with this number, and add what has ended it to its evidence.
     Heal(usize, Option<Evidence>),
 }
 
-/// When to ask again.
+/// When the runner has to ask for the next order.
 #[derive(Debug)]
 pub(crate) struct Wakeup {
     pub(crate) at: Nanos,
-    /// Or after one of these.
+    /// Events that wake the runner before `at`.
     pub(crate) awaited: Vec<Awaited>,
 }
 
-/// What the runner knows.
+/// The state of the runner's faults, as episodes need it.
 pub(crate) struct Faults<'a> {
     /// The number that the next fault gets.
     pub(crate) next_number: usize,
@@ -42,7 +42,7 @@ impl Wakeup {
         awaited: Vec::new(),
     };
 
-    /// At the latest, at this time.
+    /// Makes the runner wake up no later than `time`.
     pub(crate) fn by(&mut self, time: Nanos) {
         self.at = self.at.min(time);
     }

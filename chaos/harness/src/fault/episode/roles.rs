@@ -11,7 +11,7 @@ use crate::testbed::{Awaited, Testbed};
 
 /// The roles of one run of an episode.
 pub(super) struct Roles {
-    /// With nodes by name in the place of targets. `None` if the cluster had no node for it.
+    /// The nodes of each role, with targets resolved to node names. `None` if no node matched one of the role's targets.
     bound: BTreeMap<String, Option<Nodes>>,
     /// The nodes that were bound one by one.
     taken: Vec<usize>,
@@ -19,10 +19,10 @@ pub(super) struct Roles {
     succession: Awaited,
 }
 
-/// Why there are no such nodes.
+/// Why a selector matches no node.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Missing {
-    /// They may be there after an election.
+    /// The selector may match after an election.
     Yet(String),
     ForGood(String),
 }
@@ -35,8 +35,8 @@ pub(super) struct Choice<'a> {
 }
 
 impl Roles {
-    /// Binds them now. A named node and the leader are what they are; every other role of a single node gets one that has no role yet.
-    /// Without a leader, it is any such node.
+    /// Binds the roles now. A node name and `leader` resolve to that node; every other single-node role gets a node that has no role yet.
+    /// Without a leader, `leader` is treated as `random`.
     pub(super) fn bind(
         roles: &BTreeMap<String, Spanned<Nodes>>,
         testbed: &impl Testbed,
@@ -55,7 +55,7 @@ impl Roles {
             }
             bound.insert(name.clone(), Some(Nodes(others)));
         }
-        // Those that fewer nodes fit come first.
+        // The most selective targets are resolved first.
         targets.sort_by_key(|(_, target)| match target {
             Target::Node(_) => 0,
             Target::Leader => 1,
@@ -77,7 +77,7 @@ impl Roles {
                 };
                 let mut nodes = picker.resolve(target, &free(true), leader, monitor);
                 if nodes.is_empty() {
-                    // It may be running again when its step is due.
+                    // A node that is down may be running again when its step is due.
                     nodes = picker.resolve(target, &free(false), leader, monitor);
                 }
                 taken.extend(&nodes);
@@ -107,7 +107,7 @@ impl Roles {
         }
     }
 
-    /// When they were bound.
+    /// When the roles were bound.
     pub(super) fn since(&self) -> Nanos {
         self.succession.since
     }
@@ -168,7 +168,7 @@ impl Roles {
                 choice.picker.resolve(target, &running, leader, monitor)
             }
         };
-        // An event may be that of a node that has joined.
+        // The source of an event may be a node that has joined during the run.
         nodes.retain(|node| *node < running.len());
         if nodes.is_empty() {
             return Err(Missing::ForGood(format!("no node matches `{who}`")));

@@ -44,16 +44,16 @@ pub(crate) struct Series {
 
 enum Stage {
     New,
-    /// Until every node has served since this time.
+    /// Waits until every node has served since this time.
     Wait(Nanos, Then),
-    /// Until this time, at which the store can fail over again.
+    /// Waits until this time, at which the store can fail over again.
     Settle(Nanos),
-    /// Until enough writes were acknowledged since this time.
+    /// Waits until enough writes were acknowledged since this time.
     Quiet(Nanos, Then),
     /// The next episode is chosen. The last one has ended at this time, unless the nodes were waited for since.
     Choose(Option<Nanos>),
     Episode(Box<Steps>),
-    /// Until the background is healed.
+    /// Waits until the background is healed.
     Close,
     Over,
 }
@@ -81,7 +81,7 @@ impl Series {
         matches!(self.stage, Stage::Over)
     }
 
-    /// Since when it has been waiting for the nodes, if it is.
+    /// Since when the series has been waiting for the nodes, if it is.
     pub(crate) fn waits_since(&self) -> Option<Nanos> {
         match self.stage {
             Stage::Wait(since, _) => Some(since),
@@ -89,7 +89,7 @@ impl Series {
         }
     }
 
-    /// Begins that wait anew.
+    /// Restarts the wait for the nodes.
     pub(crate) fn wait_again(&mut self, now: Nanos) {
         if let Stage::Wait(since, _) = &mut self.stage {
             *since = now;
@@ -101,8 +101,8 @@ impl Series {
         self.record
     }
 
-    /// What is to be done now. If nothing is, and it is not over, `wakeup` says when that may change. An episode begins only if it will
-    /// be over by `end`.
+    /// What is to be done now. If nothing is, and the series is not over, `wakeup` says when that may change. An episode begins only if it
+    /// will be over by `end`.
     pub(crate) fn next(
         &mut self,
         testbed: &impl Testbed,

@@ -17,13 +17,14 @@ use crate::fault::target::TargetPicker;
 use crate::syntax::{Occurrence, Shape, Spanned, Target};
 use crate::testbed::{Awaited, ClusterEvent, Route, Testbed, neutral_evidence};
 
-/// For what no event announces: conditions, and the end of a healing.
+/// The polling interval for changes that raise no event: conditions, and the end of a healing.
 pub(super) const POLL_INTERVAL: Nanos = 10_000_000;
 
 /// One run of an episode, or the background.
 pub(super) struct Steps {
     episode: Arc<Episode>,
-    /// In the scenario, counted through its list of faults, its background and its episodes, and how often the episode has run before.
+    /// The index of the first step among the scenario's listed faults, background and episode steps; and how often the episode has run
+    /// before.
     first_line: (usize, u32),
     failover_time: Duration,
     roles: Roles,
@@ -33,7 +34,7 @@ pub(super) struct Steps {
     pub(super) holds: bool,
     /// Set if a fault was still not healed after its deadline.
     pub(super) is_stuck: bool,
-    /// Those that are not in the record yet. Each has the number of its fault.
+    /// The injected or skipped steps that are not in the record yet. Each has the number of its fault.
     pub(super) ran: Vec<StepRun>,
     recorded_successor: Option<usize>,
 }
@@ -42,48 +43,48 @@ pub(super) struct Steps {
 struct Progress {
     state: State,
     anchor: Option<(Relation, usize)>,
-    /// When it begins `during` another step, as a share of that.
+    /// If the step begins `during` another one: its random offset, as a share of that step's length.
     share: f64,
     seed: u64,
     number: usize,
-    /// The event that has set it off.
+    /// The event that has set the step off.
     source: Option<ClusterEvent>,
     began: Option<Nanos>,
-    /// From when on later steps begin `after` it.
+    /// When the step ended, for the steps that begin `after` it.
     ended: Option<Nanos>,
-    /// The nodes that it has hit.
+    /// The nodes that the step has hit.
     nodes: Vec<usize>,
-    /// Whether it begins again as soon as it is healed.
+    /// Whether the step begins again as soon as it is healed.
     is_renewed: bool,
 }
 
 #[derive(Default, Clone, Copy, PartialEq, Eq)]
 enum State {
-    /// It waits for another step, or for its `on`.
+    /// The step waits for another step, or for its `on`.
     #[default]
     Pending,
-    /// It begins at this time, or as soon as it has its nodes.
+    /// The step begins at this time, or as soon as it has its nodes.
     Due(Nanos),
     Injecting,
-    /// Until this time at most.
+    /// The fault is in force until this time at most; with `None`, until the other steps are over.
     InForce(Option<Nanos>),
-    /// It is to be healed. With `until`, whether that came.
+    /// The fault is due to be healed. The flag says whether its `until` trigger fired.
     Ending(bool),
-    /// The first and the last attempt.
+    /// The times of the first and the last attempt to heal the fault.
     Healing(Nanos, Nanos),
     Over,
     Skipped,
 }
 
-/// What a step wants now. Of several, the least comes first.
+/// The action that is due for a step. Of several actions, the one with the lowest rank comes first.
 enum Intent {
     Skip(String),
-    /// The node may be the target of the next step.
+    /// Ends the outage of a node. This precedes injections, because the node may be the target of the next step.
     Restore,
     /// A crash or a cut comes before other faults end, so that the cluster cannot repair itself in between.
     Strike(Sides),
     Heal,
-    /// It may take a working cluster.
+    /// Injects any other fault. This comes last, because it may need a working cluster.
     Request(Sides),
 }
 
@@ -91,7 +92,7 @@ enum Intent {
 type Sides = Vec<Vec<usize>>;
 
 impl Progress {
-    /// Whether it waits for nothing but the end of the other steps.
+    /// Whether the step waits for nothing but the end of the other steps.
     fn is_done(&self) -> bool {
         matches!(self.state, State::InForce(None) | State::Over | State::Skipped)
     }
@@ -150,7 +151,8 @@ impl Steps {
             .all(|step| matches!(step.state, State::Over | State::Skipped))
     }
 
-    /// A fault of a disk or a clock ends with its process. Begins those anew that have lost one, and returns whether there are any.
+    /// A disk or clock fault ends with its process. Marks such steps for reinjection if a node of theirs has restarted, and returns whether
+    /// there are any.
     pub(super) fn renew(&mut self, testbed: &impl Testbed) -> bool {
         for (step, progress) in self.episode.steps.iter().zip(&mut self.progress) {
             let restart = Awaited {
@@ -169,7 +171,7 @@ impl Steps {
             .any(|step| step.state == State::Ending(false))
     }
 
-    /// The record of an episode that begins. `index` is that of the episode in its scenario.
+    /// The record of an episode that begins. `index` is the position of the episode in its scenario.
     pub(super) fn record(&mut self, index: usize, testbed: &impl Testbed) -> EpisodeRun {
         EpisodeRun {
             index,
@@ -181,7 +183,7 @@ impl Steps {
         }
     }
 
-    /// Adds what has happened since.
+    /// Adds to `record` what has happened since the last update.
     pub(super) fn update(&mut self, record: &mut EpisodeRun, testbed: &impl Testbed) {
         // Nothing else changes who has a role.
         if self.roles.successor(testbed) != self.recorded_successor {
@@ -200,7 +202,7 @@ impl Steps {
         self.roles.describe(testbed, &mut choice)
     }
 
-    /// What is to be done now. If nothing is, and it is not over, `wakeup` says when that may change.
+    /// What is to be done now. If nothing is, and the episode is not over, `wakeup` says when that may change.
     pub(super) fn next(
         &mut self,
         testbed: &impl Testbed,
@@ -233,7 +235,7 @@ impl Steps {
         })
     }
 
-    /// Moves a step on as far as that takes no action.
+    /// Advances the state of a step until it has to wait, or needs an action of the runner.
     fn advance(
         &mut self,
         index: usize,
@@ -361,7 +363,7 @@ impl Steps {
             .enclosing(step)
             .filter(|other| self.episode.steps[*other].length.is_some());
         match enclosing {
-            // Its end wakes the runner anyway.
+            // The end of the enclosing step wakes the runner anyway.
             Some(other) => {
                 let end = self.progress[other].ended.unwrap_or(Nanos::MAX);
                 step.within.map_or(end, |_| own.min(end))
@@ -370,7 +372,7 @@ impl Steps {
         }
     }
 
-    /// When a trigger has come since a time, with its event. The event that has set off the step `earlier` does not count again.
+    /// When a trigger fired after `since`, and its event. The event that triggered the step `earlier` does not count again.
     fn comes(
         &mut self,
         trigger: &Trigger,
@@ -387,7 +389,7 @@ impl Steps {
                 return testbed.monitor().holds(*condition).then_some((now, None));
             }
         };
-        // The same choice at every look.
+        // A fixed seed makes every poll choose the same nodes.
         let mut choice = Choice {
             picker: &mut TargetPicker::new(self.progress[earlier].seed),
             source: None,
@@ -453,7 +455,7 @@ impl Steps {
                         since: now + 1,
                         nodes: Vec::new(),
                     };
-                    // A simulated history may be some nanoseconds ahead of the clock. Waiting for what it has would take no time.
+                    // A simulated history may be some nanoseconds ahead of the clock. Waiting for a recorded election would return at once.
                     let is_pending = testbed.happened(&election).is_none();
                     wakeup.awaited.extend(is_pending.then_some(election));
                     return Ok(None);
@@ -544,7 +546,7 @@ impl Steps {
         Order::Heal(progress.number, ending)
     }
 
-    /// The step as the verdict knows faults.
+    /// The step as a planned fault, the form that the verdict uses.
     fn planned(&self, index: usize, target: Target, now: Nanos) -> PlannedFault {
         let (step, at) = (&self.episode.steps[index], Duration::from_nanos(now));
         let length = if step.is_open_ended() {

@@ -7,7 +7,7 @@ use super::{Nodes, Relation, Step};
 use crate::syntax::Target;
 
 impl Step {
-    /// One line for people: its fault with these words for its target, or for its two sides.
+    /// One line for people: the step's fault with these words for its target, or for its two sides.
     pub(super) fn describe(&self, sides: &[String], failover_time: Duration) -> String {
         let fault = self.kind.scaled(failover_time);
         match sides {
@@ -19,7 +19,7 @@ impl Step {
 }
 
 impl fmt::Display for Step {
-    /// As it is written, before `T` and the nodes are known.
+    /// The step as it is written, before `T` and the nodes are known.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let sides: Vec<String> = self.sides().map(Nodes::to_string).collect();
         let delays = || self.kind.times().into_iter();

@@ -1,4 +1,4 @@
-//! Holds that `chaos/docs/matrix.md` says what the declarations say. `UPDATE_GOLDEN=1` rewrites its tables.
+//! Checks that `chaos/docs/matrix.md` says what the declarations say. `UPDATE_GOLDEN=1` rewrites its tables.
 
 #![allow(clippy::unwrap_used)]
 

@@ -2,9 +2,9 @@
 //!
 //! | who | declares | where |
 //! |---|---|---|
-//! | a fault | the [`Capability`]s that it needs | `NEEDS` and `needs` in its file |
-//! | a store | those that it offers | [`Store::offers`], from its `StoreInfo` |
-//! | a place | the same | [`Site::offers`] |
+//! | a fault | the [`Capability`]s that it needs | `NEEDS` and `capabilities` in its file |
+//! | a store | the capabilities that it offers | [`Store::offers`], from its `StoreInfo` |
+//! | a place | the capabilities that it offers | [`Site::offers`] |
 //! | an engine | the stores that it runs; the simulator also its settings | [`Engine::runs`], [`simulator::SIMULATED_SETTINGS`] |
 //!
 //! `chaos/docs/matrix.md` is generated from these declarations. The linter reports [the refusals of the store](by_store) with their
@@ -35,11 +35,11 @@ pub(super) use site::Site;
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub(crate) struct Need {
     capability: Capability,
-    /// The name of the fault or the field that needs it.
+    /// The name of the fault or the field that needs the capability.
     subject: &'static str,
-    /// The target of that fault, if that is what needs it.
+    /// The target of the fault, if the target is what needs the capability.
     target: Option<Target>,
-    /// Where it is in the scenario file.
+    /// Where the fault or the field is in the scenario file.
     location: Option<syntax::Location>,
 }
 
@@ -191,7 +191,8 @@ fn by_external_cluster(scenario: &Scenario, place: &Inventory, external: &Extern
 }
 
 impl Scenario {
-    /// What it needs. Defaults need nothing, and neither does a plain `random`: they are [limited](Scenario::for_run) to what is offered.
+    /// What the scenario needs. Defaults need nothing, and neither does a plain `random`: they are [limited](Scenario::for_run) to what is
+    /// offered.
     fn needs(&self) -> Vec<Need> {
         let mut needs = Vec::new();
         let mut add = |capabilities: &[Capability], subject, target, location| {
@@ -258,7 +259,7 @@ impl Scenario {
         needs
     }
 
-    /// What its episodes and its background need.
+    /// The capabilities that the episodes and the background need.
     pub(super) fn needed_by_steps(&self) -> impl Iterator<Item = Capability> {
         let needs = self.needs().into_iter().map(|need| need.capability);
         let of_load = self

@@ -189,7 +189,7 @@ const RUN_HERE: &str = "run it without --on";
 const LEAVE_OUT: &str = "leave it out";
 const NAME_THE_STORE: &str = "name the store that runs there with --target";
 
-/// Whether every store offers it whose data directory is known.
+/// Whether every store with a known data directory offers this capability.
 fn needs_data(capability: Capability) -> bool {
     use Capability::{Copies, Corruption, PowerLoss, SlowSyncs};
     matches!(capability, PowerLoss | Copies | Corruption | SlowSyncs)
@@ -301,7 +301,7 @@ fn external_advice(control: Control, missing: Capability) -> &'static str {
     }
 }
 
-/// For what changes how nodes are started.
+/// The message for an option or field that changes how nodes are started.
 fn no_effect(what: &dyn fmt::Display) -> String {
     format!("{what} has no effect on an external cluster")
 }
@@ -314,7 +314,7 @@ impl fmt::Display for Refusal {
 }
 
 impl fmt::Display for RunOption {
-    /// Its flag.
+    /// The flag of the option.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
             RunOption::Seeds => "--seeds",

@@ -18,13 +18,13 @@ pub(crate) enum Site {
 /// What an agent can do to the process of a node in an external cluster.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Control {
-    /// It knows a command that restarts it.
+    /// The agent knows a command that restarts the node.
     Restart,
-    /// It can only suspend it, because the place names no such command.
+    /// The agent can only suspend the node, because the place names no restart command.
     NoCommand,
-    /// The same, because a container that restarts gets a new network.
+    /// The agent can only suspend the node, because a container that restarts gets a new network.
     Container,
-    /// Nothing, because it shares only the network of a pod.
+    /// The agent cannot signal the node, because it shares only the network of a pod.
     Pod,
 }
 
@@ -43,7 +43,7 @@ impl Site {
         })
     }
 
-    /// Whether scenarios for this store may need this here.
+    /// Whether scenarios for this store may use this capability here.
     pub(crate) fn offers(self, capability: Capability, store: &Store) -> bool {
         match self {
             Site::ThisMachine => true,

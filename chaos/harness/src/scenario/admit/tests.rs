@@ -1,4 +1,4 @@
-//! Refusals of places, engines and options. Those of stores are in `tests/scenario_errors`.
+//! Refusals of places, engines and options. Refusals of stores are in `tests/scenario_errors`.
 
 use std::collections::BTreeSet;
 
@@ -63,7 +63,7 @@ fn every_store_can_be_tested_as_an_external_cluster() {
     assert_eq!(admit(&own, Some(&place(&running)), Engine::Process), []);
 }
 
-/// Whatever needs another start of the nodes, or data and disks of their own.
+/// This covers whatever needs another start of the nodes, or data and disks of their own.
 #[test]
 fn what_is_not_possible_in_an_external_cluster_is_refused_by_name() {
     let restart = "{ restart: systemctl start etcd }";
@@ -193,7 +193,7 @@ const SIGNALS: [(&str, &str); 4] = [
     ("pause", "target: n1, at: 5s, for: 1s"),
 ];
 
-/// The names of those that an external etcd cluster in this place refuses, all for this reason.
+/// The names of the signal faults that an external etcd cluster in this place refuses, all for this reason.
 fn refused_signals(place: &str, why: &str) -> Vec<&'static str> {
     let place = parse(place);
     let random = scenario("cluster: { target: etcd }\nfaults: random");

@@ -22,7 +22,7 @@ const LEFT_OUT: &str = "-";
 pub(super) enum Topic {
     /// The number of nodes.
     Size = 1,
-    /// Those of the store.
+    /// The settings of the store.
     Settings,
     /// The clients.
     Load,
@@ -30,16 +30,16 @@ pub(super) enum Topic {
     Background,
     /// Whether the run removes members.
     Removal,
-    /// Those that the run has.
+    /// The patterns that the run has.
     Patterns,
-    /// Those that its free steps have.
+    /// The faults that the run's free steps draw from.
     Faults,
     /// One episode.
     Episode,
 }
 
 impl Topic {
-    /// Its stream of this number.
+    /// The topic's random stream with this number.
     pub(super) fn rng(self, seed: u64, number: u64) -> ChaCha8Rng {
         let mut rng = ChaCha8Rng::seed_from_u64(seed);
         rng.set_stream((self as u64) << 32 | number);
@@ -93,7 +93,7 @@ impl Weighted {
         self.weight as usize
     }
 
-    /// Its fields, with all choices made.
+    /// The entry's fields, with all choices made.
     pub(super) fn decide(&self, rng: &mut ChaCha8Rng) -> Value {
         decide(&self.fields, rng)
     }

@@ -1,4 +1,4 @@
-//! An episode in the making: a pattern with its choices made, or a chain of free steps.
+//! A draft of an episode: a pattern with its choices made, or a chain of free steps.
 
 use std::collections::BTreeSet;
 
@@ -10,8 +10,8 @@ use super::choice::{Weighted, decide};
 
 /// The name of the episodes that follow no pattern.
 const FREE: &str = "free";
-/// As a role: as many followers as a minority has nodes. A leader and two of these are to a cluster of five or seven what they are to one
-/// of three.
+/// As a role: as many followers as a minority has nodes. A leader and two such groups divide five or seven nodes as a leader and two
+/// followers divide three.
 const HALF: &str = "half";
 /// In a start: one of the earlier steps.
 const EARLIER: &str = "earlier";
@@ -83,7 +83,7 @@ impl Draft {
         let minority = nodes.saturating_sub(1) / 2;
         for (name, meaning) in &self.roles {
             let name = name.as_str().unwrap_or_default();
-            // All roles decide who the rest is.
+            // `rest` depends on all roles, even those that no step names.
             if !named.contains(name) && !named.contains("rest") {
                 continue;
             }
@@ -110,7 +110,7 @@ impl Draft {
     }
 }
 
-/// The fields of a step, which is a map from its kind to those.
+/// The fields of a step, which is a map from its kind to its fields.
 fn fields_of(step: &mut Value) -> Option<&mut Mapping> {
     step.as_mapping_mut()?.values_mut().next()?.as_mapping_mut()
 }

@@ -25,7 +25,7 @@ pub(super) struct Library {
     pub(super) runs: Runs,
     pub(super) patterns: Vec<Weighted>,
     pub(super) steps: Steps,
-    /// The reference store has no store file.
+    /// The `episodes` section for the reference store, which has no store file.
     pub(super) reference_store: Episodes,
 }
 

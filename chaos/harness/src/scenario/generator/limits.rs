@@ -10,7 +10,7 @@ use crate::store::Capability;
 
 /// Decides which episodes a run may have.
 pub(super) struct Limits<'a> {
-    /// With its size and its settings, and without episodes.
+    /// The scenario with its size and its settings, and without episodes.
     pub(super) scenario: &'a Scenario,
     pub(super) generator: &'a Generator,
     pub(super) store: &'a Episodes,

@@ -37,9 +37,9 @@ use crate::store::Capability;
 const EFFECTIVE_FAULTS_DEFAULT: Share = Share(40);
 /// Enough episodes are drawn for a store with this failover time, unless the scenario has one. The run starts those that fit.
 const FAILOVER_TIME_MIN: Duration = Duration::from_millis(200);
-/// In multiples of `T`, with the wait before it. Episodes take longer on average.
+/// The assumed length of an episode in multiples of `T`, with the wait before it. Episodes take longer on average.
 const EPISODE_LENGTH: u32 = 4;
-/// A run that has had all of these ends early.
+/// The most episodes that are drawn. A run that completes them all ends early.
 const EPISODES_MAX: u32 = 5_000;
 /// So many draws of a pattern or a step that are all refused mean that the run cannot have it.
 const ATTEMPTS: usize = 12;
@@ -69,7 +69,7 @@ impl Generator {
         }
     }
 
-    /// Lets it draw only what this site offers.
+    /// Lets the generator draw only what this site offers.
     pub(super) fn limit_to(&mut self, site: Site) {
         self.site = site;
     }
@@ -111,7 +111,7 @@ impl Generator {
     /// The scenario with everything drawn.
     pub(super) fn draw(&self, mut scenario: Scenario, seed: u64) -> Scenario {
         scenario.faults = Faults::default();
-        // The linter has reported it.
+        // The linter has reported the error.
         let Ok(library) = self.library() else {
             return scenario;
         };
@@ -179,7 +179,7 @@ struct Swarm<'a> {
 }
 
 impl<'a> Swarm<'a> {
-    /// Passes over what the run cannot have.
+    /// Selects the patterns and faults for a seed, and skips any that the limits of the run refuse.
     fn deal(library: &'a Library, limits: Limits<'a>, seed: u64) -> Swarm<'a> {
         let (runs, steps) = (&library.runs, &library.steps);
         let mut swarm = Swarm {

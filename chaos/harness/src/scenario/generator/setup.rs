@@ -70,7 +70,7 @@ impl Scenario {
             })
     }
 
-    /// The settings that its store lists for runs, and that no run could have.
+    /// Reports the settings that the store lists for runs, and that no run could have.
     pub(super) fn check_drawn_settings(&self, store: &Episodes, problems: &mut Vec<Problem>) {
         let mut plain = self.clone();
         plain.cluster.with.clear();
@@ -95,7 +95,7 @@ impl Scenario {
             sessions,
         }) = decide(&runs.auxiliary, rng).read()
         {
-            // They are 0 already where they are not offered.
+            // The counts are 0 already for clients that are not offered.
             for (count, default, drawn) in [
                 (&mut workload.watches, &default.watches, watches),
                 (&mut workload.scans, &default.scans, scans),

@@ -192,7 +192,7 @@ impl Scope<'_> {
         }
     }
 
-    /// Checks that there are such nodes. Only with an event, there is a `source`.
+    /// Checks that the selectors name existing nodes or roles. `source` is valid only with an event.
     fn check_names(&mut self, names: &[NodeSelector], place: Option<Location>, has_event: bool) {
         if names.is_empty() {
             self.error(
@@ -297,7 +297,7 @@ impl Scope<'_> {
         }
     }
 
-    /// Whether both have a target in common that is always the same node.
+    /// Whether both steps have a target in common that is always the same node.
     fn always_meet(&self, one: &Step, other: &Step) -> bool {
         let fixed = |step: &Step| -> Vec<NodeSelector> {
             let names = step.sides().flat_map(|nodes| &nodes.0).cloned();

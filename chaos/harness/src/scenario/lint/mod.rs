@@ -52,7 +52,7 @@ pub(super) fn accepts(scenario: &Scenario) -> bool {
     !has_errors(&problems(scenario))
 }
 
-/// Whether its episodes and its background have none.
+/// Whether the episodes and the background of a scenario have no error.
 pub(super) fn accepts_episodes(scenario: &Scenario) -> bool {
     let mut problems = Vec::new();
     episodes::check_episodes(scenario, &mut problems);
@@ -236,7 +236,7 @@ fn check_fault_ends(scenario: &Scenario, plan: &[PlannedFault], problems: &mut V
 
 /// Warns if the run ends before the recovery deadline, because the deadline can then be met but not missed.
 fn check_recovery_time(scenario: &Scenario, plan: &[PlannedFault], problems: &mut Vec<Problem>) {
-    // A paced load goes on until then.
+    // A paced load goes on until the deadline.
     let deadline = scenario.checks.recovers_within.deadline();
     let Some(deadline) = deadline.filter(|_| !scenario.measures_deadlines()) else {
         return;

@@ -65,9 +65,9 @@ pub(super) fn check_damage(scenario: &Scenario, plan: &[PlannedFault], problems:
 struct Damage {
     what: String,
     place: Option<Location>,
-    /// Its node, if it names one.
+    /// The damaged node, if the fault names one.
     node: Option<u8>,
-    /// How many nodes it may hit in the whole run.
+    /// How many nodes the fault may hit in the whole run.
     count: usize,
 }
 
