@@ -144,7 +144,7 @@ fn keys_may_have_an_initial_value() {
         2,
         "the keys are lists",
     );
-    // A history that only reads 0 may be that of a counter.
+    // A history that only reads 0 may come from a counter.
     expect(&edn(&[("read", "nil", "0")]), &[], 0, "pass");
     expect(
         &edn(&[("read", "nil", "nil"), ("read", "nil", "0")]),
@@ -472,7 +472,7 @@ fn a_store_is_not_accused_of_what_it_does_not_promise() {
     let lax = "name: a\nduration: 5s\nchecks: { linearizable: false, lost_writes: allow }\n";
     std::fs::write(run.join("scenario.yaml"), lax).unwrap();
     assert_eq!(check(run, &["--strict"]).0, 1);
-    // Whether a failover excuses it is not in the record.
+    // The record does not show whether a failover excuses the loss.
     std::fs::write(
         run.join("scenario.yaml"),
         "name: a\nduration: 5s\ncluster: { target: redis }\n",

@@ -7,7 +7,7 @@ use testkit::Commands;
 use crate::runs::{Scratch, chaos, printed, text};
 
 const CLEAN: &str = "name: clean\nduration: 2s\nworkload: { rate: 100/s }\n";
-/// Its exit code has to survive a broken output.
+/// A scenario with stale reads, whose exit code has to survive a broken output.
 const STALE: &str = "name: stale\nduration: 3s\nworkload: { reads: serializable }\n";
 
 #[test]

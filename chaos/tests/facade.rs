@@ -90,7 +90,7 @@ fn every_store_stays_the_same_in_a_written_scenario() {
 #[allow(deprecated)]
 #[test]
 fn faults_have_the_properties_that_their_actions_had() {
-    // Whether it is an outage, ends processes, is obeyed, needs a process, and is on links.
+    // Whether the fault is an outage, ends processes, is injected by the node itself, needs a process, and is on links.
     let machines = Some(Feature::Machines);
     for (entry, expected, feature) in [
         ("kill: { target: n1", [true, true, false, true, false], None),

@@ -43,7 +43,7 @@ fn a_find_becomes_a_scenario_that_repeats_it_without_the_generator() {
     let run = out.join(find["folder"].as_str().unwrap());
     assert!(run.join("report.html").is_file());
 
-    // On a busy machine, the time may not suffice for a smaller one.
+    // On a busy machine, the time may not suffice to shrink the scenario.
     let scenario = find["reproduction"]["scenario"].as_str();
     let scenario = scenario.map_or_else(|| run.join("scenario.yaml"), |file| out.join(file));
     let text = fs::read_to_string(&scenario).unwrap();

@@ -11,7 +11,7 @@ fn scenario(limits: &str, rest: &str) -> String {
     format!("name: a\nduration: 8s\nchecks: {{ recovers_within: 3s, latency: {{ {limits} }} }}\n{rest}\n")
 }
 
-/// Simulates it, and returns what was printed.
+/// Simulates a scenario, and returns what was printed.
 fn simulate(scratch: &Scratch, text: &str, code: i32) -> String {
     printed(
         &scratch.run(&scratch.write(text), &["--engine", "sim", "--seed", "1"]),

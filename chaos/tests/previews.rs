@@ -1,4 +1,4 @@
-//! What `chaos` says before it touches anything: `chaos validate`, and the commands that obey a run folder.
+//! What `chaos` says before it touches anything: `chaos validate`, and the commands that repeat a recorded run.
 
 use std::fs::{self, Permissions};
 use std::os::unix::fs::PermissionsExt;
@@ -47,7 +47,7 @@ impl Desk {
         )
     }
 
-    /// The same for a command that must not start anything, and has to print all these texts.
+    /// Runs a command that must not start anything, and has to print all these texts.
     fn expect(&self, arguments: &str, code: i32, texts: &[&str]) -> String {
         let (printed, has_started) = self.chaos(arguments, code);
         assert!(

@@ -70,7 +70,7 @@ async fn receive(at: &mut TcpStream, len: usize) -> Vec<u8> {
 
 async fn read_to_end(mut at: TcpStream) -> Vec<u8> {
     let mut bytes = Vec::new();
-    // It may end with a reset.
+    // The connection may end with a reset.
     let _ = at.read_to_end(&mut bytes).await;
     bytes
 }

@@ -156,7 +156,7 @@ impl<'a> Page<'a> {
         self.fields(object, &field_names(object));
     }
 
-    /// Returns the definitions that it has described.
+    /// Describes the faults, and returns the definitions that this covers.
     fn faults(&mut self) -> Vec<&'a str> {
         self.paragraph("## Faults");
         self.paragraph(&description(self.defined("Faults")));
@@ -188,7 +188,7 @@ impl<'a> Page<'a> {
         described
     }
 
-    /// The fields that all steps have, and then those of each kind.
+    /// Describes the fields that all steps have, and then the fields of each kind.
     fn steps(&mut self) {
         let choices = elements(&self.defined("Step")["oneOf"]);
         let kind = |choice: &'a Value| {

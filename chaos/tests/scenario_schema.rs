@@ -13,7 +13,7 @@ pub(crate) fn names_of(kind: &str) -> Vec<String> {
         let names = [&choice["const"], &choice["required"][0], &choice["examples"][0]];
         names.into_iter().find_map(Value::as_str).unwrap().to_owned()
     };
-    // Only runs write that.
+    // Only run folders use the choice `recorded`.
     choices
         .iter()
         .map(name)

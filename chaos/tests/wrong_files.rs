@@ -53,7 +53,7 @@ const PLACES: [&str; 3] = [
     "kubernetes: { context: a, namespace: a, image: a, user: 1, running: a=b }",
 ];
 
-/// What only the YAML library and `serde` say.
+/// Phrases that only occur in the errors of the YAML library and `serde`.
 const FOREIGN: [&str; 14] = [
     "scalar",
     "sequence",

@@ -25,9 +25,9 @@ pub(crate) struct Entry {
 /// How a problem shows.
 #[derive(Debug, PartialEq)]
 struct Problem {
-    /// The checks of which one finds it.
+    /// The checks that can find the problem.
     checks: &'static [CheckName],
-    /// The [`Pattern`] of the whole verdict with it. Without it, a run has to pass.
+    /// The [`Pattern`] of the whole verdict of a run that shows the problem. Any other run has to pass.
     verdict: &'static str,
 }
 
@@ -73,7 +73,7 @@ const OLD: Problem = Problem {
     checks: &[CheckName::Linearizable, CheckName::IndexOrder],
     verdict: "allowed-anomaly allowed(stale-reads) linearizable=not-promised index_order=not-promised?",
 };
-/// The same in a store that promises linearizable reads.
+/// A stale read in a store that promises linearizable reads.
 const FORBIDDEN_OLD: Problem = Problem {
     verdict: "violation forbidden(stale-reads) linearizable=violation index_order=violation online=violation?",
     ..OLD
@@ -148,7 +148,7 @@ impl Entry {
         self.included.load(None)
     }
 
-    /// Why it cannot run with this version of the store; `None` for the version means that it is not installed.
+    /// Why the entry cannot run with this version of the store; `None` for the version means that the store is not installed.
     pub(crate) fn obstacle(&self, scenario: &Scenario, version: Option<&str>) -> Option<String> {
         match (version, self.expected) {
             (None, _) => Some(scenario.cluster.target.installation()),
@@ -187,7 +187,7 @@ impl Entry {
         }
     }
 
-    /// How often its runs have found the problem. `version` is that of the installed store.
+    /// How often the runs of the entry have found the problem. `version` is the installed version of the store.
     pub(crate) fn evaluate(
         &self,
         scenario: &Scenario,
@@ -263,7 +263,7 @@ fn versions(range: &str) -> Versions {
     range.parse().expect("a test parses all ranges of the gallery")
 }
 
-/// Whether it means something if nothing was found.
+/// Whether the run was conclusive, so that the absence of the problem counts.
 fn is_decided(verdict: &Verdict) -> bool {
     let is_inconclusive = |check: &Check| check.status == CheckStatus::Inconclusive;
     !matches!(

@@ -10,7 +10,7 @@ pub(crate) struct Server {
 }
 
 impl Server {
-    /// Starts it on a port that was free a moment ago, and waits until it listens.
+    /// Starts the server on a port that was free a moment ago, and waits until it listens.
     pub(crate) fn start() -> Server {
         let address = TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap();
         let process = Command::new("toxiproxy-server")

@@ -34,7 +34,7 @@ use crate::verdict::{
 pub(super) struct CheckArgs {
     /// History file, or - for standard input; or a run: its directory, its name in target/runs, or `latest`.
     ///
-    /// The directory may also be that of a run of Jepsen or Maelstrom, such as store/latest.
+    /// The directory may also come from a run of Jepsen or Maelstrom, such as store/latest.
     ///
     /// A file may be compressed with gzip or zstd.
     history: PathBuf,
@@ -384,7 +384,7 @@ fn write_export(history: &History, file: &Path) -> bool {
     false
 }
 
-/// Also returns whether the end of the file is missing.
+/// Reads a history. Also returns whether the file is truncated.
 fn read_history(path: &Path, format: Option<Format>) -> Result<(History, bool), LoadError> {
     // Drawn on a terminal only, and not for files that load at once.
     let bar = ProgressBar::no_length().with_style(
@@ -469,7 +469,7 @@ fn recorded_scenario(folder: &Path) -> Option<Scenario> {
     }
     let note = "note: the scenario of this run cannot be read, so all checks apply, even if the run left them out or the store \
                 does not guarantee to pass them";
-    // The version that ran it may have taken settings that are refused now.
+    // The version that recorded the run may have accepted settings that are refused now.
     let unchecked = || {
         let mut scenario = Scenario::unchecked(&reports::text_file::read(&path).ok()?).ok()?;
         scenario.cluster.target.value = scenario.cluster.target.resolved(folder).ok()?;

@@ -18,7 +18,7 @@ use crate::cluster::{self, ClusterConfig};
 use crate::doctor::{Event, Finding, Halt, ProgressSink, Step, examine};
 use crate::store::{Settings, Store};
 
-/// Apart from the runs, since these are no run folders.
+/// The default directory for logs. It is outside `target/runs`, since it holds no run folders.
 const DEFAULT_ROOT: &str = "target/doctor";
 /// In the directory of an examination: all that `--verbose` prints.
 const LOG_FILE: &str = "doctor.log";

@@ -6,7 +6,7 @@ use record::EvidenceLevel;
 
 #[derive(Debug, Clone, Copy, Default, Args)]
 pub(super) struct EvidenceArgs {
-    /// What the verdict may rest on [default: all, or that of a recorded run].
+    /// What the verdict may rest on [default: all, or the level of a recorded run].
     ///
     /// `history`: the values that clients saw. `service`: also whether nodes crash and whether they serve in time, which every store
     /// shows. `all`: also indexes in responses, samples of nodes, and the state of simulated nodes.

@@ -20,7 +20,7 @@ struct Selected {
     entry: &'static Entry,
     scenario: Scenario,
     version: Option<String>,
-    /// Why it cannot run.
+    /// Why the entry cannot run.
     obstacle: Option<String>,
 }
 

@@ -122,7 +122,7 @@ enum Command {
     /// Run nodes for a `chaos` on another machine, which is connected to standard input and output.
     #[command(hide = true)]
     Agent {
-        /// Where to create the temporary directory of the nodes [default: that of the system].
+        /// Where to create the temporary directory of the nodes [default: the system's temporary directory].
         #[arg(long, value_name = "DIR")]
         folder: Option<PathBuf>,
         /// Skip the check for the consent file: the label of the container or pod has been checked.
@@ -274,7 +274,7 @@ fn start_logging() {
         .with_max_level(tracing::Level::WARN)
         .with_writer(std::io::stderr)
         .with_ansi(io::stderr().is_terminal())
-        // Printing them panics if standard error is closed or full.
+        // Printing the logger's own errors panics if standard error is closed or full.
         .log_internal_errors(false)
         .with_target(false)
         .init();
@@ -308,7 +308,7 @@ fn watch_for_interrupt() -> std::io::Result<tokio::sync::watch::Receiver<bool>> 
     watch_for_interrupt_with("healing faults and writing a partial report")
 }
 
-/// The same for a command that is `doing` something else after the signal.
+/// Like `watch_for_interrupt`. `doing` tells the user what the command does after the signal.
 fn watch_for_interrupt_with(doing: &'static str) -> std::io::Result<tokio::sync::watch::Receiver<bool>> {
     use tokio::signal::unix::{SignalKind, signal};
     let mut interrupt = signal(SignalKind::interrupt())?;

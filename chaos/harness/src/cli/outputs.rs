@@ -18,7 +18,7 @@ pub(super) fn folder_error(folder: &Path) -> Option<String> {
     ))
 }
 
-/// The same for a directory that has to be new or empty.
+/// Like `folder_error`, for a directory that has to be new or empty.
 pub(super) fn new_folder_error(folder: &Path) -> Option<String> {
     if std::fs::read_dir(folder).is_ok_and(|mut entries| entries.next().is_some()) {
         return Some(format!(

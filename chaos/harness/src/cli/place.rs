@@ -5,7 +5,7 @@ use hosts::place::Inventory;
 use super::run::RunArgs;
 use crate::scenario::{RunOption, admit_options};
 
-/// Reads the file given with `--on`, if any. Returns an error message if that fails, or if an option is not possible there or on the engine.
+/// Reads the file given with `--on`, if any. Returns an error message if that fails, or if an option does not suit the place or engine.
 pub(super) fn load_place(arguments: &RunArgs) -> Result<Option<Inventory>, String> {
     let place = arguments.on.as_deref().map(Inventory::load).transpose();
     let place = place.map_err(|error| error.to_string())?;

@@ -8,7 +8,7 @@ pub(super) fn assignment() -> Option<String> {
     Some(format!("{VARIABLE}={bugs}"))
 }
 
-/// The command behind `env` and the [`assignment`], if there is one.
+/// Prefixes the command with `env` and the [`assignment`], if there is one.
 pub(super) fn with_variable(command: Vec<String>) -> Vec<String> {
     let prefix = assignment().map(|assignment| ["env".to_owned(), assignment]);
     prefix.into_iter().flatten().chain(command).collect()

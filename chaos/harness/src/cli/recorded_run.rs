@@ -29,7 +29,7 @@ pub(super) struct RecordedRun {
     pub(super) scenario: SelectedScenario,
     /// Where to run the nodes, if not on this machine.
     pub(super) place: Option<Inventory>,
-    /// Whether the directory has chosen that place, and not the user.
+    /// Whether `place` comes from the run folder, and not from the user.
     pub(super) names_place: bool,
     pub(super) seed: u64,
     /// What the run found; absent if it was killed before its verdict.
@@ -100,7 +100,7 @@ impl RecordedRun {
         })
     }
 
-    /// The same run, to be judged by other evidence if the option names any.
+    /// Overrides the level of evidence of the run, if `--evidence` is given.
     pub(super) fn judged_by(mut self, evidence: EvidenceArgs) -> RecordedRun {
         if let Some(level) = evidence.level {
             self.arguments.evidence = evidence;
@@ -116,7 +116,7 @@ fn arguments(manifest: &Manifest, folder: &RunFolder, on: Option<&Path>) -> Opti
     let plain = plain_arguments();
     let on = place_file(on, folder, &arguments);
     Some(RunArgs {
-        // Other hosts do not reach it.
+        // Other hosts cannot reach the toxiproxy-server.
         toxiproxy: arguments.toxiproxy.filter(|_| on.is_none()),
         on,
         // The scenario in the run folder has these, and a store file may have changed since.
@@ -200,7 +200,7 @@ fn check_store_files(manifest: &Manifest, scenario: &Scenario, folder: &RunFolde
     Ok(())
 }
 
-/// Another build may behave differently: intended after a fix, but surprising otherwise.
+/// Warns if the build or its planted bugs differ from the recorded ones: intended after a fix, but surprising otherwise.
 fn warn_about_other_build(manifest: &Manifest) {
     if let (Some(recorded), _) = planted::split(&manifest.command)
         && planted::assignment().as_ref() != Some(recorded)

@@ -60,7 +60,7 @@ impl ResultArgs {
         self.write_junit_if(Destination::is_file, suite, stores)
     }
 
-    /// Writes the results of all runs to anything else, which takes only one document.
+    /// Writes the final results if the destination is not a regular file: a pipe or a device takes only one document.
     pub(super) fn finish_junit(
         &self,
         suite: &Suite,

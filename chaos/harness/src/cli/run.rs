@@ -74,7 +74,7 @@ pub(super) struct RunArgs {
 
     /// Show what is publicly known about the installed stores.
     ///
-    /// It also shows the settings with which it is gone. `--target` selects one of the stores, and names select scenarios.
+    /// The gallery also shows the settings that prevent a problem. `--target` selects one of the stores, and names select scenarios.
     #[arg(long, conflicts_with_all = ["engine", "toxiproxy", "with", "evidence"], help_heading = "Runs")]
     #[arg(conflicts_with_all = ["duration", "nodes", "rate"])]
     pub(super) gallery: bool,

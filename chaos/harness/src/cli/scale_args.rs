@@ -19,7 +19,7 @@ pub(super) struct ScaleArgs {
 
     /// Operations per second of all clients together, such as 400 or 2k, instead of the scenario's.
     ///
-    /// Groups of clients keep their shares of it. A closed loop becomes an open one.
+    /// Groups of clients keep their shares of the rate. A closed loop becomes an open one.
     #[arg(long, value_name = "RATE", value_parser = rate)]
     rate: Option<Rate>,
 }
@@ -47,7 +47,7 @@ fn duration(text: &str) -> Result<Span, String> {
     Ok(span)
 }
 
-/// As for `loadgen`, where `/s` may be left out.
+/// Parses a rate as `loadgen` does: `/s` may be left out.
 fn rate(text: &str) -> Result<Rate, String> {
     let rate = text.parse::<loadgen::Rate>().map(|rate| rate.as_f64());
     match rate {

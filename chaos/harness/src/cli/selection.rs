@@ -39,9 +39,9 @@ pub(super) enum ScenarioSource {
 /// What the scenarios are to run on.
 #[derive(Default)]
 pub(super) struct Conditions<'a> {
-    /// Overrides the store that they name.
+    /// Overrides the store that the scenarios name.
     pub(super) store: Option<&'a Store>,
-    /// Settings of the store, by name, which take precedence over theirs.
+    /// Settings of the store, by name, which override the settings in the scenarios.
     pub(super) settings: &'a [(String, String)],
     pub(super) scale: Scale,
     pub(super) engine: Engine,
@@ -94,14 +94,14 @@ pub(super) fn select_scenarios(
 
 /// Why a scenario does not run.
 enum Obstacle {
-    /// It is one of a directory, and not possible with the chosen store, scale or place.
+    /// The scenario comes from a directory, and is not possible with the chosen store, scale or place.
     Skip(String),
-    /// It is wrong, or it was named although it is not possible.
+    /// The scenario is invalid, or was named explicitly although it is not possible.
     Error(String),
 }
 
 impl<'a> Conditions<'a> {
-    /// Those that the options of a run ask for, with the store and the place that they name.
+    /// The conditions that the options of a run ask for, with the store and the place that they name.
     pub(super) fn of(
         arguments: &'a RunArgs,
         store: Option<&'a Store>,
@@ -199,7 +199,7 @@ pub(super) fn refusal_errors(source: &ScenarioSource, refusals: &[Refusal]) -> S
 /// What an argument stands for. Anything that exists takes precedence over a built-in scenario of the same name.
 fn find_sources(path: &Path) -> Result<Vec<ScenarioSource>, String> {
     let included = built_in().find(|included| path.to_str() == Some(included.name));
-    // If even that is unknown, reading the file reports why.
+    // If it is unknown whether the path exists, reading the file reports why.
     if path.try_exists().unwrap_or(true) {
         if path.is_file() && is_store_file(path) {
             let file = path.display();
@@ -344,7 +344,7 @@ fn is_store_file(path: &Path) -> bool {
     fields.contains_key("node") && fields.contains_key("client")
 }
 
-/// The name of the suite: that of the only scenario, or else of the only directory.
+/// The name of the suite, which is named after its only scenario, or else its only directory.
 pub(super) fn suite_name(paths: &[PathBuf], selected: &[SelectedScenario]) -> String {
     let folder = match paths {
         [folder] => folder.canonicalize().ok(),

@@ -53,7 +53,7 @@ pub(super) fn run(
     run_with_retries(arguments, place, name, entries, &|_, _, _| None)
 }
 
-/// Decides on one more run of a scenario, from its index, the directory of the suite and the runs so far. That run needs a label of its own.
+/// Decides on one more run of a scenario, from its index, the directory of the suite and the runs so far. That run needs its own label.
 pub(super) type Retry<'a> = &'a dyn Fn(usize, &Path, &Suite) -> Option<PlannedRuns>;
 
 /// Like [`run`], and asks `retry` after the planned runs of each scenario.
@@ -191,7 +191,7 @@ impl<'a> Session<'a> {
         }
     }
 
-    /// An external cluster keeps what a violation has left of it, so later runs would show the same again, and may make it worse.
+    /// Ends the suite after a violation in an external cluster: later runs would report the same damage again, and may make it worse.
     fn spare_external_cluster(&mut self, outcome: Outcome) {
         let suite = self.collection.suite();
         let left = suite.planned - suite.runs.len() as u64;

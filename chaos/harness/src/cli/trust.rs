@@ -1,4 +1,4 @@
-//! Nobody obeys a run folder unseen: it may come from anybody, and name commands, hosts and a cluster that others use.
+//! Asks for confirmation before a run is repeated: its folder may come from anybody, and name commands, hosts and a shared cluster.
 
 use std::io::{self, BufRead, IsTerminal, Write};
 
@@ -44,8 +44,8 @@ impl TrustArgs {
     }
 }
 
-/// What the directory makes a run do that its user has not chosen, as a list. Other machines are always part of it: their users may have
-/// agreed to one run, and not to the next.
+/// Lists the actions that come from the run folder, and that the user has not chosen. Other machines are listed even if the folder is
+/// sealed: their users may have agreed to one run, and not to the next.
 fn unchosen_actions(recorded: &RecordedRun) -> Option<String> {
     let arguments = &recorded.arguments;
     let mut actions = hazards(

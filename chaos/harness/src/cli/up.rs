@@ -49,7 +49,7 @@ pub(super) struct UpArgs {
 #[derive(Debug, Clone)]
 enum Choice {
     Scheme(Arc<dyn Target>),
-    /// It is not read yet.
+    /// A store file that has not been read yet.
     File(Store),
 }
 
@@ -222,7 +222,7 @@ fn print_endpoints(arguments: &UpArgs, nodes: &[(String, String)]) {
                     .with
                     .iter()
                     .map(|(name, value)| format!("{name}={value}"));
-                // Those of the servers are refused for nodes that are running.
+                // Server settings are refused for nodes that are already running.
                 let is_for_clients =
                     |setting: &String| format!("{nodes}?{setting}").parse::<Endpoints>().is_ok();
                 let settings = Vec::from_iter(settings.filter(is_for_clients)).join("&");

@@ -55,7 +55,7 @@ struct Preview {
     store: String,
     /// Whether the cluster is external.
     running: bool,
-    /// That of each node.
+    /// The host of each node.
     hosts: Vec<String>,
     seconds: f64,
     /// The seed from which the faults were drawn, if they are random.
@@ -70,9 +70,9 @@ struct Preview {
 #[derive(Debug, Serialize)]
 struct FaultPreview {
     what: String,
-    /// The hosts that it may hit.
+    /// The hosts that the fault may target.
     hosts: Vec<String>,
-    /// How many of them it hits.
+    /// How many nodes the fault targets.
     count: usize,
 }
 
@@ -227,7 +227,7 @@ fn steps_if_external(scenario: &Scenario, ports: &[u16]) -> Vec<String> {
 }
 
 impl FaultPreview {
-    /// `hosts` are those of all nodes.
+    /// `hosts` has the host of each node.
     fn new(fault: &PlannedFault, hosts: &[String]) -> FaultPreview {
         let afterwards = fault.kind.node_effects().healing_suffix();
         let candidates = match fault.target {
@@ -246,7 +246,7 @@ impl FaultPreview {
         }
     }
 
-    /// One for each step of the background and of the episodes.
+    /// A preview for each step of the background and of the episodes.
     fn of_steps(scenario: &Scenario, hosts: &[String]) -> Vec<FaultPreview> {
         let no_roles = BTreeMap::new();
         let episodes = scenario.episodes.iter().map(|episode| {

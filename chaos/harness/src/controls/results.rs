@@ -21,9 +21,9 @@ pub(crate) struct Results {
 
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct CellRun {
-    /// The name of its run folder, in the directory of the cell.
+    /// The name of the run folder, in the directory of the cell.
     pub(crate) number: usize,
-    /// SHA-256 of the program that made it.
+    /// SHA-256 of the program that made the run.
     pub(crate) build: String,
     pub(crate) inputs: Inputs,
     /// RFC 3339.
@@ -44,7 +44,7 @@ pub(crate) struct Inputs {
 }
 
 impl Results {
-    /// Reads those in the directory of a cell, which need not exist.
+    /// Reads the results in the directory of a cell, which need not exist.
     pub(crate) fn read(cell: &Path) -> io::Result<Results> {
         match edges::input::read_document(&cell.join(RESULTS_FILE)) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(Results::default()),
@@ -75,7 +75,7 @@ pub(crate) struct CellFolder {
 }
 
 impl CellFolder {
-    /// Creates and locks it; `None` if another process holds it.
+    /// Creates and locks the directory; `None` if another process holds the lock.
     pub(crate) fn lock(path: &Path) -> io::Result<Option<CellFolder>> {
         fs::create_dir_all(path)?;
         let lock = File::create(path.join(LOCK_FILE))?;
@@ -98,7 +98,7 @@ impl CellFolder {
         number
     }
 
-    /// Replaces its results atomically.
+    /// Replaces the results of the cell atomically.
     pub(crate) fn write(&self, results: &Results) -> io::Result<()> {
         OutputFile::write(
             &self.path.join(RESULTS_FILE),

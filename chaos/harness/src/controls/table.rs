@@ -25,7 +25,7 @@ pub(crate) struct Row {
     pub(crate) name: String,
     pub(crate) store: Store,
     pub(crate) settings: BTreeMap<String, String>,
-    /// Those that have the settings, if not all do.
+    /// The versions of the store that have the settings, if not all do.
     pub(crate) versions: Option<Versions>,
     /// The built-in scenarios that the store admits.
     pub(crate) scenarios: Vec<(&'static Included, Scenario)>,
@@ -241,7 +241,7 @@ mod tests {
 
     use super::*;
 
-    /// Reading it has refused any entry for a scenario that its store does not admit.
+    /// `Table::read` refuses any entry for a scenario that its store does not admit.
     #[test]
     fn the_table_has_every_store_example_and_scenario() {
         let package = Path::new(env!("CARGO_MANIFEST_DIR")).parent().unwrap();
@@ -256,7 +256,7 @@ mod tests {
         assert_eq!(listed, built_in.chain(examples).collect());
         let raft = table.rows.iter().find(|row| row.name == "raft").unwrap();
         assert_eq!(raft.scenarios.len(), INCLUDED.len());
-        // Its file has `max_voters`.
+        // The store file of dqlite has `max_voters`.
         let dqlite = table.rows.iter().find(|row| row.name == "dqlite").unwrap();
         let sizes = dqlite
             .scenarios

@@ -3,7 +3,7 @@
 use std::fmt;
 use std::str::FromStr;
 
-/// `3.4.23`, `3.4`, `2.10..`, `..2.9` or `3.4.20..3.4.41`. Both ends belong to it, with all versions that begin like them.
+/// A range: `3.4.23`, `3.4`, `2.10..`, `..2.9` or `3.4.20..3.4.41`. Both ends are inclusive, and match as prefixes.
 #[derive(Debug, Clone, PartialEq)]
 pub(crate) struct Versions {
     first: Vec<u32>,
@@ -24,7 +24,7 @@ impl Versions {
         numbers >= self.first && numbers[..self.last.len()] <= self.last[..]
     }
 
-    /// Why what needs one of these versions cannot run with the installed one.
+    /// An error message if the installed version is outside the range.
     pub(crate) fn obstacle(&self, installed: &str) -> Option<String> {
         (!self.contains(installed)).then(|| format!("needs version {self}, and {installed} is installed: put the folder of such a version first in PATH"))
     }

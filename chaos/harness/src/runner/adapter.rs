@@ -8,7 +8,7 @@ use crate::doctor::{self, PortWatch};
 use crate::store::Assumption;
 use crate::testbed::Processes;
 
-/// Checks the answers of the client before the load, unless its store file vouches for it.
+/// Checks the answers of the client before the load, unless its store file assumes `correct-adapter`.
 pub(super) async fn guard(run: &Run<'_>, testbed: &Processes) -> Result<(), Failure> {
     let (scenario, options) = (run.scenario, run.options);
     let Some(file) = scenario
@@ -31,7 +31,7 @@ pub(super) async fn guard(run: &Run<'_>, testbed: &Processes) -> Result<(), Fail
     })
 }
 
-/// Adds to a failure before the load what may explain it, if the store is that of a store file.
+/// Adds hints to a failure before the load, if the store comes from a user's store file.
 pub(super) fn explain(run: &Run<'_>, failure: Failure, ports: &PortWatch) -> Failure {
     let cluster = &run.scenario.cluster;
     let Some(file) = cluster.target.user_file().filter(|_| !failure.is_interrupt()) else {

@@ -46,7 +46,7 @@ pub(crate) fn remove_data(folder: &RunFolder) {
     let nodes = std::fs::read_dir(&all).into_iter().flatten();
     for node in nodes.flatten().map(|node| node.path()) {
         let data = node.join("data");
-        // There is none of other hosts, because it was not copied.
+        // The data of nodes on other hosts is absent if it was not copied.
         if let Err(error) = cluster::remove(&data) {
             tracing::warn!("cannot remove {}: {error}", data.display());
         }

@@ -13,7 +13,7 @@ pub enum RunEvent {
     /// News about the hosts of the nodes, if those do not run on this machine, about the store of a store file, or about
     /// the measurement of the failover time.
     Host {
-        /// What is being done to prepare them; how far away one is, and how far its clock is off; or which keys are written there.
+        /// The message, such as a step in preparing the hosts, a host's round-trip time and clock offset, or the keys that are written.
         what: String,
     },
     /// The cluster has accepted its first write.

@@ -14,15 +14,15 @@ use crate::verdict::{self, Exploration, Judgement, RunRecord};
 /// A run that has its verdict.
 pub(crate) struct Finished {
     pub(crate) folder: RunFolder,
-    /// What its directory holds, always with a manifest and a verdict.
+    /// The contents of the run folder, always with a manifest and a verdict.
     pub(crate) run: record::Run,
     anomalies: Vec<Anomaly>,
-    /// Those that ran. Their steps refer to the faults of the timeline.
+    /// The episodes that ran. Their steps refer to the faults of the timeline.
     pub(crate) episodes: record::Episodes,
     pub(crate) exploration: Exploration,
-    /// All faults that it was to inject; its seed may have drawn them.
+    /// All planned faults, including the ones drawn from the seed.
     pub(crate) plan: Vec<PlannedFault>,
-    /// Its page, unless that could not be written.
+    /// The path of the report, unless it could not be written.
     pub(crate) report: Option<PathBuf>,
 }
 
@@ -95,7 +95,7 @@ impl Finished {
         self.run.manifest.as_ref().expect("a finished run has a manifest")
     }
 
-    /// The violation that stopped it early.
+    /// The violation that stopped the run early.
     pub(crate) fn halt(&self) -> Option<&Halt> {
         self.run.timeline.as_ref()?.halt.as_ref()
     }

@@ -13,7 +13,7 @@ const WRITE_OVERHEAD_BYTES: u64 = 100;
 /// The writes of a load.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct WriteVolume {
-    /// How many there are; `None` in a closed loop, where that depends on the cluster.
+    /// The number of writes; `None` in a closed loop, where it depends on the cluster.
     pub(crate) writes: Option<u64>,
     pub(crate) bytes_each: u64,
 }
@@ -80,7 +80,7 @@ pub(crate) fn needs_trial_restarts(scenario: &Scenario) -> bool {
     let nodes = scenario.cluster.nodes.value as usize;
     let mut plan = scenario.expand();
     plan.retain(|fault| fault.kind.node_effects().process == Process::Ends);
-    // One that waits for a condition may begin at any time from then on.
+    // A fault that waits for a condition may begin at any time after its `at`.
     let may_last_at =
         |fault: &PlannedFault, time| fault.at <= time && (fault.when.is_some() || time < fault.end());
     let down_at_start_of = |fault: &PlannedFault| -> usize {
@@ -89,7 +89,7 @@ pub(crate) fn needs_trial_restarts(scenario: &Scenario) -> bool {
             .filter(|other| *other == fault || may_last_at(other, fault.at));
         in_force.map(|other| other.target.count(nodes)).sum()
     };
-    // The trial itself ends one.
+    // A trial restart itself takes one node down.
     let tolerated = (nodes.saturating_sub(1) / 2).max(1);
     plan.iter()
         .any(|fault| down_at_start_of(fault).min(nodes) > tolerated)

@@ -22,7 +22,7 @@ const AGENT: AgentProgram = AgentProgram {
     consent: Some("--allowed"),
 };
 
-/// Starts an agent on the host of each node, and reports how far away they are, from here and from each other.
+/// Starts an agent on the host of each node, and reports the round-trip times to the hosts and between them.
 pub(super) async fn open(run: &Run<'_>, place: &Inventory) -> Result<Arc<Hosts>, Failure> {
     let nodes = run.scenario.cluster.nodes.value as usize;
     let store = &run.scenario.cluster.target.value;

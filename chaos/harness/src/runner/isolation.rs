@@ -1,4 +1,4 @@
-//! Finds partitions that were none.
+//! Detects partitions that did not isolate their nodes.
 //!
 //! Members of an external cluster only use the proxies as far as the packet filter leads them there. Dropped bytes show that some
 //! of their connections do, but not that all do. A member that is really cut off from the majority cannot commit a write.

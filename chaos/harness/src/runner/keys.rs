@@ -1,7 +1,6 @@
 //! The names of the keys that a run writes.
 //!
-//! In an external cluster, others may have data. So the keys of a run begin with something there that no other key
-//! begins with, and the run deletes them at its end.
+//! In an external cluster, others may have data. So the keys of a run have a unique prefix there, and the run deletes them at its end.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -19,7 +18,7 @@ use crate::monitor::SAMPLE_INTERVAL;
 const PROBE_KEY: &str = "whitewater-probe";
 /// Time for deleting a few keys.
 const DELETE_TIMEOUT: Duration = Duration::from_secs(15);
-/// So many keys get a further second.
+/// The timeout for deleting grows by a second for this many keys.
 const KEYS_PER_SECOND: u64 = 100;
 /// Timeout of one delete, after which its key is tried again.
 const DELETE_ATTEMPT_TIMEOUT: Duration = Duration::from_secs(1);
@@ -28,13 +27,13 @@ const DELETES_CONCURRENT_MAX: usize = 16;
 
 #[derive(Debug)]
 pub(super) struct Keys {
-    /// The load writes those from 0 up to this number, which grows with each write-once key.
+    /// The load writes the keys from 0 up to this number, which grows with each write-once key.
     count: Arc<AtomicU64>,
     /// The number of clients that write in sessions, each to a key of its own.
     sessions: u32,
     /// Key of the first and the last write.
     probe: String,
-    /// What all of them begin with, in an external cluster.
+    /// The prefix of all keys of the run, in an external cluster.
     own_prefix: Option<String>,
 }
 
@@ -66,7 +65,7 @@ impl Keys {
         self.count.load(Ordering::Relaxed)
     }
 
-    /// What keeps that number up to date, from the events of the load. The name of a key ends with its number.
+    /// A hook that updates the number of keys from the events of the load. The name of a key ends with its number.
     pub(super) fn event_hook(&self) -> impl Fn(&record::Event) + Send + use<> {
         let count = Arc::clone(&self.count);
         move |event| {
@@ -77,7 +76,7 @@ impl Keys {
         }
     }
 
-    /// What they begin with, if they have to be deleted.
+    /// The prefix of the keys, if they have to be deleted.
     pub(super) fn own_prefix(&self) -> Option<&str> {
         self.own_prefix.as_deref()
     }
@@ -94,7 +93,7 @@ impl Keys {
         }
     }
 
-    /// Deletes them, if they have to be deleted. Returns a note if some may be left.
+    /// Deletes the keys from an external cluster. Returns a note if some may be left.
     pub(super) async fn delete(&self, client: &Client) -> Option<String> {
         let prefix = self.own_prefix()?;
         if !client.target().supports(record::Operation::Delete) {
@@ -169,7 +168,7 @@ mod tests {
         Keys::new(20, 2, own_prefix.map(str::to_owned))
     }
 
-    /// Those of the load.
+    /// The names of the keys of the load.
     fn names(keys: &Keys) -> Vec<String> {
         let mut config = WorkloadConfig {
             keys: keys.count(),

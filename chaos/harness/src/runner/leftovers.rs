@@ -14,7 +14,7 @@ use serde::{Deserialize, Serialize};
 use crate::cluster::{ClusterConfig, DiskError, ProcessGroups, disks, link_names};
 use crate::proxy::{FaultProxy, ProxyError};
 
-/// In the run folder, until the run ends.
+/// The list of leftovers, which stays in the run folder until the run ends.
 const FILE: &str = "leftovers.json";
 /// Depth of a run in a suite, below the directory of all runs: the suite, and the name of the scenario.
 const SUITE_DEPTH: usize = 2;
@@ -121,7 +121,7 @@ impl Leftovers {
     }
 }
 
-/// Whether a proxy is named like those of a run on a toxiproxy-server, such as `0000002a-client-n1`.
+/// Whether a proxy has a name that a run would give it on a toxiproxy-server, such as `0000002a-client-n1`.
 fn is_of_a_run(proxy: &str) -> bool {
     let is_node = |name: &str| {
         name.strip_prefix('n')
@@ -202,7 +202,7 @@ pub async fn heal(run: &Path) -> Result<Healed, HealError> {
 async fn kill_processes(run: &Path) -> Result<Vec<i32>, HealError> {
     match fs::canonicalize(run.join(super::NODES)) {
         Ok(nodes) => ProcessGroups::kill_all(&nodes).await.map_err(HealError::Process),
-        // They have not begun.
+        // No node was started.
         Err(_) => Ok(Vec::new()),
     }
 }

@@ -172,7 +172,7 @@ async fn take_over(
 /// Deletes the keys of the run where others may have data. Returns a note if some may be left.
 async fn delete_keys(run: &Run<'_>, keys: &Keys, service: &Service) -> Option<String> {
     keys.own_prefix()?;
-    // Otherwise, the run had no client either, and has written nothing.
+    // If this fails, the run had no client either, and has written nothing.
     let client = connect(run.scenario, service, Reads::Linearizable).ok()?;
     keys.delete(&client).await
 }

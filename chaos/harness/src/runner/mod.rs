@@ -5,7 +5,7 @@
 //!
 //! A response or a sample that shows a safety violation stops the run at once, and the state of the nodes is kept
 //! (`online`). An external cluster keeps running, whatever happens, and the run deletes its `keys` there. To spare
-//! that cluster, the run may `abort`: after a fault that cannot be healed, or before their `quota` is full.
+//! that cluster, the run may `abort`: after a fault that cannot be healed, or before the cluster's `quota` is full.
 //!
 //! Where the nodes run is a matter of the [`Engine`], and of an [`Inventory`] if they are not on this machine. `live` runs real processes,
 //! and `simulator` simulated ones. A run that is not admitted starts nothing, and its outcome is an error. The results stay in memory
@@ -100,8 +100,8 @@ pub enum RunError {
 /// How a run has ended.
 pub struct Executed {
     pub(crate) result: Result<Finished, RunError>,
-    /// Why it was aborted, and which members of an external cluster it has left down, one per line. No further run may follow it then.
-    /// It is there even if the results could not be written.
+    /// Why the run was aborted, and which members of an external cluster it has left down, one per line. If set, no further run may follow.
+    /// The notice is present even if the results could not be written.
     pub(crate) abort_notice: Option<String>,
 }
 
@@ -114,9 +114,9 @@ impl Executed {
 
 /// A run that has started.
 pub(crate) struct Run<'a> {
-    /// With all random choices drawn.
+    /// The scenario, with all random choices drawn.
     scenario: &'a Scenario,
-    /// The same with the failover time, once that has been measured.
+    /// The scenario with its failover time, once that has been measured.
     timed: OnceLock<Scenario>,
     options: &'a RunOptions,
     /// Where real nodes run, if not on this machine.
@@ -185,7 +185,7 @@ impl RunOptions {
     }
 }
 
-/// The first reason not to start a run. The command line has asked before, but not everybody comes from there.
+/// The first reason not to start a run. The command line checks this earlier, but other callers may not.
 fn refusal(place: Option<&Inventory>, scenario: &Scenario, options: &RunOptions) -> Option<Refusal> {
     let given = [
         place.map(|_| RunOption::On),

@@ -38,7 +38,7 @@ struct State {
 }
 
 impl OnlineChecker {
-    /// If `enabled` is false, it accepts everything. Responses are only checked if reads have to be `fresh`.
+    /// If `enabled` is false, the checker accepts everything. Responses are only checked if reads have to be `fresh`.
     pub(super) fn new(freeze: Freeze, clock: RunClock, enabled: bool, fresh: bool) -> OnlineChecker {
         let (halt_sender, halted) = watch::channel(false);
         let state = State {

@@ -1,8 +1,8 @@
-//! Whether a run folder may be obeyed without a look at it.
+//! Whether a run folder can be trusted without asking the user.
 //!
-//! A run folder may come from anybody, and its scenario and options may name programs to run. Such a one gets a seal: a hash of what it
+//! A run folder may come from anybody, and its scenario and options may name programs to run. Such a folder gets a seal: a hash of what it
 //! names, and of the inode and the change time of its scenario file. No sender can know or set those, and copying or editing the file
-//! changes them. So the seal only fits where the run was made.
+//! changes them. So the seal is only valid where the run was made.
 
 use std::fs;
 use std::os::unix::fs::MetadataExt;
@@ -22,7 +22,7 @@ const PROGRAM_WORDS: [&str; 10] = [
     "command", "cmd", "script", "exec", "module", "librar", "plugin", "provider", "method", "include",
 ];
 
-/// What a run obeys that can start a program, name a file or reach another machine, one phrase for each.
+/// The inputs of a run that can start a program, name a file or reach another machine, one phrase for each.
 pub(crate) fn hazards(
     scenario: &Scenario,
     node_arguments: &[String],
@@ -112,13 +112,13 @@ pub(super) fn seal(folder: &RunFolder, hazards: &[String]) -> Result<(), RecordE
 /// Whether this user has made the run in this very directory, with these hazards.
 pub(crate) fn is_sealed(folder: &RunFolder, hazards: &[String]) -> bool {
     let path = folder.file(SEAL_FILE);
-    // Other users of this machine can compute a seal, but not write a file of this one.
+    // Other users of this machine can compute a seal, but cannot create a file that this user owns.
     fs::symlink_metadata(&path).is_ok_and(|seal| seal.is_file() && seal.uid() == hosts::process::own_uid())
         && hash(folder, hazards).is_some_and(|hash| fs::read_to_string(&path).is_ok_and(|seal| seal == hash))
 }
 
 fn hash(folder: &RunFolder, hazards: &[String]) -> Option<String> {
-    // Not what a link leads to, which may be a file that the sender knows.
+    // Does not follow a symbolic link, whose target may be a file that the sender knows.
     let file = fs::symlink_metadata(folder.file(SCENARIO_FILE)).ok()?;
     let sealed = (file.ino(), file.ctime(), file.ctime_nsec(), hazards);
     let hash = Sha256::digest(serde_json::to_vec(&sealed).ok()?);

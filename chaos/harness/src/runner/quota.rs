@@ -20,11 +20,11 @@ use crate::testbed::Abort;
 /// The percentage of a quota up to which a run may fill a database. The rest is for the other users of the cluster.
 pub(crate) const QUOTA_PERCENT_MAX: u64 = 90;
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
-/// A reported size includes the writes that began so long before the request.
+/// A reported size includes the writes that began at least this long before the request.
 const SIZE_LAG: Duration = Duration::from_millis(600);
 /// Pages may be half empty, so a write may take so many times its size.
 const AMPLIFICATION: u64 = 2;
-/// How often a member is asked before the run until it is an error that it does not respond.
+/// How often a member is asked for its size before the run is refused.
 const ATTEMPTS_MAX: usize = 3;
 
 /// Watches the databases of all members until it is dropped.
@@ -41,14 +41,14 @@ pub(super) struct QuotaMeter {
 }
 
 struct State {
-    /// Of the member with the least room: its name, and its report before the run.
+    /// The name of the member with the least room, and its usage before the run.
     tightest: (String, QuotaUsage),
-    /// By how much the database that has grown most has grown. Those of members that lag behind will follow.
+    /// The largest growth of any member's database, in bytes. Members that lag behind will grow as much.
     growth: u64,
     bytes_each: u64,
     /// The writes that the load has begun, and how many of them `growth` includes.
     writes: (u64, u64),
-    /// That of the latest report.
+    /// The remedy from the latest usage report.
     remedy: String,
     /// Whether there is still something to abort.
     is_armed: bool,
@@ -57,9 +57,9 @@ struct State {
 
 /// An alarm that a member has reported during the run.
 enum Alarm {
-    /// The run was aborted because of it.
+    /// The alarm has aborted the run.
     Aborted,
-    /// It came when the run was over, or had been aborted for another reason. With its remedy.
+    /// The alarm came when the run was over, or had been aborted for another reason. The text includes the remedy.
     Late(String),
 }
 
@@ -131,7 +131,7 @@ impl QuotaGuard {
         }
     }
 
-    /// The load and the final checks are over: from now on, it only watches.
+    /// Called after the load and the final checks: from now on, the guard keeps polling but aborts nothing.
     pub(super) fn disarm(&self) {
         self.meter.lock().is_armed = false;
     }
@@ -166,7 +166,7 @@ impl QuotaMeter {
                 included = writes;
                 history.pop_front();
             }
-            // A fault may keep it from responding.
+            // A fault may keep the member from responding.
             let Ok(usage) = gauge.read().await else { continue };
             let mut state = self.lock();
             if let Some(alarm) = describe_alarms(&usage)
@@ -280,7 +280,7 @@ mod tests {
         }
     }
 
-    /// For so many writes of 10 kB.
+    /// Starts a guard for this many writes of 10 kB.
     async fn start(members: &[Member], writes: Option<u64>, abort: &Abort) -> Result<QuotaGuard, String> {
         let gauges = members.iter().enumerate().map(|(node, member)| {
             let gauge: Box<dyn QuotaGauge> = Box::new(member.clone());

@@ -85,7 +85,7 @@ pub(super) struct ClientRecorder {
     pub(super) recorder: Recorder,
     pub(super) online: OnlineChecker,
     pub(super) clock: RunClock,
-    /// What the nodes call themselves, and the clients call them. The record has their names in the run.
+    /// Translates the nodes' own names, which the clients use too, into their names in the record.
     pub(super) own_names: NodeNames,
 }
 

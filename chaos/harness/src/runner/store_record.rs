@@ -23,7 +23,7 @@ pub(super) fn begin(scenario: &Scenario, manifest: &mut Manifest) {
     let hashes =
         files.filter_map(|path| Some((path.to_str()?, binary_sha256(&file.here().join(path)).ok()?)));
     let cluster = &mut manifest.configuration["cluster"];
-    // Not its text: that is in the copy.
+    // Only the path: the run folder has a copy of the store file.
     cluster["target"] = json!(file.path.to_string_lossy());
     cluster["store"] = json!({
         "name": store.to_string(),
@@ -33,7 +33,7 @@ pub(super) fn begin(scenario: &Scenario, manifest: &mut Manifest) {
     });
 }
 
-/// Brings the store to its hosts, if it has any, and records and tells the version that it has where its nodes run.
+/// Installs the store of a user's file on the hosts, if there are any. Records and reports its version where the nodes run.
 pub(super) async fn install(
     run: &Run<'_>,
     hosts: Option<&Hosts>,
@@ -70,7 +70,7 @@ pub(super) async fn install(
     Ok(())
 }
 
-/// The files that a run has used and of which it keeps no copy, as far as they are no longer the same.
+/// The files that a run used without keeping a copy, and that have since changed or disappeared.
 #[derive(Debug, Default)]
 pub(crate) struct Changes {
     pub(crate) gone: Vec<PathBuf>,

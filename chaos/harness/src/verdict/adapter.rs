@@ -22,7 +22,7 @@ const OF_CLIENTS: [CheckName; 6] = [
 pub(crate) struct ClientBreak {
     pub(crate) from: Nanos,
     pub(crate) until: Nanos,
-    /// What happened, with its last lines.
+    /// What happened, with the last lines of the program's output.
     pub(crate) what: String,
 }
 
@@ -55,7 +55,7 @@ pub(super) fn revise(scenario: &Scenario, record: &RunRecord, checks: &mut [Chec
     }
 }
 
-/// Says what became of the client program. If it has left too little to judge, the run is an error.
+/// Reports the failures of the client program. If they have left too little to judge, the run is an error.
 pub(super) fn explain(breaks: &[ClientBreak], judgement: &mut Judgement) {
     let status = |name: CheckName| {
         let mut checks = judgement.verdict.checks.iter();

@@ -10,7 +10,7 @@ use crate::analysis::history::CheckContext;
 pub(crate) struct Agreement {
     /// The check `converges`.
     pub(crate) check: Check,
-    /// If they had not: how many differed from most others, among how many.
+    /// If the nodes differed: how many disagreed with most others, and how many were compared.
     pub(crate) differing: Option<(u64, u64)>,
 }
 

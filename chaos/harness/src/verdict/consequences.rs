@@ -13,7 +13,7 @@ use crate::scenario::Scenario;
 struct Breakage {
     at: Nanos,
     why: String,
-    /// The results that this explains.
+    /// The statuses of checks that the breakage explains.
     explains: &'static [CheckStatus],
 }
 
@@ -68,7 +68,7 @@ fn loss_to_altered_files(context: CheckContext<'_>, checks: &[Check]) -> Option<
         .filter(|(invoke, _)| invoke.f != Function::Read);
     let lost_write = writes.map(|(invoke, _)| invoke.time).max().unwrap_or(0);
     let faults = context.events.faults.iter().zip(context.events.effects);
-    // A fault that was over long before the write has not taken it.
+    // A fault that was over long before the write cannot have caused its loss.
     let altering = faults.filter(|(window, effect)| {
         effect.alters_files() && window.healed.is_none_or(|at| at + CATCH_UP >= lost_write)
     });

@@ -10,7 +10,7 @@ use crate::scenario::Scenario;
 use crate::store::Assumption;
 use crate::testbed::{Stall, stalled};
 
-/// A load that lasts less than this longer than planned has only waited for its last operations.
+/// A load that overruns its plan by less than this has only waited for its last operations.
 const PROLONGATION_MIN: Nanos = 2_000_000_000;
 
 /// The deadlines at the end of the load.
@@ -44,7 +44,7 @@ impl RunRecord {
 }
 
 impl Deadlines {
-    /// The stalls of the machine, unless they are nothing beside the deadline: a busy machine has some in every minute.
+    /// The stalls of the machine, unless they total less than a tenth of the deadline: a busy machine has some in every minute.
     pub(super) fn excusing<'a>(&self, stalls: &'a [Stall]) -> &'a [Stall] {
         let stalled = stalled(stalls, 0, Nanos::MAX);
         if u128::from(stalled) * 10 < self.recovery.limit.as_nanos() {

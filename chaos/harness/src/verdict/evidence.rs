@@ -31,7 +31,7 @@ pub(crate) fn limit_checks(checks: &mut [Check], level: EvidenceLevel) {
     }
 }
 
-/// Nobody has read the data of such a node, so the run is no pass at any level.
+/// Whether a check shows a node that crashed or does not serve. Its data was not read, so the run cannot pass at any level.
 fn shows_dead_node(check: &Check) -> bool {
     (check.name == CheckName::NoCrashes || check.name == CheckName::ServesAgain)
         && matches!(check.status, CheckStatus::Liveness | CheckStatus::Inconclusive)

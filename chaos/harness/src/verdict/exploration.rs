@@ -10,7 +10,7 @@ use crate::analysis::situations::{self, Effect, NodeFault, Observed, Reached};
 use crate::fault::PlannedFault;
 use crate::scenario::Scenario;
 
-/// The default is that of a run without episodes.
+/// What a run has explored. The default value stands for a run without episodes.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Exploration {
     pub(crate) failover_time: Option<Duration>,
@@ -70,7 +70,7 @@ fn node_faults<'a>(nodes: &'a [String], window: &'a FaultWindow, fault: &Planned
         return Vec::new();
     };
     let targets: BTreeSet<&String> = window.targets.iter().collect();
-    // If a majority is parted from the others, it is those that are cut off.
+    // If a partition targets a majority, the remaining nodes are the ones that are cut off.
     let hits_targets = effect != Effect::Cut || 2 * targets.len() <= nodes.len();
     let hit = nodes.iter().filter(|node| targets.contains(node) == hits_targets);
     hit.map(|node| NodeFault {
@@ -104,7 +104,7 @@ pub(crate) fn suspect(
         Some((write, Some(end))) if write.f != Function::Read && !afterwards.is_empty() => episodes
             .iter()
             .find(|one| one.ended.is_none_or(|ended| ended >= end.time)),
-        // An operation may wait until the next episode has begun. None follows one from which the cluster does not recover.
+        // An operation may wait until the next episode has begun. If the cluster does not recover, no further episode begins.
         _ => {
             let seen = last.map(|(invoke, _)| invoke.time).or(halt.map(|halt| halt.seen));
             episodes

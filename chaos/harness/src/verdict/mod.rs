@@ -57,7 +57,7 @@ const SCANS_MIN: usize = 10;
 /// The load of a run, with its period.
 pub(crate) struct LoadPeriod {
     pub(crate) load: Load,
-    /// Of its successful operations: from the scheduled start, or without a schedule from the first attempt.
+    /// The latencies of successful operations: from the scheduled start, or without a schedule from the first attempt.
     pub(crate) response_times: Latencies,
     pub(crate) started: Nanos,
     pub(crate) ended: Nanos,
@@ -98,7 +98,7 @@ pub(crate) struct RunRecord {
     pub(crate) latencies: Option<IntervalLog>,
     /// For the page: the last messages between simulated nodes.
     pub(crate) messages: Option<Messages>,
-    /// Set if the run has measured them.
+    /// Set if the run has measured its deadlines.
     pub(crate) deadlines: Option<Deadlines>,
     /// Set if the nodes were compared before the final reads.
     pub(crate) agreement: Option<Agreement>,
@@ -161,7 +161,7 @@ pub(crate) fn recorded_settings(scenario: &Scenario, manifest: Option<&Manifest>
     recorded.unwrap_or_else(|| scenario.given_settings(&[]))
 }
 
-/// The nodes that hold the data. If not all do, these are the ones that have shown some, and further ones if they are too few.
+/// The nodes that hold the data. If not all do: the nodes that have reported a digest, filled up with others to the number of replicas.
 pub(crate) fn replicas(nodes: &[String], guarantees: &Guarantees, samples: &[NodeSample]) -> Vec<String> {
     let Some(needed) = guarantees.replicas else {
         return nodes.to_vec();
@@ -229,7 +229,7 @@ pub(crate) fn measure(scenario: &Scenario, nodes: &[String], record: &mut RunRec
         &record.samples,
         end,
     );
-    // Without terms, a leader that was killed may come back as the leader. So it may if they are not those of Raft.
+    // Without terms, or with terms that do not work as in Raft, a killed leader may come back as the leader without a new term.
     let has_terms = |(check, _): &(CheckName, &str)| *check != CheckName::OneLeaderPerTerm;
     if scenario.cluster.target.assumes(Assumption::TermPerLeader)
         && record.unsupported_checks.iter().all(has_terms)
@@ -240,7 +240,7 @@ pub(crate) fn measure(scenario: &Scenario, nodes: &[String], record: &mut RunRec
         phases: validity::phases(&record.windows, record.load.started, end),
         writes,
         availability,
-        // Only the manifest knows otherwise.
+        // `judge` overrides this from the manifest.
         is_external: false,
     }
 }
@@ -336,7 +336,7 @@ pub(crate) fn history_options(scenario: &Scenario, final_reads_from: Option<Nano
     }
 }
 
-/// Checks the history of a run. Only a built-in client is taken at its word.
+/// Checks the history of a run. Only the answers of a built-in client are trusted.
 pub(crate) fn judge_history(
     scenario: &Scenario,
     history: &History,
@@ -466,7 +466,7 @@ fn online_check(halt: &Halt) -> Check {
         Duration::from_nanos(halt.frozen.saturating_sub(halt.seen))
     );
     let status = match halt.invariant.as_deref().and_then(CheckName::parse) {
-        // It loses no data.
+        // A message storm loses no data.
         Some(CheckName::MessageStorm) => CheckStatus::Liveness,
         _ => CheckStatus::Violation,
     };

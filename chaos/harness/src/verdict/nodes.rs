@@ -14,7 +14,7 @@ use crate::scenario::Scenario;
 use crate::store::{Assumption, Capability};
 use crate::testbed::{RunErrors, Stall, stalled};
 
-/// The invariants of Raft. A node that may lose what it has not synced breaks them across that moment, but at no other.
+/// Checks the invariants of Raft. A node that may lose unsynced data may break them across such a loss, but at no other time.
 pub(super) fn invariant_checks(
     scenario: &Scenario,
     record: &RunRecord,

@@ -52,7 +52,7 @@ impl Judgement {
         if let Some(lines) = lines {
             verdict.reason = lines.join("\n");
         }
-        // The check during the run has only seen the same a little earlier.
+        // The online check has only seen the same anomaly a little earlier.
         if let Some(first) = anomalies.first_mut().filter(|first| !first.allowed) {
             let online = verdict
                 .checks
@@ -118,7 +118,7 @@ impl Judgement {
         self.state(&format!("evidence: {level} (only {what})"));
     }
 
-    /// Says whose choice it was if nothing but stale reads can have been found, and the scenario asked for them.
+    /// Notes that the store is not at fault if only stale reads can have been found, and the scenario asked for serializable reads.
     pub(crate) fn explain_reads(&mut self, reads: Reads) {
         let mut violated = self
             .verdict

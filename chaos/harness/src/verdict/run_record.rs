@@ -1,4 +1,4 @@
-//! The one beginning of the record of a run, for processes and the simulator.
+//! Creates the record of a run, in the same way for processes and the simulator.
 
 use std::time::Duration;
 
@@ -69,7 +69,7 @@ impl RunRecord {
             .collect()
     }
 
-    /// The simulator keeps none, since the history has everything.
+    /// The statistics of the load. The simulator keeps none, since the history has everything.
     pub(crate) fn load_statistics(&self) -> Option<&Load> {
         Some(&self.load.load).filter(|load| !load.intervals.is_empty())
     }

@@ -19,7 +19,7 @@ const REASONS_MAX: usize = 4;
 const DURING: &str = "during";
 /// The phase that follows the last fault.
 const AFTER: &str = "after";
-/// If that is shorter, the load has ended with the fault.
+/// If the phase after the last fault is shorter than this, the load has ended with the fault.
 const TAIL_MAX: Nanos = 500_000_000;
 /// Assumed length of faults that are over at once, such as a reset.
 const INSTANT_FAULT_LENGTH: Nanos = 1_000_000_000;
@@ -150,7 +150,7 @@ fn without_writes(record: &RunRecord, writes: &Writes) -> Vec<String> {
         let until = if fault.length.is_zero() {
             window.injecting + INSTANT_FAULT_LENGTH
         } else if !record.episodes.is_empty() {
-            // A step may be shorter than the time between two writes. The next ones show what it has done.
+            // A step may be shorter than the time between two writes. The next writes show its effect.
             window
                 .healed
                 .unwrap_or(Nanos::MAX)

@@ -41,7 +41,7 @@ pub(super) struct Cell<'a> {
     pub(super) scenario: &'a Scenario,
     pub(super) inputs: Inputs,
     pub(super) expected: Expectation<'a>,
-    /// Why its store cannot start here.
+    /// Why the store cannot start on this machine.
     pub(super) missing: Option<String>,
 }
 
@@ -83,7 +83,7 @@ impl PartArgs {
 }
 
 impl Cell<'_> {
-    /// Why its faults are not possible on this machine.
+    /// Why the faults of the cell are not possible on this machine.
     pub(super) fn refusal(&self) -> Option<String> {
         let refusal = refusals(self.scenario)
             .into_iter()
@@ -96,7 +96,7 @@ impl Cell<'_> {
         out.join(&self.row.name).join(self.included.name)
     }
 
-    /// The command that runs it without the table.
+    /// The command that runs the cell without the table.
     pub(super) fn command(&self) -> Vec<String> {
         let store = &self.row.store;
         let target = store

@@ -149,7 +149,7 @@ impl Controls<'_> {
                 self.report.add_not_run(cell, "another process is running it");
                 return Ok(());
             };
-            // Another process may have finished it before the lock was taken.
+            // Another process may have finished the cell before the lock was taken.
             results = Results::read(&folder)?;
             if self.is_due(cell, &results)
                 && let Some(run) = self.execute(cell, locked.next_number(&results)).await?

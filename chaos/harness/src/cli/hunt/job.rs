@@ -25,7 +25,7 @@ use crate::verdict::Exploration;
 const RUN_LENGTH: u32 = 100;
 /// The load of a run gets at most a quarter of the hunt, so that a slow store meets several settings; but it may always have this long.
 const LOAD_ALLOWANCE: Duration = Duration::from_secs(60);
-/// The load of a simulated run, whose time is not that of the hunt. It ends with its episodes.
+/// The longest load of a simulated run, in simulated time. The load ends earlier if its episodes are over.
 const SIMULATED_LOAD_MAX: Duration = Duration::from_secs(600);
 /// Runs for each scenario while a find is shrunk.
 const TRIES_ON_PROCESSES: u32 = 2;
@@ -49,7 +49,7 @@ impl Hunter<'_> {
     /// Hunts until the time is over, or the hunt has ended for another reason.
     pub(super) fn work(&self) {
         let run = || super::super::runtime()?.block_on(self.run_all());
-        // What the hunt has found until a bug of ours is still worth its page.
+        // A panic in a run must not lose the report of what the hunt has found so far.
         let result = catch_unwind(AssertUnwindSafe(run));
         if let Err(error) = result.unwrap_or_else(|_| Err("internal error: a run panicked; see above".into()))
         {
@@ -131,7 +131,7 @@ impl Hunter<'_> {
             folder.to_owned(),
             seed,
         )?;
-        // The hunt has chosen a simulated run for its record, and it is short.
+        // A simulation is not interrupted: it is short, and the record of the hunt already refers to it.
         let stop = match self.arguments.engine {
             Engine::Process => self.stop.subscribe(),
             Engine::Sim => tokio::sync::watch::channel(false).1,
@@ -163,7 +163,7 @@ impl Hunter<'_> {
         Err(format!("{message}: {}", again.reason).into())
     }
 
-    /// Prints a line for each run on processes. Of simulated ones there are too many.
+    /// Prints a line for each run on processes. Simulated runs are too many, so only the kept ones get a line.
     fn tell(&self, number: u64, verdict: &Verdict, exploration: &Exploration, entry: &Entry) {
         if self.arguments.engine == Engine::Sim && !entry.is_kept {
             return;

@@ -14,21 +14,21 @@ use crate::verdict::Exploration;
 const RUNS_LISTED_MAX: usize = 200;
 /// This many runs keep their directories for each outcome that says nothing about the store.
 const UNDECIDED_KEPT_MAX: u64 = 3;
-/// After this many errors in a row, the next run would end like them.
+/// The hunt ends after this many errors in a row, since the next run would end the same way.
 const ERRORS_IN_A_ROW_MAX: u32 = 3;
-/// A run is not started for a load of fewer multiples of `T`.
+/// The shortest load that is worth a run, in multiples of `T`.
 const LOAD_MIN: u32 = 15;
-/// With less time, not even a simulated search gets anywhere.
+/// The smallest budget for shrinking. With less, not even a simulated search makes progress.
 const SHRINKING_MIN: Duration = Duration::from_secs(1);
 
 pub(super) struct Ledger {
-    /// Its finds are in the order in which they were made.
+    /// The record of the hunt, with its finds in the order of discovery.
     hunt: Hunt,
     started_runs: u64,
     errors_in_a_row: u32,
     /// Why the hunt could not go on.
     failure: Option<String>,
-    /// What the last complete run took beside its load, and its `T`.
+    /// The overhead (time outside the load) and the `T` of the last conclusive run.
     pace: Option<(Duration, Duration)>,
     time_for_shrinking: Duration,
     shrinking: u32,
@@ -41,20 +41,20 @@ pub(super) struct Ended<'a> {
     pub(super) scenario: &'a Scenario,
     pub(super) verdict: &'a Verdict,
     pub(super) exploration: &'a Exploration,
-    /// Its directory, if it is kept.
+    /// The run folder, relative to the directory of the hunt. Only used if the run is kept.
     pub(super) folder: &'a str,
     pub(super) took: Duration,
-    /// Since the start of the hunt.
+    /// The time from the start of the hunt to the end of the run.
     pub(super) after: Duration,
 }
 
-/// What the ledger has made of a run.
+/// What to keep of a run, and whether it found something new.
 pub(super) struct Entry {
-    /// Whether the record refers to its directory.
+    /// Whether the record of the hunt refers to the run folder.
     pub(super) is_kept: bool,
-    /// Whether it is the first to violate its check. The data of nodes is large, so only such a run keeps it.
+    /// Whether the run is the first to violate its check. The data of nodes is large, so only such a run keeps it.
     pub(super) keeps_data: bool,
-    /// The index of the find that it is the first run of.
+    /// The index of the find, if this run is the first to show it.
     pub(super) new_find: Option<usize>,
 }
 
@@ -95,7 +95,7 @@ impl Ledger {
         self.hunt.store = store;
     }
 
-    /// The first reason counts.
+    /// Ends the hunt. Only the first reason is recorded.
     pub(super) fn end(&mut self, end: HuntEnd) {
         if self.hunt.end == HuntEnd::Unfinished {
             self.hunt.end = end;
@@ -174,7 +174,7 @@ impl Ledger {
         }
     }
 
-    /// Counts a run for its find, if it has one. Returns the index of that if it is new.
+    /// Counts a run for its find, if it has one. Returns the index of the find if it is new.
     fn add_find(&mut self, run: &Ended<'_>) -> Option<usize> {
         let verdict = run.verdict;
         let symptom = Symptom::of(verdict);
@@ -222,7 +222,7 @@ impl Ledger {
         format!("{}-{check}", folder.rsplit('/').next().unwrap_or_default())
     }
 
-    /// Takes the time for shrinking a find, of which the hunt has `left`. Unless it is the last one, half stays for the others.
+    /// Reserves time for shrinking a find, at most `left`. Unless the find is the last one, half of the budget stays for later finds.
     pub(super) fn begin_shrinking(&mut self, left: Duration, is_last: bool) -> Option<Duration> {
         let share = self.time_for_shrinking / if is_last { 1 } else { 2 };
         let budget =
@@ -256,7 +256,7 @@ impl Ledger {
         hunt.finds.sort_by_key(|find| Reverse(find.outcome));
         hunt.runs.sort_by_key(|run| run.number);
         let statements = self.statements();
-        // The first of the most severe ones.
+        // The most severe statements come first.
         let worst = statements
             .iter()
             .map(|(outcome, _)| *outcome)

@@ -294,7 +294,7 @@ impl Hunter<'_> {
         self.stop.send_replace(true);
     }
 
-    /// An external cluster keeps what a violation has left of it, so later runs would show the same again, and may make it worse.
+    /// An external cluster stays damaged after a violation, so later runs would report it again, and may make it worse.
     fn stops_at_first_find(&self) -> bool {
         self.arguments.fail_fast || is_external(self.place.as_ref())
     }

@@ -27,7 +27,7 @@ impl Progress {
         }
     }
 
-    /// Prints a line that stays. It may quote a store.
+    /// Prints a line above the bar. The line may quote a store, so it is made printable.
     pub(super) fn tell(&self, line: &str) {
         *self.last_line.lock().unwrap_or_else(PoisonError::into_inner) = Instant::now();
         print_timed(&self.bar, self.started.elapsed(), &reports::printable(line));

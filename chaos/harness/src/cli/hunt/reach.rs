@@ -1,6 +1,7 @@
 //! Which situations a hunt can reach.
 //!
-//! The generator knows what the store, the place and this machine offer. So what it draws for many seeds decides, and not a second list.
+//! The generator knows what the store, the place and this machine offer. So reachability is derived from the scenarios that it draws for
+//! many seeds, and needs no separate list.
 
 use std::collections::BTreeSet;
 
@@ -13,7 +14,7 @@ use crate::analysis::situations::{Effect, SITUATIONS, Situation};
 use crate::fault::capability_for;
 use crate::store::{Capability, Store};
 
-/// Consecutive seeds are dealt every size and every pattern.
+/// This many consecutive seeds cover every cluster size and every pattern.
 const SEEDS_MAX: u64 = 20;
 
 /// All situations, none of them reached yet.

@@ -30,7 +30,7 @@ use crate::scenario::INCLUDED;
 /// The scenarios that are not aimed at any particular bug.
 const GENERIC_SCENARIO: &str = "random-mix";
 const EPISODES_SCENARIO: &str = "episodes";
-/// A bug that the first runs of episodes have missed gets this many times as many in all.
+/// The default of `--runs`, as a multiple of `--seeds`: the total for a bug that the first runs of episodes have missed.
 const RUNS_FACTOR: u64 = 10;
 
 /// A part of the score.
@@ -38,7 +38,7 @@ const RUNS_FACTOR: u64 = 10;
 enum Part {
     /// The scenario `episodes` in the simulator, at each level of evidence.
     Episodes,
-    /// The same on real processes, for a few bugs.
+    /// The scenario `episodes` on real processes, for a few bugs.
     Processes,
     /// The random mix and the designed scenarios in the simulator.
     Scenarios,
@@ -72,7 +72,7 @@ pub(super) struct MutantArgs {
     #[arg(long)]
     keep_going: bool,
 
-    /// The bugs to try on real processes [default: those of the selected bugs whose cards say so].
+    /// The bugs to try on real processes [default: the selected bugs whose cards say so].
     #[arg(long, value_name = "BUG", value_delimiter = ',')]
     on_processes: Vec<String>,
 
@@ -147,7 +147,7 @@ pub(super) fn main(arguments: &MutantArgs) -> ExitCode {
         ..Conditions::default()
     };
     let (mut selected, mut errors) = select_scenarios(&paths, &conditions);
-    // The directory may be that of an earlier release.
+    // The directory may come from an earlier release, which lacks this scenario.
     if selected
         .iter()
         .all(|one| one.scenario.name.value != EPISODES_SCENARIO)
@@ -308,12 +308,12 @@ impl Session<'_> {
         *self.interrupt.borrow()
     }
 
-    /// Whether a part that has started then may start no further run.
+    /// Whether a part that began at `started` may start no further run.
     fn is_over(&self, started: Instant) -> bool {
         started.elapsed() >= self.arguments.budget || self.is_interrupted()
     }
 
-    /// Executes so many runs on all threads, until the part [is over](Session::is_over).
+    /// Executes `count` runs on all threads, until the part [is over](Session::is_over).
     fn simulate<T: Send>(
         &self,
         label: &str,

@@ -1,4 +1,4 @@
-//! The part of `chaos mutants` with real processes. It shows whether their clients and faults reach what those of the simulator do.
+//! The part of `chaos mutants` with real processes. It shows whether real clients and faults find the same bugs as simulated ones.
 
 use std::error::Error;
 use std::time::Instant;

@@ -16,7 +16,7 @@ pub(super) enum ClientKind {
     Java,
 }
 
-/// What is written.
+/// The generated files of a new store.
 pub(super) struct Draft {
     /// Paths and contents; the store file is first.
     pub(super) files: Vec<(String, String)>,

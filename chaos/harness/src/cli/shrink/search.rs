@@ -18,9 +18,9 @@ use crate::symptom::{Rate, Symptom};
 
 /// Extra runs of the smallest scenario, which measure how often it reproduces the failure.
 const FINAL_RUNS: u32 = 10;
-/// A hunt on real processes has less time for them.
+/// The number of final runs in a hunt on real processes, which has less time.
 const FINAL_RUNS_OF_HUNT: u32 = 5;
-/// A quarter of the budget is reserved for them.
+/// A quarter of the budget is reserved for the final runs.
 const FINAL_BUDGET_DIVISOR: u32 = 4;
 
 /// How much a search may take.
@@ -29,7 +29,7 @@ pub(in crate::cli) struct Effort {
     /// Maximum number of runs for each scenario.
     pub(in crate::cli) tries: u32,
     pub(in crate::cli) budget: Duration,
-    /// If so, the search prints nothing, and repeats the whole scenario only if its last episodes do not fail by themselves.
+    /// In a hunt, the search prints nothing, and repeats the whole scenario only if its last episodes do not fail by themselves.
     pub(in crate::cli) is_part_of_hunt: bool,
 }
 
@@ -49,7 +49,7 @@ pub(in crate::cli) struct Smallest {
     pub(in crate::cli) rates: (Rate, Rate),
     /// Why the search stopped early, if it did.
     pub(in crate::cli) stopped_because: Option<&'static str>,
-    /// The command that runs it.
+    /// The command that runs the scenario.
     pub(in crate::cli) command: Vec<String>,
     /// The directory of a run that reproduced the failure.
     pub(in crate::cli) example: Option<PathBuf>,
@@ -204,8 +204,8 @@ async fn search(
     }))
 }
 
-/// The first scenario that reproduces the failure, among the recorded one and its suspected episode alone. Also returns the rule for smaller
-/// ones, and the number of runs that it rests on.
+/// The first scenario that reproduces the failure, among the recorded one and its suspected episode alone. Also returns the rule for
+/// smaller ones, and the number of runs that it rests on.
 async fn first_reproduction(
     original: &Scenario,
     about: &str,

@@ -29,7 +29,7 @@ use crate::{cluster, sim};
 const EXAMPLE_FOLDER: &str = "example";
 /// Subdirectory of all other runs.
 const TRIALS_FOLDER: &str = "tries";
-/// From that of the recorded run; beyond all that a search tries.
+/// The offset of fresh seeds from the recorded seed; beyond all seeds that a search tries.
 const FIRST_FRESH_SEED: u32 = 1_000;
 /// The time for simulating the example once more, with its record.
 const RECORDING_TIME_MAX: Duration = Duration::from_secs(600);
@@ -37,14 +37,14 @@ const RECORDING_TIME_MAX: Duration = Duration::from_secs(600);
 /// A run that reproduced the failure.
 pub(super) struct Example {
     pub(super) seed: u64,
-    /// Absent if it was only simulated in memory.
+    /// The run folder; absent if the run was only simulated in memory.
     folder: Option<PathBuf>,
 }
 
 pub(super) struct TrialRunner {
     arguments: RunArgs,
     place: Option<Inventory>,
-    /// That of the recorded run.
+    /// The seed of the recorded run.
     pub(super) seed: u64,
     symptom: Symptom,
     folder: PathBuf,
@@ -55,10 +55,10 @@ pub(super) struct TrialRunner {
     /// Simulated episodes are tried with several seeds, and without a record. With one seed, every change would decide anew whether the
     /// timing happens to fit.
     varies_seeds: bool,
-    /// Whether those seeds are ones that no scenario was chosen for.
+    /// Whether to use seeds that played no part in accepting a scenario.
     pub(super) takes_fresh_seeds: bool,
     pub(super) runs: u32,
-    /// Those of them with a verdict about the store.
+    /// The number of runs with a verdict about the store.
     pub(super) decided_runs: u32,
     /// How often the recorded scenario has reproduced the failure.
     pub(super) recorded_rate: Rate,

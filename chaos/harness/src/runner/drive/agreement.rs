@@ -33,7 +33,7 @@ type Holdings = BTreeMap<String, String>;
 /// A client for each node, which asks no other one.
 pub(super) struct Readers {
     clients: Vec<(String, Client)>,
-    /// How many of them have answered reads before any fault.
+    /// How many of these nodes answered reads before any fault.
     serving: usize,
     /// Whether there is a damaged node, from which the others may have corrupt values.
     has_damage: bool,

@@ -27,7 +27,7 @@ impl Driver<'_> {
         record.final_write_acknowledged = Some(serves);
         if !serves && self.serves_new_client().await? {
             serves = true;
-            // Nobody knows since when.
+            // It is unknown when the client broke, so the break covers the whole run.
             record.client_breaks.push(ClientBreak {
                     from: 0,
                     until: self.clock.now(),

@@ -1,4 +1,4 @@
-//! The clients of a run besides the one for the whole cluster: that of the groups, and those that ask a single node.
+//! The additional clients of a run: the client of the groups, and the clients that ask a single node.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -14,7 +14,7 @@ use crate::scenario::{Reads, Scenario};
 use crate::testbed::Service;
 use crate::verdict::replicas;
 
-/// Time for the nodes to say what they call themselves.
+/// Timeout of the probe that learns the nodes' own names.
 const INTRODUCTION_TIMEOUT: Duration = Duration::from_secs(1);
 
 impl Driver<'_> {
@@ -46,7 +46,7 @@ impl Driver<'_> {
         Ok((client, Some(load)))
     }
 
-    /// The protocol with the strongest reads of the store, if those of the load are weaker.
+    /// The protocol with the strongest reads of the store, if the reads of the load are weaker.
     pub(super) fn strongest_target(&self) -> Option<Arc<dyn Target>> {
         let settings = self.guarantees.strongest_read?.iter();
         let settings = settings.map(|(name, value)| ((*name).to_owned(), (*value).to_owned()));
@@ -54,7 +54,7 @@ impl Driver<'_> {
         Some(target.expect("a store knows the settings of its own clients"))
     }
 
-    /// For each node that holds the data: its strongest reads, or else those of its own data, which a follower may serve too.
+    /// A reader for each replica. It uses the strongest reads, or else local reads, which a follower may serve too.
     pub(super) fn node_readers(&self) -> Result<Vec<NodeReader>, Failure> {
         let (scenario, service) = (self.run.scenario, &self.service);
         let replicas = replicas(&service.names(), &self.guarantees, &self.monitor.samples());

@@ -28,10 +28,10 @@ const FAILOVER_TIME_MIN: Duration = Duration::from_millis(100);
 const FAILOVER_TIMEOUT: Duration = Duration::from_secs(90);
 /// For how long the nodes are asked which of them leads.
 const LEADER_TIMEOUT: Duration = Duration::from_secs(3);
-/// Writes begin at least this far apart, and by a tenth of the time so far.
+/// The minimum time between write attempts. The interval grows to a tenth of the elapsed time.
 const ATTEMPT_INTERVAL_MIN: Duration = Duration::from_millis(10);
 
-/// Whether the others go on if one node fails.
+/// Whether the cluster keeps serving if one node fails.
 fn fails_over(scenario: &Scenario) -> bool {
     scenario.cluster.nodes.value > 2 && scenario.tolerance().fails_over
 }
@@ -141,7 +141,7 @@ pub(super) async fn measure(
     Ok(failover_time)
 }
 
-/// The median, or the longest time unless all were surely those of a leader. In whole milliseconds, and not below the floor.
+/// The median, or the maximum unless every failed node was known to lead. In whole milliseconds, and at least `FAILOVER_TIME_MIN`.
 fn typical(times: &[Duration], are_of_leaders: bool) -> Duration {
     let mut times = times.to_vec();
     times.sort_unstable();
@@ -175,8 +175,8 @@ async fn reported_leader(testbed: &mut Processes) -> Option<usize> {
 
 /// Lets a node fail and come back. Returns the time until the next write, if there was one.
 ///
-/// It is suspended first, and killed after the failover, so that it falls silent like a machine that dies. The end of its connections
-/// would tell the others at once, whereas a partition or a pause has to outlast their timeouts.
+/// The node is suspended first, and killed after the failover, so that it falls silent like a crashed machine. Closed connections would
+/// alert its peers at once, whereas a partition or a pause has to outlast their timeouts.
 async fn fail(
     testbed: &mut Processes,
     node: usize,
@@ -206,12 +206,12 @@ async fn fail(
 
 /// Writes to all nodes, without waiting for earlier writes: those may hang until their timeout.
 struct Writer {
-    /// One for each node.
+    /// A client for each node.
     clients: Vec<Client>,
     key: String,
     attempt_timeout: Duration,
     limit: Duration,
-    /// Each ends with its node if it has succeeded.
+    /// The writes in flight. Each returns the index of its node if it succeeds.
     attempts: JoinSet<Option<usize>>,
 }
 

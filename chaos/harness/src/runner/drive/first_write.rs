@@ -1,4 +1,4 @@
-//! Waits until a new cluster serves, and says in the store's words why it does not.
+//! Waits until a new cluster serves, and reports the store's own error if it does not.
 
 use std::pin::pin;
 use std::time::Duration;
@@ -12,9 +12,9 @@ use crate::monitor::SAMPLE_INTERVAL;
 use crate::store::Assumption;
 use crate::testbed::Processes;
 
-/// How often the nodes are looked at meanwhile.
+/// Time between checks of the nodes during the wait.
 const WATCH_INTERVAL: Duration = Duration::from_millis(250);
-/// A built-in store that has settled, and refuses every write in the same words for so long, will go on doing so.
+/// With the assumption `correct-adapter`, a settled store that refuses every write with the same error for this long is given up on.
 const REFUSAL_TIMEOUT: Duration = Duration::from_secs(4);
 
 /// Waits until the nodes agree on who leads, and accept a write to this key. Fails at once if a node ends, or has ignored a setting.
@@ -56,9 +56,9 @@ pub(super) async fn wait(
     })
 }
 
-/// Tries at least once. The error is that of the last attempt.
+/// Retries a write until `limit`, with at least one attempt. Returns the error of the last attempt.
 async fn write(run: &Run<'_>, client: &Client, key: &str, limit: Duration) -> Result<(), String> {
-    // The rules of a user's file may give any answer the same kind, also one that only says to wait.
+    // Without this assumption, the rules of a store file may classify a transient error as a refusal.
     let knows_refusals = run.scenario.cluster.target.assumes(Assumption::CorrectAdapter);
     let (began, value) = (Instant::now(), probe_value());
     let mut standing = (String::new(), began);

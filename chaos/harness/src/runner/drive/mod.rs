@@ -59,7 +59,7 @@ struct Driver<'a> {
     run: &'a Run<'a>,
     keys: &'a Keys,
     service: Service,
-    /// Its reads are always linearizable.
+    /// The client for the whole cluster. Its reads are always linearizable.
     client: Client,
     clock: RunClock,
     monitor: Monitor,
@@ -74,7 +74,7 @@ struct Driver<'a> {
     pacer: Option<Pacer>,
     /// How many nodes answered reads before the load.
     serving: usize,
-    /// The nodes that responded to a probe then.
+    /// The nodes that responded to a probe before the load.
     responding: Vec<String>,
 }
 
@@ -96,7 +96,7 @@ pub(super) async fn drive(
         ready = prepare(run, testbed, &client, keys.probe()) => ready.map_err(|failure| adapter::explain(run, failure, &ports))?,
         () = wait_for_interrupt(&mut interrupt) => return Err(Failure::Interrupted),
     }
-    // It would slow the load down.
+    // Watching the ports would slow the load down.
     drop(ports);
     let start = start + began.elapsed();
     if scenario.lacks_failover_time() {
@@ -113,7 +113,7 @@ pub(super) async fn drive(
     drop(node_clients);
     let settings_in_force = settings::in_force(run, testbed).await?;
     let guarantees = scenario.guarantees(&settings_in_force);
-    // Faults hit a cluster that is older than what the system has not written yet.
+    // Syncs the disks, so that no power cut loses what the nodes wrote during their start.
     testbed.sync_disks().await?;
     (run.on_event)(RunEvent::Ready { proxy_api });
 
@@ -121,7 +121,7 @@ pub(super) async fn drive(
     let clock = RunClock::start();
     let may_doubt = scenario.cluster.target.file().and_then(Adapter::of).is_some()
         || (!guarantees.survives_damage && scenario.has_fault(|effects| effects.data != Data::Kept));
-    // It goes by indexes and samples, and does not know which nodes are damaged.
+    // The online checker relies on indexes and samples, and does not know which nodes are damaged.
     let may_differ = !scenario.cluster.target.offers(Capability::Disks)
         && scenario.has_fault(|effects| effects.data == Data::Damaged);
     let may_stop = !may_differ
@@ -443,7 +443,7 @@ impl Driver<'_> {
             ended: load.last_operation_end,
         };
         let record = RunRecord {
-            // Neither says anything about liveness.
+            // Neither an interrupted run nor an aborted one says anything about liveness.
             interrupted: *self.run.interrupt.borrow() || self.abort.reason().is_some(),
             unsupported_checks: self.service.unsupported_checks.clone(),
             settings_in_force: self.settings_in_force.clone(),
@@ -501,7 +501,7 @@ async fn prepare(run: &Run<'_>, testbed: &mut Processes, client: &Client, key: &
     adapter::guard(run, testbed).await
 }
 
-/// Waits until the nodes agree on who leads, and accept a write to this key. An error is the time that was not enough.
+/// Waits until the nodes agree on who leads, and accept a write to this key. The error is the timeout that expired.
 async fn wait_until_ready(
     scenario: &Scenario,
     testbed: &Processes,

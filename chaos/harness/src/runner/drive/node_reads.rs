@@ -28,7 +28,7 @@ const STRAGGLER_TIMEOUT: Duration = Duration::from_secs(5);
 /// What a node has done with a read of the key that is written last.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Response {
-    /// It has not even responded to a probe, as it did before the faults.
+    /// The node does not even respond to a probe, although it did before the faults.
     Gone,
     Silent,
     Behind,
@@ -91,7 +91,7 @@ async fn responds(client: &Client) -> bool {
 }
 
 impl Driver<'_> {
-    /// After the last write: waits for the nodes, whose time has run `since` then. Returns the check unless they pass it.
+    /// After the last write: waits for the nodes, with a deadline that counts from `since`. Returns the check unless they pass it.
     pub(super) async fn wait_for_nodes(
         &self,
         since: Instant,
@@ -183,7 +183,7 @@ async fn ask(client: &Client, key: &str) -> Response {
     Response::Silent
 }
 
-/// What is wrong with these responses, if so many nodes were `serving` before the faults.
+/// What is wrong with these responses. `serving` is the number of nodes that answered reads before the faults.
 fn judge(
     responses: &[(&str, Response)],
     serving: usize,

@@ -14,7 +14,7 @@ use crate::verdict::Deadlines;
 
 /// The most by which a load is prolonged.
 pub(super) const PROLONGATION_MAX: Duration = Duration::from_secs(3600);
-/// A scenario whose last fault ends later than this before its load does not want writes after it.
+/// If the last fault ends less than this before the end of the load, the load does not wait for a recovery.
 const RECOVERY_TIME_MIN: Duration = Duration::from_millis(500);
 
 /// The pacer for a cluster that has taken `start` until its first write; absent if the run measures no deadlines.
@@ -37,7 +37,7 @@ pub(super) fn pacer(run: &Run<'_>, start: Duration) -> Option<Pacer> {
     Some(pacer)
 }
 
-/// The deadline that the scenario has in figures.
+/// The deadline, if the scenario gives a fixed one.
 fn written(within: Within) -> Option<Deadline> {
     let limit = within.deadline().filter(|_| !within.is_measured())?;
     Some(Deadline::written(limit, "the scenario"))

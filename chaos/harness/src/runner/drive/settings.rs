@@ -6,7 +6,7 @@ use crate::store::Settings;
 use crate::store::settings::is_same;
 use crate::testbed::Processes;
 
-/// Those that were given, and those that the store tells.
+/// The settings that were given, together with the settings that the store reports.
 ///
 /// # Errors
 /// If the store has another value than the scenario.

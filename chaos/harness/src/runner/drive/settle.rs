@@ -32,9 +32,9 @@ const DIGEST_PATIENCE: Nanos = 1_000_000_000;
 /// How the keys are read after the load.
 pub(super) struct FinalReadPlan {
     pub(super) client: Client,
-    /// The time for the first answer.
+    /// The timeout for the first response.
     pub(super) limit: Duration,
-    /// Whether they are then read at each node.
+    /// Whether the keys are then also read at each node.
     pub(super) at_nodes: bool,
 }
 
@@ -53,7 +53,7 @@ impl Driver<'_> {
         record: &mut RunRecord,
     ) -> Result<(), Failure> {
         let mut sessions = clients.finish_writing(Instant::now() + FINAL_READS_TIMEOUT).await;
-        // If they never agree, the final reads and the check of convergence will show it.
+        // If the nodes never agree on a leader, the final reads and the check of convergence will show it.
         testbed.wait_until_settled(SETTLE_TIMEOUT).await;
         let (workload, process) = (&final_read_input.workload, final_read_input.next_process);
         let damage = testbed.damage();

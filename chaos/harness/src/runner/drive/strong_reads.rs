@@ -16,7 +16,7 @@ use crate::clients::EventSink;
 
 const PAUSE: Duration = Duration::from_millis(25);
 
-/// Reads until it is dropped. The sink adds the times.
+/// Reads until the future is dropped. The sink adds the timestamps.
 pub(super) async fn read(
     client: &Client,
     workload: &Workload,

@@ -28,7 +28,7 @@ const FINAL_READS: u64 = 200_000;
 struct Story {
     events: Vec<Event>,
     faults: Vec<FaultWindow>,
-    /// As a scenario has them.
+    /// The faults, as a scenario lists them.
     actions: Vec<Fault>,
     /// The role and the index of a node at a time, instead of `failover`.
     states: Option<States>,
@@ -512,7 +512,7 @@ fn a_demand_forbids_what_the_manual_allows() {
             );
         }
     }
-    // Who demands that nothing is lost still accepts stale reads.
+    // A demand that no write is lost still allows stale reads.
     let stale = Story::default()
         .write(100, "a")
         .write(200, "b")

@@ -1,4 +1,4 @@
-//! An excuse goes as far as its cause, and no further.
+//! An allowance excuses only the anomalies that its cause can explain.
 
 use record::{Anomaly, Outcome};
 

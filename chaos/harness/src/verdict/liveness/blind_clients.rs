@@ -9,7 +9,7 @@ use crate::analysis::Period;
 use crate::fault::Impact;
 use crate::scenario::Group;
 
-/// Writes start at random times. With fewer for each deadline on average, one passes without any now and then.
+/// Writes start at random times. With fewer writes per deadline on average, a deadline sometimes passes without any.
 const WRITES_PER_DEADLINE_MIN: f64 = 15.0;
 /// A request may be delayed on its way to a node, to the leader, to a follower, and back.
 const DELAYS_PER_REQUEST: u32 = 4;

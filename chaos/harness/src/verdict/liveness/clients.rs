@@ -10,7 +10,7 @@ use crate::analysis::writes::Writes;
 use crate::fault::Needs;
 use crate::scenario::Group;
 
-/// An auxiliary client may lose so many timeouts at nodes that were away before: it asks one node at a time.
+/// An auxiliary client may run into this many timeouts at nodes that were unavailable before: it asks one node at a time.
 const TIMEOUTS_LOST: Nanos = 2;
 
 /// Reads are answered while the same majority is available; scans, watches and sessions while all nodes are.
@@ -40,7 +40,7 @@ pub(super) fn serves_clients(facts: &Facts<'_>) -> Option<Check> {
         ),
     ];
     let patience = facts.limit + TIMEOUTS_LOST * facts.scenario.workload.timeout.0.as_nanos() as Nanos;
-    // One that never got an answer may not have been able to ask. That makes its own check inconclusive.
+    // A client that never got an answer may not have been able to ask. That makes its own check inconclusive.
     let auxiliary = auxiliary
         .into_iter()
         .filter(|(_, attempts)| attempts.answered_before(Nanos::MAX).is_some());
@@ -91,7 +91,7 @@ pub(super) fn nodes_serve(facts: &Facts<'_>) -> Option<Check> {
     let nodes: Vec<_> = nodes.collect::<Option<_>>()?;
     let calm_until = facts.first_disturbance();
     let is_everywhere = |(service, _): &(Service, &str)| {
-        // At the same time, and not as one leader after the other.
+        // The nodes must have served at the same time, and not as successive leaders.
         let answered = nodes
             .iter()
             .map(|(_, node)| service(node).answered_before(calm_until));

@@ -1,4 +1,4 @@
-//! What the store last said to clients that it did not serve.
+//! The last error that the store returned to clients during an outage.
 
 use record::{Event, EventKind, Function, MISMATCH, OutcomeKind};
 use stores::outcome::words;
@@ -31,7 +31,7 @@ pub(super) fn during(events: &[Event], period: Period, of_reads: bool) -> String
     })
 }
 
-/// The same for the writes that ended after the last acknowledged one.
+/// Like `during`, for the writes that ended after the last acknowledged one.
 pub(in crate::verdict) fn of_last_writes(events: &[Event]) -> String {
     let is_acknowledged = |event: &&Event| event.kind == EventKind::Ok && event.f != Function::Read;
     let from = events.iter().rfind(is_acknowledged).map_or(0, |event| event.time);

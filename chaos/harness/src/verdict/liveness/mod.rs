@@ -1,4 +1,4 @@
-//! Whatever must end, ends: while the same majority is available, each service of the store answers within a deadline.
+//! The liveness checks: while the same majority is available, each service of the store answers within a deadline.
 //!
 //! The faults in the record decide when a service is [due](Availability::stretches). A missed deadline is a liveness violation, unless
 //! the machine itself stalled.
@@ -53,7 +53,7 @@ pub(super) fn checks(
     checks_until(scenario, nodes, record, measured, record.load.ended)
 }
 
-/// The same for the load up to `end`.
+/// Like `checks`, for the load up to `end`.
 pub(super) fn checks_until(
     scenario: &Scenario,
     nodes: &[String],

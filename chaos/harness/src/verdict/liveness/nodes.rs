@@ -14,7 +14,7 @@ use crate::store::Assumption;
 /// A leader that lasts for less than this part of the deadline has not ended the elections.
 const TENURES_PER_DEADLINE: Nanos = 4;
 
-/// A node that no fault disturbs has applied in time what another one had, although the load goes on. Absent if the nodes need not
+/// Checks that an undisturbed node applies in time what another node has applied, while the load goes on. Absent if the nodes need not
 /// converge, and skipped if their indexes cannot be compared.
 pub(super) fn catches_up(facts: &Facts<'_>) -> Option<Check> {
     let name = CheckName::CatchesUp;
@@ -132,7 +132,7 @@ fn rival_leaders(facts: &Facts<'_>, period: Period, leaders: &[&str]) -> Option<
     Some(facts.missed(CheckName::CatchesUp, calm, limit, &what))
 }
 
-/// The result for a wait after an episode that the nodes did not end. The wait before the first shows that they can.
+/// The result if the wait for recovery after an episode timed out. The wait before the first episode shows that such a wait can succeed.
 fn endless_wait(facts: &Facts<'_>) -> Option<Check> {
     let wait = facts
         .record
@@ -162,7 +162,7 @@ fn endless_wait(facts: &Facts<'_>) -> Option<Check> {
     })
 }
 
-/// While no fault begins or ends, one leader after another is not replaced for a whole deadline. Skipped without terms.
+/// Checks that leader churn does not last a whole deadline while no fault begins or ends. Skipped without terms.
 pub(super) fn elections_end(facts: &Facts<'_>) -> Check {
     let name = CheckName::ElectionsEnd;
     let mut unsupported = facts.record.unsupported_checks.iter();

@@ -54,7 +54,7 @@ pub(super) fn check(facts: &Facts<'_>) -> Check {
 
 /// The time from a fault to the next acknowledged write.
 enum Recovered {
-    /// It was not injected, or no majority stayed for long enough afterwards.
+    /// The fault was not injected, or no majority stayed for long enough afterwards.
     NotRequired,
     /// The load ended before the deadline, or no write was attempted.
     Unmeasured,
