@@ -43,13 +43,9 @@ fn serve(port: u16) -> Result<(), CommandError> {
             let mut out = io::stdout();
             let _ = writeln!(out, "listening on 127.0.0.1:{port}").and_then(|()| out.flush());
         };
-        let served = serve_echo(
-            port,
-            listening,
-            Box::pin(async move {
-                terminate.recv().await;
-            }),
-        );
+        let served = serve_echo(port, listening, async move {
+            terminate.recv().await;
+        });
         served.await.map_err(CommandError::environment)
     })
 }

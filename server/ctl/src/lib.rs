@@ -1,7 +1,7 @@
 //! Internal: `server ctl`, which inspects and changes a running cluster and finds the leader by itself. Everything here may
 //! change with any release.
 //!
-//! This package is separate from `server` so that a release build need not optimise it. The public modules are what the two share.
+//! It is a client: it knows the gRPC interface, and nothing of a node's internals. The public modules are what it shares with `server`.
 //!
 //! Exit codes: 0 done, 1 the cluster refused or timed out, or `status` found a problem, 2 bad flags, 5 no node was
 //! reachable, or a backup could not be written.

@@ -88,6 +88,11 @@ impl Impact {
 }
 
 impl NodeEffects {
+    /// Whether the node can be removed meanwhile: neither its membership, nor its data, nor its address is at stake.
+    pub(crate) fn allows_removal(self) -> bool {
+        !self.removes_member && self.data == Data::Kept && !self.changes_address
+    }
+
     /// How a preview says what the healing does to the node; empty if its process lives on.
     pub(crate) fn healing_suffix(self) -> &'static str {
         match self.process {

@@ -8,8 +8,8 @@ use std::time::Duration;
 
 use reports::record::{Evidence, FaultWindow, Nanos, Recovery};
 
-use super::target::{TargetPicker, needs_leader};
-use super::{Data, Fault, InjectedFault, NodeEffects, PlannedFault};
+use super::target::TargetPicker;
+use super::{Fault, InjectedFault, PlannedFault};
 use crate::cluster::ClusterError;
 use crate::monitor::Monitor;
 use crate::syntax::Condition;
@@ -80,7 +80,7 @@ impl Injector {
 
     /// Whether the target can be resolved now. Some targets need a leader.
     pub(crate) fn has_target(monitor: &Monitor, fault: &PlannedFault) -> bool {
-        !(needs_leader(fault.target) || fault.via().is_some_and(needs_leader)) || monitor.leader().is_some()
+        !fault.needs_leader() || monitor.leader().is_some()
     }
 
     /// Injects a fault, and returns its label. `plan_index` identifies it for [`Injector::heal`].
@@ -182,17 +182,16 @@ impl Injector {
 
     /// Why a fault cannot hit a node now. A member can be removed while it is down, but not while its data or its address is at stake.
     fn obstacle(&self, fault: &Fault, node: usize, runs: bool) -> Option<&'static str> {
-        let changes_place = |effects: NodeEffects| effects.data != Data::Kept || effects.changes_address;
         let others = self.active.iter().filter(|other| other.nodes.contains(&node));
         let (own, mut others) = (
             fault.node_effects(),
             others.map(|other| other.fault.node_effects()),
         );
-        if (own.removes_member || changes_place(own)) && others.clone().any(|other| other.removes_member) {
+        if !own.allows_removal() && others.clone().any(|other| other.removes_member) {
             Some("was being removed")
         } else if own.removes_member {
             others
-                .any(changes_place)
+                .any(|other| !other.allows_removal())
                 .then_some("was being damaged, restored or moved")
         } else {
             (!runs && fault.needs_running_node()).then_some("was not running")

@@ -3,7 +3,7 @@
 use std::fmt;
 use std::time::Duration;
 
-use super::Fault;
+use super::{Fault, needs_leader};
 use crate::syntax::{Condition, Span, Target};
 
 /// One injection of a fault.
@@ -31,6 +31,11 @@ impl PlannedFault {
     /// When to heal the fault.
     pub fn end(&self) -> Duration {
         self.at + self.length
+    }
+
+    /// Whether the nodes of the fault can only be chosen while there is a leader.
+    pub(super) fn needs_leader(&self) -> bool {
+        needs_leader(self.target) || self.via().is_some_and(needs_leader)
     }
 
     /// The `via` of a listed fault.

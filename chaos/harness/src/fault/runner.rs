@@ -11,7 +11,6 @@ use super::episode::{EpisodePlan, Faults, Order, Series, Wakeup};
 use super::injector::{Injector, condition_never_held};
 use super::pacer::Step;
 use super::schedule::{FaultAction, Next, Schedule};
-use super::target::needs_leader;
 use super::{Fault, Obligations, Pacer, PlannedFault};
 use crate::testbed::{Result, Testbed};
 
@@ -159,7 +158,7 @@ impl FaultRunner {
                         let step = Step {
                             obligations,
                             impaired: obligations.excused_nodes(testbed, injected_faults),
-                            needs_leader: action == FaultAction::Inject && needs_leader(fault.target),
+                            needs_leader: action == FaultAction::Inject && fault.needs_leader(),
                         };
                         if !pacer.before(testbed, step).await {
                             break;

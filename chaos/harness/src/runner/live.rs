@@ -100,7 +100,7 @@ async fn start_and_drive(
         (None, None) => FaultProxy::embedded(options.seed),
     };
     let proxy_api = serve_api(&proxy, options.proxy_api).await?;
-    let spec = cluster_spec(run, hosts);
+    let spec = cluster_config(run, hosts);
     Leftovers::write(run.folder, options.toxiproxy.as_ref(), &spec)?;
     let began = Instant::now();
     let ports = PortWatch::default();
@@ -188,7 +188,7 @@ async fn serve_api(proxy: &FaultProxy, address: Option<SocketAddr>) -> Result<Op
 }
 
 /// The cluster that the scenario needs.
-fn cluster_spec(run: &Run<'_>, hosts: Option<Arc<Hosts>>) -> ClusterConfig {
+fn cluster_config(run: &Run<'_>, hosts: Option<Arc<Hosts>>) -> ClusterConfig {
     let (scenario, options) = (run.scenario, run.options);
     ClusterConfig {
         nodes: scenario.cluster.nodes.value as usize,

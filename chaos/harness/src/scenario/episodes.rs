@@ -33,8 +33,10 @@ impl Scenario {
     /// Whether a run takes the deadlines that are not written from the times of its store. With episodes and `short-timeouts`, they follow
     /// from the failover time alone.
     pub(crate) fn measures_deadlines(&self) -> bool {
-        let store = &self.cluster.target;
-        store.file().is_some() && !(self.has_episodes() && store.assumes(Assumption::ShortTimeouts))
+        self.cluster.target.file().is_some_and(|file| {
+            file.recovers_within.is_some()
+                || !(self.has_episodes() && file.assumes(Assumption::ShortTimeouts))
+        })
     }
 
     /// Which faults the store has to withstand.

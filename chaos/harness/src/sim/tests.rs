@@ -227,3 +227,17 @@ fn removed_members_are_replaced_unless_the_request_is_rolled_back() {
         assert_eq!(run.coverage.members_changed, changes, "{steps}");
     }
 }
+
+#[test]
+fn a_listed_removal_replaces_a_member_even_while_it_is_down() {
+    for faults in [
+        "[remove: { target: follower, via: leader, at: 2s, for: 1s }]",
+        "[kill: { target: n1, at: 1s, for: 5s }, remove: { target: n1, at: 3s, for: 1s }]",
+    ] {
+        let text = format!("name: a\nduration: 12s\nworkload: {{ rate: 50/s }}\nfaults: {faults}\n");
+        let scenario = Scenario::parse("a.yaml", &text).unwrap_or_else(|error| panic!("{error}"));
+        let run = simulate(&scenario, testkit::seed_or(1), false);
+        assert_eq!(run.verdict.outcome, Outcome::Pass, "{}", run.verdict.reason);
+        assert!(run.coverage.members_changed > 0, "{faults}");
+    }
+}

@@ -50,7 +50,6 @@ mod tests {
     use record::Outcome;
 
     use super::*;
-    use checker;
 
     #[test]
     fn a_failed_check_decides_from_its_level_on_and_is_named_below_it() {

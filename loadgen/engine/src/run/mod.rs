@@ -304,24 +304,28 @@ pub async fn measure(
         config,
         operations_max,
     } = load;
-    let mut stop = pin!(stop);
-    let workload = checked_workload(&config, &client)?;
-    let usage = match (sampler, config.client_cores) {
-        (None, Some(_)) => cpu_usage(&client, clock).await,
-        // The CPU time of a process that does other work too says nothing about the generator.
-        _ => None,
-    };
-    let mut driver = Driver::start(config, workload, client, clock, outputs, &mut stop).await?;
-    driver.operations_max = operations_max.map(NonZeroU64::get);
-    if let Some(sampler) = sampler.or(usage.as_ref()) {
-        // Exclude the preload.
-        sampler.restart();
-    }
-    let data = driver.drive(progress, &mut stop).await?;
-    Ok(match usage {
-        Some(usage) => check_generator(data, &usage.finish(0)),
-        None => data,
+    // Boxed, because the driver would overflow the stack of a thread in a debug build.
+    Box::pin(async move {
+        let mut stop = pin!(stop);
+        let workload = checked_workload(&config, &client)?;
+        let usage = match (sampler, config.client_cores) {
+            (None, Some(_)) => cpu_usage(&client, clock).await,
+            // The CPU time of a process that does other work too says nothing about the generator.
+            _ => None,
+        };
+        let mut driver = Driver::start(config, workload, client, clock, outputs, &mut stop).await?;
+        driver.operations_max = operations_max.map(NonZeroU64::get);
+        if let Some(sampler) = sampler.or(usage.as_ref()) {
+            // Exclude the preload.
+            sampler.restart();
+        }
+        let data = driver.drive(progress, &mut stop).await?;
+        Ok(match usage {
+            Some(usage) => check_generator(data, &usage.finish(0)),
+            None => data,
+        })
     })
+    .await
 }
 
 /// Like [`run()`], with groups as the clients of a closed loop without a warm-up. The workload has their shared keys, and all their
@@ -335,11 +339,15 @@ pub async fn run_groups(
     progress: &mut OnProgress<'_>,
     stop: impl Future<Output = ()> + Send,
 ) -> Result<RunData, LoadError> {
-    let mut stop = pin!(stop);
-    let workload = checked_workload(&config, &client)?;
-    let driver = Driver::start(config, workload, client, clock, outputs, &mut stop).await?;
-    let data = driver.with_groups(groups).drive(progress, &mut stop).await?;
-    Ok(set_verdict(data))
+    // Boxed, because the driver would overflow the stack of a thread in a debug build.
+    Box::pin(async move {
+        let mut stop = pin!(stop);
+        let workload = checked_workload(&config, &client)?;
+        let driver = Driver::start(config, workload, client, clock, outputs, &mut stop).await?;
+        let data = driver.with_groups(groups).drive(progress, &mut stop).await?;
+        Ok(set_verdict(data))
+    })
+    .await
 }
 
 /// Receives the progress of a run.

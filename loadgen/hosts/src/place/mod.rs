@@ -343,7 +343,8 @@ impl Inventory {
         hosts: usize,
         tell: Tell<'_>,
     ) -> Result<Vec<HostPipe>, PlaceError> {
-        self.file.prepare(program, hosts, tell).await
+        // Boxed, because the future holds the state of every kind of place.
+        Box::pin(self.file.prepare(program, hosts, tell)).await
     }
 
     /// What is known about the system of a host that was prepared.

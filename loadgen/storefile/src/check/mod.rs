@@ -137,17 +137,24 @@ impl<'a> Check<'a> {
         {
             self.one_of(name.location(), name, "built-in store", BUILTIN_CLIENTS);
         }
+        let may_diverge = file
+            .guarantees
+            .iter()
+            .any(|guarantee| guarantee.allows.contains(&Anomaly::Divergence));
         for assumption in &file.assume {
             let missing = match assumption.value {
                 Assumption::LocalReads | Assumption::ExactSamples if client.builtin.is_none() => {
-                    "client.builtin"
+                    "`client.builtin`"
                 }
-                Assumption::ExactSamples if file.observer.is_none() => "observer",
+                Assumption::ExactSamples if file.observer.is_none() => "`observer`",
+                Assumption::ExactSamples | Assumption::ComparableIndexes if may_diverge => {
+                    "nodes that converge, but a guarantee allows `divergence`"
+                }
                 _ => continue,
             };
             self.refuse(
                 assumption.location(),
-                format!("this assumption needs `{missing}`"),
+                format!("this assumption needs {missing}"),
                 "leave the assumption out",
             );
         }

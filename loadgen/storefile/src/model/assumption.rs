@@ -25,7 +25,7 @@ pub enum Assumption {
     /// adapted. In a scenario of your own, a run that leaves most operations unsent is inconclusive. In an external cluster, no fault is
     /// prolonged, and a built-in client takes only its own settings.
     SuitableScenarios,
-    /// The first write succeeds within 20 s, and a single one within 1 s. With episodes, both deadlines are 20 times the failover time and
-    /// at least 20 s, instead of measured. Random faults leave at most 10 s for the last recovery, unless the scenario has a deadline.
+    /// A write before or after the load takes at most 1 s. With episodes, both deadlines are 20 times the failover time and at least 20 s,
+    /// unless the file has `recovers_within`. Random faults leave at most 10 s for the last recovery, unless the scenario has a deadline.
     ShortTimeouts,
 }

@@ -22,7 +22,7 @@ pub struct Operators {
     /// A regular expression with placeholders, which matches the output of `members` if the target is a member; `\b{target.id}\b` by
     /// default. Its first group is `{target.member}` in `transfer` and `remove`.
     pub member: Option<Text>,
-    /// Removes the target from the cluster. For the step `remove`, which also needs `add` and `members`.
+    /// Removes the target from the cluster. For the fault `remove`, which also needs `add` and `members`.
     pub remove: Option<Spanned<Request>>,
     /// Adds the target as a voter after its removal, before it starts with empty data.
     pub add: Option<Spanned<Request>>,

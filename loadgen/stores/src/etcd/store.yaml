@@ -37,7 +37,7 @@ loadgen:
 
 client: { builtin: etcd }
 observer: etcd
-# If you change the client or the observer, keep only what you know to hold.
+# These make the verdict stricter. In a copy, keep only those that hold for your store.
 assume: [correct-adapter, comparable-indexes, term-per-leader, local-reads, exact-samples, suitable-scenarios, short-timeouts]
 
 # Through the gateway for HTTP. No request makes etcd take a snapshot of its log: `snapshot-count` decides that.

@@ -1,5 +1,5 @@
 //! The smallest store, as an example: how to start, probe and observe `line-store`, a store of one node that only the tests have.
-//! [`client`] describes its protocol, and has the command of a node. `chaos/src/store/example.rs` runs whole scenarios on it.
+//! [`client`] describes its protocol, and has the command of a node. `chaos/harness/src/store/example.rs` runs scenarios on it.
 
 pub mod client;
 

@@ -86,7 +86,7 @@ loadgen: { starts_within: 2m }
 
 client: { builtin: galera, with: { wsrep_sync_wait: '{with.wsrep_sync_wait}', cas: '{with.cas}' } }
 observer: galera
-# If you change the client or the observer, keep only what you know to hold.
+# These make the verdict stricter. In a copy, keep only those that hold for your store.
 assume: [correct-adapter, comparable-indexes, term-per-leader, local-reads, exact-samples, suitable-scenarios, short-timeouts]
 # The released seeds of `faults: random` have none for this store.
 random_link_faults: false

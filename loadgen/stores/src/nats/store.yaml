@@ -44,6 +44,6 @@ loadgen: { starts_within: 30s }
 
 client: { builtin: nats, with: { replicas: '{with.replicas}' } }
 observer: nats
-# If you change the client or the observer, keep only what you know to hold.
+# These make the verdict stricter. In a copy, keep only those that hold for your store.
 assume: [correct-adapter, comparable-indexes, term-per-leader, local-reads, exact-samples, suitable-scenarios, short-timeouts]
 guarantees_of: nats

@@ -68,7 +68,7 @@ loadgen:
 
 client: { builtin: redis, with: { wait: '{with.wait}' } }
 observer: redis
-# If you change the client or the observer, keep only what you know to hold.
+# These make the verdict stricter. In a copy, keep only those that hold for your store.
 assume: [correct-adapter, comparable-indexes, term-per-leader, local-reads, exact-samples, suitable-scenarios, short-timeouts]
 guarantees_of: redis
 

@@ -66,7 +66,7 @@ loadgen:
 
 client: { builtin: zookeeper, with: { sync: '{with.sync}' } }
 observer: zookeeper
-# If you change the client or the observer, keep only what you know to hold.
+# These make the verdict stricter. In a copy, keep only those that hold for your store.
 assume: [correct-adapter, comparable-indexes, term-per-leader, local-reads, exact-samples, suitable-scenarios, short-timeouts]
 # The released seeds of `faults: random` have none for this store.
 random_link_faults: false

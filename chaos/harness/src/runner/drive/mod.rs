@@ -495,8 +495,7 @@ async fn prepare(run: &Run<'_>, testbed: &mut Processes, client: &Client, key: &
     let started = client.target().start_client(run.scenario.workload.timeout.0);
     started.await.map_err(Failure::ClientProgram)?;
     let file = run.scenario.cluster.target.file();
-    let slow = file.filter(|file| !file.assumes(Assumption::ShortTimeouts));
-    let limit = slow.map_or(READY_TIMEOUT, |file| file.starts_within());
+    let limit = file.map_or(READY_TIMEOUT, |file| file.starts_within());
     first_write::wait(run, testbed, client, key, limit).await?;
     adapter::guard(run, testbed).await
 }

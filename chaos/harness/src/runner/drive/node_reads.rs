@@ -103,8 +103,8 @@ impl Driver<'_> {
             .convergence_limit(scenario)
             .filter(|_| must_agree)
             .or(record.recovery_limit(scenario));
-        let estimator = limit.unwrap_or(CONVERGE_TIMEOUT);
-        let deadline = (since + estimator).max(Instant::now() + READ_TIMEOUT);
+        let timeout = limit.unwrap_or(CONVERGE_TIMEOUT);
+        let deadline = (since + timeout).max(Instant::now() + READ_TIMEOUT);
         let clients = clients(scenario, &self.service)?;
         // Otherwise a healthy node may stop responding when it stops leading.
         let do_followers_respond = self.responding.len() > 1;

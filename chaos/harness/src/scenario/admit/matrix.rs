@@ -13,7 +13,8 @@ use crate::store::{Capability, Store};
 use crate::testbed::Engine;
 
 /// The line of the page after which everything is generated.
-const MARKER: &str = "<!-- Generated from the declarations: UPDATE_GOLDEN=1 cargo test -p harness matrix -->\n";
+const MARKER: &str =
+    "<!-- Generated from the declarations: UPDATE_GOLDEN=1 cargo test -p harness matrix -->\n";
 
 /// A title, and whether a capability is offered under it.
 type Column<'a> = (&'a str, Box<dyn Fn(Capability) -> bool + 'a>);

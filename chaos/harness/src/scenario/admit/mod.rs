@@ -227,6 +227,13 @@ impl Scenario {
                 None,
                 fault.location(),
             );
+            if let Some(via) = fault
+                .kind
+                .via()
+                .filter(|via| via.as_target().is_some_and(needs_leader))
+            {
+                add(&[Capability::Leader], "via", None, via.location());
+            }
             if self.ignores_roles() {
                 // A random node can stand in for a target, but not in a condition.
                 for (field, condition) in [("when", fault.timing.when), ("until", fault.timing.until)] {

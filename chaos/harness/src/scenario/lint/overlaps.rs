@@ -157,6 +157,10 @@ fn conflict(
             Problem::error(place, message).note("let one end before the other begins")
         });
     }
+    // A member that is only down can be removed.
+    if intersect && later.kind.node_effects().removes_member && earlier.kind.node_effects().allows_removal() {
+        return None;
+    }
     if intersect {
         let message = format!("`{later}` needs a process that `{earlier}` has taken away");
         return Some(Problem::error(place, message).note("let one end before the other begins"));

@@ -110,7 +110,13 @@ pub(super) fn nodes_serve(facts: &Facts<'_>) -> Option<Check> {
         count_all(nodes.len(), "node"),
         seconds(facts.limit)
     );
-    (!services.is_empty()).then(|| conclude(name, missed, passed))
+    if !services.is_empty() {
+        return Some(conclude(name, missed, passed));
+    }
+    // Without groups, clients follow the leader, and ask other nodes only to find it.
+    let why = "not all nodes answered at the same time before the first fault";
+    (!facts.scenario.workload.groups.is_empty())
+        .then(|| name.check(record::CheckStatus::Skipped, why.to_owned()))
 }
 
 /// The result for the first outage of a service, if it had one.

@@ -353,6 +353,7 @@ fn a_node_has_to_catch_up_under_load() {
 }
 
 #[test]
+#[allow(clippy::unwrap_used)]
 fn the_store_file_decides_whether_a_node_has_to_catch_up() {
     let catches_up = |text: &str, applied_max| {
         let mut scenario = scenario("");
