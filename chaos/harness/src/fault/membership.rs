@@ -7,7 +7,7 @@ use crate::syntax::Target;
 use crate::testbed::{Injection, Result, Testbed};
 
 fields! {
-    /// Adds a new node as a voter, and removes it after `for`.
+    /// Adds a new node as a voter, and removes it after `for`. It has no target.
     lasting Membership {
     }
 }

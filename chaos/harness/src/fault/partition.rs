@@ -12,7 +12,7 @@ use crate::testbed::{LinkFault, Route, Symptom};
 fields! {
     /// Cuts links between nodes, or between nodes and clients.
     lasting Partition {
-        /// Which links are cut; the default is `isolate`. With `between`, `one-way` cuts only what the first side sends to the second.
+        /// Which links are cut; the default is `isolate`. In a step with `between`, `one-way` cuts only what the first side sends.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         shape: Option<Spanned<Shape>>,
         /// What happens to data sent over a cut link.

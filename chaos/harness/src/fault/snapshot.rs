@@ -7,7 +7,7 @@ use crate::syntax::Target;
 use crate::testbed::{Injection, Result, Testbed};
 
 fields! {
-    /// Makes the target take a snapshot and compact its log.
+    /// Makes the target take a snapshot and compact its log. It has no duration.
     immediate Snapshot {
         /// The node that takes it.
         target,

@@ -8,7 +8,7 @@ use crate::syntax::{Problem, Spanned, Target};
 use crate::testbed::{Injection, Result, Testbed};
 
 fields! {
-    /// Asks the leader to transfer leadership to the target.
+    /// Asks the leader to transfer leadership to the target. It has no duration.
     immediate Transfer {
         /// The node that should become leader.
         target,

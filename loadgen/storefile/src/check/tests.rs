@@ -141,7 +141,7 @@ fn clients_and_guarantees_are_checked() {
         client: | client:¶  operations: [read] | 15:15 | not for an HTTP client
         name: a | name: a¶observer: postgres | 2:11 | needs a port `patroni`
         name: a | name: a¶assume: [exact-samples] | 2:10 | this assumption needs
-        name: a | name: a¶assume: [comparable-indexes]¶guarantees: [{ allows: [divergence], says: a, source: b }] | 2:10 | nodes that converge
+        [stale-reads], source: manual }] | [divergence], source: manual }]¶assume: [comparable-indexes] | 19:10 | nodes that converge
         'GET /{key}' | 'http://a/{key}' | 17:22 | without the host
         'GET /{key}' | 'GET /{key}', port: peer | 17:42 | go to the first port
         'PUT /{key}' | 'PUT /{key}', body: x | 16:23 | several bodies
