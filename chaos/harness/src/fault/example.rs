@@ -59,6 +59,8 @@ impl FaultKind for CrashLoop {
     /// Injects the fault. The testbed adds the evidence that each process has ended. `for` begins after the last crash, and other faults
     /// wait until then.
     async fn inject(&self, testbed: &mut impl Testbed, injection: &mut Injection<'_>) -> Result {
+        // Each operation needs the effect of the one before. In an episode, it would otherwise return before that.
+        testbed.defer_proofs(false);
         testbed.kill(injection).await?;
         for _ in 1..self.crashes.value {
             testbed.restart(injection).await?;

@@ -121,6 +121,9 @@ pub(crate) trait FaultKind: Fields + Sized {
     /// Injects the fault. Kinds with [`on_links`](FaultKind::on_links) use the default.
     ///
     /// `for` begins when this returns, and until then, no other fault begins or ends.
+    ///
+    /// In a run with episodes, an operation returns before its effect is proven. Call `testbed.defer_proofs(false)` first if a second
+    /// operation depends on that effect.
     async fn inject(&self, testbed: &mut impl Testbed, injection: &mut Injection<'_>) -> Result {
         let fault = self
             .on_links()

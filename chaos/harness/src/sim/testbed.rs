@@ -62,9 +62,9 @@ impl Testbed for SimulatedCluster {
             .run_until_seen(time, Box::new(move || events.has_any(&awaited)))
     }
 
-    fn defer_proofs(&mut self, at_once: bool) {
-        self.defers_proofs = at_once;
-        self.simulation.start_at_once(at_once);
+    fn defer_proofs(&mut self, defers: bool) {
+        self.defers_proofs = defers;
+        self.simulation.start_at_once(defers);
     }
 
     fn is_proving(&self, number: usize) -> bool {

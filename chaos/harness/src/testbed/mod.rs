@@ -146,7 +146,7 @@ pub(crate) trait Testbed {
     }
 
     /// Sets whether operations return right after acting, where that is safe. Their slow part then ends later, with a [`Proof`].
-    fn defer_proofs(&mut self, at_once: bool);
+    fn defer_proofs(&mut self, defers: bool);
 
     /// Whether a proof for this fault is still to be [taken](Testbed::take_proofs).
     fn is_proving(&self, number: usize) -> bool;

@@ -263,9 +263,9 @@ impl<C: DerefMut<Target = Cluster>> Testbed for Processes<C> {
         }
     }
 
-    fn defer_proofs(&mut self, at_once: bool) {
+    fn defer_proofs(&mut self, defers: bool) {
         // Each step on an external cluster has to succeed before the next one begins.
-        self.proofs.are_deferred = at_once && !self.cluster.is_external();
+        self.proofs.are_deferred = defers && !self.cluster.is_external();
     }
 
     fn is_proving(&self, number: usize) -> bool {
