@@ -18,6 +18,8 @@ pub struct KnownKeys {
     has_cas: bool,
     /// Whether a compare-and-swap may expect no value.
     can_create: bool,
+    /// Whether it may expect a value. Otherwise each one tries to create its key.
+    can_swap: bool,
 }
 
 /// A value, and the Raft index at which it was read or written.
@@ -35,6 +37,7 @@ impl KnownKeys {
             seen: HashMap::new(),
             has_cas: workload.config().mix.has(Operation::Cas),
             can_create: true,
+            can_swap: true,
         }
     }
 
@@ -42,6 +45,7 @@ impl KnownKeys {
     pub(crate) fn for_target(self, target: &dyn Target) -> KnownKeys {
         KnownKeys {
             can_create: target.can_create(),
+            can_swap: target.can_swap(),
             ..self
         }
     }
@@ -100,7 +104,7 @@ impl KnownKeys {
 
     /// Updates the last value of a key from the answer to a call, unless a newer one is known.
     pub fn update(&mut self, key: u64, call: Call, answer: Answer) {
-        if !self.has_cas || answer.is_bare_mismatch() {
+        if !self.has_cas || !self.can_swap || answer.is_bare_mismatch() {
             return;
         }
         let known = self.seen.entry(key).or_default();
@@ -124,6 +128,32 @@ mod tests {
 
     use super::*;
     use crate::workload::{Mix, WorkloadConfig};
+
+    #[test]
+    fn without_swaps_each_one_tries_to_create_its_key() {
+        let mix = Mix::new([(Operation::Cas, 1)]).unwrap();
+        let workload = Workload::new(
+            WorkloadConfig {
+                mix,
+                ..WorkloadConfig::default()
+            },
+            1,
+        )
+        .unwrap();
+        let mut keys = KnownKeys {
+            can_swap: false,
+            ..KnownKeys::new(&workload)
+        };
+        keys.update(
+            0,
+            keys.call(&workload, Operation::Cas, 0, 0),
+            Answer::Swapped { index: 0 },
+        );
+        assert!(matches!(
+            keys.call(&workload, Operation::Cas, 1, 0),
+            Call::Cas { expected: None, .. }
+        ));
+    }
 
     #[test]
     fn a_compare_and_swap_expects_the_newest_value() {

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use hosts::yaml::Spanned;
 
-use crate::model::{Definition, Operation, Text};
+use crate::model::{Addresses, Definition, Operation, Text};
 use crate::{encoding, template};
 
 /// The default of `starts_within`.
@@ -45,6 +45,52 @@ impl Definition {
         self.ports
             .iter()
             .position(|entry| Port::parse(entry).name == name)
+    }
+
+    /// Whether each node has an IP address of its own.
+    pub fn has_own_addresses(&self) -> bool {
+        self.addresses.as_deref() == Some(&Addresses::PerNode) || !self.fixed_ports.is_empty()
+    }
+
+    /// The smallest size that `nodes` allows from `wanted` on, or else the largest.
+    pub fn nearest_size(&self, wanted: u32) -> u32 {
+        let sizes = || self.nodes.iter().flat_map(|sizes| &sizes.0).copied();
+        sizes()
+            .find(|size| *size >= wanted)
+            .or(sizes().max())
+            .unwrap_or(wanted)
+    }
+
+    /// Why the store cannot run with this many nodes.
+    pub fn size_error(&self, nodes: u32) -> Option<String> {
+        let sizes = self.nodes.as_ref().filter(|sizes| !sizes.0.contains(&nodes))?;
+        let sizes: Vec<String> = sizes.0.iter().map(u32::to_string).collect();
+        Some(format!(
+            "the number of nodes of {} has to be {} (`nodes` in its store file), not {nodes}; leave it out, or change it",
+            *self.name,
+            sizes.join(" or ")
+        ))
+    }
+
+    /// Whether the store serves all keys while any one node is away, given a majority.
+    pub fn fails_over(&self) -> bool {
+        self.failover != Some(false) && self.shards.is_none_or(|shards| shards.tolerated_failures > 0)
+    }
+
+    /// Whether a placeholder is, or contains, a setting that `setup.keep` provides.
+    pub fn is_kept(&self, placeholder: &str) -> bool {
+        let name = encoding::split(placeholder).0;
+        let mut settings = self
+            .reached_from(name)
+            .into_iter()
+            .chain([name])
+            .filter_map(|name| name.strip_prefix("with."));
+        settings.any(|setting| {
+            self.setup
+                .iter()
+                .flat_map(|setup| setup.kept())
+                .any(|(kept, _)| kept == setting)
+        })
     }
 
     /// The ports to which other nodes connect: the last ones.
@@ -106,7 +152,13 @@ impl Definition {
     /// Whether the nodes or their set-up are given a placeholder whose name is `wanted`, directly or through a list or a choice.
     pub fn uses(&self, wanted: impl Fn(&str) -> bool) -> bool {
         let node = &self.node;
-        let single = [&node.command, &node.first, &node.join, &node.prepare];
+        let single = [
+            &node.command,
+            &node.first,
+            &node.join,
+            &node.prepare,
+            &node.after_start,
+        ];
         let commands = single.into_iter().flatten().chain(&node.commands);
         let mut texts: Vec<&Text> = commands.flat_map(|command| command.iter()).collect();
         texts.extend(

@@ -88,6 +88,7 @@ impl StoreFile {
         {
             return Ok(known);
         }
+        FileError::of(path, text, check::unknown_format(text).into_iter().collect())?;
         let read = |change: fn(Definition) -> Definition| {
             let definition = parse_yaml(text)
                 .map(change)

@@ -1,13 +1,13 @@
 //! The values of placeholders for the nodes of a cluster.
 
+use std::net::Ipv4Addr;
 use std::path::PathBuf;
 
 use crate::model::{Choice, List, Members, Text};
 use crate::{Settings, StoreFile, encoding, template};
 
-/// The address of every node. Their ports differ.
-const HOST: &str = "127.0.0.1";
-
+/// `{key}` in `status` and `leader` of a store with shards: the first key of a load.
+const FOLLOWED_KEY: &str = "k0";
 /// The place of the arguments of `--node-arg`, as a whole argument of a command.
 pub const ARGUMENTS: &str = "arguments";
 
@@ -39,10 +39,21 @@ pub struct NodeValues {
     pub folder: PathBuf,
     /// `{data}`; absolute.
     pub data: PathBuf,
+    /// The node's address, if it does not share 127.0.0.1 with the others.
+    pub own_address: Option<Ipv4Addr>,
     /// The node's ports, in the order of the file.
     pub ports: Vec<u16>,
     /// For each port, the address (host:port) at which other nodes reach it.
     pub advertised: Vec<String>,
+    /// For each port, the address at which the suite itself reaches it, without a proxy.
+    pub direct: Vec<String>,
+}
+
+impl NodeValues {
+    /// `{host}`.
+    pub fn host(&self) -> Ipv4Addr {
+        self.own_address.unwrap_or(Ipv4Addr::LOCALHOST)
+    }
 }
 
 impl Placeholders {
@@ -99,6 +110,7 @@ impl Placeholders {
         }
         match name {
             "here" => return Some(self.here.display().to_string()),
+            "key" if self.file.shards.is_some() => return Some(FOLLOWED_KEY.to_owned()),
             "token" => return Some(self.token.clone()),
             _ => {}
         }
@@ -119,13 +131,13 @@ impl Placeholders {
             ("ordinal", "") => node.to_string(),
             ("nodes", "") => self.nodes.len().to_string(),
             ("majority", "") => (self.nodes.len() / 2 + 1).to_string(),
-            ("host", "") => HOST.to_owned(),
+            ("host", "") => values.host().to_string(),
             ("data", "") => values.data.display().to_string(),
             ("folder", "") => values.folder.display().to_string(),
             (port, part) => {
                 let number = self.file.port_number(port)?;
                 match part {
-                    "" => format!("{HOST}:{}", values.ports.get(number)?),
+                    "" => format!("{}:{}", values.host(), values.ports.get(number)?),
                     "port" => values.ports.get(number)?.to_string(),
                     "advertised" => values.advertised.get(number)?.clone(),
                     "advertised.port" => values.advertised.get(number)?.rsplit(':').next()?.to_owned(),

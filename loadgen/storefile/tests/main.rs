@@ -30,6 +30,7 @@ fn cluster(file: &'static StoreFile) -> Placeholders {
                 .map(|port| format!("127.0.0.1:{}", port + 100))
                 .collect(),
             ports,
+            ..NodeValues::default()
         }
     };
     Placeholders {

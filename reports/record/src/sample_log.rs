@@ -93,6 +93,17 @@ impl SampleLog {
         leaders.max().map(|(_, node)| node)
     }
 
+    /// All nodes that lead, according to the last samples.
+    pub fn leaders(&self) -> Vec<usize> {
+        let latest = &self.lock().latest;
+        let leads = |node: &usize| {
+            latest[*node]
+                .as_ref()
+                .is_some_and(|sample| sample.role == Role::Leader)
+        };
+        (0..latest.len()).filter(leads).collect()
+    }
+
     /// The name of the leader according to all nodes. It may be a node that is not observed.
     pub fn leader_name(&self) -> Option<String> {
         let observed = self.lock();

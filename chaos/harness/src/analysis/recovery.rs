@@ -44,6 +44,24 @@ pub(crate) fn measure(
     }
 }
 
+/// With shards, a recovery lasts until the last of them takes writes. `outages` are those of single shards.
+pub(crate) fn include_shards(windows: &mut [FaultWindow], outages: &[super::Period], end: Nanos) {
+    let spans: Vec<_> = windows
+        .iter()
+        .map(|window| attribution_period(window, windows, end))
+        .collect();
+    for (FaultWindow { recovery, .. }, (from, until)) in windows.iter_mut().zip(spans) {
+        for outage in outages
+            .iter()
+            .filter(|outage| outage.until > from && outage.from < until)
+        {
+            recovery.first_write = recovery.first_write.map(|first| first.max(outage.until - from));
+            let gap = outage.within(super::Period { from, until }).length();
+            recovery.longest_write_gap = recovery.longest_write_gap.max(Some(gap));
+        }
+    }
+}
+
 /// The period whose events are attributed to a fault.
 fn attribution_period(window: &FaultWindow, all: &[FaultWindow], end: Nanos) -> (Nanos, Nanos) {
     // From the confirmation: while processes are killed one by one, writes still succeed.

@@ -32,9 +32,9 @@ pub(super) struct DoctorArgs {
     #[arg(long, value_name = "NAME=VALUE", value_parser = parse_setting)]
     with: Vec<(String, String)>,
 
-    /// Number of nodes.
-    #[arg(long, value_name = "N", default_value_t = 3, value_parser = clap::value_parser!(u8).range(1..=9))]
-    nodes: u8,
+    /// Number of nodes [default: 3, or the nearest that `nodes` in the file allows].
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u8).range(1..=9))]
+    nodes: Option<u8>,
 
     /// New directory for the logs [default: target/doctor/NAME-TIME].
     #[arg(long, value_name = "DIR")]
@@ -45,6 +45,12 @@ pub(super) struct DoctorArgs {
     verbose: bool,
 }
 
+impl DoctorArgs {
+    fn size(&self, store: &Store) -> u32 {
+        self.nodes.map_or_else(|| store.nearest_size(3), u32::from)
+    }
+}
+
 pub(super) fn main(arguments: &DoctorArgs) -> ExitCode {
     super::start_logging();
     let store = match Store::read(&arguments.file) {
@@ -53,7 +59,7 @@ pub(super) fn main(arguments: &DoctorArgs) -> ExitCode {
     };
     let settings: Settings = arguments.with.iter().cloned().collect();
     let problem = store.settings_error(&settings);
-    if let Some(problem) = problem.or_else(|| store.size_error(&settings, arguments.nodes.into())) {
+    if let Some(problem) = problem.or_else(|| store.size_error(&settings, arguments.size(&store))) {
         return usage_error(format!("error: {problem}"));
     }
     if let Some(error) = arguments.out.as_deref().and_then(new_folder_error) {
@@ -72,7 +78,7 @@ async fn doctor(arguments: &DoctorArgs, store: Store, settings: Settings) -> Res
     let log = fs::create_dir_all(&folder).and_then(|()| File::create(folder.join(LOG_FILE)));
     let log = log.map_err(|error| format!("cannot write to {}: {error}", folder.display()))?;
     let spec = ClusterConfig {
-        nodes: arguments.nodes.into(),
+        nodes: arguments.size(&store) as usize,
         folder: folder.clone(),
         store,
         command: super::node_command()?,
@@ -156,6 +162,14 @@ impl Printer {
                     Outcome::Inconclusive,
                     format!("either {file} or the store is wrong: see step {step}"),
                 )
+            }
+            Err(Halt::OfStore(finding)) => {
+                self.print(&marked("FINDING", &finding));
+                let summary = format!(
+                    "{file} worked until the store did not recover from a fault: see step {step}\nnext: {}",
+                    next_command(arguments)
+                );
+                (Outcome::Inconclusive, summary)
             }
             Err(Halt::Interrupted) => (Outcome::Interrupted, format!("interrupted at step {step} of 7")),
         };

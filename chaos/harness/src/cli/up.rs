@@ -32,7 +32,7 @@ pub(super) struct UpArgs {
     #[arg(long, value_name = "NAME=VALUE", value_parser = parse_setting)]
     with: Vec<(String, String)>,
 
-    /// Number of nodes [default: 3, or 1 for a store with a single node].
+    /// Number of nodes [default: 3, or the nearest that the store allows].
     #[arg(long, value_parser = clap::value_parser!(u8).range(1..=9))]
     nodes: Option<u8>,
 

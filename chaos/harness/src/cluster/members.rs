@@ -63,13 +63,13 @@ impl Cluster {
         samples
     }
 
-    /// Whether exactly one member leads, if the store has a leader.
+    /// Whether exactly one member leads, if the store has a single leader.
     fn has_one_leader(&self, samples: &[Option<NodeSample>]) -> bool {
         let leaders = samples
             .iter()
             .flatten()
             .filter(|sample| sample.role == Role::Leader);
-        !self.has_leader || leaders.count() == 1
+        !self.has_leader || self.target.has_shards() || leaders.count() == 1
     }
 
     /// Waits until all members serve under one leader, and have reached the highest applied index seen when they first did.

@@ -39,7 +39,7 @@ use std::time::Duration;
 
 use loadgen::client::Security;
 use loadgen::target::{Installed, Plan, Ports, Target};
-use stores::target::{ClusterView, PlainFolder};
+use stores::target::{ClusterState, ClusterView, PlainFolder};
 use tokio::net::TcpListener;
 
 use crate::node::ChildNode;
@@ -227,7 +227,13 @@ impl Cluster {
             .hosts
             .is_none()
             .then(|| spec.store.local_network(spec.executable()));
-        if let Some(LocalNetwork::Direct(_)) = network {
+        if let Some(LocalNetwork::Direct(unavailable)) = &network {
+            if let Some(why) = unavailable.as_ref().filter(|_| spec.store.has_own_addresses()) {
+                return Err(namespaces::failed(format!(
+                    "each node needs an address of its own, but {why}; {}",
+                    why.remedy()
+                )));
+            }
             self.peer_ports = &[];
         }
         self.create_links().await?;
@@ -241,9 +247,7 @@ impl Cluster {
         if network == Some(LocalNetwork::Namespaces) {
             self.create_namespaces(spec).await?;
         }
-        if let Some(target) = self.target.for_cluster(&self.view(spec)) {
-            self.target = target;
-        }
+        self.introduce_client(spec);
         if self.is_external() {
             return self.attach_external().await;
         }
@@ -268,16 +272,35 @@ impl Cluster {
             self.peer_routers.insert((to, port), router);
         }
         on_prepared(self);
-        self.start_nodes().await
+        self.start_nodes().await?;
+        if !self.state().lock().kept.is_empty() {
+            self.introduce_client(spec);
+        }
+        Ok(())
     }
 
-    /// What client programs have to know.
-    fn view(&self, spec: &ClusterConfig) -> ClusterView {
+    /// Tells the client of a store file what it has to know of this cluster.
+    fn introduce_client(&mut self, spec: &ClusterConfig) {
         let installed = Installed::new(spec.executable().to_owned(), None);
-        ClusterView {
-            prefix: self.client_prefix(),
-            ..ClusterView::of_plan(&self.plan, &self.client_endpoints, installed)
+        let mut view = ClusterView {
+            prefix: self.prefix(spec.nodes),
+            direct_prefix: self.prefix(spec.nodes + 1),
+            ..ClusterView::of_plan(&self.plan, self.kind.startup(), installed)
+        };
+        for (node, endpoint) in view.nodes.iter_mut().zip(&self.client_endpoints) {
+            node.endpoint.clone_from(endpoint);
         }
+        if let Some(target) = self.kind.target().for_cluster(&view) {
+            self.target = target;
+        }
+    }
+
+    /// What the commands of a store file have learnt of this cluster.
+    pub(crate) fn state(&self) -> ClusterState {
+        self.kind
+            .startup()
+            .map(|startup| startup.state().clone())
+            .unwrap_or_default()
     }
 
     /// Prepares a node without starting it. `number` counts all nodes, `node` those in `plan`.

@@ -48,7 +48,7 @@ impl Caller {
         let endpoints = cluster.client_endpoints().to_vec();
         Caller {
             file: launcher.file,
-            launcher: launcher.clone(),
+            launcher: super::launcher_for(launcher, cluster),
             plan: cluster.shared_plan().clone(),
             target: cluster.target(),
             idle: Mutex::new(endpoints.iter().map(|_| Vec::new()).collect()),
@@ -205,6 +205,12 @@ impl Caller {
             );
         }
         (rows, place)
+    }
+
+    /// The error of the command `leader` for a node, if it fails.
+    pub(super) async fn leader_command_error(&self, node: usize) -> Option<String> {
+        let step = self.launcher.step(&self.plan, node, self.file.leader.as_ref()?);
+        step.succeed(self.limit + PROGRAM_GRACE).await.err()
     }
 
     /// Adds the status of these nodes to a finding, and the rule for the last one.

@@ -86,29 +86,34 @@ async fn start_and_examine(
     interrupt: &mut watch::Receiver<bool>,
     tell: &ProgressSink,
 ) -> Result<(), Halt> {
-    let (ports, plan, began) = (PortWatch::default(), OnceLock::new(), Instant::now());
+    let (ports, prepared, began) = (PortWatch::default(), OnceLock::new(), Instant::now());
     let on_prepared = |cluster: &Cluster| {
         ports.follow(spec, cluster);
-        let plan = plan.get_or_init(|| cluster.shared_plan().clone());
+        let (launcher, plan) = prepared.get_or_init(|| {
+            (
+                super::launcher_for(launcher, cluster),
+                cluster.shared_plan().clone(),
+            )
+        });
         (0..spec.nodes).for_each(|node| tell.exchange(vec![start::commands(launcher, plan, node, true).0]));
     };
     let waiting = || {
-        let limit = launcher.file.starts_within();
-        let what = Finding::new(format!(
-            "waiting up to {limit:?} (`node.starts_within`) for each node, and for `setup`"
-        ));
-        let log = plan.get().map(|plan| start::log(plan, 0));
-        std::iter::once(what.rows(log)).chain(ports.hints()).collect()
+        let what = prepared
+            .get()
+            .map(|(launcher, plan)| start::waiting(launcher, plan));
+        what.into_iter().chain(ports.undeclared()).collect()
     };
     let starting = Processes::start(spec, FaultProxy::embedded(0), interrupt, &on_prepared);
     let started = tokio::select! {
         started = tell.if_slow(waiting, starting) => started,
         blocked = ports.until_blocked() => return Err(blocked.into()),
+        never = start::report_failures(|| prepared.get()?.0.state.lock().failure.clone(), tell) => match never {},
     };
+    let launcher = prepared.get().map_or(launcher, |(launcher, _)| launcher);
     let mut testbed = match started {
         Ok(started) => started.ok_or(Halt::Interrupted)?,
         Err(error) => {
-            let finding = start::explain(launcher, plan.get(), &error, true);
+            let finding = start::explain(launcher, prepared.get().map(|(_, plan)| plan), &error, true);
             return Err(Halt::Failed(
                 std::iter::once(finding).chain(ports.hints()).collect(),
             ));
@@ -170,10 +175,20 @@ impl Examination<'_> {
         self.race_swaps().await?;
 
         tell.begins(Step::Leader);
+        if let Some(error) = self
+            .session
+            .caller
+            .leader_command_error(self.session.writer)
+            .await
+        {
+            tell.note(Finding::new(format!("`leader`: {error}")));
+        }
         if self.has_leader {
             leader::check(&mut self.session, &mut self.observers, tell).await?;
             leader::check_status(&self.session, &mut self.observers, tell).await?;
-            if !leader::has_terms(self.testbed.cluster()) {
+            if self.session.has_shards() {
+                tell.skipped("with shards, runs compare neither terms nor digests");
+            } else if !leader::has_terms(self.testbed.cluster()) {
                 tell.skipped("there is no term, so runs cannot check that each term has one leader");
             }
             let samples = self.observers.sample().await;
@@ -251,6 +266,7 @@ impl Examination<'_> {
                     .note(Finding::new(what).rows(most_informative_error(&errors).rows()));
             }
         }
+        self.session.await_shards().await?;
         self.tell.passed(format!(
             "a write is acknowledged {} later",
             seconds(began.elapsed())
@@ -291,15 +307,32 @@ impl Examination<'_> {
             return Ok(None);
         }
         self.check_traffic().await?;
-        if self.spec.nodes == 2 || self.launcher.file.failover == Some(false) {
+        if self.spec.nodes == 2 || !self.launcher.file.fails_over() {
             self.tell.skipped(
-                "with two nodes, or with `failover: false`, no node is expected to replace the leader",
+                "with two nodes, `failover: false` or no `shards.tolerated_failures`, no node is expected to replace the leader",
             );
             return Ok(None);
         }
         let failover = self.isolate().await?;
         self.recover().await?;
+        // The node that was cut off may still send to the others, although they no longer send to it.
+        for node in self.session.caller.nodes() {
+            // A deposed leader may take the first write, and lose it.
+            if self.replicates_from(node).await.is_err() {
+                self.replicates_from(node).await?;
+            }
+        }
         Ok(failover)
+    }
+
+    /// If this node takes a write, waits until the others show it.
+    async fn replicates_from(&mut self, node: usize) -> Result<(), Finding> {
+        let call = self.session.new_write();
+        let write = self.session.send(node, call).await?;
+        if write.is_acknowledged() {
+            self.session.await_effect(&write, &[None]).await?;
+        }
+        Ok(())
     }
 
     /// Starts the client, with this timeout for its operations.
@@ -326,6 +359,7 @@ impl Examination<'_> {
         self.testbed
             .wait_until_settled(self.launcher.file.starts_within())
             .await;
+        self.session.await_shards().await?;
         let mut tries = 1;
         loop {
             self.session.writer = self.leader().await?.0;
@@ -356,12 +390,10 @@ impl Examination<'_> {
         for node in 0..cluster.nodes().len() {
             if let Some(Err(error)) = cluster.node_mut(node).ended_by_itself() {
                 let is_first = cluster.nodes()[node].starts() == 1;
-                return Err(start::explain(
-                    self.launcher,
-                    Some(cluster.shared_plan()),
-                    &error,
-                    is_first,
-                ));
+                return Err(
+                    start::explain(self.launcher, Some(cluster.shared_plan()), &error, is_first)
+                        .after(self.session.partition.as_deref()),
+                );
             }
         }
         Ok(())
@@ -370,6 +402,7 @@ impl Examination<'_> {
     pub(super) async fn apply(&mut self, action: Action, nodes: &[usize]) -> Result<(), Finding> {
         let mut rng = ChaCha8Rng::seed_from_u64(0);
         let injection = &mut Injection::new(0, nodes, TIMEOUT, &mut rng);
+        self.session.partition = None;
         let done = match action {
             Action::Pause => self.testbed.pause(injection).await,
             Action::Resume => self.testbed.resume(injection).await,
@@ -383,6 +416,7 @@ impl Examination<'_> {
     pub(super) async fn partition(&mut self, shape: Shape, node: usize) -> Result<(), Finding> {
         let (mut rng, nodes) = (ChaCha8Rng::seed_from_u64(0), [node]);
         let injection = &mut Injection::new(0, &nodes, TIMEOUT, &mut rng);
+        self.session.partition = Some(format!("a partition of {}", self.session.caller.name(node)));
         let done = self.testbed.inject_link_fault(&cut(shape), injection).await;
         done.map_err(|error| Finding::new(error.to_string()))
     }

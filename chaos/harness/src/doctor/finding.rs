@@ -10,11 +10,14 @@ use storefile::StoreFile;
 const LINES_MAX: usize = 24;
 const LINE_CHARS_MAX: usize = 600;
 
+const ADVICE: &str = "to do";
+
 /// A sentence, and labelled rows below it.
 #[derive(Debug, Clone)]
 pub(crate) struct Finding {
     what: String,
     rows: Vec<Row>,
+    is_of_store: bool,
 }
 
 /// A label, and a text of any number of lines.
@@ -25,6 +28,7 @@ impl Finding {
         Finding {
             what: what.into(),
             rows: Vec::new(),
+            is_of_store: false,
         }
     }
 
@@ -46,7 +50,23 @@ impl Finding {
     }
 
     pub(super) fn advice(self, text: impl Into<String>) -> Finding {
-        self.row("to do", text)
+        self.row(ADVICE, text)
+    }
+
+    /// If the same has worked before this partition, makes it a finding about the store, without advice on the file.
+    pub(super) fn after(mut self, partition: Option<&str>) -> Finding {
+        let Some(partition) = partition else { return self };
+        self.what = format!("after {partition}: {}", self.what);
+        self.rows.retain(|(label, _)| label != ADVICE);
+        self.is_of_store = true;
+        self.advice(
+            "with the same file, this worked before the partition. See the logs of the nodes, and whether the store\n\
+             has a setting to recover by itself; runs with partitions will report this too",
+        )
+    }
+
+    pub(super) fn is_of_store(&self) -> bool {
+        self.is_of_store
     }
 }
 

@@ -1,4 +1,4 @@
-//! Step 4: exactly one node says that it leads, and it takes writes.
+//! Step 4: exactly one node says that it leads, or with shards at least one, and it takes writes.
 
 use std::time::Duration;
 
@@ -68,7 +68,7 @@ pub(super) fn leaders(samples: &[Option<NodeSample>]) -> Vec<usize> {
     (0..samples.len()).filter(leads).collect()
 }
 
-/// Waits until exactly one node says that it leads. Returns it, with its term.
+/// Waits until exactly one node says that it leads. Returns it, with its term. With shards, any leader will do.
 pub(super) async fn find(
     session: &Session,
     observers: &mut Observers,
@@ -78,7 +78,10 @@ pub(super) async fn find(
     let leaders = loop {
         let samples = observers.sample().await;
         let leaders = leaders(&samples);
-        if let [leader] = leaders[..] {
+        if let Some(&leader) = leaders
+            .first()
+            .filter(|_| leaders.len() == 1 || session.has_shards())
+        {
             return Ok((leader, samples[leader].as_ref().map_or(0, |sample| sample.term)));
         }
         if !backoff.lasts(limit).await {
@@ -99,10 +102,12 @@ pub(super) async fn find(
             ),
         };
         let finding = caller.with_status(Finding::new(what), &[session.writer]).await;
-        return Err(finding.advice(format!("{advice};\n{without}")));
+        return Err(finding
+            .advice(format!("{advice};\n{without}"))
+            .after(session.partition.as_deref()));
     }
     let what = format!(
-        "{} all say that they lead, for {limit:?} and without any fault",
+        "{} all say that they lead, for {limit:?} and without any fault in force",
         caller.names(&leaders)
     );
     let advice = match caller.file.leader {
@@ -113,7 +118,8 @@ pub(super) async fn find(
         ),
     };
     let finding = caller.with_status(Finding::new(what), &leaders[..2]).await;
-    Err(finding.advice(format!("{advice};\n{without}")))
+    let advice = format!("{advice};\nif each leads for other keys, add `shards: {{}}`;\n{without}");
+    Err(finding.advice(advice).after(session.partition.as_deref()))
 }
 
 /// Checks what the choice of targets and the check of terms rely on.
@@ -132,8 +138,15 @@ pub(super) async fn check(
                 1
             };
         let (leader, _) = find(session, observers, limit).await?;
-        let call = session.new_write();
-        let write = session.send(leader, call).await?;
+        let write = write_at(session, leader).await?;
+        if write.is_acknowledged() && session.has_shards() {
+            let leaders = session.caller.names(&leaders(&observers.sample().await));
+            tell.passed(format!(
+                "shards are led by {leaders}; {} takes writes",
+                write.name
+            ));
+            return Ok(());
+        }
         if write.is_acknowledged() {
             tell.passed(format!("only {} leads, and it takes writes", write.name));
             return Ok(());
@@ -153,6 +166,23 @@ pub(super) async fn check(
                 .await;
             return Err(finding.advice("correct how the role is taken from the status"));
         }
+    }
+}
+
+/// A write of a new key at a node. With shards, further keys are tried while the node refuses them.
+async fn write_at(session: &mut Session, node: usize) -> Result<super::attempt::Attempt, Finding> {
+    let mut keys_left = if session.has_shards() {
+        2 * session.caller.nodes().len()
+    } else {
+        0
+    };
+    loop {
+        let call = session.new_write();
+        let write = session.send(node, call).await?;
+        if !write.is_denied() || keys_left == 0 {
+            return Ok(write);
+        }
+        keys_left -= 1;
     }
 }
 
@@ -188,6 +218,7 @@ pub(super) async fn check_status(
             (None, None) => {
                 match digest(0) {
                     Some(_) => tell.passed("all nodes have the same digest"),
+None if session.has_shards() => {}
                     None => tell.skipped("there is no digest, so runs compare the nodes by reading each key"),
                 }
                 return Ok(());

@@ -111,12 +111,17 @@ impl Examination<'_> {
             .tell
             .if_slow(
                 || vec![Finding::new(&waiting)],
-                self.session.write_at_any(&others, limit),
+                self.session.write_to_each_shard(&others, limit),
             )
             .await?;
         let took = began.elapsed();
-        let Ok(write) = written else {
-            let what = format!("with {name} cut off, no other node has taken a write within {limit:?}");
+        let Some(write) = written.ok().and_then(|mut writes| writes.pop()) else {
+            let keys = if self.session.has_shards() {
+                " of its keys"
+            } else {
+                ""
+            };
+            let what = format!("with {name} cut off, no other node has taken a write{keys} within {limit:?}");
             self.tell.warning(Finding::new(what).advice(
                 "if the store is slower, set `recovers_within`; if it does not replace its leader by itself, set `failover: false`",
             ));
@@ -125,7 +130,11 @@ impl Examination<'_> {
         };
         self.tell.passed(format!(
             "with {name} cut off, {} took a write after {}",
-            write.name,
+            if self.session.has_shards() {
+                "every shard"
+            } else {
+                &write.name
+            },
             seconds(took)
         ));
         let read = self.read_briefly(cut_off, &write).await?;
@@ -134,7 +143,7 @@ impl Examination<'_> {
             let advice = caller.advice(BYPASS, &format!("{STAY_WITH_THE_NODE};\notherwise, {BYPASS}"));
             return Err(wrong::showing(&caller, what, &[&write, &read], &read).advice(advice));
         }
-        if self.has_leader {
+        if self.has_leader && !self.session.has_shards() {
             self.check_successor(cut_off, term).await?;
         }
         self.heal(Shape::Isolate, cut_off).await?;

@@ -6,6 +6,7 @@
 //!
 //! * `caller` makes an `attempt`: one operation at one node, with its raw exchange. A `session` adds keys, values and retries.
 //! * `start` and `ports`, `operations` and `race`, `leader`, `links`, `processes` and `errors` are the steps; `examination` goes through them.
+//! * `shards` has what differs if the keys are divided among the nodes.
 //! * A [`Finding`] is what is wrong; `wrong` has the findings about answers.
 
 mod attempt;
@@ -21,6 +22,7 @@ mod processes;
 mod progress;
 mod race;
 mod session;
+mod shards;
 mod start;
 mod wrong;
 
@@ -50,12 +52,18 @@ pub(crate) enum Halt {
     Failed(Vec<Finding>),
     /// The file or the store is wrong, and only its author can tell which.
     Undecided(Finding),
+    /// The file has worked until the store did not recover from a fault.
+    OfStore(Finding),
     Interrupted,
 }
 
 impl From<Finding> for Halt {
     fn from(finding: Finding) -> Halt {
-        Halt::Failed(vec![finding])
+        if finding.is_of_store() {
+            Halt::OfStore(finding)
+        } else {
+            Halt::Failed(vec![finding])
+        }
     }
 }
 
@@ -90,7 +98,18 @@ pub(crate) fn launcher(file: &'static StoreFile, settings: &Settings, node_comma
         settings: settings.clone(),
         installed: Installed::new(executable.into(), None),
         arguments: Vec::new(),
+        state: stores::target::ClusterState::default(),
     }
+}
+
+/// A launcher that knows the addresses of this cluster, and what its set-up has kept.
+fn launcher_for(launcher: &Launcher, cluster: &Cluster) -> Launcher {
+    let mut launcher = Launcher {
+        state: cluster.state(),
+        ..launcher.clone()
+    };
+    launcher.settings.extend(cluster.state().lock().kept.clone());
+    launcher
 }
 
 fn seconds(time: Duration) -> String {

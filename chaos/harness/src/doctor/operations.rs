@@ -54,7 +54,11 @@ impl From<Finding> for TrialError {
 /// Checks all that a load relies on.
 pub(super) async fn check(session: &mut Session, tell: &ProgressSink) -> Result<(), Finding> {
     require(session, Trial::Absent).await?;
-    let readers = session.caller.names(&session.readers);
+    let readers = if session.has_shards() {
+        "the nodes of its shard".to_owned()
+    } else {
+        session.caller.names(&session.readers)
+    };
     tell.passed(format!(
         "a key that was never written is absent; reads are answered by {readers}"
     ));
@@ -123,8 +127,14 @@ pub(super) async fn check_awkward_values(session: &mut Session, tell: &ProgressS
 /// Writes at every node, because an error that is taken for success often comes only from followers.
 async fn write_at_each_node(session: &mut Session, tell: &ProgressSink) -> Result<(), Finding> {
     let (mut writers, mut errors) = (Vec::new(), Vec::new());
-    for node in session.caller.nodes() {
-        for tries in 1..=WRITE_TRIES {
+    let nodes = session.caller.nodes();
+    let keys = if session.has_shards() {
+        stores::target::shard_probes("", nodes.len()).count()
+    } else {
+        1
+    };
+    for node in nodes {
+        for tries in 1.. {
             let call = session.new_write();
             let write = session.send(node, call).await?;
             if write.is_acknowledged() {
@@ -132,15 +142,17 @@ async fn write_at_each_node(session: &mut Session, tell: &ProgressSink) -> Resul
                 writers.push(node);
                 break;
             }
-            if tries == WRITE_TRIES
-                || !matches!(
-                    write.classification,
-                    Classification::Unknown(_) | Classification::NoRule(_)
-                )
-            {
+            let tries_max = match write.classification {
+                Classification::Unknown(_) | Classification::NoRule(_) => WRITE_TRIES,
+                Classification::Fail(_) => keys,
+                _ => 1,
+            };
+            if tries >= tries_max {
                 errors.push(write);
                 break;
             }
+            // One refused write of each node is enough to read back.
+            session.denied.pop_if(|denied| denied.key() == write.key());
         }
     }
     if !writers.is_empty() {
@@ -242,7 +254,9 @@ async fn absent(session: &mut Session) -> Result<(), TrialError> {
         let at_writer = errors.swap_remove(session.writer);
         return Err(TrialError::Error(Box::new(at_writer)));
     }
-    session.readers = readers;
+    if !session.has_shards() {
+        session.readers = readers;
+    }
     Ok(())
 }
 
@@ -279,7 +293,7 @@ fn confirm_mismatch(session: &Session, write: Option<&Attempt>, swap: &Attempt) 
 
 /// Sends a change to the node that took the last one.
 async fn change(session: &mut Session, call: Call) -> Result<Attempt, TrialError> {
-    let attempt = session.send(session.writer, call).await?;
+    let attempt = session.send_change(call).await?;
     if attempt.is_answered() {
         Ok(attempt)
     } else {

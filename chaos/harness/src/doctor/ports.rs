@@ -6,17 +6,16 @@ use std::time::Duration;
 
 use hosts::sockets::{Listener, listeners};
 use proxy::netns::{Refusals, RefusedPort};
-use storefile::StoreFile;
-use stores::target::NodeSpec;
+use storefile::{NodeValues, StoreFile};
 use tokio::task::JoinSet;
 use tokio::time::sleep;
 
 use super::finding::Finding;
-use crate::cluster::{Cluster, ClusterConfig, NodeProcess, SharedPid};
+use crate::cluster::{Cluster, ClusterConfig, SharedPid};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 const DECLARE_IT: &str = "add a name to `ports`, such as `gossip`, `gossip/udp` or `gossip/tcp+udp`, and make the node listen there:\n\
-                          `{gossip}` is the address, and `{gossip.port}` the number. No two nodes may use the same number";
+                          `{gossip}` is the address, and `{gossip.port}` the number";
 
 /// Watches the ports of a cluster from its start on, until it is dropped. It is not for a cluster under load.
 #[derive(Default)]
@@ -24,7 +23,7 @@ pub(crate) struct PortWatch(OnceLock<Watched>);
 
 struct Watched {
     file: &'static StoreFile,
-    nodes: Vec<NodeSpec>,
+    nodes: Vec<NodeValues>,
     seen: Arc<ListenerCache>,
     /// The refused connections of each node, if the nodes are in network namespaces.
     refusals: Vec<Refusals>,
@@ -51,7 +50,8 @@ impl ListenerCache {
 impl PortWatch {
     /// Begins to watch nodes that are about to start. Does nothing unless they belong to a store file, on this machine.
     pub(crate) fn follow(&self, spec: &ClusterConfig, cluster: &Cluster) {
-        let Some(file) = spec.store.user_file().filter(|_| spec.hosts.is_none()) else {
+        let file = spec.store.user_file().filter(|_| spec.hosts.is_none());
+        let Some((file, startup)) = file.zip(cluster.kind().startup()) else {
             return;
         };
         let nodes = cluster.nodes();
@@ -68,7 +68,7 @@ impl PortWatch {
         let refusals: Option<Vec<Refusals>> = (0..nodes.len()).map(watch).collect();
         self.0.get_or_init(|| Watched {
             file,
-            nodes: nodes.iter().map(NodeProcess::node_spec).cloned().collect(),
+            nodes: startup.placeholders(cluster.shared_plan()).nodes,
             seen,
             refusals: refusals.unwrap_or_default(),
             _polling: polling,
@@ -148,22 +148,45 @@ impl PortWatch {
             let ports = node.ports.iter().zip(&declared);
             ports.map(move |(number, port)| (node, listeners, *number, port))
         });
-        let (node, _, number, port) = all.find(|(_, listeners, number, port)| {
+        let (node, _, number, port) = all.find(|(node, listeners, number, port)| {
             let fits = |one: &Listener| {
                 one.address.port() == *number && if one.is_udp { port.udp } else { port.tcp }
             };
             !listeners
                 .iter()
-                .any(|one| fits(one) && is_reachable(one.address.ip()))
+                .any(|one| fits(one) && is_reachable(one.address.ip(), node))
         })?;
         let name = port.name;
         let finding = Finding::new(format!(
-            "{} does not listen on its port `{name}`, 127.0.0.1:{number}",
-            node.name
+            "{} does not listen on its port `{name}`, {}:{number}",
+            node.name,
+            node.host()
         ));
-        Some(watched.with_ports(finding).advice(format!(
-            "pass `{{{name}}}` or `{{{name}.port}}` to the node, and check whether it is TCP or UDP; if the node opens it only at times, ignore this"
-        )))
+        let is_told = watched.file.fixed_ports.contains_key(name)
+            || watched.file.uses(|used| used.split('.').next() == Some(name));
+        Some(watched.with_ports(finding).advice(if is_told {
+            "nothing, if the node opens it later or only at times; otherwise check that it listens at `{host}`, and whether it is TCP or UDP".to_owned()
+        } else {
+            format!("pass `{{{name}}}` or `{{{name}.port}}` to the node")
+        }))
+    }
+
+    /// A port that all nodes have, and on which one listens at all addresses.
+    pub(super) fn needs_namespaces(&self) -> Option<Finding> {
+        let watched = self.0.get().filter(|watched| watched.file.has_own_addresses())?;
+        let mut addresses = watched
+            .seen
+            .look()
+            .swap_remove(0)
+            .into_iter()
+            .map(|one| one.address);
+        let address = addresses.find(|address| {
+            address.ip().is_unspecified() && watched.nodes[0].ports.contains(&address.port())
+        })?;
+        let finding = Finding::new(format!(
+            "the nodes listen on {address}, which only one of them can do without a network namespace"
+        ));
+        Some(finding.advice("for `loadgen` and `chaos up`, make them listen only at `{host}`, unless they can share one such service"))
     }
 }
 
@@ -201,6 +224,16 @@ impl Watched {
                 "write `{0}/tcp+udp` in `ports`: the node uses the number of `{0}` for both protocols",
                 same.name
             ),
+            None if self
+                .undeclared()
+                .iter()
+                .any(|(other, same)| *other != node && *same == port) =>
+            {
+                format!(
+                    "add a name to `ports`, and `fixed_ports: {{ NAME: {} }}`: each node then has an address of its own, `{{host}}`",
+                    port.port
+                )
+            }
             None => DECLARE_IT.to_owned(),
         }
     }
@@ -231,9 +264,9 @@ impl Watched {
     }
 }
 
-/// Whether connections to 127.0.0.1 arrive at a socket with this address.
-fn is_reachable(address: IpAddr) -> bool {
-    address.is_unspecified() || address.to_canonical() == IpAddr::from([127, 0, 0, 1])
+/// Whether connections to a node arrive at a socket with this address.
+fn is_reachable(address: IpAddr, node: &NodeValues) -> bool {
+    address.is_unspecified() || address.to_canonical() == node.host()
 }
 
 fn describe(port: RefusedPort) -> String {

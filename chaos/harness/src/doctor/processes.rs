@@ -85,6 +85,7 @@ impl Examination<'_> {
         self.tell.exchange(vec![command.clone()]);
         let began = Instant::now();
         self.apply(Action::Restart, &[node]).await?;
+        self.session.await_shards().await?;
         let limit = file.starts_within();
         let mut backoff = Backoff::new();
         loop {
@@ -103,7 +104,7 @@ impl Examination<'_> {
                 self.session.await_effect(write, &[None]).await?;
                 let took = seconds(began.elapsed());
                 self.tell.passed(format!(
-                    "{name} has restarted after {took}; it answers no reads, but the cluster has its data"
+                    "{name} has restarted after {took}; it does not answer this read, but the cluster has its data"
                 ));
                 return Ok(());
             }

@@ -36,6 +36,8 @@ pub(super) struct Session {
     pub(super) readers: Vec<usize>,
     /// Changes that the client has denied. Nothing touches their keys afterwards.
     pub(super) denied: Vec<Attempt>,
+    /// The last fault, if that was a partition. What a restart breaks may be due to the commands in the file.
+    pub(super) partition: Option<String>,
 }
 
 /// Exponential backoff with a deadline.
@@ -73,6 +75,7 @@ impl Session {
             made: 0,
             writer: 0,
             denied: Vec::new(),
+            partition: None,
         }
     }
 
@@ -82,10 +85,10 @@ impl Session {
     }
 
     /// Tries once to delete each key that the session may have written.
-    pub(super) async fn delete_keys(&self) {
+    pub(super) async fn delete_keys(&mut self) {
         for number in 1..=self.made {
             let key = format!("{}{number}", self.prefix).into();
-            self.caller.attempt(self.writer, Call::Delete { key }).await;
+            let _ = self.send_change(Call::Delete { key }).await;
         }
     }
 
@@ -128,6 +131,10 @@ impl Session {
         nodes: &[usize],
         limit: Duration,
     ) -> Result<Result<Attempt, Vec<Attempt>>, Finding> {
+        if self.has_shards() {
+            let key = self.new_key();
+            return self.write_to_shard(&key, nodes, limit).await;
+        }
         let mut nodes = nodes.to_vec();
         let first = nodes.iter().position(|node| *node == self.writer);
         nodes.rotate_left(first.unwrap_or(0));
@@ -154,7 +161,8 @@ impl Session {
     pub(super) async fn write(&mut self) -> Result<Attempt, Finding> {
         let (nodes, limit) = (self.caller.nodes(), self.caller.file.starts_within());
         let written = self.write_at_any(&nodes, limit).await?;
-        written.map_err(|errors| wrong::no_write(&self.caller, &errors, limit))
+        written
+            .map_err(|errors| wrong::no_write(&self.caller, &errors, limit).after(self.partition.as_deref()))
     }
 
     /// Writes to a new key, and waits until the nodes show it.
@@ -193,11 +201,12 @@ impl Session {
                 VISIBLE_WITHIN
             };
             if !backoff.lasts(limit).await {
-                return Err(match stale.first() {
+                let finding = match stale.first() {
                     Some(read) if is_seen => wrong::not_replicated(&self.caller, change, read, limit),
                     Some(read) => wrong::no_effect(&self.caller, change, read, limit),
                     None => wrong::unanswered(&self.caller, most_informative_error(&errors)),
-                });
+                };
+                return Err(finding.after(self.partition.as_deref()));
             }
             asked = if is_seen {
                 stale.iter().map(|read| read.node).collect()
@@ -231,7 +240,7 @@ impl Session {
                 readers.push(node);
             }
         }
-        self.readers = if readers.is_empty() {
+        self.readers = if readers.is_empty() || self.has_shards() {
             self.caller.nodes()
         } else {
             readers

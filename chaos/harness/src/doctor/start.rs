@@ -108,6 +108,10 @@ pub(super) fn explain(
             "`node.command` has to start a node on its existing data, after SIGKILL;\n\
              what only the first start may do belongs into `node.first`, `node.join` or `node.prepare`",
         ),
+        ClusterError::Process { node, what } if launcher.state.lock().failure.is_some() => {
+            return Finding::new(format!("{node}: {what}"))
+                .advice("correct what it complains about; the nodes themselves have started");
+        }
         ClusterError::Crashed { node, what, .. } | ClusterError::Process { node, what } => {
             (node, format!("{node}: {what}"), SEE_THE_LOG)
         }
@@ -122,6 +126,43 @@ pub(super) fn explain(
     let (command, place) = commands(launcher, plan, node, is_first);
     let finding = finding.rows([command]).at(launcher.file, place);
     finding.rows([log(plan, node)]).advice(advice)
+}
+
+/// What a slow start is waiting for.
+pub(super) fn waiting(launcher: &Launcher, plan: &Plan) -> Finding {
+    let limit = format!(
+        "waiting up to {:?} (`node.starts_within`)",
+        launcher.file.starts_within()
+    );
+    match launcher.state.lock().unready.clone() {
+        Some((node, why)) => {
+            Finding::new(format!("{limit} for {}: {why}", plan.seats[node].name)).rows([log(plan, node)])
+        }
+        None => Finding::new(format!("{limit} for each command of the start")),
+    }
+}
+
+/// Reports each new error of a command that is being repeated, as soon as `latest` has it.
+pub(super) async fn report_failures(
+    latest: impl Fn() -> Option<String>,
+    tell: &ProgressSink,
+) -> std::convert::Infallible {
+    const POLL_INTERVAL: Duration = Duration::from_millis(100);
+    const REPORTS_MAX: usize = 5;
+    let mut reported = std::collections::BTreeSet::new();
+    while reported.len() < REPORTS_MAX {
+        tokio::time::sleep(POLL_INTERVAL).await;
+        // Times and process IDs differ between attempts.
+        if let Some(failure) =
+            latest().filter(|failure| reported.insert(failure.replace(char::is_numeric, "")))
+        {
+            tell.note(Finding::new(format!(
+                "{}\nit is tried again",
+                failure.replacen(", and printed: ", ", and printed:\n", 1)
+            )));
+        }
+    }
+    std::future::pending().await
 }
 
 /// The errors in the log of a node, and its last lines.
@@ -166,6 +207,10 @@ pub(super) fn check_ports(ports: &PortWatch, tell: &ProgressSink) -> Result<(), 
     if hints.is_empty() {
         tell.passed("the nodes listen on all declared ports, and on no others");
     }
+    ports
+        .needs_namespaces()
+        .into_iter()
+        .for_each(|note| tell.note(note));
     hints.into_iter().for_each(|hint| tell.warning(hint));
     Ok(())
 }

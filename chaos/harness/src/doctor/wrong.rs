@@ -53,7 +53,11 @@ pub(super) fn unanswered(caller: &Caller, attempt: &Attempt) -> Finding {
         Call::Cas { .. } => "`ok` or `mismatch`",
         _ => "`ok`",
     };
-    showing(caller, what, &[attempt], attempt).advice(caller.advice(
+    let mut finding = showing(caller, what, &[attempt], attempt);
+    if attempt.is_denied() && caller.file.shards.is_none() {
+        finding = finding.advice("if the key belongs to another node, add `shards: {}` to the file");
+    }
+    finding.advice(caller.advice(
         &format!(
             "correct the request, or add a rule to `{operation}` that takes this response as {meanings}"
         ),

@@ -27,6 +27,8 @@ pub(super) type Impaired<'a> = Option<BTreeSet<&'a str>>;
 pub(crate) struct Tolerance {
     /// Whether the store has to serve while a minority is away.
     pub(crate) fails_over: bool,
+    /// For a store with shards: the most nodes that may be away while it has to serve.
+    pub(crate) shard_failures: Option<usize>,
     /// Whether the store is the reference store, whose leader steps down if its disk stalls.
     pub(crate) is_reference: bool,
     pub(crate) failover_time: Option<Duration>,
@@ -126,6 +128,13 @@ impl Availability {
             if impact == Impact::None {
                 delays.extend(fault.delay().map(|delay| (delay, healed)));
             }
+            let impact = match impact {
+                // Any node may lead a shard that the samples do not show.
+                Impact::Leader | Impact::TargetsOrLeader if tolerance.shard_failures.is_some() => {
+                    Impact::Cluster
+                }
+                impact => impact,
+            };
             let half = || {
                 injected
                     .smaller_half()

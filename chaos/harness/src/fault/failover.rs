@@ -43,7 +43,8 @@ impl<'a> Failover<'a> {
             _ => State::Unsettled,
         };
         let is_able = !self.tolerance.needs_to_settle() || !matches!(self.state, State::Unsettled);
-        is_whole || self.tolerance.fails_over && is_able
+        let are_few = |most| out.as_ref().is_some_and(|out| out.len() <= most);
+        is_whole || self.tolerance.fails_over && is_able && self.tolerance.shard_failures.is_none_or(are_few)
     }
 }
 
@@ -56,6 +57,7 @@ mod tests {
     /// Each change is a second, and the nodes that are out from then on.
     fn covered(settle_time: Option<Duration>, changes: &[(u64, &'static str)]) -> Vec<bool> {
         let mut failover = Failover::new(Tolerance {
+            shard_failures: None,
             fails_over: true,
             is_reference: false,
             failover_time: Some(Duration::from_secs(1)),

@@ -65,17 +65,19 @@ impl Obligations {
         (0..testbed.running().len()).filter(is_unready).collect()
     }
 
-    /// Whether reads or a node that is not `excused` have not served `since` the last fault, as they did before the first. Without any
+    /// Whether reads, a shard or a node that is not `excused` have not served `since` the last fault, as they did before the first. Without any
     /// fault in force, all nodes also have to have caught up.
     pub(super) fn owes(&self, testbed: &impl Testbed, since: Nanos, excused: &BTreeSet<usize>) -> bool {
         let (running, compares_indexes) = (testbed.running(), self.compares_indexes && excused.is_empty());
         let mut nodes = (0..running.len()).filter(|node| running[*node] && !excused.contains(node));
-        testbed.monitor().events().answers(|answers| {
-            answers.owes_reads(since)
-                || nodes.any(|node| {
-                    answers.node_owes(node, since) || (compares_indexes && answers.is_behind(node, since))
-                })
-        })
+        let events = testbed.monitor().events();
+        events.shard_owes(since)
+            || events.answers(|answers| {
+                answers.owes_reads(since)
+                    || nodes.any(|node| {
+                        answers.node_owes(node, since) || (compares_indexes && answers.is_behind(node, since))
+                    })
+            })
     }
 
     /// Whether the store has to serve with the faults so far, has not done so `since` they last changed, and still has time.

@@ -77,6 +77,12 @@ impl TargetPicker {
             Target::Follower | Target::MostBehind | Target::MostUpToDate => {
                 let running = |node: &usize| Some(*node) != leader && runs[*node];
                 let mut followers: Vec<usize> = all_nodes.filter(running).collect();
+                if monitor.events().has_shards() {
+                    let leaders = monitor.log().leaders();
+                    if followers.iter().any(|node| !leaders.contains(node)) {
+                        followers.retain(|node| !leaders.contains(node));
+                    }
+                }
                 // Break ties at random.
                 followers.shuffle(&mut self.0);
                 let last = |node: &usize| monitor.up_to_date(*node);

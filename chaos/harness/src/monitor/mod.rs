@@ -46,6 +46,9 @@ impl Monitor {
         let nodes = cluster.nodes();
         let names = nodes.iter().map(|node| node.name().to_owned()).collect();
         let events = ClusterEvents::new(names, cluster.serves_anywhere());
+        if cluster.target().has_shards() {
+            events.expect_shards();
+        }
         let monitor = Monitor {
             clock: Some(clock),
             ..Monitor::with_events(nodes.len(), events, on_sample)
@@ -118,8 +121,11 @@ impl Monitor {
         self.new_observers()[node] = observer;
     }
 
-    /// The leader of the latest term, according to the last samples.
+    /// The leader of the latest term, according to the last samples. With shards, a leader of keys under load.
     pub fn leader(&self) -> Option<usize> {
+        if self.events.has_shards() {
+            return self.events.leader_under_load(&self.log.leaders());
+        }
         self.log.leader()
     }
 

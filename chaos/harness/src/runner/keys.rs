@@ -33,6 +33,8 @@ pub(super) struct Keys {
     sessions: u32,
     /// Key of the first and the last write.
     probe: String,
+    /// Keys of all shards; empty in a store without any.
+    shard_probes: Vec<String>,
     /// The prefix of all keys of the run, in an external cluster.
     own_prefix: Option<String>,
 }
@@ -45,13 +47,20 @@ impl Keys {
         };
         let own_prefix = run.is_external().then(new_prefix);
         let workload = &run.scenario.workload;
-        Keys::new(workload.shared_keys(), workload.sessions.value, own_prefix)
+        let mut keys = Keys::new(workload.shared_keys(), workload.sessions.value, own_prefix);
+        let cluster = &run.scenario.cluster;
+        if cluster.target.has_shards() {
+            keys.shard_probes =
+                stores::target::shard_probes(&keys.probe, cluster.nodes.value as usize).collect();
+        }
+        keys
     }
 
     fn new(count: u32, sessions: u32, own_prefix: Option<String>) -> Keys {
         Keys {
             count: Arc::new(AtomicU64::new(count.into())),
             sessions,
+            shard_probes: Vec::new(),
             probe: match &own_prefix {
                 Some(prefix) => format!("{prefix}probe"),
                 None => PROBE_KEY.to_owned(),
@@ -86,6 +95,10 @@ impl Keys {
         &self.probe
     }
 
+    pub(super) fn shard_probes(&self) -> &[String] {
+        &self.shard_probes
+    }
+
     /// Gives the keys of the load their names.
     pub(super) fn name(&self, workload: &mut WorkloadConfig) {
         if let Some(prefix) = &self.own_prefix {
@@ -103,7 +116,11 @@ impl Keys {
         }
         let load = (0..self.count()).map(|number| format!("{prefix}{number}"));
         let sessions = (0..self.sessions).map(|number| session_key(prefix, number));
-        let keys: Arc<[String]> = load.chain(sessions).chain([self.probe.clone()]).collect();
+        let keys: Arc<[String]> = load
+            .chain(sessions)
+            .chain([self.probe.clone()])
+            .chain(self.shard_probes.clone())
+            .collect();
         let limit = DELETE_TIMEOUT + Duration::from_secs(self.count() / KEYS_PER_SECOND);
         let deadline = Instant::now() + limit;
         let mut is_repeated = false;

@@ -116,7 +116,7 @@ impl Executed {
 pub(crate) struct Run<'a> {
     /// The scenario, with all random choices drawn.
     scenario: &'a Scenario,
-    /// The scenario with its failover time, once that has been measured.
+    /// The scenario with its failover time and its fitted load, once these have been measured.
     timed: OnceLock<Scenario>,
     options: &'a RunOptions,
     /// Where real nodes run, if not on this machine.

@@ -47,7 +47,10 @@ impl Scenario {
             .map(|file| (file.episodes.survives_delays, file.settle_time()));
         let (survives_delays, settle_time) = episodes.unwrap_or((true, None));
         Tolerance {
-            fails_over: store.file().and_then(|file| file.failover).unwrap_or(true),
+            fails_over: store.file().is_none_or(|file| file.fails_over()),
+            shard_failures: store
+                .file()
+                .and_then(|file| Some(file.shards?.tolerated_failures)),
             is_reference: *store == Store::Raft,
             failover_time: self.failover_time.map(|time| time.0),
             survives_delays,

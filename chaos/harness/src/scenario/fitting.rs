@@ -16,11 +16,7 @@ impl Scenario {
         }
         let operations = [
             ("cas", self.offers(Operation::Cas)),
-            // The load creates keys only with its swaps.
-            (
-                "create",
-                self.offers(Operation::Cas) && self.offers(Operation::Create),
-            ),
+            ("create", self.offers(Operation::Create)),
             ("delete", self.offers(Operation::Delete)),
         ];
         let clients = self.workload.auxiliary_clients();
@@ -52,7 +48,8 @@ impl Scenario {
     fn offered(&self, mix: Mix) -> Mix {
         let weight = |operation, weight| if self.offers(operation) { weight } else { 0 };
         Mix {
-            cas: weight(Operation::Cas, mix.cas),
+            // Without `cas`, each swap tries to create its key.
+            cas: weight(Operation::Cas, mix.cas).max(weight(Operation::Create, mix.cas)),
             delete: weight(Operation::Delete, mix.delete),
             ..mix
         }

@@ -59,6 +59,7 @@
 //! The scenarios in `chaos/scenarios` and those of the gallery are built in, and a command line selects them by name.
 
 mod admit;
+mod capacity;
 mod demands;
 mod episodes;
 mod failover_time;
@@ -83,6 +84,7 @@ pub use crate::syntax::{
     ScenarioError, Severity, Shape, Share, Span, Spanned, Target, Within,
 };
 pub(crate) use admit::{Refusal, RunOption, admit, admit_here, admit_machine, admit_options};
+pub(crate) use capacity::Capacity;
 pub use demands::Demands;
 pub use faults::Faults;
 pub use generator::Generator;

@@ -113,6 +113,10 @@ impl Scenario {
                 .with
                 .insert(name.clone(), Setting::written(value.clone()).into());
         }
+        // A size that was written for this very store is not replaced, but checked.
+        if overrides.store.is_some() || cluster.nodes.location().is_none() {
+            cluster.nodes.value = cluster.target.nearest_size(cluster.nodes.value);
+        }
         let written = scenario;
         let mut scenario = overrides.scale.applied_to(&written);
         let mut problems = lint::problems(&scenario);

@@ -118,7 +118,7 @@ impl Scenario {
     }
 
     /// Operations per second of all clients together; `None` in a closed loop.
-    fn total_rate(&self) -> Option<f64> {
+    pub(super) fn total_rate(&self) -> Option<f64> {
         let (workload, nodes) = (&self.workload, self.cluster.nodes.value);
         if workload.groups.is_empty() {
             return match workload.pace() {
@@ -134,7 +134,7 @@ impl Scenario {
     }
 
     /// Groups keep their shares of the rate. A closed loop becomes an open one.
-    fn set_rate(&mut self, rate: Rate) {
+    pub(super) fn set_rate(&mut self, rate: Rate) {
         let factor = self.total_rate().map_or(1.0, |before| rate.0 / before);
         let Workload {
             groups,

@@ -124,8 +124,21 @@ impl Store {
                 "only {voters} of these {nodes} nodes would vote (`max_voters` in the store file), and the checks count every node towards a \
                  majority; use at most {voters}"
             )),
-            _ => (info.size_error)(settings, nodes),
+            _ => info
+                .file
+                .and_then(|file| file.size_error(nodes))
+                .or_else(|| (info.size_error)(settings, nodes)),
         }
+    }
+
+    /// The number of nodes that stands in for `wanted`, if the store file allows only some.
+    pub(crate) fn nearest_size(&self, wanted: u32) -> u32 {
+        self.file().map_or(wanted, |file| file.nearest_size(wanted))
+    }
+
+    /// Whether the keys are divided among the nodes.
+    pub(crate) fn has_shards(&self) -> bool {
+        self.file().is_some_and(|file| file.shards.is_some())
     }
 
     /// Why a setting may not do what the user expects, although the store takes it.

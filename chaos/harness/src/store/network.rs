@@ -30,6 +30,11 @@ impl Store {
         }
     }
 
+    /// Whether each node needs an IP address of its own.
+    pub(crate) fn has_own_addresses(&self) -> bool {
+        self.file().is_some_and(|file| file.has_own_addresses())
+    }
+
     /// The ports of a node that carry UDP, counted from 0.
     pub(crate) fn udp_ports(&self) -> Vec<usize> {
         let ports = self.file().into_iter().flat_map(|file| file.port_list());

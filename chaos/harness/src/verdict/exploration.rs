@@ -40,18 +40,23 @@ impl Exploration {
         let faults: Vec<NodeFault<'_>> = faults
             .flat_map(|(window, fault)| node_faults(&nodes, window, fault))
             .collect();
+        let reached = situations::reached(Observed {
+            nodes: &nodes,
+            events: &record.events,
+            faults: &faults,
+            samples: &record.samples,
+            failover_time: scenario.failover_time_or_nominal().as_nanos() as Nanos,
+        });
         Exploration {
             failover_time: scenario.failover_time.map(|time| time.0),
             episodes: record.episodes.runs.len() as u64,
             acknowledged: record.load.load.counts.ok,
             load: Duration::from_nanos(record.load.ended.saturating_sub(record.load.started)),
-            situations: situations::reached(Observed {
-                nodes: &nodes,
-                events: &record.events,
-                faults: &faults,
-                samples: &record.samples,
-                failover_time: scenario.failover_time_or_nominal().as_nanos() as Nanos,
-            }),
+            situations: if scenario.cluster.target.has_shards() {
+                situations::without_leaders(reached)
+            } else {
+                reached
+            },
             suspect: suspect(
                 verdict,
                 &record.episodes.runs,

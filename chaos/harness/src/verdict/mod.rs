@@ -50,6 +50,7 @@ use crate::store::{Assumption, Guarantees, Settings};
 use crate::testbed::{RunErrors, Stall, evidence_of, neutral_evidence};
 use checker::history::History;
 use checker::{self, Options};
+pub(crate) use liveness::shards::ShardWait;
 
 /// With fewer answered scans, the check is inconclusive.
 const SCANS_MIN: usize = 10;
@@ -104,6 +105,8 @@ pub(crate) struct RunRecord {
     pub(crate) agreement: Option<Agreement>,
     /// The periods in which the client program did not work, by their beginning.
     pub(crate) client_breaks: Vec<ClientBreak>,
+    /// The outages of single shards.
+    pub(crate) shard_waits: Vec<ShardWait>,
 }
 
 /// What the verdict is based on, beside the record.
@@ -229,6 +232,8 @@ pub(crate) fn measure(scenario: &Scenario, nodes: &[String], record: &mut RunRec
         &record.samples,
         end,
     );
+    let outages: Vec<_> = record.shard_waits.iter().map(|wait| wait.period).collect();
+    recovery::include_shards(&mut record.windows, &outages, record.load.ended);
     // Without terms, or with terms that do not work as in Raft, a killed leader may come back as the leader without a new term.
     let has_terms = |(check, _): &(CheckName, &str)| *check != CheckName::OneLeaderPerTerm;
     if scenario.cluster.target.assumes(Assumption::TermPerLeader)

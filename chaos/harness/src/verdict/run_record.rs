@@ -53,6 +53,7 @@ impl RunRecord {
             deadlines: None,
             agreement: None,
             client_breaks: Vec::new(),
+            shard_waits: Vec::new(),
         }
     }
 

@@ -50,6 +50,7 @@ pub(super) fn empty_record(scenario: &Scenario) -> RunRecord {
         deadlines: None,
         agreement: None,
         client_breaks: Vec::new(),
+        shard_waits: Vec::new(),
     }
 }
 

@@ -89,7 +89,11 @@ fn untested_episodes(scenario: &Scenario, record: &RunRecord) -> Option<String> 
 /// Whether there was enough traffic before, during and after the faults.
 pub(super) fn traffic(scenario: &Scenario, record: &RunRecord, phases: &[Phase], writes: &Writes) -> Check {
     let counts = record.load.load.counts;
-    let required = scenario.checks.min_acknowledged.unwrap_or(ACKNOWLEDGED_MIN);
+    let mut required = scenario.checks.min_acknowledged.unwrap_or(ACKNOWLEDGED_MIN);
+    if scenario.cluster.target.has_shards() && !scenario.workload.groups.is_empty() {
+        // A pool of clients asks one node at a time, which may have only its share of the keys.
+        required = required.div_ceil(scenario.cluster.nodes.value.into());
+    }
     let inconclusive = |detail| CheckName::Traffic.check(CheckStatus::Inconclusive, detail);
     if counts.ok < required {
         return inconclusive(format!(

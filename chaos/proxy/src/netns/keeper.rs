@@ -16,7 +16,8 @@ use nix::sched::{CloneFlags, setns, unshare};
 use nix::unistd::{getegid, geteuid};
 use rustix::net::{SendAncillaryBuffer, SendAncillaryMessage, SendFlags, sendmsg};
 
-use super::{Report, SOCKETS_MAX, SocketKind, Unavailable, loopback};
+use super::interfaces::Interfaces;
+use super::{Report, SOCKETS_MAX, SocketKind, Unavailable, host};
 
 /// Create network namespaces, and keep them until standard input is closed.
 #[derive(Debug, Args)]
@@ -24,16 +25,19 @@ pub struct KeepArgs {
     /// Number of namespaces.
     #[arg(long)]
     count: u8,
+    /// Give each namespace an address in this /24 network, and a further namespace with the other addresses.
+    #[arg(long)]
+    subnet: Option<Ipv4Addr>,
 }
 
 /// Runs a keeper. This process must have only one thread.
 pub fn keep(args: &KeepArgs) -> ExitCode {
-    serve(args.count).map_or_else(|failure| fail(&failure), |()| ExitCode::SUCCESS)
+    serve(args).map_or_else(|failure| fail(&failure), |()| ExitCode::SUCCESS)
 }
 
-fn serve(count: u8) -> io::Result<()> {
+fn serve(args: &KeepArgs) -> io::Result<()> {
     let mut channel = UnixStream::from(io::stdin().as_fd().try_clone_to_owned()?);
-    let created = create_namespaces(count);
+    let created = create_namespaces(args);
     let report: Report = match &created {
         Ok(namespaces) => Ok(namespaces.iter().map(AsRawFd::as_raw_fd).collect()),
         Err(why) => Err(why.clone()),
@@ -48,19 +52,31 @@ fn serve(count: u8) -> io::Result<()> {
     Ok(())
 }
 
-fn create_namespaces(count: u8) -> Result<Vec<File>, Unavailable> {
+fn create_namespaces(args: &KeepArgs) -> Result<Vec<File>, Unavailable> {
     if !geteuid().is_root() {
         create_user_namespace().map_err(|error| Unavailable::at("creating a user namespace", error))?;
     }
-    let create = |_| {
-        let at = |step| move |error: io::Error| Unavailable::at(step, error);
+    let at = |step| move |error: io::Error| Unavailable::at(step, error);
+    let create = || {
         let created = unshare(CloneFlags::CLONE_NEWNET).map_err(io::Error::from);
         created.map_err(at("creating a network namespace"))?;
-        loopback::set_up().map_err(at("setting up its loopback interface"))?;
+        let interfaces = Interfaces::set_up().map_err(at("setting up its loopback interface"))?;
         check_listeners().map_err(at("asking for the ports that are open in it"))?;
-        File::open("/proc/self/ns/net").map_err(at("opening /proc/self/ns/net"))
+        Ok::<_, Unavailable>(interfaces)
     };
-    (0..count).map(create).collect()
+    let (mut inner, mut outer) = (Vec::new(), Vec::new());
+    for number in 0..args.count {
+        let interfaces = create()?;
+        if let Some(subnet) = args.subnet {
+            let outside = create()?;
+            let connected = interfaces.connect(&outside, host(subnet, number));
+            connected.map_err(at("creating an interface, which needs the kernel module veth"))?;
+            outer.push(outside.namespace);
+        }
+        inner.push(interfaces.namespace);
+    }
+    inner.append(&mut outer);
+    Ok(inner)
 }
 
 fn create_user_namespace() -> io::Result<()> {

@@ -1,4 +1,4 @@
-//! Network namespaces that have nothing but a loopback interface, without root and without other programs.
+//! Network namespaces that reach no other network, without root and without other programs.
 //!
 //! This process stays in the network of the machine: a process with several threads cannot enter a user namespace. A [`Keeper`] process
 //! owns the namespaces, and creates sockets in them on request. A socket stays in the namespace in which it was created, whoever uses it.
@@ -6,16 +6,20 @@
 //! * For a user, the keeper makes one user namespace in which that user keeps their id. Programs have no capabilities there.
 //! * For root, it makes none, so that programs can still change to another user.
 //!
+//! A namespace with an address of its own has an *outside*: a second namespace behind a veth pair, with all other addresses of the subnet.
+//! So a program can listen on `0.0.0.0:4369`, and still reach another address at the same port.
+//!
 //! The keeper ends with this process. A namespace has no name, and ends with its last process and socket.
 
 mod enter;
+mod interfaces;
 mod keeper;
-mod loopback;
 mod refusals;
 
 use std::collections::BTreeMap;
 use std::io::{self, BufRead, BufReader, IoSliceMut, Write};
 use std::mem::MaybeUninit;
+use std::net::Ipv4Addr;
 use std::os::fd::OwnedFd;
 use std::os::unix::net::UnixStream;
 use std::os::unix::process::CommandExt;
@@ -84,8 +88,13 @@ pub struct Keeper {
 impl Keeper {
     /// Creates `count` namespaces through the hidden command `keep-namespaces` of `executable`.
     pub fn start(executable: &Path, count: u8) -> Result<Keeper, Unavailable> {
+        Keeper::start_in(None, executable, count)
+    }
+
+    /// Like [`Keeper::start`]. With a /24 `subnet` of 127.0.0.0/8, the namespaces have its addresses from 1 on.
+    pub fn start_in(subnet: Option<Ipv4Addr>, executable: &Path, count: u8) -> Result<Keeper, Unavailable> {
         let failed = |error| Unavailable::at(&format!("running {}", executable.display()), error);
-        let (channel, process) = spawn(executable, count).map_err(failed)?;
+        let (channel, process) = spawn(executable, count, subnet).map_err(failed)?;
         let mut keeper = Keeper {
             process,
             namespaces: Vec::new(),
@@ -99,6 +108,8 @@ impl Keeper {
         let namespaces = (0..count).zip(files).map(|(number, file)| Namespace {
             channel: Arc::clone(&channel),
             number,
+            outside: subnet.map_or(number, |_| count + number),
+            host: subnet.map_or(Ipv4Addr::LOCALHOST, |subnet| host(subnet, number)),
             prefix: enter::prefix(executable, pid, file),
         });
         keeper.namespaces = namespaces.collect();
@@ -124,11 +135,17 @@ impl Drop for Keeper {
     }
 }
 
-fn spawn(executable: &Path, count: u8) -> io::Result<(UnixStream, Child)> {
+/// The address of the namespace with this number.
+fn host(subnet: Ipv4Addr, number: u8) -> Ipv4Addr {
+    subnet | Ipv4Addr::new(0, 0, 0, number + 1)
+}
+
+fn spawn(executable: &Path, count: u8, subnet: Option<Ipv4Addr>) -> io::Result<(UnixStream, Child)> {
     let (ours, theirs) = UnixStream::pair()?;
     ours.set_read_timeout(Some(RESPONSE_TIMEOUT))?;
     let process = Command::new(executable)
         .args(["keep-namespaces", "--count", &count.to_string()])
+        .args(subnet.map(|subnet| format!("--subnet={subnet}")))
         .stdin(OwnedFd::from(theirs))
         .stdout(Stdio::null())
         .stderr(Stdio::null())
@@ -152,10 +169,23 @@ fn read_report(channel: &UnixStream) -> io::Result<Report> {
 pub struct Namespace {
     channel: Arc<Mutex<UnixStream>>,
     number: u8,
+    /// The number of the namespace with the other addresses; `number` if there is no subnet.
+    outside: u8,
+    host: Ipv4Addr,
     prefix: Vec<String>,
 }
 
 impl Namespace {
+    /// The address of this namespace: 127.0.0.1 if there is no subnet.
+    pub fn host(&self) -> Ipv4Addr {
+        self.host
+    }
+
+    /// A new socket that can stand in for another namespace, at that one's address.
+    pub(crate) fn outside_socket(&self, kind: SocketKind) -> io::Result<OwnedFd> {
+        Ok(self.request(self.outside, kind, 1)?.remove(0))
+    }
+
     /// The prefix that runs a command in this namespace. The command keeps the process ID.
     pub fn prefix(&self) -> &[String] {
         &self.prefix
@@ -180,18 +210,18 @@ impl Namespace {
 
     /// A new socket. This waits for the keeper.
     pub fn socket(&self, kind: SocketKind) -> io::Result<OwnedFd> {
-        Ok(self.request(kind, 1)?.remove(0))
+        Ok(self.request(self.number, kind, 1)?.remove(0))
     }
 
     /// A batch of new sockets, at least one, in a single round trip to the keeper.
     pub fn sockets(&self, kind: SocketKind) -> io::Result<Vec<OwnedFd>> {
-        self.request(kind, SOCKETS_MAX as u8)
+        self.request(self.number, kind, SOCKETS_MAX as u8)
     }
 
     /// Asks the keeper for sockets. The response is one byte, 0 or an `errno`, with the sockets attached.
-    fn request(&self, kind: SocketKind, count: u8) -> io::Result<Vec<OwnedFd>> {
+    fn request(&self, number: u8, kind: SocketKind, count: u8) -> io::Result<Vec<OwnedFd>> {
         let mut channel = self.channel.lock().unwrap_or_else(PoisonError::into_inner);
-        channel.write_all(&[self.number, kind as u8, count])?;
+        channel.write_all(&[number, kind as u8, count])?;
         let mut space = [MaybeUninit::uninit(); rustix::cmsg_space!(ScmRights(SOCKETS_MAX))];
         let mut attached = RecvAncillaryBuffer::new(&mut space);
         let mut status = [0];

@@ -8,7 +8,7 @@
 
 use std::collections::VecDeque;
 use std::io;
-use std::net::SocketAddr;
+use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::Arc;
 
 use hosts::sockets::SocketKind;
@@ -18,7 +18,7 @@ use tokio::sync::mpsc;
 use tokio::task::{AbortHandle, JoinSet};
 
 use super::ports::PortFilter;
-use super::{Route, Shared, loopback};
+use super::{Route, Shared};
 use crate::relay::accept;
 
 /// Frames that may wait for a tunnel. Further datagrams are dropped.
@@ -37,6 +37,8 @@ struct Callee {
     network: Arc<Shared>,
     to: usize,
     port: u16,
+    /// The address of the caller.
+    caller: Ipv4Addr,
 }
 
 /// Starts both ends of a route for UDP.
@@ -47,8 +49,9 @@ pub(super) fn open(network: &Arc<Shared>, route: Route) -> io::Result<()> {
         network: Arc::clone(network),
         to: route.to,
         port: route.port,
+        caller: route.source,
     };
-    let entrance = Arc::clone(&network.datagram_entrances[&(route.from, route.port)]);
+    let entrance = Arc::clone(&network.datagram_entrances[&(route.from, route.entrance)]);
     let (queue, frames) = mpsc::channel(QUEUE_FRAMES_MAX);
     network.spawn(receive(
         Arc::clone(network),
@@ -57,7 +60,7 @@ pub(super) fn open(network: &Arc<Shared>, route: Route) -> io::Result<()> {
         None,
         queue,
     ));
-    network.spawn(keep_tunnel(next, frames, entrance));
+    network.spawn(keep_tunnel(route.source, next, frames, entrance));
     network.spawn(accept_tunnels(callee, tunnel_end));
     Ok(())
 }
@@ -108,15 +111,21 @@ async fn write_frames(
 }
 
 /// Runs the caller's end of a route. It opens a tunnel for the first datagram, and again after a fault has closed it.
-async fn keep_tunnel(next: SocketAddr, mut frames: mpsc::Receiver<Frame>, entrance: Arc<UdpSocket>) {
+async fn keep_tunnel(
+    caller: Ipv4Addr,
+    next: SocketAddr,
+    mut frames: mpsc::Receiver<Frame>,
+    entrance: Arc<UdpSocket>,
+) {
     while let Some(first) = frames.recv().await {
-        if let Err(error) = use_tunnel(next, &first, &mut frames, &entrance).await {
+        if let Err(error) = use_tunnel(caller, next, &first, &mut frames, &entrance).await {
             tracing::debug!(%next, %error, "a tunnel for datagrams has ended");
         }
     }
 }
 
 async fn use_tunnel(
+    caller: Ipv4Addr,
     next: SocketAddr,
     first: &[u8],
     frames: &mut mpsc::Receiver<Frame>,
@@ -130,7 +139,7 @@ async fn use_tunnel(
         let (mut replies, mut datagram) = (BufReader::new(replies), Vec::new());
         loop {
             let port = read_frame(&mut replies, &mut datagram).await?;
-            let _ = entrance.send_to(&datagram, loopback(port)).await;
+            let _ = entrance.send_to(&datagram, (caller, port)).await;
         }
     };
     tokio::select! {
@@ -164,9 +173,13 @@ async fn serve_tunnel(callee: Callee, mut tunnel: TcpStream) -> io::Result<()> {
         loop {
             let port = read_frame(&mut requests, &mut datagram).await?;
             let source = sources.socket(port).await;
-            let Callee { network, port, .. } = &sources.callee;
+            let Callee {
+                network, to, port, ..
+            } = &sources.callee;
             let source = source.inspect_err(|error| network.record_failure("send to", *port, error))?;
-            let _ = source.send_to(&datagram, loopback(*port)).await;
+            let _ = source
+                .send_to(&datagram, (network.nodes[*to].namespace.host(), *port))
+                .await;
         }
     };
     tokio::select! {
@@ -187,8 +200,13 @@ struct Sources {
 
 impl Sources {
     async fn socket(&mut self, port: u16) -> io::Result<Arc<UdpSocket>> {
-        let Callee { network, to, .. } = &self.callee;
-        if let Some(entrance) = network.datagram_entrances.get(&(Some(*to), port)) {
+        let Callee {
+            network, to, caller, ..
+        } = &self.callee;
+        if let Some(entrance) = network
+            .datagram_entrances
+            .get(&(Some(*to), (*caller, port).into()))
+        {
             return Ok(Arc::clone(entrance));
         }
         let known = self.undeclared.iter().rposition(|(known, ..)| *known == port);
@@ -208,10 +226,14 @@ impl Sources {
             receiver.abort();
         }
         while self.receivers.try_join_next().is_some() {}
-        let Callee { network, to, .. } = &self.callee;
-        let socket = network.socket(*to, SocketKind::Udp).await?;
-        if port < EPHEMERAL_PORT_MIN || rustix::net::bind(&socket, &loopback(port)).is_err() {
-            rustix::net::bind(&socket, &loopback(0))?;
+        let Callee {
+            network, to, caller, ..
+        } = &self.callee;
+        let socket = network.outside_socket(*to, SocketKind::Udp).await?;
+        if port < EPHEMERAL_PORT_MIN
+            || rustix::net::bind(&socket, &SocketAddr::from((*caller, port))).is_err()
+        {
+            rustix::net::bind(&socket, &SocketAddr::from((*caller, 0)))?;
         }
         let socket = Arc::new(UdpSocket::from_std(socket.into())?);
         let (network, queue) = (Arc::clone(network), self.queue.clone());

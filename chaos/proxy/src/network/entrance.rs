@@ -1,7 +1,7 @@
 //! The listeners at the address of one TCP port of a node, in another namespace or on the machine.
 
 use std::io;
-use std::net::{Ipv6Addr, SocketAddr};
+use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::os::fd::OwnedFd;
 use std::sync::{Arc, Mutex};
 
@@ -12,7 +12,7 @@ use tokio::sync::watch;
 use tokio::task::AbortHandle;
 
 use super::ports::{PortCheckingStream, PortFilter};
-use super::{LinkState, Route, Shared, lock, loopback, packet_loss};
+use super::{LinkState, Route, Shared, lock, packet_loss};
 use crate::relay::{accept, join};
 
 /// Connections that may wait to be accepted.
@@ -22,7 +22,7 @@ const ACCEPT_BACKLOG: i32 = 1024;
 pub(super) struct Entrance {
     pub(super) route: Route,
     pub(super) state: watch::Sender<LinkState>,
-    /// The listeners at 127.0.0.1, and at `::1` if the system has IPv6: `localhost` may mean either.
+    /// The listener at the entrance. For 127.0.0.1, there is also one at `::1` if the system has IPv6: `localhost` may mean either.
     listeners: Mutex<Vec<Listener>>,
 }
 
@@ -53,11 +53,13 @@ impl Entrance {
                 accepting: None,
             })
         };
-        let mut listeners = vec![listener(SocketKind::Tcp, loopback(route.port))?];
-        listeners.extend(listener(
-            SocketKind::Tcp6,
-            (Ipv6Addr::LOCALHOST, route.port).into(),
-        ));
+        let mut listeners = vec![listener(SocketKind::Tcp, route.entrance)?];
+        if route.entrance.ip() == Ipv4Addr::LOCALHOST {
+            listeners.extend(listener(
+                SocketKind::Tcp6,
+                (Ipv6Addr::LOCALHOST, route.port).into(),
+            ));
+        }
         Ok(Entrance {
             route,
             state: watch::Sender::new(LinkState::Connected),
@@ -128,6 +130,14 @@ impl Shared {
         let address = self.destination(route).ok_or(io::ErrorKind::ConnectionRefused)?;
         let (stream, node) = match &route.proxy {
             Some((_, proxy)) => (TcpStream::connect(proxy).await?, None),
+            None if route.source != Ipv4Addr::LOCALHOST => {
+                let socket =
+                    TcpSocket::from_std_stream(self.outside_socket(route.to, SocketKind::Tcp).await?.into());
+                // An entrance may need the same port later.
+                socket.set_reuseaddr(true)?;
+                socket.bind((route.source, 0).into())?;
+                (socket.connect(address).await?, Some(route.to))
+            }
             None => {
                 let kind = if address.is_ipv4() {
                     SocketKind::Tcp

@@ -40,10 +40,29 @@ pub struct Route {
     pub to: usize,
     /// The port of the node.
     pub port: u16,
+    /// The address at which the route begins.
+    pub entrance: SocketAddr,
+    /// The address from which the node sees the connections and datagrams come.
+    pub source: Ipv4Addr,
     /// The name and the address of the proxy that the route leads through, if any.
     pub proxy: Option<(String, SocketAddr)>,
     /// Set for UDP: the listener on the machine at which its datagrams arrive. It is the upstream of the proxy.
     pub tunnel_end: Option<TcpListener>,
+}
+
+impl Route {
+    /// A route for TCP without a proxy, where all nodes have the address 127.0.0.1.
+    pub fn new(from: Option<usize>, to: usize, port: u16) -> Route {
+        Route {
+            from,
+            to,
+            port,
+            entrance: (Ipv4Addr::LOCALHOST, port).into(),
+            source: Ipv4Addr::LOCALHOST,
+            proxy: None,
+            tunnel_end: None,
+        }
+    }
 }
 
 /// What a fault does to new connections on a link.
@@ -65,8 +84,8 @@ pub struct Network(Arc<Shared>);
 struct Shared {
     nodes: Vec<NodeNamespace>,
     entrances: Vec<Entrance>,
-    /// The entrances for UDP, by namespace and port.
-    datagram_entrances: BTreeMap<(Option<usize>, u16), Arc<UdpSocket>>,
+    /// The entrances for UDP, by namespace and address.
+    datagram_entrances: BTreeMap<(Option<usize>, SocketAddr), Arc<UdpSocket>>,
     /// The first error that has kept a route from working.
     failure: OnceLock<String>,
     /// All tasks of the network; `None` once the network is dropped.
@@ -86,7 +105,7 @@ impl Network {
     /// Opens the routes, within a runtime.
     pub fn open(namespaces: &[Namespace], routes: Vec<Route>) -> io::Result<Network> {
         let create = |node: Option<usize>, kind: SocketKind| match node {
-            Some(node) => namespaces[node].socket(kind),
+            Some(node) => namespaces[node].outside_socket(kind),
             None => kind.create(),
         };
         let (of_datagrams, of_streams): (Vec<Route>, Vec<Route>) =
@@ -107,9 +126,9 @@ impl Network {
         let mut datagram_entrances = BTreeMap::new();
         for route in &of_datagrams {
             let socket = create(route.from, SocketKind::Udp)?;
-            rustix::net::bind(&socket, &loopback(route.port))?;
+            rustix::net::bind(&socket, &route.entrance)?;
             let socket = UdpSocket::from_std(socket.into())?;
-            datagram_entrances.insert((route.from, route.port), Arc::new(socket));
+            datagram_entrances.insert((route.from, route.entrance), Arc::new(socket));
         }
         let network = Network(Arc::new(Shared {
             nodes,
@@ -175,6 +194,12 @@ impl Shared {
         }
     }
 
+    /// A new socket that can take the address of another node, as seen from this one.
+    async fn outside_socket(&self, node: usize, kind: SocketKind) -> io::Result<OwnedFd> {
+        let namespace = self.nodes[node].namespace.clone();
+        spawn_blocking(move || namespace.outside_socket(kind)).await?
+    }
+
     /// A new socket in a namespace.
     async fn socket(&self, node: usize, kind: SocketKind) -> io::Result<OwnedFd> {
         let NodeNamespace { namespace, spare, .. } = &self.nodes[node];
@@ -192,10 +217,6 @@ impl Shared {
             lock(spare).extend(sockets);
         }
     }
-}
-
-fn loopback(port: u16) -> SocketAddr {
-    SocketAddr::from((Ipv4Addr::LOCALHOST, port))
 }
 
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {

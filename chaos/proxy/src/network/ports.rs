@@ -7,7 +7,7 @@
 use std::borrow::Borrow;
 use std::collections::BTreeMap;
 use std::io;
-use std::net::SocketAddr;
+use std::net::{Ipv4Addr, SocketAddr};
 use std::pin::Pin;
 use std::sync::{Arc, Mutex};
 use std::task::{Context, Poll, ready};
@@ -71,7 +71,12 @@ impl Shared {
             if filter == PortFilter::Closed && address.is_some() {
                 continue;
             }
-            let now = listeners.address(*number);
+            let own = SocketAddr::from((self.nodes[node].namespace.host(), *number));
+            let now = if own.ip() == Ipv4Addr::LOCALHOST {
+                listeners.address(*number)
+            } else {
+                listeners.accepts(own).then_some(own)
+            };
             let has_changed = std::mem::replace(&mut *address, now) != now;
             drop(address);
             for entrance in port.entrances.iter().filter(|_| has_changed) {

@@ -38,13 +38,7 @@ impl Pair {
         );
         let mut routes = Vec::new();
         for (to, ports) in PORTS.into_iter().enumerate() {
-            let route = |port| Route {
-                from: Some(1 - to),
-                to,
-                port,
-                proxy: None,
-                tunnel_end: None,
-            };
+            let route = |port| Route::new(Some(1 - to), to, port);
             let (name, end) = (format!("to-{to}"), TcpListener::bind(address(0)).await.unwrap());
             let listen = proxy.create(&name, &end.local_addr().unwrap().to_string()).await;
             routes.extend(ports.map(route));
@@ -213,11 +207,8 @@ async fn a_cut_link_hides_that_a_port_is_closed_and_a_refusing_one_that_it_is_op
     let (keeper, port) = (Keeper::start(Path::new(CHAOS), 2).unwrap(), PORTS[1][0]);
     let proxy = TcpListener::bind(address(0)).await.unwrap();
     let route = Route {
-        from: Some(0),
-        to: 1,
-        port,
         proxy: Some(("link".to_owned(), proxy.local_addr().unwrap())),
-        tunnel_end: None,
+        ..Route::new(Some(0), 1, port)
     };
     let network = Network::open(keeper.namespaces(), vec![route]).unwrap();
     let connect = || {
@@ -334,11 +325,8 @@ async fn tcp_timeouts_find_a_peer_behind_a_partition_and_healing_resets_the_othe
     let port = ports.take(1).unwrap()[0];
     let link = proxy.create("link", &address(port).to_string()).await.unwrap();
     let route = |from, proxy| Route {
-        from,
-        to: 1,
-        port,
         proxy,
-        tunnel_end: None,
+        ..Route::new(from, 1, port)
     };
     let routes = vec![route(Some(0), Some(("link".to_owned(), link))), route(None, None)];
     let network = Network::open(keeper.namespaces(), routes).unwrap();
@@ -383,4 +371,56 @@ async fn tcp_timeouts_find_a_peer_behind_a_partition_and_healing_resets_the_othe
     let (mut caller, mut callee) = pair.connection(&listener).await;
     in_time(caller.write_u8(7)).await;
     assert_eq!(in_time(callee.read_u8()).await, 7);
+}
+
+#[tokio::test]
+async fn nodes_with_their_own_addresses_share_a_port_number_and_see_who_calls() {
+    if is_forbidden() {
+        return;
+    }
+    let keeper = Keeper::start_in(Some([127, 80, 0, 0].into()), Path::new(CHAOS), 2).unwrap();
+    let (hosts, port) = ([0, 1].map(|node| keeper.namespaces()[node].host()), PORTS[0][0]);
+    let mut routes = Vec::new();
+    for to in [0, 1] {
+        let route = || Route {
+            entrance: (hosts[to], port).into(),
+            source: hosts[1 - to],
+            ..Route::new(Some(1 - to), to, port)
+        };
+        let tunnel_end = Some(TcpListener::bind(address(0)).await.unwrap());
+        routes.extend([
+            route(),
+            Route {
+                tunnel_end,
+                ..route()
+            },
+        ]);
+    }
+    let pair = Pair {
+        network: Network::open(keeper.namespaces(), routes).unwrap(),
+        proxy: FaultProxy::embedded(1),
+        keeper,
+    };
+    let second = SocketAddr::from((hosts[1], port));
+    let connect = || socket(&pair.keeper, 0, SocketKind::Tcp).unwrap().connect(second);
+    let listen_everywhere = |node| listen(&pair.keeper, node, ([0; 4], port).into()).unwrap();
+    let _own = listen_everywhere(0);
+    assert!(
+        is_refused(connect().await),
+        "a node must not reach itself in place of its peer"
+    );
+    pair.network.refresh(0);
+    let listener = listen_everywhere(1);
+    pair.network.refresh(1);
+    let _caller = in_time(connect()).await;
+    assert_eq!(in_time(listener.accept()).await.1.ip(), hosts[0]);
+
+    let callee = pair.bind_udp(1, port);
+    for caller in [pair.bind_udp(0, port), pair.bind_udp(0, 0)] {
+        caller.send_to(b"?", second).await.unwrap();
+        let (_, source) = in_time(callee.recv_from(&mut [0])).await;
+        assert_eq!(source.ip(), hosts[0]);
+        callee.send_to(b"!", source).await.unwrap();
+        assert_eq!(in_time(caller.recv_from(&mut [0])).await.1, second);
+    }
 }

@@ -12,6 +12,7 @@ mod attempt;
 mod backoff;
 mod direct;
 pub(crate) mod endpoint;
+mod key_cache;
 mod occupancy;
 #[cfg(test)]
 mod refusals;
@@ -148,6 +149,8 @@ struct Shared {
     endpoints: RwLock<Vec<Arc<Endpoint>>>,
     given: usize,
     slots: SlotMap,
+    /// Set for a store file with shards, if the route leaves the choice to the client.
+    keys: Option<key_cache::KeyCache>,
     /// Endpoint of the first attempt with [`Route::Leader`].
     preferred: AtomicUsize,
     round_robin: AtomicUsize,
@@ -194,6 +197,7 @@ impl Client {
             shared: Arc::new_cyclic(|this| Shared {
                 this: Weak::clone(this),
                 slots: SlotMap::default(),
+                keys: (target.has_shards() && options.route == Route::Leader).then(key_cache::KeyCache::new),
                 options,
                 given: endpoints.len(),
                 endpoints: RwLock::new(endpoints),
@@ -365,7 +369,10 @@ impl Shared {
             return number;
         }
         match self.read_route(call).unwrap_or(self.options.route) {
-            Route::Leader => self.preferred.load(Ordering::Relaxed),
+            Route::Leader => {
+                let known = self.keys.as_ref().and_then(|keys| keys.endpoint(call.key()));
+                known.unwrap_or_else(|| self.preferred.load(Ordering::Relaxed))
+            }
             Route::RoundRobin => self.round_robin.fetch_add(1, Ordering::Relaxed) % self.given.max(1),
             Route::Endpoint(number) => number,
         }
@@ -376,6 +383,14 @@ impl Shared {
         // With a separate read route, the node that serves reads need not be the leader.
         if self.read_route(call).is_none() {
             self.prefer(number);
+        }
+        self.route_key(number, call);
+    }
+
+    /// With shards: sends the next operation on the key of `call` to this endpoint.
+    fn route_key(&self, number: usize, call: &Call) {
+        if let Some(keys) = self.keys.as_ref().filter(|_| self.read_route(call).is_none()) {
+            keys.set(call.key(), number);
         }
     }
 

@@ -175,7 +175,10 @@ impl<'a> RetryLoop<'a> {
             result,
         } = attempted;
         let error = match result {
-            Ok(answered) => return ControlFlow::Break(answered),
+            Ok(answered) => {
+                self.shared.route_key(index, &self.call);
+                return ControlFlow::Break(answered);
+            }
             Err(error) => error,
         };
         let (disposition, failure) = self.shared.classify(&error, endpoint);
@@ -204,7 +207,7 @@ impl<'a> RetryLoop<'a> {
                 return ControlFlow::Break(OperationResult::without_answer(Outcome::Failed(failure), at));
             }
             Disposition::Ambiguous(_) => {
-                self.shared.fail_over(index);
+                self.shared.route_key(self.shared.fail_over(index), &self.call);
                 let outcome = self.call.without_answer(failure);
                 return ControlFlow::Break(OperationResult::without_answer(outcome, at));
             }

@@ -38,6 +38,10 @@ const EARLIER_KEYS_MAX: usize = 8192;
 /// outcome.
 const ATTEMPT_TIME_MIN: Nanos = 10_000_000;
 
+/// With shards, a pool leaves its node or backs off only after this many refusals in a row, for each node of the cluster. Until then, the
+/// keys may just belong to other shards.
+const REFUSALS_PER_NODE: usize = 4;
+
 /// Where the clients of a group send their operations. Nodes are numbered from zero.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum At {
@@ -139,6 +143,8 @@ pub struct Groups {
     acknowledged: Nanos,
     /// The longest timeout of a read.
     read_timeout: Nanos,
+    /// Whether a node that refuses one key may serve another.
+    has_shards: bool,
     seed: u64,
 }
 
@@ -157,6 +163,7 @@ impl Groups {
             recent: VecDeque::new(),
             next_number: 0,
             acknowledged: now,
+            has_shards: false,
             read_timeout: readers.map(|group| nanos(group.timeout)).max().unwrap_or(0),
             seed,
         };
@@ -175,6 +182,7 @@ impl Groups {
     pub(crate) fn for_target(self, target: &dyn Target) -> Groups {
         Groups {
             known: self.known.for_target(target),
+            has_shards: target.has_shards(),
             ..self
         }
     }
@@ -345,10 +353,13 @@ impl Groups {
             Some(leader) => leader,
             None if stays => from,
             // Another operation has moved the pool already.
-            None if pool.group.at == At::Leader && pool.node != from => pool.node,
+            None if pool.group.at == At::Leader && pool.node != from && !self.has_shards => pool.node,
             None => following(&self.nodes, from),
         };
-        if pool.group.at == At::Leader && next != from {
+        let is_refusal = matches!(error, Disposition::Redirect | Disposition::Elsewhere);
+        let is_of_key =
+            self.has_shards && is_refusal && pool.count_refusal() < REFUSALS_PER_NODE * self.given;
+        if pool.group.at == At::Leader && next != from && !is_of_key {
             pool.node = next;
         }
         let retries_max = pool.group.retries.or(pool.is_pinned().then_some(0));
@@ -365,11 +376,10 @@ impl Groups {
             return Next::Retry(pause);
         }
         pool.release(started);
-        let is_refusal = matches!(error, Disposition::Redirect | Disposition::Elsewhere);
         if error == Disposition::Ambiguous(OutcomeKind::TimeoutClient) {
             // The client has waited long enough, and needs no pause.
             pool.timed_out(started, now);
-        } else {
+        } else if !is_of_key {
             pool.back_off(started.operation, is_refusal, now);
         }
         if is_refusal && (pool.is_pinned() || started.retries == 0) {

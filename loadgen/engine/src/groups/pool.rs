@@ -35,6 +35,8 @@ pub(super) struct Pool {
     /// Whether the pool's node is gone.
     pub(super) is_retired: bool,
     busy: usize,
+    /// The refusals since the last answer, in a store with shards.
+    refusals: usize,
     /// The number of busy clients that are writing.
     writing: usize,
     /// The write window: a write starts only while fewer clients than this are writing.
@@ -68,6 +70,7 @@ impl Pool {
             node,
             is_retired: false,
             busy: 0,
+            refusals: 0,
             writing: 0,
             window: group.clients,
             halved: now,
@@ -224,8 +227,16 @@ impl Pool {
         }
     }
 
+    /// Counts a refusal. Returns the number since the last answer.
+    pub(super) fn count_refusal(&mut self) -> usize {
+        self.silent_since = None;
+        self.refusals += 1;
+        self.refusals
+    }
+
     /// An operation of this kind was answered.
     pub(super) fn served(&mut self, operation: Operation) {
+        self.refusals = 0;
         if operation.is_write() {
             self.window = self.group.clients.min(self.window + 1);
         } else {

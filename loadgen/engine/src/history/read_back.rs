@@ -35,6 +35,9 @@ pub struct ReadBack {
     workload: Arc<Workload>,
     keys: u64,
     clock: RunClock,
+    /// The number of concurrent reads, and the timeout of each.
+    concurrency: u64,
+    timeout: Duration,
     next_process: AtomicU64,
     /// The number of each key that the cluster has answered for, and the completion event of that read.
     answers: Mutex<Vec<(u64, Event)>>,
@@ -76,9 +79,18 @@ impl ReadBack {
             workload,
             keys,
             clock,
+            concurrency: CONCURRENT_MAX,
+            timeout: READ_TIMEOUT,
             next_process: AtomicU64::new(first_process),
             answers: Mutex::default(),
         })
+    }
+
+    /// For a slow store: makes at most `concurrency` reads at a time, each with at least this timeout. Call it before the first read.
+    pub fn limit(self: &mut Arc<Self>, concurrency: u64, timeout: Duration) {
+        let this = Arc::get_mut(self).expect("no read has begun");
+        this.concurrency = concurrency.clamp(1, CONCURRENT_MAX);
+        this.timeout = timeout.max(READ_TIMEOUT);
     }
 
     /// Reads each key until it is answered, or until the `deadline`. Each answer extends the deadline to at least `idle_timeout` from then,
@@ -87,7 +99,7 @@ impl ReadBack {
         let log = Arc::new(HistoryLog::new(self.clock, true));
         let (next, deadline) = (Arc::new(AtomicU64::new(0)), Arc::new(Mutex::new(deadline)));
         let mut readers = JoinSet::new();
-        for _ in 0..self.keys.min(CONCURRENT_MAX) {
+        for _ in 0..self.keys.min(self.concurrency) {
             let (this, log, process) = (Arc::clone(self), Arc::clone(&log), self.new_process());
             let (next, deadline) = (Arc::clone(&next), Arc::clone(&deadline));
             readers.spawn(async move {
@@ -131,7 +143,7 @@ impl ReadBack {
                 return None;
             }
             log.append(template.invocation());
-            let result = self.client.execute(&call, deadline.min(now + READ_TIMEOUT)).await;
+            let result = self.client.execute(&call, deadline.min(now + self.timeout)).await;
             let (event, is_intact) = template.completion(&result, &self.workload);
             log.append(event.clone());
             if result.is_ok() {
@@ -190,7 +202,7 @@ impl ReadBack {
     ) -> (Vec<Read>, Option<Unread>) {
         let (next, differences) = (Arc::new(AtomicUsize::new(0)), Arc::new(AtomicUsize::new(0)));
         let mut readers = JoinSet::new();
-        for _ in 0..self.keys.min(CONCURRENT_MAX) {
+        for _ in 0..self.keys.min(self.concurrency) {
             let (this, client, process) = (Arc::clone(&self), client.clone(), self.new_process());
             let (name, answers) = (Arc::clone(&name), Arc::clone(&answers));
             let (next, differences) = (Arc::clone(&next), Arc::clone(&differences));
@@ -256,7 +268,7 @@ impl ReadBack {
         let (call, template) = self.read_of(process, number);
         let mut invocation = template.invocation();
         invocation.time = self.clock.now();
-        let result = client.execute(&call, Instant::now() + READ_TIMEOUT).await;
+        let result = client.execute(&call, Instant::now() + self.timeout).await;
         let (mut end, is_intact) = template.completion(&result, &self.workload);
         end.time = self.clock.now();
         (end.kind == EventKind::Ok).then_some(Read {

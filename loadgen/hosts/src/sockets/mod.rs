@@ -91,13 +91,17 @@ impl Listeners {
     /// The loopback address at which a TCP port is open, preferably 127.0.0.1. The kernel looks the listener up as it does for a
     /// connection, so this also finds one at `0.0.0.0` or `::`.
     pub fn address(&self, port: u16) -> Option<SocketAddr> {
-        let channel = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         let addresses = [
             (Ipv4Addr::LOCALHOST, port).into(),
             (Ipv6Addr::LOCALHOST, port).into(),
         ];
-        let is_open = |local: &SocketAddr| query(&channel, *local, ANY_REMOTE.into()).is_ok();
-        addresses.into_iter().find(is_open)
+        addresses.into_iter().find(|address| self.accepts(*address))
+    }
+
+    /// Whether a connection to this address would be accepted.
+    pub fn accepts(&self, address: SocketAddr) -> bool {
+        let channel = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        query(&channel, address, ANY_REMOTE.into()).is_ok()
     }
 
     /// The length of the send queue at the end `from` of a connection in this namespace; `None` if there is no such socket.

@@ -52,49 +52,11 @@ impl Check<'_> {
 
     /// Checks a request, and those that follow it.
     pub(super) fn exchange(&mut self, first: &Spanned<Exchange>, purpose: Purpose) {
-        let http = self
-            .file
-            .client
-            .http
-            .as_ref()
-            .filter(|_| purpose != Purpose::Start);
-        let shared = http.map_or(&[][..], |http| &http.answers);
         let mut further: Vec<String> = purpose.operands().iter().map(|name| (*name).to_owned()).collect();
-        let mut can_succeed = false;
-        for exchange in first.chain() {
-            self.request(exchange, purpose, &further);
-            self.rules(&exchange.answers, Some(purpose), &further);
-            let needs_no_rule = purpose == Purpose::Start && exchange.answers.is_empty();
-            let rules = || exchange.answers.iter().chain(shared);
-            let succeeds = |rule: &Spanned<Rule>| {
-                purpose.answers().contains(&rule.is)
-                    && ![Meaning::Absent, Meaning::Mismatch].contains(&rule.is)
-            };
-            can_succeed |= rules().any(succeeds) || (needs_no_rule && exchange.next.is_none());
-            let leading: Vec<&Spanned<Rule>> = rules().filter(|rule| *rule.is == Meaning::Next).collect();
-            match (
-                &exchange.next,
-                exchange.answers.iter().find(|rule| *rule.is == Meaning::Next),
-            ) {
-                (Some(next), _) if leading.is_empty() && !needs_no_rule => {
-                    self.refuse(
-                        self.source.key(next, "next"),
-                        "no rule leads to this request",
-                        "add one with `is: next`",
-                    );
-                }
-                (None, Some(rule)) => self.refuse(
-                    rule.is.location(),
-                    "no request follows",
-                    "add it under `next`, beside `answers`",
-                ),
-                _ => {}
-            }
-            let kept = leading.iter().flat_map(|rule| rule.keep.keys());
-            let always_kept = kept.filter(|name| leading.iter().all(|rule| rule.keep.contains_key(*name)));
-            further.extend(always_kept.map(|name| format!("kept.{name}")));
+        if purpose == Purpose::Operation(Operation::Status) {
+            further.extend(self.shard_placeholders());
         }
-        if !can_succeed {
+        if !self.step(first, purpose, &further) {
             let advice = format!(
                 "add a rule, as in `answers: [{{ status: 200, is: {} }}]`",
                 word(purpose.answers()[0])
@@ -105,6 +67,65 @@ impl Check<'_> {
                 advice,
             );
         }
+    }
+
+    /// Checks a request and its branches. Returns whether any of them can succeed.
+    fn step(&mut self, exchange: &Exchange, purpose: Purpose, further: &[String]) -> bool {
+        self.request(exchange, purpose, further);
+        self.rules(&exchange.answers, Some(purpose), further);
+        let http = self
+            .file
+            .client
+            .http
+            .as_ref()
+            .filter(|_| purpose != Purpose::Start);
+        let rules = || {
+            exchange
+                .answers
+                .iter()
+                .chain(http.into_iter().flat_map(|http| &http.answers))
+        };
+        let needs_no_rule = purpose == Purpose::Start && exchange.answers.is_empty();
+        let succeeds = |rule: &Spanned<Rule>| {
+            purpose.answers().contains(&rule.is) && ![Meaning::Absent, Meaning::Mismatch].contains(&rule.is)
+        };
+        let mut can_succeed = rules().any(succeeds) || (needs_no_rule && exchange.next.is_none());
+        let after = |leading: &[&Spanned<Rule>]| -> Vec<String> {
+            let kept = leading.iter().flat_map(|rule| rule.keep.keys());
+            let always_kept = kept.filter(|name| leading.iter().all(|rule| rule.keep.contains_key(*name)));
+            further
+                .iter()
+                .cloned()
+                .chain(always_kept.map(|name| format!("kept.{name}")))
+                .collect()
+        };
+        for rule in &exchange.answers {
+            match &rule.next {
+                Some(branch) => can_succeed |= self.step(branch, purpose, &after(&[rule])),
+                None if *rule.is == Meaning::Next && exchange.next.is_none() => {
+                    self.refuse(
+                        rule.is.location(),
+                        "no request follows",
+                        "add it under `next`, beside `answers` or in this rule",
+                    );
+                }
+                None => {}
+            }
+        }
+        if let Some(next) = &exchange.next {
+            let leading: Vec<_> = rules()
+                .filter(|rule| *rule.is == Meaning::Next && rule.next.is_none())
+                .collect();
+            if leading.is_empty() && !needs_no_rule {
+                self.refuse(
+                    self.source.key(next, "next"),
+                    "no rule leads to this request",
+                    "add one with `is: next`",
+                );
+            }
+            can_succeed |= self.step(next, purpose, &after(&leading));
+        }
+        can_succeed
     }
 
     fn request(&mut self, exchange: &Exchange, purpose: Purpose, further: &[String]) {
@@ -292,6 +313,18 @@ impl Check<'_> {
                 );
             }
         }
+        if let Some(next) = rule
+            .next
+            .as_ref()
+            .filter(|_| is != Meaning::Next || purpose.is_none())
+        {
+            let advice = "`next` is for a rule with `is: next`, in the `answers` of one request";
+            self.refuse(
+                self.source.key(next, "next"),
+                "this request is never sent",
+                advice,
+            );
+        }
         for (name, part) in rule.keep.iter().filter(|_| is != Meaning::Next) {
             self.refuse(
                 self.source.key(part, name),
@@ -301,7 +334,17 @@ impl Check<'_> {
         }
     }
 
-    fn extraction(&mut self, part: &Extraction, scope: Scope, further: &[String]) {
+    pub(super) fn extraction(&mut self, part: &Extraction, scope: Scope, further: &[String]) {
+        if let Some(text) = &part.text {
+            self.template(text, text.location(), scope, further);
+            if part.header.is_some() {
+                self.refuse(
+                    text.location(),
+                    "`text` and `header` both replace the body",
+                    "keep one of them",
+                );
+            }
+        }
         if let Some(pointer) = &part.json {
             self.template(pointer, pointer.location(), scope, further);
             let has_stray_tilde = pointer

@@ -9,10 +9,11 @@ mod plausibility;
 mod source;
 #[cfg(test)]
 mod tests;
+mod topology;
 
 use std::time::Duration;
 
-use hosts::yaml::{Location, Problem, Spanned, nearest};
+use hosts::yaml::{Location, Problem, Spanned, nearest, parse_yaml};
 
 use crate::model::{Anomaly, Assumption, BUILTIN_CLIENTS, Definition, Operation, Pattern};
 use placeholders::Scope;
@@ -23,11 +24,34 @@ pub(crate) use source::with_advice_on_quotes;
 /// A longer time is a mistake, and may be beyond the range of a clock.
 const DURATION_MAX: Duration = Duration::from_secs(86_400);
 
+/// The only version of the format so far.
+const FORMAT: u32 = 1;
+
+/// The refusal of a file in another format. It comes before all other checks, which would only report unknown fields.
+pub(crate) fn unknown_format(text: &str) -> Option<Problem> {
+    #[derive(serde::Deserialize)]
+    struct Head {
+        format: Spanned<u32>,
+    }
+    let Head { format } = parse_yaml(text).ok()?;
+    let advice = match *format {
+        FORMAT => return None,
+        0 => "versions begin at 1",
+        _ => "use a newer release of Whitewater",
+    };
+    let message = format!(
+        "this store file has format {}, and this release reads only format {FORMAT}",
+        *format
+    );
+    Some(Problem::error(format.location(), message).note(advice))
+}
+
 /// The mistakes in a file, in the order of its text.
 pub(crate) fn problems(file: &Definition, text: &str) -> Vec<Problem> {
     let mut check = Check::of(file, text);
     check.names();
     check.definitions();
+    check.topology();
     check.node();
     check.client();
     check.operators();
@@ -38,6 +62,7 @@ pub(crate) fn problems(file: &Definition, text: &str) -> Vec<Problem> {
         check.command(command, command.location(), Scope::Machine);
     }
     if let Some(leader) = &file.leader {
+        check.further = check.shard_placeholders();
         check.command(leader, leader.location(), Scope::Node);
     }
     check.finish()
@@ -46,8 +71,8 @@ pub(crate) fn problems(file: &Definition, text: &str) -> Vec<Problem> {
 struct Check<'a> {
     file: &'a Definition,
     source: Source<'a>,
-    /// While `operators` are checked: the placeholders of the node that a request is about.
-    of_target: Vec<String>,
+    /// Placeholders that only the field being checked has, such as those of the target in `operators`.
+    further: Vec<String>,
     problems: Vec<Problem>,
 }
 
@@ -56,7 +81,7 @@ impl<'a> Check<'a> {
         Check {
             file,
             source: Source(text),
-            of_target: Vec::new(),
+            further: Vec::new(),
             problems: Vec::new(),
         }
     }

@@ -69,7 +69,7 @@ impl Check<'_> {
                 None if RESERVED.contains(&name) => format!("these names are taken: {}", RESERVED.join(", ")),
                 None if is_word(name, "-_") && name.starts_with(|first: char| first.is_ascii_lowercase()) => continue,
                 None if what == "port" && name.parse::<u16>().is_ok() => {
-                    "the run chooses the numbers: write a name such as `api`, and give `{api.port}` to the node".to_owned()
+                    "the run chooses the numbers: write a name such as `api`, and give `{api.port}` to the node; or fix it under `fixed_ports`".to_owned()
                 }
                 None => "begin with a lower-case letter, and use letters, digits, `-` and `_`".to_owned(),
             };

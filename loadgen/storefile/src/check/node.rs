@@ -3,8 +3,8 @@
 use std::path::{Component, Path};
 
 use super::{Check, Scope};
-use crate::model::Purpose;
-use crate::model::Ready;
+use crate::model::{Purpose, Ready, Setup};
+use crate::template;
 
 impl Check<'_> {
     pub(super) fn node(&mut self) {
@@ -17,22 +17,15 @@ impl Check<'_> {
                 advice,
             );
         }
-        let single = [&node.command, &node.first, &node.join, &node.prepare];
+        let single = [
+            &node.command,
+            &node.first,
+            &node.join,
+            &node.prepare,
+            &node.after_start,
+        ];
         for command in single.into_iter().flatten().chain(&node.commands) {
             self.command(command, command.location(), Scope::Node);
-        }
-        for special in node
-            .first
-            .iter()
-            .chain(&node.join)
-            .filter(|_| node.commands.len() > 1)
-        {
-            let advice = "start the programs from one script, and name it in `command`";
-            self.refuse(
-                special.location(),
-                "`first` and `join` cannot replace several `commands`",
-                advice,
-            );
         }
         if node.single_process && node.commands.len() > 1 {
             self.refuse(
@@ -72,6 +65,43 @@ impl Check<'_> {
             }
             for request in setup.requests() {
                 self.exchange(request, Purpose::Start);
+            }
+            self.kept_settings(setup);
+        }
+    }
+
+    fn kept_settings(&mut self, setup: &Setup) {
+        let (file, node) = (self.file, &self.file.node);
+        for (name, part) in setup.kept() {
+            let place = self.source.key(part, name);
+            self.extraction(part, Scope::Node, &[]);
+            if !file.settings.contains_key(name) {
+                let advice = format!(
+                    "declare it, as in `settings: {{ {name}: '' }}`, and use it as `{{with.{name}}}`"
+                );
+                self.refuse(place, format!("there is no setting `{name}`"), advice);
+            } else if part.header.is_some() {
+                self.refuse(
+                    place,
+                    "a set-up keeps nothing from headers",
+                    "print the header with `command`",
+                );
+            }
+        }
+        let single = [&node.command, &node.first, &node.join, &node.prepare];
+        let commands = single.into_iter().flatten().chain(&node.commands);
+        for text in commands
+            .flat_map(|command| command.iter())
+            .chain(node.files.values())
+        {
+            if let Some(name) = template::names(text).find(|name| file.is_kept(name)) {
+                let message =
+                    format!("`{{{name}}}` comes from `setup`, which runs after the nodes have started");
+                self.refuse(
+                    text.location(),
+                    message,
+                    "give it to the node with `node.after_start`",
+                );
             }
         }
     }

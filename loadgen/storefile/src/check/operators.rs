@@ -19,14 +19,6 @@ impl Check<'_> {
         }
         if let Some(command) = &operators.rejoin {
             self.command(command, command.location(), Scope::Node);
-            if file.node.commands.len() > 1 {
-                let advice = "start the programs from one script, and name it in `command`";
-                self.refuse(
-                    command.location(),
-                    "`rejoin` cannot replace several `commands`",
-                    advice,
-                );
-            }
         }
         let mut names = ["id", "number", "ordinal", "host", "data", "folder"]
             .map(str::to_owned)
@@ -35,14 +27,14 @@ impl Check<'_> {
             names
                 .extend(["", ".port", ".advertised", ".advertised.port"].map(|part| format!("{port}{part}")));
         }
-        self.of_target = names.iter().map(|name| format!("target.{name}")).collect();
+        self.further = names.iter().map(|name| format!("target.{name}")).collect();
         self.operator(operators.add.as_ref());
         if self.member_pattern() {
-            self.of_target.push("target.member".to_owned());
+            self.further.push("target.member".to_owned());
         }
         self.operator(operators.transfer.as_ref());
         self.operator(operators.remove.as_ref());
-        self.of_target.clear();
+        self.further.clear();
     }
 
     /// Refuses what cannot be used or proven without another field.

@@ -168,7 +168,7 @@ impl<'a> Check<'a> {
         further: &[String],
         is_whole: bool,
     ) {
-        let further = &[further, &self.of_target].concat();
+        let further = &[further, &self.further].concat();
         if text.contains('\0') {
             self.refuse(start, "a text cannot have a NUL character", "remove it");
         }

@@ -20,7 +20,7 @@ pub(crate) fn implausibilities(file: &StoreFile) -> Vec<Problem> {
 impl Check<'_> {
     fn port_is_passed(&mut self) {
         let (file, port) = (self.file, self.port_names()[0]);
-        if !file.uses(|name| name.split('.').next() == Some(port)) {
+        if !file.fixed_ports.contains_key(port) && !file.uses(|name| name.split('.').next() == Some(port)) {
             let advice = format!(
                 "the run chooses its number: give `{{{port}}}` or `{{{port}.port}}` to the node, in a command, in `env` or in a file"
             );
@@ -59,6 +59,7 @@ impl Check<'_> {
             &node.first,
             &node.join,
             &node.prepare,
+            &node.after_start,
             &file.leader,
             &file.client.command,
         ];

@@ -243,3 +243,54 @@ fn operators_need_what_proves_them_and_know_their_target() {
         assert!(error.contains(expected), "{operators}: {error}");
     }
 }
+
+#[test]
+fn formats_topologies_and_kept_values_are_checked() {
+    for (added, expected) in [
+        ("format: 1", "(accepted)"),
+        (
+            "of_the_future: 1\nformat: 2",
+            "has format 2, and this release reads only format 1",
+        ),
+        (
+            "fixed_ports: { peer: 4369 }\nnodes: [9, 6]\nshards: {}\nleader: [a, '{key}']",
+            "(accepted)",
+        ),
+        ("leader: [a, '{key}']", "`{key}` has no value here"),
+        ("fixed_ports: { per: 4369 }", "did you mean `peer`?"),
+        ("fixed_ports: { api: 80 }", "cannot listen on port 80"),
+        (
+            "fixed_ports: { api: 4369, peer: 4369 }",
+            "`api` has this number too",
+        ),
+        (
+            "fixed_ports: { api: 4369 }\naddresses: shared",
+            "cannot share an address",
+        ),
+        ("nodes: 12", "from 1 to 9"),
+        (
+            "shards: {}\nassume: [comparable-indexes]",
+            "only for a store without `shards`",
+        ),
+        ("setup: { command: [a], keep: { mode: {} } }", "(accepted)"),
+        (
+            "setup: { command: [a], keep: { token: {} } }",
+            "there is no setting `token`",
+        ),
+    ] {
+        let error = error("name: a", &format!("name: a\n{added}"));
+        assert!(error.contains(expected), "{added}\n{error}");
+    }
+    let too_early = error(
+        "node:\n",
+        "setup: { command: [a], keep: { mode: {} } }\nnode:\n  prepare: [a, '{with.mode}']\n",
+    );
+    assert!(too_early.contains("comes from `setup`"), "{too_early}");
+}
+
+#[test]
+fn a_size_is_replaced_by_the_next_that_is_allowed() {
+    let file = StoreFile::parse(Path::new("a.yaml"), &format!("{VALID}nodes: [6, 4]")).unwrap();
+    assert_eq!([3, 4, 5, 9].map(|wanted| file.nearest_size(wanted)), [4, 4, 6, 6]);
+    assert!(file.size_error(5).unwrap().contains("4 or 6") && file.size_error(6).is_none());
+}

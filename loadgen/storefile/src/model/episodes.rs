@@ -11,7 +11,7 @@ use super::Text;
 #[derive(Debug, Clone, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 pub struct Episodes {
-    /// The sizes that a cluster may have. The default is 3 and 5.
+    /// The sizes that a cluster may have. The default is 3 and 5; each is replaced by the nearest that the top-level `nodes` allows.
     pub nodes: Vec<u32>,
     /// Named lists of values for `with`. A run takes one entry of each list, unless the user has given one of its settings. The values
     /// should make rare paths common, as short timeouts and frequent snapshots do, and must not weaken a guarantee.

@@ -103,11 +103,11 @@ pub struct Exchange {
 }
 
 impl Exchange {
-    /// This request, and those that follow it.
-    pub fn chain(&self) -> impl Iterator<Item = &Exchange> {
-        std::iter::successors(Some(self), |exchange| {
-            exchange.next.as_deref().map(|next| &next.value)
-        })
+    /// This request, and all that may follow it.
+    pub fn chain(&self) -> Vec<&Exchange> {
+        let branches = self.answers.iter().flat_map(|rule| &rule.next);
+        let following = self.next.iter().chain(branches).flat_map(|next| next.chain());
+        std::iter::once(self).chain(following).collect()
     }
 
     /// The names of the placeholders in these requests and their comparisons, without encodings.
@@ -116,7 +116,8 @@ impl Exchange {
         for exchange in self.chain() {
             let compared = exchange.answers.iter().flat_map(|rule| {
                 let pointer = rule.value.value.as_ref().and_then(|value| value.json.as_ref());
-                rule.equals.iter().chain(pointer)
+                let kept = rule.keep.values().flat_map(|part| &part.text);
+                rule.equals.iter().chain(pointer).chain(kept)
             });
             let fields = exchange
                 .headers
@@ -160,6 +161,8 @@ pub struct Rule {
     /// Parts of the response that the next request uses as `{kept.NAME}`.
     #[serde(default)]
     pub keep: BTreeMap<String, Spanned<Extraction>>,
+    /// With `is: next`: the request that follows this rule, instead of the `next` beside `answers`.
+    pub next: Option<Box<Spanned<Exchange>>>,
 }
 
 /// The status codes that a rule matches.
@@ -248,6 +251,8 @@ pub enum Meaning {
 #[derive(Debug, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Extraction {
+    /// A constant text instead of the body.
+    pub text: Option<Text>,
     /// A header instead of the body.
     pub header: Option<String>,
     /// A JSON pointer, such as `/kvs/0/value`.

@@ -11,6 +11,7 @@ mod operators;
 mod options;
 mod pattern;
 mod setup;
+mod topology;
 
 use std::collections::BTreeMap;
 
@@ -29,6 +30,7 @@ pub use operators::{Operators, Request};
 pub use options::{Choice, Options};
 pub use pattern::Pattern;
 pub use setup::{Setup, SetupNodes, SetupSteps};
+pub use topology::{Addresses, Shards, Sizes};
 
 /// A text with placeholders.
 pub type Text = Spanned<String>;
@@ -40,6 +42,8 @@ pub type Command = Spanned<Vec<Text>>;
 #[derive(Debug, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Definition {
+    /// The version of the file's format: 1, which is also the default.
+    pub format: Option<u32>,
     /// The name of the store in reports.
     pub name: Spanned<String>,
     /// How to install the store; shown if a program is missing.
@@ -50,6 +54,15 @@ pub struct Definition {
     pub ports: Spanned<Vec<Spanned<String>>>,
     /// The ports to which other nodes connect, if not to all. They have to be the last ones of `ports`.
     pub peer_ports: Option<Spanned<Vec<Spanned<String>>>>,
+    /// The numbers of those of `ports` that the store does not let a run choose, as in `{ epmd: 4369 }`.
+    #[serde(default)]
+    pub fixed_ports: BTreeMap<String, Spanned<u16>>,
+    /// The IP addresses of the nodes: `per-node` by default if there are `fixed_ports`, and `shared` otherwise.
+    pub addresses: Option<Spanned<Addresses>>,
+    /// The numbers of nodes with which the store can run, if not with any.
+    pub nodes: Option<Sizes>,
+    /// Present if the keys are divided among the nodes; `{}` for the defaults.
+    pub shards: Option<Shards>,
     /// The settings that `with` may change, with their defaults.
     #[serde(default)]
     pub settings: BTreeMap<String, Spanned<String>>,

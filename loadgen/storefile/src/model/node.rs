@@ -14,7 +14,7 @@ use super::{Command, Exchange, Pattern, Text};
 pub struct Node {
     /// The command that starts a node, and restarts it on its data.
     pub command: Option<Command>,
-    /// Several commands instead of one. The node ends with the first of them that ends.
+    /// Several commands instead of one. The node ends as soon as one of them does. `first`, `join` and `operators.rejoin` replace the first.
     #[serde(default)]
     pub commands: Vec<Command>,
     /// The command for the very first start of the first node.
@@ -50,6 +50,9 @@ pub struct Node {
     pub prepare: Option<Command>,
     /// When a node has started. By default, when it listens on its first port.
     pub ready: Option<Spanned<Ready>>,
+    /// A command that runs whenever a node has become ready, such as one that unlocks it. It is repeated until it succeeds, and must not
+    /// need a quorum.
+    pub after_start: Option<Command>,
     /// How long a node may take until it is ready; 60 s by default.
     pub starts_within: Option<Spanned<String>>,
     /// The network in which the nodes run.

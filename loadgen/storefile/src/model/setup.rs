@@ -1,5 +1,6 @@
 //! The step between the start of the nodes and the first operation.
 
+use std::collections::BTreeMap;
 use std::fmt;
 
 use hosts::yaml::Spanned;
@@ -8,7 +9,7 @@ use serde::de::value::{MapAccessDeserializer, SeqAccessDeserializer};
 use serde::de::{MapAccess, SeqAccess, Visitor};
 use serde::{Deserialize, Deserializer};
 
-use super::{Command, Exchange, Text};
+use super::{Command, Exchange, Extraction, Text};
 
 /// A command, or the fields of a set-up.
 #[derive(Debug, JsonSchema)]
@@ -30,6 +31,9 @@ pub struct SetupSteps {
     /// HTTP requests. Each succeeds with an answer that is `ok`; without `answers`, with a status from 200 to 299.
     #[serde(default)]
     pub http: Vec<Spanned<Exchange>>,
+    /// Values for `settings`, such as a token, from what the command prints or from the body of a response.
+    #[serde(default)]
+    pub keep: BTreeMap<String, Spanned<Extraction>>,
     /// The nodes for which the set-up runs, one after the other.
     #[serde(default)]
     pub on: SetupNodes,
@@ -63,6 +67,20 @@ impl Setup {
             Setup::Command(_) => &[],
             Setup::Steps(steps) => &steps.http,
         }
+    }
+
+    /// The settings that the set-up provides, and where each is in its output.
+    pub fn kept(&self) -> impl Iterator<Item = (&String, &Spanned<Extraction>)> {
+        let keep = match self {
+            Setup::Command(_) => None,
+            Setup::Steps(steps) => Some(&steps.keep),
+        };
+        keep.into_iter().flatten()
+    }
+
+    /// The number of commands and requests for each node.
+    pub fn parts(&self) -> usize {
+        usize::from(self.command().is_some()) + self.requests().len()
     }
 
     /// The numbers of the nodes for which the set-up runs, in a cluster of `nodes`.

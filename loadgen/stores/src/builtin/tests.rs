@@ -83,6 +83,7 @@ fn start_of_a_node(name: &str, given: Pairs) -> String {
         node_spec.proxies = proxies.collect();
     }
     let launcher = Launcher {
+        state: Default::default(),
         file,
         settings: checked.unwrap(),
         installed: Installed::new("chaos".into(), None),

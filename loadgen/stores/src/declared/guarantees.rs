@@ -40,7 +40,8 @@ fn add_allowances(file: &'static StoreFile, setup: &Setup<'_>, guarantees: &mut 
             value.is_some_and(|value| is_same(value, wanted))
         })
     };
-    let shows_leader = file.shows_leader();
+    // With shards, the samples do not show which leader has replaced which.
+    let shows_leader = file.shows_leader() && file.shards.is_none();
     for entry in file.guarantees.iter().filter(|entry| fits(entry)) {
         for anomaly in entry.allows.iter() {
             let (all, text) = meaning(*anomaly, entry, shows_leader);

@@ -14,7 +14,7 @@ use crate::store::{
     Answer, Attempt, Inspector, Introduction, NodeOptions, Observer, Operators, Protocol, QuotaGauge,
     Settings, StoreError, StoreInfo, StoreKind,
 };
-use crate::target::{Installed, LocalError, Plan, Startup, Target};
+use crate::target::{ClusterState, Installed, LocalError, Plan, Startup, Target};
 
 /// What is known of a file's store before anything is started. The same file gives the same reference.
 pub fn info(file: &'static StoreFile) -> &'static StoreInfo {
@@ -31,7 +31,6 @@ pub fn info(file: &'static StoreFile) -> &'static StoreInfo {
 fn describe(file: &'static StoreFile) -> StoreInfo {
     let others = file.ports_for_peers().into_iter().skip(1);
     let suffixes = others.map(|port| &*format!("-{}", port.name).leak());
-    let reads_first_node = file.uses(|name| ["first.data", "first.folder"].contains(&name));
     let mut info = StoreInfo {
         file: Some(file),
         guarantees: |info, setup| super::guarantees(file_of(info), setup),
@@ -42,10 +41,9 @@ fn describe(file: &'static StoreFile) -> StoreInfo {
         capabilities: operators::capabilities(file).leak(),
         peer_ports: std::iter::once("").chain(suffixes).collect::<Vec<_>>().leak(),
         wants_namespaces: file.node.network == Network::Namespace,
-        advertises: file.advertises(),
+        advertises: file.advertises() && !file.has_own_addresses(),
         has_leader: file.shows_leader(),
-        needs_this_machine: reads_first_node
-            .then_some("the data of its nodes has to be prepared on one machine"),
+        needs_this_machine: needs_this_machine(file),
         ..StoreInfo::new(&file.name, |info, installed, options| {
             store_kind(file_of(info), installed, options, info.advertises)
         })
@@ -60,6 +58,18 @@ fn describe(file: &'static StoreFile) -> StoreInfo {
         inspector.describe(&mut info);
     }
     info
+}
+
+/// Why the nodes of a file cannot be started on other hosts.
+fn needs_this_machine(file: &StoreFile) -> Option<&'static str> {
+    if file.uses(|name| ["first.data", "first.folder"].contains(&name)) {
+        Some("the data of its nodes has to be prepared on one machine")
+    } else if file.has_own_addresses() {
+        Some("its nodes have addresses of their own, which only network namespaces on one machine provide")
+    } else {
+        let kept = file.setup.as_ref()?.kept().next();
+        kept.map(|_| "what its `setup` keeps is not passed between hosts")
+    }
 }
 
 fn file_of(info: &StoreInfo) -> &'static StoreFile {
@@ -92,6 +102,7 @@ pub(crate) fn store_kind(
         settings: parts::checked(file, &options.settings).map_err(StoreError::Setting)?,
         installed,
         arguments: options.arguments,
+        state: ClusterState::default(),
     };
     Ok(Arc::new(DeclaredStore {
         file,
@@ -158,6 +169,7 @@ impl StoreKind for DeclaredStore {
     /// Only built-in clients know who leads, and a leader that is cut off has to be asked too.
     fn serves_anywhere(&self) -> bool {
         self.file.client.builtin.is_none()
+            || self.file.shards.is_some()
             || !(self.target.only_leaders_write() || self.target.gives_leader_hints())
     }
 

@@ -10,11 +10,11 @@ use hosts::process::NODES_VARIABLE;
 use storefile::model::{self, Text};
 use storefile::{ARGUMENTS, NodeValues, Placeholders, StoreFile, template};
 
-use super::{Step, programs};
+use super::{Step, addresses, programs};
 use crate::store::{Settings, full_path};
 use crate::target::{
-    BoxFuture, Installed, LocalError, Log, NodeSpec, Plan, StartOrder, Started, Startup, aliases_of,
-    has_plain_characters, other_user, plain_here,
+    Addressing, BoxFuture, ClusterState, Installed, LocalError, Log, Plan, StartOrder, Started, Startup,
+    aliases_of, has_plain_characters, other_user,
 };
 
 /// The mode of a file that begins with `#!`.
@@ -35,27 +35,8 @@ pub struct Launcher {
     pub installed: Installed,
     /// Additional arguments for every node: at `{arguments}`, or at the end of its first command.
     pub arguments: Vec<String>,
-}
-
-/// The values of the placeholders for the nodes of a plan.
-pub fn placeholders(file: &'static StoreFile, settings: &Settings, plan: &Plan) -> Placeholders {
-    let values = |node_spec: &NodeSpec| NodeValues {
-        name: node_spec.name.clone(),
-        folder: full_path(&plan.folder.join(&node_spec.name)),
-        data: full_path(&node_spec.data),
-        ports: node_spec.ports.clone(),
-        advertised: node_spec
-            .ports
-            .iter()
-            .map(|port| node_spec.address_for_peers(*port))
-            .collect(),
-    };
-    Placeholders {
-        token: plan.token.clone(),
-        here: plain_here(file, Some(&plan.folder)),
-        nodes: plan.seats.iter().map(values).collect(),
-        ..Placeholders::without_nodes(file, settings)
-    }
+    /// What the cluster's start has shown so far.
+    pub state: ClusterState,
 }
 
 /// The commands of a node, at its very first start or at a later one.
@@ -65,10 +46,19 @@ pub fn start_commands(file: &StoreFile, node: usize, is_first: bool) -> Vec<&mod
     } else {
         &file.node.join
     };
-    match special.as_ref().filter(|_| is_first) {
-        Some(special) => vec![special],
-        None => file.node.command.iter().chain(&file.node.commands).collect(),
-    }
+    commands_with(file, special.as_ref().filter(|_| is_first))
+}
+
+/// The commands of a node, with `special` in place of the first.
+pub(super) fn commands_with<'a>(
+    file: &'a StoreFile,
+    special: Option<&'a model::Command>,
+) -> Vec<&'a model::Command> {
+    let usual = file.node.command.iter().chain(&file.node.commands);
+    special
+        .into_iter()
+        .chain(usual.skip(usize::from(special.is_some())))
+        .collect()
 }
 
 /// The files of a node, with their paths.
@@ -93,7 +83,10 @@ pub(super) fn place_of_arguments(command: &[Text]) -> Option<usize> {
 impl Launcher {
     /// The values of the placeholders.
     pub fn values(&self, plan: &Plan) -> Placeholders {
-        placeholders(self.file, &self.settings, plan)
+        let state = self.state.lock();
+        let mut values = addresses::placeholders_with(self.file, &self.settings, plan, &state.addressing);
+        values.settings.extend(state.kept.clone());
+        values
     }
 
     /// The commands of a node with their placeholders replaced, at its very first start or at a later one.
@@ -131,9 +124,12 @@ impl Launcher {
     ) -> Step {
         let words = values.words_with(node, command, &self.arguments);
         let located = self.located(values, node, words.clone());
-        let mut process = self
-            .installed
-            .run_task(&as_user(user, plan, values, node, located));
+        let mut whole = match &self.state.lock().addressing {
+            Addressing::InNamespaces(prefixes) => prefixes[node].clone(),
+            Addressing::Shared | Addressing::OnMachine => Vec::new(),
+        };
+        whole.extend(as_user(user, plan, values, node, located));
+        let mut process = self.installed.run_task(&whole);
         self.set_environment(&mut process, plan, values, node);
         Step {
             words,
@@ -211,6 +207,14 @@ impl Startup for Launcher {
         self.file
     }
 
+    fn state(&self) -> &ClusterState {
+        &self.state
+    }
+
+    fn placeholders(&self, plan: &Plan) -> Placeholders {
+        self.values(plan)
+    }
+
     fn check_log(&self, log: &Log) -> Result<(), String> {
         let ignored = log
             .lines()
@@ -223,17 +227,11 @@ impl Startup for Launcher {
     }
 
     fn order(&self, nodes: usize) -> StartOrder {
-        let setup = self.file.setup.iter().flat_map(|setup| {
-            let parts = usize::from(setup.command().is_some()) + setup.requests().len();
-            setup
-                .nodes(nodes)
-                .flat_map(move |node| (0..parts).map(move |part| (node, part)))
-        });
         StartOrder {
             nodes,
             prepares: self.file.node.prepare.is_some(),
             in_turn: self.file.node.join.is_some(),
-            setup: setup.collect(),
+            setup: self.setup_order(nodes),
             limit: self.file.starts_within(),
         }
     }
@@ -241,6 +239,9 @@ impl Startup for Launcher {
     fn write_files(&self, plan: &Plan, node: usize) -> Result<(), LocalError> {
         let values = self.values(plan);
         let NodeValues { folder, data, .. } = &values.nodes[node];
+        if self.state.lock().addressing == Addressing::OnMachine {
+            addresses::check_fixed_ports(self.file, &values.nodes[node])?;
+        }
         let failed = |path: &PathBuf| {
             let path = path.clone();
             |source| LocalError::Folder { path, source }
@@ -291,24 +292,16 @@ impl Startup for Launcher {
         node: usize,
         started: &'a Started,
     ) -> BoxFuture<'a, Result<(), String>> {
-        Box::pin(self.check_readiness(plan, node, started))
+        Box::pin(async move {
+            let checked = self.check_readiness(plan, node, started).await;
+            self.state.lock().unready = checked.clone().err().map(|why| (node, why));
+            checked?;
+            self.run_after_start(plan, node).await
+        })
     }
 
     fn set_up<'a>(&'a self, plan: &'a Plan, node: usize, part: usize) -> BoxFuture<'a, Result<(), String>> {
-        Box::pin(async move {
-            let Some(setup) = &self.file.setup else {
-                return Ok(());
-            };
-            let limit = self.file.starts_within();
-            match setup.command() {
-                Some(command) if part == 0 => self.step(plan, node, command).succeed(limit).await.map(drop),
-                command => {
-                    let request = setup.requests().get(part - usize::from(command.is_some()));
-                    self.request(plan, node, request.ok_or("there is no such part")?, limit)
-                        .await
-                }
-            }
-        })
+        Box::pin(self.try_setup(plan, node, part))
     }
 }
 

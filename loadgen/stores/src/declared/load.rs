@@ -8,11 +8,11 @@ use storefile::model::Anomaly;
 use storefile::{Placeholders, StoreFile};
 
 use super::launcher::{files, place_of_arguments};
-use super::{Launcher, parts, placeholders, programs, start_commands};
+use super::{Launcher, addresses, parts, placeholders, programs, start_commands};
 use crate::store::settings::has;
 use crate::store::{Settings, settings};
 use crate::target::{
-    BoxFuture, Installed, Launch, LocalError, NodeCommand, NodeStatus, Plan, Program, Startup,
+    BoxFuture, ClusterState, Installed, Launch, LocalError, NodeCommand, NodeStatus, Plan, Program, Startup,
 };
 
 /// A store file with its settings. Its nodes start through [`Launch::startup`]; `command` and `files` only describe them.
@@ -28,6 +28,10 @@ pub(super) struct FileLaunch {
 }
 
 impl Launch for FileLaunch {
+    fn nodes(&self) -> (usize, usize) {
+        (self.file.nearest_size(3) as usize, 9)
+    }
+
     fn ports(&self) -> usize {
         self.file.ports.len()
     }
@@ -76,7 +80,10 @@ impl Launch for FileLaunch {
         let values = Placeholders::without_nodes(self.file, &self.settings);
         let found = programs::find_all(installed, &values, &programs::node_commands(self.file));
         found.map_err(|missing| missing.into_error(self.file))?;
+        let state = ClusterState::default();
+        state.lock().addressing = addresses::on_machine(self.file);
         Ok(Some(Arc::new(Launcher {
+            state,
             file: self.file,
             settings: parts::checked(self.file, &self.settings).unwrap_or_else(|_| self.settings.clone()),
             installed: installed.clone(),
@@ -93,6 +100,7 @@ impl Launch for FileLaunch {
             .iter()
             .find_map(malformed)
             .or(checked.err())
+            .or_else(|| self.file.size_error(nodes.try_into().ok()?))
             .or_else(size_error)
     }
 

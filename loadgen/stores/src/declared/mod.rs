@@ -1,6 +1,7 @@
 //! Stores that a store file describes.
 
 mod adapter;
+mod addresses;
 pub mod answer;
 mod builtin;
 mod guarantees;
@@ -14,15 +15,17 @@ mod parts;
 mod program;
 mod programs;
 mod ready;
+mod setup;
 mod step;
 mod target;
 mod views;
 
 pub use adapter::Adapter;
+pub use addresses::placeholders;
 pub use guarantees::guarantees;
 pub use kind::info;
 pub(crate) use kind::store_kind;
-pub use launcher::{Launcher, placeholders, start_commands};
+pub use launcher::{Launcher, start_commands};
 pub use programs::{version, version_number};
 pub use step::{Step, StepOutput};
 pub use target::target;

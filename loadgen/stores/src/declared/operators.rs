@@ -8,7 +8,8 @@ use hosts::yaml::Spanned;
 use storefile::model::Request;
 use storefile::{Placeholders, StoreFile};
 
-use super::{Launcher, parts, start_commands};
+use super::launcher::commands_with;
+use super::{Launcher, parts};
 use crate::store::{Attempt, Capability, Operators, Order};
 use crate::target::Plan;
 
@@ -41,7 +42,7 @@ impl Launcher {
                 let step = self.step_with(None, plan, values, node, command);
                 Ok(step.succeed(REQUEST_TIMEOUT).await?.output)
             }
-            Some((_, Some(exchange))) => self.request_with(values, node, exchange, REQUEST_TIMEOUT).await,
+            Some((_, Some(exchange))) => self.request(values, node, exchange, REQUEST_TIMEOUT).await,
             _ => Err("the store file has no such request under `operators`".to_owned()),
         }
     }
@@ -108,10 +109,7 @@ impl Operators for Launcher {
             absent: absent.to_vec(),
             ..self.values(plan)
         };
-        let texts = match &self.file.operators.rejoin {
-            Some(command) => vec![command],
-            None => start_commands(self.file, node, false),
-        };
+        let texts = commands_with(self.file, self.file.operators.rejoin.as_ref());
         self.process_of(plan, &values, node, &texts)
     }
 

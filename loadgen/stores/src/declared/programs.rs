@@ -62,7 +62,13 @@ pub(super) fn package(file: &'static StoreFile) -> Package {
 pub(super) fn node_commands(file: &StoreFile) -> Vec<&[Text]> {
     let node = &file.node;
     let ready = node.ready.as_ref().and_then(|ready| ready.command.as_ref());
-    let single = [&node.command, &node.first, &node.join, &node.prepare];
+    let single = [
+        &node.command,
+        &node.first,
+        &node.join,
+        &node.prepare,
+        &node.after_start,
+    ];
     let commands = node
         .commands
         .iter()

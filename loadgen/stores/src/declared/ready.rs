@@ -33,17 +33,17 @@ impl Launcher {
         let (file, node_spec) = (self.file, &plan.seats[node]);
         let ready = file.node.ready.as_ref();
         let found = listeners(&started.pids);
-        let ports = file.port_list();
+        let (ports, values) = (file.port_list(), self.values(plan));
+        let numbers = &values.nodes[node].ports;
         let listens = |number: usize| {
-            let fits = |one: &Listener| {
-                one.address.port() == node_spec.ports[number] && one.is_udp != ports[number].tcp
-            };
+            let fits =
+                |one: &Listener| one.address.port() == numbers[number] && one.is_udp != ports[number].tcp;
             found.iter().any(fits)
         };
         let probed = self.probed_ports(plan.seats.len());
         if !probed.is_empty() && ready.is_none_or(|ready| !ready.has_check()) {
             for (number, protocol) in probed {
-                let (name, port) = (ports[number].name, node_spec.ports[number]);
+                let (name, port) = (ports[number].name, numbers[number]);
                 let address = format!("127.0.0.1:{port}");
                 let responds =
                     async { timeout(SAMPLE_TIMEOUT, ProbeConnection::open(protocol, &address)).await };
@@ -63,7 +63,7 @@ impl Launcher {
         }
         let check_port = |number: usize, location| {
             listens(number).then_some(()).ok_or_else(|| {
-                let (name, port) = (ports[number].name, node_spec.ports[number]);
+                let (name, port) = (ports[number].name, numbers[number]);
                 let others = describe_listeners(&found);
                 format!(
                     "none of its processes listens on port {port}, which is `{{{name}.port}}` ({}); {others}",
@@ -90,7 +90,7 @@ impl Launcher {
         }
         let limit = ATTEMPT_TIMEOUT.min(file.starts_within());
         if let Some(exchange) = &ready.http {
-            self.request(plan, node, exchange, limit).await?;
+            self.request(&values, node, exchange, limit).await?;
         }
         if let Some(command) = &ready.command {
             self.step(plan, node, command).succeed(limit).await?;
@@ -110,20 +110,8 @@ impl Launcher {
         }
     }
 
-    /// Sends a request of `ready` or `setup` to a node, and demands that it succeeds.
+    /// Sends a request to a node, and demands that it succeeds. Returns the body of the last response.
     pub(super) async fn request(
-        &self,
-        plan: &Plan,
-        node: usize,
-        exchange: &'static Spanned<Exchange>,
-        limit: Duration,
-    ) -> Result<(), String> {
-        let values = self.values(plan);
-        self.request_with(&values, node, exchange, limit).await.map(drop)
-    }
-
-    /// Like [`Launcher::request`], with these placeholders. Returns the body of the last response.
-    pub(super) async fn request_with(
         &self,
         values: &Placeholders,
         node: usize,
@@ -132,9 +120,9 @@ impl Launcher {
     ) -> Result<String, String> {
         let file = self.file;
         let port = exchange.port.as_ref().and_then(|name| file.port_number(name));
-        let address = format!("127.0.0.1:{}", values.nodes[node].ports[port.unwrap_or_default()]);
+        let address = &values.nodes[node].direct[port.unwrap_or_default()];
         let value = |name: &str| values.value(node, name);
-        let sent = http::send(file, exchange, Purpose::Start, &address, &value, limit).await;
+        let sent = http::send(file, exchange, Purpose::Start, address, &value, limit).await;
         let body = sent.steps.last().map(|step| step.body.clone());
         sent.succeeded()
             .map(|()| body.unwrap_or_default())

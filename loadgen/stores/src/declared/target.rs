@@ -33,6 +33,7 @@ pub fn target(file: &'static StoreFile, settings: &Settings) -> Result<Arc<dyn T
             settings: given,
             // Only built-in clients learn from a node whom it follows.
             has_leader: file.client.builtin.is_some()
+                && file.shards.is_none()
                 && file.operations().contains(&model::Operation::Status)
                 && client.launch().is_none_or(Launch::has_leader),
             withheld: |_| false,
@@ -62,10 +63,9 @@ impl Target for Declared {
     }
 
     fn supports(&self, operation: Operation) -> bool {
-        let has = |needed| self.file.operations().contains(&needed);
         let is_declared = match operation {
-            Operation::Cas => has(model::Operation::Cas),
-            Operation::Delete => has(model::Operation::Delete),
+            Operation::Cas => self.can_swap() || self.can_create(),
+            Operation::Delete => self.file.operations().contains(&model::Operation::Delete),
             _ => true,
         };
         is_declared && self.client.supports(operation)
@@ -75,7 +75,21 @@ impl Target for Declared {
         self.file.operations().contains(&model::Operation::Create)
     }
 
+    fn can_swap(&self) -> bool {
+        self.file.operations().contains(&model::Operation::Cas)
+    }
+
+    fn has_shards(&self) -> bool {
+        self.file.shards.is_some()
+    }
+
     fn for_cluster(&self, cluster: &ClusterView) -> Option<Arc<dyn Target>> {
+        if !cluster.kept.is_empty() {
+            let (mut cluster, mut settings) = (cluster.clone(), self.launch.settings.clone());
+            settings.append(&mut cluster.kept);
+            let target = target(self.file, &settings).expect("the set-up has checked what it has kept");
+            return target.for_cluster(&cluster).or(Some(target));
+        }
         Some(Arc::new(Declared {
             file: self.file,
             launch: self.launch.clone(),

@@ -1,11 +1,14 @@
 //! What a client program has to know of its cluster, and the record of the program's failures.
 
+use std::net::Ipv4Addr;
 use std::path::PathBuf;
 use std::time::Instant;
 
 use hosts::place::node_name;
 
-use super::{Installed, Plan};
+use storefile::Settings;
+
+use super::{Installed, Plan, Startup};
 
 /// A cluster that has its addresses: see [`Target::for_cluster`](super::Target::for_cluster).
 #[derive(Debug, Clone)]
@@ -19,6 +22,10 @@ pub struct ClusterView {
     /// A command that runs the rest of its arguments in a network where the real addresses of the nodes lead through the proxies of the
     /// clients. Empty if there is no such network: client programs then get the endpoints.
     pub prefix: Vec<String>,
+    /// Like `prefix`, for a network without proxies. Empty if that is the network of the machine.
+    pub direct_prefix: Vec<String>,
+    /// The settings from `setup.keep`.
+    pub kept: Settings,
 }
 
 /// One node of a [`ClusterView`].
@@ -30,6 +37,8 @@ pub struct NodeView {
     pub endpoint: String,
     /// The real addresses of the node's ports, as far as they are known. The first is for clients.
     pub addresses: Vec<String>,
+    /// The same ports as the nodes know them. These differ if each node has an address of its own, in a namespace.
+    pub own_addresses: Vec<String>,
 }
 
 /// A time in which a process of a client program did not work. It says nothing about the store.
@@ -44,23 +53,30 @@ pub struct ClientBreak {
 }
 
 impl ClusterView {
-    /// The cluster of a plan, whose nodes the load reaches at `endpoints`.
-    pub fn of_plan(plan: &Plan, endpoints: &[String], installed: Installed) -> ClusterView {
-        let nodes = plan.seats.iter().zip(endpoints);
-        let nodes = nodes.map(|(node_spec, endpoint)| NodeView {
-            name: node_spec.name.clone(),
-            endpoint: endpoint.clone(),
-            addresses: node_spec
-                .ports
-                .iter()
-                .map(|port| format!("127.0.0.1:{port}"))
-                .collect(),
+    /// The cluster of a plan, without proxies.
+    pub fn of_plan(plan: &Plan, startup: Option<&dyn Startup>, installed: Installed) -> ClusterView {
+        let values = startup.map(|startup| startup.placeholders(plan).nodes);
+        let at = |host, ports: &[u16]| -> Vec<String> {
+            ports.iter().map(|port| format!("{host}:{port}")).collect()
+        };
+        let nodes = plan.seats.iter().enumerate().map(|(node, node_spec)| {
+            let shared = || at(Ipv4Addr::LOCALHOST, &node_spec.ports);
+            let values = values.as_ref().map(|values| &values[node]);
+            let addresses = values.map_or_else(shared, |values| values.direct.clone());
+            NodeView {
+                name: node_spec.name.clone(),
+                endpoint: addresses[0].clone(),
+                own_addresses: values.map_or_else(shared, |values| at(values.host(), &values.ports)),
+                addresses,
+            }
         });
         ClusterView {
             nodes: nodes.collect(),
             folder: Some(plan.folder.clone()),
-            installed,
-            prefix: Vec::new(),
+            kept: startup
+                .map(|startup| startup.state().lock().kept.clone())
+                .unwrap_or_default(),
+            ..ClusterView::of_endpoints(&[], installed)
         }
     }
 
@@ -70,12 +86,15 @@ impl ClusterView {
             name: node_name(node),
             endpoint: endpoint.clone(),
             addresses: vec![endpoint.clone()],
+            own_addresses: vec![endpoint.clone()],
         });
         ClusterView {
             nodes: nodes.collect(),
             folder: None,
             installed,
             prefix: Vec::new(),
+            direct_prefix: Vec::new(),
+            kept: Settings::new(),
         }
     }
 }

@@ -29,13 +29,14 @@ use crate::wire::{Carrier, Codec, CodecError, Login, Method, RpcStatus};
 pub use cluster_view::{ClientBreak, ClusterView, NodeView};
 pub use connection::{NodeConnection, encode};
 pub use local::{
-    Attempts, BoxFuture, Description, Exit, Installed, Launch, LocalCluster, LocalError, LocalNode,
-    LocalOptions, Log, NodeCommand, NodeSpec, Package, PlainFolder, Plan, Ports, Program, StartOrder,
-    Started, StartingNodes, Startup, TemporaryFolder, node_name, stop_all,
+    Addressing, Attempts, BoxFuture, ClusterState, Description, Exit, Installed, Launch, Learnt,
+    LocalCluster, LocalError, LocalNode, LocalOptions, Log, NodeCommand, NodeSpec, Package, PlainFolder,
+    Plan, Ports, Program, StartOrder, Started, StartingNodes, Startup, TemporaryFolder, node_name, stop_all,
+    subnet,
 };
 pub(crate) use local::{aliases_of, has_plain_characters, other_user, plain_here};
 #[doc(hidden)]
-pub use sharding::{Shard, ShardNode, Sharding, SlotRedirect};
+pub use sharding::{Shard, ShardNode, Sharding, SlotRedirect, shard_probes};
 
 /// A kind of store and its protocol.
 pub trait Target: fmt::Debug + Send + Sync + 'static {
@@ -68,6 +69,18 @@ pub trait Target: fmt::Debug + Send + Sync + 'static {
     #[doc(hidden)]
     fn can_create(&self) -> bool {
         true
+    }
+
+    /// Whether a compare-and-swap may expect a value.
+    #[doc(hidden)]
+    fn can_swap(&self) -> bool {
+        true
+    }
+
+    /// Whether a store file says that a node which refuses one key may serve another.
+    #[doc(hidden)]
+    fn has_shards(&self) -> bool {
+        false
     }
 
     /// The protocol of a new connection, for a store that does not speak gRPC. Requests are then encoded by the codec,

@@ -52,3 +52,10 @@ pub struct SlotRedirect<'a> {
     /// The slot is being migrated, so the redirect holds for the one operation only.
     pub is_temporary: bool,
 }
+
+/// Keys that begin with `prefix`, and probably reach every shard of a cluster that hashes its keys. If each node has an equal share, a
+/// given node is missed with a probability below 1 %.
+pub fn shard_probes(prefix: &str, nodes: usize) -> impl Iterator<Item = String> {
+    const KEYS_PER_NODE: usize = 5;
+    (0..KEYS_PER_NODE * nodes).map(move |number| format!("{prefix}-{number}"))
+}

@@ -3,6 +3,7 @@
 mod answers;
 mod leadership;
 mod occurrence;
+mod shards;
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard};
@@ -50,6 +51,8 @@ struct State {
     nodes: Vec<NodeState>,
     leadership: Leadership,
     answers: Answers,
+    /// Set if the store has shards.
+    shards: Option<shards::Shards>,
     /// The events of each kind and node, in order of time.
     times: BTreeMap<(Occurrence, usize), Vec<Period>>,
     open: Invocations,
@@ -105,6 +108,7 @@ impl ClusterEvents {
             answers: Answers::new(names.len()),
             leadership: Leadership::new(names.len(), writes_anywhere),
             names,
+            shards: None,
             times: BTreeMap::new(),
             open: Invocations::default(),
             newest_write: None,
@@ -115,6 +119,35 @@ impl ClusterEvents {
             state: Arc::new(Mutex::new(state)),
             added: Arc::default(),
         }
+    }
+
+    /// Declares that the keys are divided among the nodes.
+    pub(crate) fn expect_shards(&self) {
+        self.lock().shards = Some(shards::Shards::default());
+    }
+
+    pub(crate) fn has_shards(&self) -> bool {
+        self.lock().shards.is_some()
+    }
+
+    /// Records that each shard has acknowledged a write that began at `began` or later.
+    pub(crate) fn all_shards_written(&self, began: Nanos) {
+        if let Some(shards) = &mut self.lock().shards {
+            shards.written = Some(began);
+        }
+    }
+
+    /// Whether a shard has yet to acknowledge a write that began at or after `since`.
+    pub(crate) fn shard_owes(&self, since: Nanos) -> bool {
+        self.lock()
+            .shards
+            .as_ref()
+            .is_some_and(|shards| shards.written < Some(since))
+    }
+
+    /// With shards: the one among `leaders` that serves the busiest keys.
+    pub(crate) fn leader_under_load(&self, leaders: &[usize]) -> Option<usize> {
+        self.lock().shards.as_ref()?.leader_under_load(leaders)
     }
 
     /// Records an event.
@@ -139,9 +172,14 @@ impl ClusterEvents {
         {
             node.served = node.served.max(Some(began));
         }
-        state.answers.answered(known, event.f != Function::Read, began);
+        // A node need not serve again once its shards have moved to others.
+        let obliged = known.filter(|_| state.shards.is_none());
+        state.answers.answered(obliged, event.f != Function::Read, began);
         if event.f == Function::Read {
             return;
+        }
+        if let Some((shards, node)) = state.shards.as_mut().zip(known) {
+            shards.acknowledged(&event.key, node);
         }
         let period = (began, event.time);
         state.newest_write = state.newest_write.max(Some(began));
@@ -242,9 +280,10 @@ impl ClusterEvents {
         }
     }
 
-    /// The node that was last seen to become the leader, unless it has stepped down or ended since.
+    /// The node that was last seen to become the leader, unless it has stepped down or ended since. With shards, there is none.
     pub(crate) fn leader(&self) -> Option<usize> {
-        self.lock().leadership.leader()
+        let state = self.lock();
+        state.leadership.leader().filter(|_| state.shards.is_none())
     }
 
     /// Whether the nodes report which of them leads.
@@ -260,9 +299,9 @@ impl ClusterEvents {
             .is_some_and(|node| node.served >= Some(since))
     }
 
-    /// Whether a write that began at or after `since` was acknowledged.
+    /// Whether a write that began at or after `since` was acknowledged, by each shard.
     pub(crate) fn has_written(&self, since: Nanos) -> bool {
-        self.lock().newest_write >= Some(since)
+        !self.shard_owes(since) && self.lock().newest_write >= Some(since)
     }
 
     /// Calls `look`, under the lock, with the record of the services that the nodes have provided.

@@ -189,6 +189,15 @@ pub(crate) fn reached(observed: Observed<'_>) -> Reached {
     counts.filter(|(_, count)| *count > 0).collect()
 }
 
+/// The situations among `reached` that say nothing of leaders.
+pub(crate) fn without_leaders(reached: Reached) -> Reached {
+    let needs_leader = |name: &str| SITUATIONS.iter().any(|one| one.name == name && one.needs_leader);
+    reached
+        .into_iter()
+        .filter(|(name, _)| !needs_leader(name))
+        .collect()
+}
+
 impl NodeFault<'_> {
     fn is_in_force(&self, time: Nanos) -> bool {
         (self.from..self.until).contains(&time)

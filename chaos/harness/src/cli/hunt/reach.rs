@@ -56,6 +56,9 @@ fn obstacle(situation: &Situation, store: &Store, nodes: u32, effects: &BTreeSet
     if situation.needs_leader && !store.offers(Capability::Leader) {
         return Some("the store reports no leader".to_owned());
     }
+    if situation.needs_leader && store.has_shards() {
+        return Some("with shards, the samples do not show which leader replaces which".to_owned());
+    }
     if nodes < situation.nodes_min {
         return Some(format!("it takes {} nodes", situation.nodes_min));
     }

@@ -37,6 +37,8 @@ pub(super) struct Readers {
     serving: usize,
     /// Whether there is a damaged node, from which the others may have corrupt values.
     has_damage: bool,
+    /// Whether each node has only some keys.
+    has_shards: bool,
 }
 
 impl Readers {
@@ -46,6 +48,7 @@ impl Readers {
         let has_damage = clients.iter().any(|(node, _)| damage.lasts(node));
         clients.retain(|(node, _)| !damage.lasts(node));
         Readers {
+            has_shards: clients.iter().any(|(_, client)| client.target().has_shards()),
             serving: clients.len().saturating_sub(silent),
             clients,
             has_damage,
@@ -57,7 +60,7 @@ impl Readers {
         if self.serving < 2 {
             return agreement(
                 CheckStatus::Skipped,
-                "fewer than two nodes serve reads, and there are no digests".to_owned(),
+                "fewer than two nodes serve reads of a key, and there are no digests".to_owned(),
             );
         }
         let began = Instant::now();
@@ -66,9 +69,16 @@ impl Readers {
         loop {
             let is_last = began.elapsed() >= deadline.limit;
             self.read_round(&mut open).await;
-            open.retain(|_, held| held.len() < self.serving || differ(held));
+            // Shards may have different numbers of replicas.
+            let needed = if self.has_shards { 1 } else { self.serving };
+            open.retain(|_, held| held.len() < needed || differ(held));
             if open.is_empty() {
-                let (nodes, keys) = (count(self.serving, "node"), count_all(keys.len(), "key"));
+                let nodes = if self.has_shards {
+                    "the nodes of each shard that answered".to_owned()
+                } else {
+                    count(self.serving, "node")
+                };
+                let keys = count_all(keys.len(), "key");
                 let took = began.elapsed().as_secs_f64();
                 return agreement(
                     CheckStatus::Pass,
@@ -172,6 +182,12 @@ async fn read_keys(client: &Client, keys: Vec<Arc<str>>, has_damage: bool) -> Ve
             }) => Workload::name_of(&key, &value)
                 .or(has_damage.then_some(CORRUPT))
                 .map(str::to_owned),
+            // The key belongs to another shard.
+            Outcome::Failed(failure)
+                if client.target().has_shards() && failure.kind != record::OutcomeKind::TimeoutClient =>
+            {
+                continue;
+            }
             _ => None,
         };
         errors = if name.is_some() { 0 } else { errors + 1 };

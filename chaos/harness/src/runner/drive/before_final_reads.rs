@@ -75,14 +75,19 @@ impl Driver<'_> {
         record.agreement = Some(agreed);
         // If the nodes still differ, the leader is the least likely to be behind.
         let options = ClientOptions {
-            read_route: self.monitor.leader().map(Route::Endpoint),
+            read_route: self
+                .monitor
+                .leader()
+                .filter(|_| !scenario.cluster.target.has_shards())
+                .map(Route::Endpoint),
             ..client_options(scenario, &self.service, Reads::Linearizable)
         };
         let client = connect_with(self.service.target.clone(), &self.service, options)?;
         Ok(FinalReadPlan {
             client,
             limit: if serves { limit } else { FINAL_READS_TIMEOUT },
-            at_nodes,
+            // No node has all keys.
+            at_nodes: at_nodes && !scenario.cluster.target.has_shards(),
         })
     }
 

@@ -14,7 +14,6 @@ use super::connections::node_client;
 use super::{Failure, Run, RunEvent, attempt_timeout, probe_value, wait_until_ready};
 use crate::fault::Process;
 use crate::monitor::SAMPLE_INTERVAL;
-use crate::runner::store_scenario;
 use crate::scenario::{Reads, Scenario};
 use crate::store::Capability;
 use crate::syntax::Span;
@@ -51,15 +50,15 @@ pub(in crate::runner) fn check_measurable(run: &Run<'_>) -> Result<(), Failure> 
     Err(Failure::FailoverTime(why.to_owned()))
 }
 
-/// Makes the leader fail a few times, and leaves a cluster that serves. `client` may write to `key`.
+/// Makes the leader fail a few times, and leaves a cluster that serves.
 pub(super) async fn measure(
     run: &Run<'_>,
     testbed: &mut Processes,
     client: &Client,
-    key: &str,
+    keys: &super::Keys,
 ) -> Result<Duration, Failure> {
     let (scenario, service) = (run.scenario, testbed.service());
-    let file = scenario.cluster.target.file();
+    let (file, key) = (scenario.cluster.target.file(), keys.probe());
     let clients = service.nodes.iter().map(|node| {
         node_client(
             scenario,
@@ -76,6 +75,7 @@ pub(super) async fn measure(
         attempt_timeout: attempt_timeout(scenario),
         limit: in_file.unwrap_or_default().max(FAILOVER_TIMEOUT),
         attempts: JoinSet::new(),
+        shards: super::ShardProbes::of(scenario, &service, keys)?,
     };
     let tell = |what| (run.on_event)(RunEvent::Host { what });
     tell(format!(
@@ -189,11 +189,11 @@ async fn fail(
         let began = Instant::now();
         testbed.kill(injection).await?;
         testbed.restart(injection).await?;
-        return Ok(writer.first_to_write(None).await.map(|_| began.elapsed()));
+        return Ok(writer.serves(None).await.then(|| began.elapsed()));
     }
     testbed.pause(injection).await?;
     let began = Instant::now();
-    let took = writer.first_to_write(Some(node)).await.map(|_| began.elapsed());
+    let took = writer.serves(Some(node)).await.then(|| began.elapsed());
     if testbed.cluster().is_external() {
         testbed.resume(injection).await?;
         testbed.cluster().wait_until_joined(&nodes).await?;
@@ -213,9 +213,18 @@ struct Writer {
     limit: Duration,
     /// The writes in flight. Each returns the index of its node if it succeeds.
     attempts: JoinSet<Option<usize>>,
+    shards: Option<super::ShardProbes>,
 }
 
 impl Writer {
+    /// Waits until a new write is acknowledged, by each shard. Returns false after the limit.
+    async fn serves(&mut self, except: Option<usize>) -> bool {
+        match &self.shards {
+            Some(shards) => shards.write_all(self.limit).await.is_ok(),
+            None => self.first_to_write(except).await.is_some(),
+        }
+    }
+
     /// The first node to acknowledge a new write; `None` after the limit.
     async fn first_to_write(&mut self, except: Option<usize>) -> Option<usize> {
         self.finish().await;
@@ -248,14 +257,6 @@ impl Writer {
     async fn finish(&mut self) {
         while self.attempts.join_next().await.is_some() {}
     }
-}
-
-/// Gives the scenario of the run, and the one in its folder, the failover time that was measured.
-pub(super) fn adopt(run: &Run<'_>, failover_time: Duration) -> Result<(), Failure> {
-    let scenario = run
-        .timed
-        .get_or_init(|| run.scenario.with_failover_time(failover_time));
-    Ok(store_scenario(run.folder, scenario, run.options)?)
 }
 
 #[cfg(test)]

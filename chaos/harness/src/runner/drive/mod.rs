@@ -2,13 +2,16 @@
 
 mod agreement;
 mod before_final_reads;
+mod capacity;
 mod connections;
 mod failover;
 mod first_write;
 mod node_reads;
 mod pacing;
+mod preparation;
 mod settings;
 mod settle;
+mod shard_probes;
 mod strong_reads;
 
 use std::net::SocketAddr;
@@ -31,8 +34,8 @@ use tokio::time::{Instant, sleep, timeout};
 pub(super) use self::failover::check_measurable;
 use self::pacing::PROLONGATION_MAX;
 use self::settle::FinalReadInput;
+use self::shard_probes::ShardProbes;
 use super::failure::Failure;
-use super::footprint::needs_trial_restarts;
 use super::keys::Keys;
 use super::online::OnlineChecker;
 use super::quota::QuotaMeter;
@@ -48,8 +51,6 @@ use crate::store::{Assumption, Capability, Guarantees, Settings};
 use crate::testbed::{Abort, Processes, Service, StallMonitor, Testbed, wait_for_interrupt};
 use crate::verdict::{LoadPeriod, RunRecord, invariants};
 
-/// Time for a new cluster to accept its first write. If it takes longer, something is wrong with the environment.
-const READY_TIMEOUT: Duration = Duration::from_secs(20);
 /// Time for the nodes to agree on who leads. Sentinels correct the role of a server after ten seconds or more. PostgreSQL needs half a
 /// minute for its first start if the machine is busy.
 const SETTLE_TIMEOUT: Duration = Duration::from_secs(60);
@@ -76,6 +77,9 @@ struct Driver<'a> {
     serving: usize,
     /// The nodes that responded to a probe before the load.
     responding: Vec<String>,
+    /// Whether the load was lowered to what the store can serve.
+    is_slow: bool,
+    shards: Option<ShardProbes>,
 }
 
 /// Waits until the cluster serves, runs the load and the faults, and then checks the final state. The record lacks the errors, which the
@@ -93,20 +97,25 @@ pub(super) async fn drive(
     let client = connect(scenario, &service, Reads::Linearizable)?;
     let (mut interrupt, began) = (run.interrupt.clone(), Instant::now());
     tokio::select! {
-        ready = prepare(run, testbed, &client, keys.probe()) => ready.map_err(|failure| adapter::explain(run, failure, &ports))?,
+        ready = preparation::wait_for_service(run, testbed, &client, keys) => {
+            ready.map_err(|failure| adapter::explain(run, failure, &ports))?;
+        }
         () = wait_for_interrupt(&mut interrupt) => return Err(Failure::Interrupted),
     }
     // Watching the ports would slow the load down.
     drop(ports);
     let start = start + began.elapsed();
-    if scenario.lacks_failover_time() {
-        tokio::select! {
-            measured = failover::measure(run, testbed, &client, keys.probe()) => failover::adopt(run, measured?)?,
-            () = wait_for_interrupt(&mut interrupt) => return Err(Failure::Interrupted),
-        }
-    }
+    let is_slow = tokio::select! {
+        adapted = preparation::adapt_scenario(run, testbed, &client, keys) => adapted?,
+        () = wait_for_interrupt(&mut interrupt) => return Err(Failure::Interrupted),
+    };
     let run = &run.with_measured_time();
     let scenario = run.scenario;
+    let client = if is_slow {
+        connect(scenario, &service, Reads::Linearizable)?
+    } else {
+        client
+    };
     let node_clients = node_reads::clients(scenario, &service)?;
     let serving = node_reads::count_serving(&node_clients, keys.probe()).await;
     let responding = node_reads::responding(scenario, &node_clients).await;
@@ -139,6 +148,8 @@ pub(super) async fn drive(
     let driver = Driver {
         run,
         keys,
+        is_slow,
+        shards: ShardProbes::of(scenario, &service, keys)?,
         service,
         client,
         clock,
@@ -338,6 +349,12 @@ impl Driver<'_> {
                 None => std::future::pending().await,
             }
         };
+        let shard_probes = async {
+            match &self.shards {
+                Some(shards) => shards.keep_writing(self.clock, self.monitor.events()).await,
+                None => std::future::pending().await,
+            }
+        };
         let load = async {
             match groups {
                 Some(groups) => {
@@ -349,6 +366,7 @@ impl Driver<'_> {
         tokio::select! {
             load = load => load,
             never = strong_reads => match never {},
+            never = shard_probes => match never {},
         }
     }
 
@@ -448,8 +466,7 @@ impl Driver<'_> {
             unsupported_checks: self.service.unsupported_checks.clone(),
             settings_in_force: self.settings_in_force.clone(),
             latencies: Some(load.latencies),
-            agreement: None,
-            client_breaks: Vec::new(),
+            shard_waits: self.shards.iter().flat_map(ShardProbes::take_waits).collect(),
             deadlines: self.deadlines(period.ended.saturating_sub(period.started)),
             ..RunRecord::after_load(period, faults)
         };
@@ -477,27 +494,6 @@ impl Driver<'_> {
         }
         Ok(samples)
     }
-}
-
-/// Waits until the cluster serves. If it is external, and the faults would end a majority at once, first finds out whether
-/// its members can be started again.
-async fn prepare(run: &Run<'_>, testbed: &mut Processes, client: &Client, key: &str) -> Result<(), Failure> {
-    if run.is_external() && needs_trial_restarts(run.scenario) {
-        let what =
-            "the faults end a majority at once, so each member is restarted once before, to try `restart`"
-                .to_owned();
-        (run.on_event)(RunEvent::Host { what });
-        if let Err(error) = testbed.try_restarts().await {
-            testbed.errors().abort_after("a trial restart has failed", &error);
-            return Err(Failure::Aborted);
-        }
-    }
-    let started = client.target().start_client(run.scenario.workload.timeout.0);
-    started.await.map_err(Failure::ClientProgram)?;
-    let file = run.scenario.cluster.target.file();
-    let limit = file.map_or(READY_TIMEOUT, |file| file.starts_within());
-    first_write::wait(run, testbed, client, key, limit).await?;
-    adapter::guard(run, testbed).await
 }
 
 /// Waits until the nodes agree on who leads, and accept a write to this key. The error is the timeout that expired.

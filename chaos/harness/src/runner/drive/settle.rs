@@ -69,13 +69,17 @@ impl Driver<'_> {
         };
         let from = self.clock.now();
         record.final_reads_from = Some(from);
-        let keys = ReadBack::new(
+        let mut keys = ReadBack::new(
             plan.client,
             Arc::clone(workload),
             self.keys.count(),
             self.clock,
             process,
         );
+        if self.is_slow {
+            let scenario = self.run.scenario;
+            keys.limit(scenario.total_clients().into(), scenario.workload.timeout.0);
+        }
         let reads = keys
             .through_cluster((Instant::now() + plan.limit).into(), FINAL_READS_TIMEOUT)
             .await;

@@ -19,6 +19,14 @@ pub(crate) fn admit_here(
     executable: &Path,
 ) -> Vec<Refusal> {
     let mut refusals = admit(scenario, place, engine);
+    if refusals.is_empty() && scenario.cluster.target.has_own_addresses() {
+        refusals.extend(
+            scenario
+                .connects_directly(place, executable)
+                .flatten()
+                .map(Refusal::NoAddresses),
+        );
+    }
     let missing = first_missing(&scenario.needs(), &|capability| {
         capability != Capability::PeerLinks
     });

@@ -47,6 +47,8 @@ pub(crate) enum Refusal {
     ResultFilesOfSeeds,
     /// The nodes would connect directly: because namespaces are unavailable, or else because their store file says so.
     NoProxies(Store, Need, Option<Unavailable>),
+    /// Each node needs an address of its own, and so a network namespace.
+    NoAddresses(Unavailable),
     /// This machine cannot create the disks that the nodes need.
     NoDisks,
     /// This machine cannot delay the syncs of other stores than the reference store.
@@ -174,6 +176,10 @@ impl Refusal {
                 formatted = advice;
                 (not_here(&need.subject, &why), &formatted)
             }
+            Refusal::NoAddresses(why) => (
+                format!("each node needs an address of its own, but {why}"),
+                why.remedy(),
+            ),
             Refusal::NoTracer(need, cause) => (not_here(&need.subject, &cause.to_string()), cause.remedy()),
             Refusal::NoDisks => (
                 "power losses of this store need root and loop devices".to_owned(),

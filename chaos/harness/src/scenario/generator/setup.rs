@@ -16,14 +16,15 @@ impl Scenario {
     /// Takes the first size that the rest of the scenario fits.
     pub(super) fn draw_size(&mut self, runs: &Runs, store: &Episodes, seed: u64) {
         let given = self.cluster.nodes;
-        if !is_open(&given, &Cluster::default().nodes) {
+        let default = self.cluster.target.nearest_size(Cluster::default().nodes.value);
+        if !is_open(&given, &default.into()) {
             return;
         }
         let mut sizes = runs.sizes.clone();
         sizes.retain(|size| store.nodes.contains(size));
         sizes.extend(store.nodes.iter().filter(|size| !runs.sizes.contains(size)));
         for size in Topic::Size.deal(&sizes, 1, seed, 0) {
-            self.cluster.nodes = size.into();
+            self.cluster.nodes = self.cluster.target.nearest_size(size).into();
             if lint::accepts(self) {
                 return;
             }

@@ -98,7 +98,17 @@ pub(super) fn nodes_serve(facts: &Facts<'_>) -> Option<Check> {
         let common = answered.reduce(|one, other| Some(one?.within(other?)));
         common.flatten().is_some_and(|common| common.from <= common.until)
     };
-    let services: Vec<_> = services.into_iter().filter(is_everywhere).collect();
+    // A node whose shards have moved to others only has to refuse.
+    let optional = if facts.scenario.cluster.target.has_shards() {
+        2
+    } else {
+        0
+    };
+    let services: Vec<_> = services
+        .into_iter()
+        .skip(optional)
+        .filter(is_everywhere)
+        .collect();
     let missed = services.iter().flat_map(|(service, what)| {
         nodes.iter().filter_map(move |(node, attempts)| {
             let what = format!("{node} {what}");

@@ -8,6 +8,7 @@ mod clients;
 pub(super) mod last_error;
 mod nodes;
 mod requests;
+pub(super) mod shards;
 mod writes;
 
 #[cfg(test)]
@@ -66,7 +67,7 @@ pub(super) fn checks_until(
     };
     let facts = Facts { end, ..facts };
     let checks = [
-        Some(writes::check(&facts)),
+        Some(shards::extend(&facts, writes::check(&facts))),
         clients::serves_clients(&facts),
         clients::nodes_serve(&facts),
         requests::check(&facts),

@@ -181,7 +181,8 @@ impl Conversation {
             .filter(|_| self.purpose != Purpose::Start);
         let shared = http.into_iter().flat_map(|http| &http.answers);
         let candidates = self.exchange.answers.iter().chain(shared).filter(|rule| {
-            let leads_nowhere = *rule.is == Meaning::Next && self.exchange.next.is_none();
+            let leads_nowhere =
+                *rule.is == Meaning::Next && rule.next.is_none() && self.exchange.next.is_none();
             self.purpose.admits(*rule.is) && !leads_nowhere && rules::has_status(rule, response)
         });
         // A server that dies between its headers and its body produces an empty body. So an empty body only counts if a rule asks for it.
@@ -240,7 +241,10 @@ impl Conversation {
                     .map(|(name, at)| Ok((name.as_str(), part(Some(at))?)));
                 let kept: Vec<_> = kept.collect::<Result<_, PartError>>()?;
                 self.kept.extend(kept);
-                self.advance();
+                match &rule.next {
+                    Some(branch) => self.exchange = &branch.value,
+                    None => drop(self.advance()),
+                }
                 return Ok(None);
             }
         };

@@ -28,6 +28,7 @@ use session::{Reuse, Session};
 
 pub use conversation::{Answered, Interpretation};
 pub use request::Values;
+pub(super) use rules::extract;
 pub use send::{SendError, Sent, Step, send, send_call};
 pub use storefile::model::Purpose;
 
@@ -79,7 +80,7 @@ impl Target for Client {
     fn supports(&self, operation: Operation) -> bool {
         match operation {
             Operation::Scan => false,
-            Operation::Cas => self.0.http.cas.is_some(),
+            Operation::Cas => self.0.http.cas.is_some() || self.0.http.create.is_some(),
             Operation::Delete => self.0.http.delete.is_some(),
             _ => true,
         }
@@ -94,7 +95,11 @@ impl Target for Client {
         let port = |address: &String| address.rsplit(':').next()?.parse().ok();
         let values = |node: &NodeView| NodeValues {
             name: node.name.clone(),
-            ports: node.addresses.iter().map_while(port).collect(),
+            own_address: node
+                .own_addresses
+                .first()
+                .and_then(|address| address.split(':').next()?.parse().ok()),
+            ports: node.own_addresses.iter().map_while(port).collect(),
             ..NodeValues::default()
         };
         Some(Arc::new(Client(Arc::new(Shared {

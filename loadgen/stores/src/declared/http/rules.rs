@@ -10,7 +10,7 @@ use super::response::Response;
 
 /// Why a part of a response cannot be taken.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub(super) enum PartError {
+pub(crate) enum PartError {
     /// The response does not have the part.
     #[error("{0}")]
     Missing(String),
@@ -55,7 +55,9 @@ pub(super) fn overlooks_error(rule: &Rule, response: &Response) -> bool {
 
 /// Whether the rule's `value` comes from the body.
 pub(super) fn has_value_in_body(rule: &Rule) -> bool {
-    rule.value.as_ref().is_none_or(|value| value.header.is_none())
+    rule.value
+        .as_ref()
+        .is_none_or(|value| value.header.is_none() && value.text.is_none())
 }
 
 /// Whether `body` and `equals` hold.
@@ -85,13 +87,25 @@ pub(super) fn part(
     let Some(extraction) = extraction else {
         return Ok(response.text().into_owned());
     };
-    let mut text = match &extraction.header {
+    let text = match &extraction.header {
         None => response.text().into_owned(),
         Some(name) => {
             let header = response.header(name).map(str::to_owned);
             header.ok_or_else(|| PartError::Missing(format!("there is no header {name}")))?
         }
     };
+    extract(extraction, text, values)
+}
+
+/// Applies an extraction to the text of a body or a header.
+pub(crate) fn extract(
+    extraction: &Extraction,
+    mut text: String,
+    values: Values<'_>,
+) -> Result<String, PartError> {
+    if let Some(constant) = &extraction.text {
+        text = fill(constant, Place::Text, values).map_err(PartError::Rule)?;
+    }
     if let Some(pointer) = &extraction.json {
         let pointer = fill(pointer, Place::Pointer, values).map_err(PartError::Rule)?;
         text = at_pointer(&text, &pointer).map_err(PartError::Missing)?;

@@ -334,3 +334,23 @@ async fn what_is_sent_once_is_shown_as_it_was() {
         "PUT /k?b&if=7: HTTP 500: full [no rule]"
     );
 }
+
+#[tokio::test]
+async fn a_rule_may_keep_a_constant_or_lead_to_a_request_of_its_own() {
+    let rules = "{ status: 410, is: next, keep: { version: { text: none } } }
+        - { status: 404, is: next, next: { request: 'POST /{key}?{value}', answers: [{ status: 200, is: ok }] } }";
+    let text = FILE.replace("{ status: 200, is: mismatch }", rules);
+    let file = StoreFile::parse(Path::new("test.yaml"), &text).unwrap();
+    for (status, second) in [
+        (200, "1 PUT /k?b&if=7"),
+        (410, "1 PUT /k?b&if=none"),
+        (404, "1 POST /k?b"),
+    ] {
+        let server = Server::start(&[&with_length(status, "a"), &with_length(200, "")]).await;
+        let sent = send_call(file, &Settings::new(), &swap(Some("a")), &server.address, LIMIT).await;
+        assert_eq!(
+            (sent.succeeded(), server.requests()[1].as_str()),
+            (Ok(()), second)
+        );
+    }
+}

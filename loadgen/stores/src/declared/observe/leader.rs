@@ -1,8 +1,10 @@
 //! The command `leader` of a store file. It runs for each node, with the placeholders of that node, which leads if the output names it.
 
+use std::net::Ipv4Addr;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use storefile::NodeValues;
 use storefile::model::Command;
 use tokio::task::JoinSet;
 
@@ -62,11 +64,7 @@ impl LeaderCommand {
                 let Ok(ran) = launcher.step(plan, node, command).succeed(TIMEOUT).await else {
                     return (false, now.elapsed().clamp(PAUSE_MIN, PAUSE_MAX));
                 };
-                let nodes: Vec<_> = plan
-                    .seats
-                    .iter()
-                    .map(|node| (node.name.as_str(), &node.ports[..]))
-                    .collect();
+                let nodes = launcher.values(plan).nodes;
                 let pause = (now.elapsed() * PAUSE_FACTOR).clamp(PAUSE_MIN, PAUSE_MAX);
                 (named_node(&ran.output, &nodes) == Some(node), pause)
             });
@@ -75,13 +73,27 @@ impl LeaderCommand {
     }
 }
 
-/// The one node, among these names with their ports, that an output names: by its name, by one of its ports, or by its number alone.
-fn named_node(output: &str, nodes: &[(&str, &[u16])]) -> Option<usize> {
+/// The one node that an output names: by its name, by its own address or else one of its ports, or by its number alone.
+fn named_node(output: &str, nodes: &[NodeValues]) -> Option<usize> {
     let words: Vec<&str> = output.split(|one: char| !one.is_ascii_alphanumeric()).collect();
+    let addresses = output.split(|one: char| !one.is_ascii_digit() && one != '.');
+    let addresses: Vec<Ipv4Addr> = addresses
+        .filter_map(|word| word.trim_matches('.').parse().ok())
+        .collect();
     let mut named = (0..nodes.len()).filter(|node| {
-        let (name, ports) = nodes[*node];
-        let is_its = |word: &&str| *word == name || word.parse().is_ok_and(|port| ports.contains(&port));
-        words.iter().any(is_its) || output.trim().parse() == Ok(node + 1)
+        let NodeValues {
+            name,
+            own_address,
+            ports,
+            ..
+        } = &nodes[*node];
+        let has_address = match own_address {
+            Some(own) => addresses.contains(own),
+            None => words
+                .iter()
+                .any(|word| word.parse().is_ok_and(|port| ports.contains(&port))),
+        };
+        has_address || words.contains(&name.as_str()) || output.trim().parse() == Ok(node + 1)
     });
     named.next().filter(|_| named.next().is_none())
 }
@@ -90,9 +102,31 @@ fn named_node(output: &str, nodes: &[(&str, &[u16])]) -> Option<usize> {
 mod tests {
     use super::*;
 
+    fn node(name: &str, own_address: Option<[u8; 4]>, ports: [u16; 2]) -> NodeValues {
+        NodeValues {
+            name: name.to_owned(),
+            own_address: own_address.map(Into::into),
+            ports: ports.to_vec(),
+            ..NodeValues::default()
+        }
+    }
+
+    #[test]
+    fn nodes_with_the_same_ports_are_told_apart_by_their_addresses() {
+        let nodes =
+            [1, 2].map(|number| node(&format!("n{number}"), Some([127, 80, 0, number]), [7001, 7002]));
+        for (output, expected) in [
+            ("kv@127.80.0.2", Some(1)),
+            ("127.80.0.1:7002.", Some(0)),
+            ("127.80.0.12:7001", None),
+        ] {
+            assert_eq!(named_node(output, &nodes), expected, "{output}");
+        }
+    }
+
     #[test]
     fn an_output_has_to_name_exactly_one_node() {
-        let nodes: [(&str, &[u16]); 2] = [("n1", &[7001, 7002]), ("n2", &[7003, 7004])];
+        let nodes = [node("n1", None, [7001, 7002]), node("n2", None, [7003, 7004])];
         for (output, expected) in [
             ("n2\n", Some(1)),
             ("\"127.0.0.1:7002\"", Some(0)),

@@ -77,6 +77,7 @@ impl Observation {
         let observer = |(node, (_, address)): (usize, &(String, String))| -> Box<dyn Observer> {
             Box::new(NodeObserver {
                 file: launcher.file,
+                client: Arc::clone(client),
                 connection: NodeConnection::new(client, address, options.clone(), Security::default()),
                 command: LeaderCommand::of(launcher, plan, node),
                 observation: self.clone(),
@@ -117,6 +118,7 @@ impl Observation {
 
 struct NodeObserver {
     file: &'static StoreFile,
+    client: Arc<dyn Target>,
     connection: NodeConnection,
     command: Option<LeaderCommand>,
     observation: Observation,
@@ -124,11 +126,15 @@ struct NodeObserver {
 
 impl NodeObserver {
     async fn report(&self) -> Option<NodeReport> {
+        let body = self.connection.status_body(RESPONSE_TIMEOUT).await.ok()?;
         if self.file.client.builtin.is_none() {
-            return NodeReport::decode(&self.connection.status_body(RESPONSE_TIMEOUT).await.ok()?).ok();
+            return NodeReport::decode(&body).ok();
         }
-        let status = self.connection.status(RESPONSE_TIMEOUT).await.ok()?;
-        let leads = !status.node.is_empty() && status.node == status.leader;
+        let status = self.client.probed(&body).ok()?;
+        let sharding = self.file.shards.and(self.client.sharding());
+        let mut shards = sharding.into_iter().flat_map(|sharding| sharding.shards(&body));
+        let leads = (!status.node.is_empty() && status.node == status.leader)
+            || shards.any(|shard| shard.nodes[0].id == status.node);
         Some(NodeReport {
             role: (leads && self.file.operations().contains(&Operation::Status)).then_some(Role::Leader),
             ..NodeReport::default()
@@ -145,6 +151,13 @@ impl Observer for NodeObserver {
                 // The command's result may be seconds old. Combined with the current term, a deposed leader would seem to lead in its
                 // successor's term.
                 report.term = None;
+            }
+            if self.file.shards.is_some() {
+                // Terms, indexes and digests of different shards cannot be compared.
+                report = NodeReport {
+                    role: report.role,
+                    ..NodeReport::default()
+                };
             }
             Some(self.observation.sample(report))
         })

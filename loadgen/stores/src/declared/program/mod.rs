@@ -236,11 +236,13 @@ impl Pools {
         let cluster = &self.cluster;
         let (name, processes_per_node, prefix) = match kind {
             PoolKind::Load => ("load", PROCESSES_PER_NODE, cluster.prefix.as_slice()),
-            PoolKind::Status => ("status", 1, [].as_slice()),
+            PoolKind::Status => ("status", 1, cluster.direct_prefix.as_slice()),
         };
         let mut nodes = cluster.nodes.clone();
-        if kind == PoolKind::Load && prefix.is_empty() {
-            for node in &mut nodes {
+        for node in &mut nodes {
+            if !prefix.is_empty() {
+                node.addresses.clone_from(&node.own_addresses);
+            } else if kind == PoolKind::Load {
                 node.addresses[0].clone_from(&node.endpoint);
             }
         }

@@ -20,6 +20,7 @@ mod ports;
 mod ready;
 mod starting;
 mod startup;
+mod state;
 mod supervisor;
 
 use std::ffi::OsString;
@@ -47,6 +48,7 @@ pub(crate) use plain_folder::{aliases_of, has_plain_characters, other_user, plai
 pub use plan::{NodeSpec, Plan};
 pub use ports::Ports;
 pub use startup::{Attempts, StartOrder, Started, StartingNodes, Startup};
+pub use state::{Addressing, ClusterState, Learnt, subnet};
 
 /// How often a cluster is started if its ports are taken.
 const STARTS_MAX: u32 = 4;
@@ -190,10 +192,10 @@ impl LocalCluster {
         };
         let of_program = |failed: StartFailure| failed.of_program(launch.command(&plan, 0).program);
         let pids = starting.run().await.map_err(of_program)?;
-        let endpoints: Vec<String> = plan.seats.iter().map(NodeSpec::address).collect();
-        let client = target.for_cluster(&ClusterView::of_plan(&plan, &endpoints, installed.clone()));
+        let view = ClusterView::of_plan(&plan, startup.as_deref(), installed.clone());
+        let client = target.for_cluster(&view);
         let client = client.unwrap_or_else(|| Arc::clone(target));
-        let probe = ReadinessProbe::new(&client, launch, &plan);
+        let probe = ReadinessProbe::new(&client, launch, &plan, &view.nodes);
         let status = probe
             .wait(&supervisor, startup.as_deref())
             .await
@@ -201,7 +203,7 @@ impl LocalCluster {
         let (filesystem, in_memory) = filesystem(&folder);
         Ok(LocalCluster {
             target: client,
-            nodes: nodes(&plan, &pids),
+            nodes: nodes(&view, &pids),
             description: Description {
                 scheme,
                 software: launch.software(&status),
@@ -279,12 +281,12 @@ fn count(launch: &dyn Launch, wanted: Option<usize>) -> Result<usize, LocalError
     }
 }
 
-fn nodes(plan: &Plan, pids: &[u32]) -> Vec<LocalNode> {
-    let nodes = plan.seats.iter().zip(pids);
+fn nodes(cluster: &ClusterView, pids: &[u32]) -> Vec<LocalNode> {
+    let nodes = cluster.nodes.iter().zip(pids);
     nodes
-        .map(|(node_spec, pid)| LocalNode {
-            name: node_spec.name.clone(),
-            address: node_spec.address(),
+        .map(|(node, pid)| LocalNode {
+            name: node.name.clone(),
+            address: node.endpoint.clone(),
             pid: *pid,
         })
         .collect()

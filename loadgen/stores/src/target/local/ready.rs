@@ -10,7 +10,7 @@ use super::error::StartFailure;
 use super::supervisor::Supervisor;
 use super::{Attempts, Launch, LocalError, Log, Plan, Startup};
 use crate::call::Call;
-use crate::target::{NodeConnection, NodeStatus, Target};
+use crate::target::{NodeConnection, NodeStatus, NodeView, Target, shard_probes};
 use crate::wire::{Options, Security};
 
 /// The key of the write that shows that a cluster is ready.
@@ -22,6 +22,8 @@ const PROBE_TIMEOUT: Duration = Duration::from_secs(1);
 pub(super) struct ReadinessProbe<'a> {
     launch: &'a dyn Launch,
     plan: &'a Plan,
+    nodes: &'a [NodeView],
+    has_shards: bool,
     connections: Vec<NodeConnection>,
 }
 
@@ -30,19 +32,21 @@ impl<'a> ReadinessProbe<'a> {
         target: &'a Arc<dyn Target>,
         launch: &'a dyn Launch,
         plan: &'a Plan,
+        nodes: &'a [NodeView],
     ) -> ReadinessProbe<'a> {
         let options = Options {
             connect_timeout: PROBE_TIMEOUT,
             keep_alive: launch.ready_timeout(),
             waiting_max: 1,
         };
-        let connections = plan.seats.iter();
-        let connections = connections.map(|node_spec| {
-            NodeConnection::new(target, &node_spec.address(), options.clone(), Security::default())
-        });
+        let connections = nodes
+            .iter()
+            .map(|node| NodeConnection::new(target, &node.endpoint, options.clone(), Security::default()));
         ReadinessProbe {
             launch,
             plan,
+            nodes,
+            has_shards: target.has_shards(),
             connections: connections.collect(),
         }
     }
@@ -88,24 +92,21 @@ impl<'a> ReadinessProbe<'a> {
     /// Returns the status of the first node if the cluster is ready, or what is missing.
     async fn probe_all(&self) -> Result<NodeStatus, String> {
         let mut first: Option<NodeStatus> = None;
-        for (node_spec, connection) in self.plan.seats.iter().zip(&self.connections) {
-            let status = connection.status(PROBE_TIMEOUT).await.map_err(|why| {
-                format!(
-                    "{} at {} does not answer: {why}",
-                    node_spec.name,
-                    node_spec.address()
-                )
-            })?;
+        for (node, connection) in self.nodes.iter().zip(&self.connections) {
+            let status = connection
+                .status(PROBE_TIMEOUT)
+                .await
+                .map_err(|why| format!("{} at {} does not answer: {why}", node.name, node.endpoint))?;
             if self.launch.has_leader() {
                 if status.leader.is_empty() {
-                    return Err(format!("{} knows no leader", node_spec.name));
+                    return Err(format!("{} knows no leader", node.name));
                 }
                 if let Some(first) = &first
                     && first.leader != status.leader
                 {
                     return Err(format!(
                         "{} and {} know different leaders",
-                        self.plan.seats[0].name, node_spec.name
+                        self.nodes[0].name, node.name
                     ));
                 }
             }
@@ -114,25 +115,28 @@ impl<'a> ReadinessProbe<'a> {
         let is_settled = self.launch.is_settled(self.plan, PROBE_TIMEOUT).await;
         is_settled.ok_or("some nodes have not joined the others")?;
         if self.launch.awaits_write() {
-            self.write().await?;
+            self.write(READY_KEY).await?;
+            for key in shard_probes(READY_KEY, self.nodes.len()).filter(|_| self.has_shards) {
+                self.write(&key).await?;
+            }
         }
         first.ok_or_else(|| "it has no nodes".to_owned())
     }
 
     /// Offers a write to each node, until one acknowledges it.
-    async fn write(&self) -> Result<(), String> {
+    async fn write(&self, key: &str) -> Result<(), String> {
         let call = Call::Put {
-            key: READY_KEY.into(),
+            key: key.into(),
             value: "1".to_owned(),
         };
         let mut refusals = Vec::new();
-        for (node_spec, connection) in self.plan.seats.iter().zip(&self.connections) {
+        for (node, connection) in self.nodes.iter().zip(&self.connections) {
             let refusal = match timeout(PROBE_TIMEOUT, connection.call(&call, false, PROBE_TIMEOUT)).await {
                 Ok(Ok(_)) => return Ok(()),
                 Ok(Err(error)) => error.to_string(),
                 Err(_) => format!("no answer within {PROBE_TIMEOUT:?}"),
             };
-            refusals.push(format!("{}: {refusal}", node_spec.name));
+            refusals.push(format!("{}: {refusal}", node.name));
         }
         Err(format!("no node acknowledges a write; {}", refusals.join("; ")))
     }

@@ -4,10 +4,10 @@ use std::fmt;
 use std::process::Command;
 use std::time::Duration;
 
-use storefile::StoreFile;
+use storefile::{Placeholders, StoreFile};
 use tokio::time::{Instant, sleep};
 
-use super::{BoxFuture, LocalError, Log, Plan};
+use super::{BoxFuture, ClusterState, LocalError, Log, Plan};
 
 /// The pause between two attempts is this share of the time so far, within the two bounds below.
 const PAUSE_DIVISOR: u32 = 10;
@@ -18,6 +18,12 @@ const PAUSE_MAX: Duration = Duration::from_millis(250);
 pub trait Startup: fmt::Debug + Send + Sync {
     /// The file.
     fn file(&self) -> &'static StoreFile;
+
+    /// What the cluster's start has shown so far.
+    fn state(&self) -> &ClusterState;
+
+    /// The values of the placeholders, with the addresses of the nodes.
+    fn placeholders(&self, plan: &Plan) -> Placeholders;
 
     /// Fails if the log of a node says that it has ignored a setting.
     fn check_log(&self, log: &Log) -> Result<(), String>;

@@ -7,6 +7,10 @@ name: 'NAME'
 # Every port on which a node listens; the first is for clients. Nodes reach each other at these ports only.
 # {peer} is the address of the port `peer`, and {peer.port} its number. For UDP, write gossip/udp or gossip/tcp+udp.
 ports: [api, peer]
+# addresses: per-node             # each node gets its own {host}, and all get the same port numbers
+# fixed_ports: { peer: 4369 }     # the same, with a number that the store dictates
+# nodes: 6                        # if the store needs a certain number of nodes
+# shards: {}                      # if the keys are divided among the nodes
 
 # Defaults that `--with sync=false` changes. Their placeholders are like {with.sync}.
 # settings: { sync: 'true' }

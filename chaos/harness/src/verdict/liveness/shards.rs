@@ -1,0 +1,54 @@
+//! The part of `recovers_within` for a store with shards: each of them has to take writes, and not just any.
+
+use record::{Check, CheckName, CheckStatus};
+
+use super::Facts;
+use crate::analysis::{Period, seconds};
+use crate::fault::Needs;
+
+/// A period in which every attempt to write a probe key has failed.
+#[derive(Debug, Clone)]
+pub(crate) struct ShardWait {
+    pub(crate) key: String,
+    pub(crate) period: Period,
+    /// The error of the last attempt.
+    pub(crate) error: String,
+}
+
+/// Extends the result for the store as a whole.
+pub(super) fn extend(facts: &Facts<'_>, mut whole: Check) -> Check {
+    if !facts.scenario.cluster.target.has_shards() || whole.status == CheckStatus::Liveness {
+        return whole;
+    }
+    let stretches = facts.during_load(Needs::Majority);
+    let waits = facts.record.shard_waits.iter();
+    let due = waits.flat_map(|wait| {
+        stretches
+            .iter()
+            .map(move |stretch| (wait, stretch.within(wait.period)))
+    });
+    let Some((wait, period)) = due
+        .filter(|(_, period)| period.length() > 0)
+        .max_by_key(|(_, period)| period.length())
+    else {
+        return whole;
+    };
+    let what = format!(
+        "the shard of the key `{}` took no write for {} from {} on",
+        wait.key,
+        seconds(period.length()),
+        seconds(period.from)
+    );
+    if period.length() > facts.limit {
+        let what = format!(
+            "{what}, although no more nodes were away than `shards.tolerated_failures` allows: {}",
+            wait.error
+        );
+        return facts.missed(CheckName::RecoversWithin, period, facts.limit, &what);
+    }
+    whole.detail = format!(
+        "at worst, {what}; for the first shard that served: {}",
+        whole.detail
+    );
+    whole
+}

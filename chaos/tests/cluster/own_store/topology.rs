@@ -1,0 +1,124 @@
+//! A store with an address for each node, a token and locked nodes: with shards, too slow for its load, or split for good.
+
+use std::fs;
+use std::io::{BufRead, BufReader};
+use std::process::Stdio;
+
+use nix::sys::signal::Signal;
+
+use super::{Variant, passed_unless_thin};
+use crate::namespaces::is_forbidden;
+use crate::runs::{Scratch, chaos, faults, printed, signal};
+
+const SHARDS: &str = "    create: { request: 'PUT /create/{key}', body: '{value}', answers: [{ status: 200, is: ok }, { status: 409, is: mismatch }] }
+    status: { request: GET /role/any, answers: [{ status: 200, is: leader }] }
+nodes: 2
+shards: {}
+";
+
+const KILL: &str = "name: kill
+duration: 3s
+workload: { rate: 80/s, clients: 4, keys: 8, fresh_keys: 30%, mix: { put: 2, get: 1, cas: 1 } }
+faults: [kill: { target: leader, at: 1s, for: 200ms }]
+";
+
+/// Writes the store file with further lines. Returns its path.
+fn store(scratch: &Scratch, more: &str) -> String {
+    let path = scratch.folder.path().join("files.yaml");
+    fs::write(path.with_extension("py"), include_str!("files.py")).unwrap();
+    fs::write(&path, [include_str!("files.yaml"), more].concat()).unwrap();
+    path.display().to_string()
+}
+
+#[test]
+fn a_sound_store_with_shards_passes() {
+    if is_forbidden() {
+        return;
+    }
+    let scratch = Scratch::new();
+    passed_unless_thin(
+        &scratch,
+        &scratch.run(&scratch.write(KILL), &["--target", &store(&scratch, SHARDS)]),
+    );
+    assert_eq!(faults(&scratch)[0].targets.len(), 1);
+    assert!(
+        fs::read_to_string(scratch.out().join("nodes/n2/log"))
+            .unwrap()
+            .contains("side process")
+    );
+    assert!(!scratch.out().join("nodes/n3").exists());
+    scratch.wait_until_gone();
+}
+
+#[test]
+#[ignore = "waits for deadlines, in network namespaces"]
+fn the_writes_of_one_shard_do_not_hide_the_outage_of_another() {
+    let scratch = Scratch::new();
+    let file = store(&scratch, &format!("{SHARDS}recovers_within: 2s"));
+    printed(
+        &scratch.run(
+            &scratch.write(KILL),
+            &["--target", &file, "--with", "kind=stays-down"],
+        ),
+        3,
+    );
+    let checks = scratch.verdict().checks;
+    let check = checks
+        .iter()
+        .find(|check| check.name == "recovers_within")
+        .unwrap();
+    assert_eq!(check.status, reports::record::CheckStatus::Liveness);
+    assert!(check.detail.starts_with("the shard of the key"), "{check:?}");
+}
+
+#[test]
+#[ignore = "takes half a minute, in network namespaces"]
+fn a_slow_store_gets_less_load_and_the_verdict_says_so() {
+    let scratch = Scratch::new();
+    let scenario =
+        scratch.write("name: heavy\nduration: 12s\nworkload: { rate: 500/s, clients: 64, keys: 8 }\n");
+    let output = scratch.run(
+        &scenario,
+        &[
+            "--target",
+            &store(&scratch, "recovers_within: 5s"),
+            "--with",
+            "kind=slow",
+        ],
+    );
+    passed_unless_thin(&scratch, &output);
+    let reason = scratch.verdict().reason;
+    assert!(
+        reason.contains("the load was lowered from 64 clients"),
+        "{reason}"
+    );
+}
+
+#[test]
+#[ignore = "waits for deadlines, in network namespaces"]
+fn a_store_that_stays_split_is_not_taken_for_a_wrong_file() {
+    let scratch = Scratch::new();
+    let mut doctor = chaos(&["doctor", &store(&scratch, ""), "--with", "kind=splits"]);
+    let printed = printed(&doctor.current_dir(scratch.folder.path()).output().unwrap(), 4);
+    assert!(
+        printed.contains("FINDING  after a partition of") && !printed.contains("node.join"),
+        "{printed}"
+    );
+}
+
+#[test]
+fn the_error_of_a_set_up_is_shown_while_it_is_repeated() {
+    let scratch = Scratch::new();
+    let file = Variant::tiny()
+        .and("setup: [sh, -c, 'printf needs-%s six; exit 1']")
+        .write(scratch.folder.path());
+    let mut child = chaos(&["doctor", &file])
+        .current_dir(scratch.folder.path())
+        .stdout(Stdio::piped())
+        .spawn()
+        .unwrap();
+    let mut lines = BufReader::new(child.stdout.take().unwrap()).lines();
+    assert!(lines.any(|line| line.unwrap().trim() == "needs-six"));
+    signal(&child, Signal::SIGINT);
+    assert_eq!(child.wait().unwrap().code(), Some(130));
+}
