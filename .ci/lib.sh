@@ -226,12 +226,14 @@ install_stores() {
 
 # The stores of `chaos/examples/stores`.
 install_examples() {
-    packages etcd-server go-dqlite strace
+    packages etcd-server go-dqlite redis-server strace
     install_tarantool
     python_tool pysyncobj 0.3.17
     python_tool pymongo 4.20.3
     conda_tool mongod mongodb=8.0.23
     conda_tool consul consul=1.7.3
+    conda_tool 'erl escript epmd' rabbitmq-server=4.2.5
+    export ERL_LIBS=$tools/conda/rabbitmq-server-4.2.5/lib/rabbitmq/plugins
 }
 
 # Its `mysqld` hides that of MariaDB.

@@ -184,6 +184,11 @@ stores:
         verdicts: [allowed-anomaly allowed(lost-writes) linearizable=not-promised lost_writes=not-promised]
         reason: The node of the example keeps its data in memory, and these scenarios restart it.
 
+  - target: examples/stores/khepri/khepri.yaml
+    with: { reads: barrier }
+
+  - target: examples/stores/redis-cluster/redis-cluster.yaml
+
   - target: examples/stores/mongodb/mongodb.yaml
     with: { w: majority, read: linearizable }
     except: [*synced, *restored-without-indexes, *lasting-connections]
