@@ -6,14 +6,20 @@ import java.io.InputStreamReader;
 import java.io.PrintStream;
 import java.nio.charset.StandardCharsets;
 import java.time.Duration;
-import java.util.ArrayList;
+import java.util.ArrayDeque;
+import java.util.Deque;
 import java.util.HashMap;
 import java.util.LinkedHashMap;
+import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Map;
+import java.util.Set;
 import java.util.StringJoiner;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
+import java.util.concurrent.ScheduledExecutorService;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.locks.LockSupport;
 
 /**
  * The loop of a client program for Whitewater, in Java 17 or later. Copy this file next to your client:
@@ -28,8 +34,10 @@ import java.util.concurrent.Executors;
  * </pre>
  *
  * Throw {@link Fail} if an operation was certainly not executed and never will be. Any other exception makes its outcome unknown.
- * Give up after {@code node.timeout()}, and never send a write twice. A client gets one operation at a time, and is replaced after
- * errors. Whatever is printed to {@code System.out} after the call of {@link #serve} goes to standard error.
+ * Never send a write twice. The loop answers `unknown` if a call takes longer than {@code node.timeout()}, but cannot end the call.
+ * A client gets one operation at a time, and is replaced after errors. With {@link #serveShared}, each node has one client for all
+ * operations at once: it must be thread-safe, and is replaced only if nothing succeeds for five timeouts.
+ * Whatever is printed to {@code System.out} after the call of {@link #serve} goes to standard error.
  */
 public final class Whitewater {
     /** The operations. Beyond read and write, only those that `operations` in the store file names are needed. */
@@ -69,14 +77,33 @@ public final class Whitewater {
         public Fail(Object why) { super(String.valueOf(why)); }
     }
 
-    /** A client whose operations fail is replaced at this age: its connection may be broken. */
+    /** The deadline of a request, in percent of the timeout. It leaves a driver that keeps the timeout the time to report its own error. */
+    private static final int DEADLINE_PERCENT = 105;
+    /** For so many timeouts, a shared client may give only errors, or be opening, before another is opened. */
+    private static final int PATIENCE = 5;
+    /** An unshared client whose operations fail is replaced at this age: its connection may be broken. */
     private static final long FAILING_AGE_MAX_NANOS = 1_000_000_000;
+    /** Whitewater has no more open requests for one node. */
+    private static final int IDLE_MAX = 64;
+    /** With so many blocked calls, a silent node gets one request at a time. */
+    private static final int BLOCKED_MANY = 64;
+    /** With so many for one node, the program ends, since nothing else frees them. */
+    private static final int BLOCKED_MAX = 1024;
+    /** How long the program may go on after `serve`: a thread of the driver must not keep it alive. */
+    private static final int EXIT_GRACE_SECONDS = 2;
+    private static final ExecutorService THREADS = Executors.newCachedThreadPool(Whitewater::daemon);
+    private static final ScheduledExecutorService TIMER = Executors.newSingleThreadScheduledExecutor(Whitewater::daemon);
     private static final PrintStream ANSWERS = new PrintStream(new FileOutputStream(FileDescriptor.out));
 
     private Whitewater() {}
 
     /** Answers requests until standard input ends. */
-    public static void serve(Connect connect) throws IOException {
+    public static void serve(Connect connect) throws IOException { serve(connect, false); }
+
+    /** As {@link #serve}, with one client for each node, which must be thread-safe. */
+    public static void serveShared(Connect connect) throws IOException { serve(connect, true); }
+
+    private static void serve(Connect connect, boolean shared) throws IOException {
         System.setOut(System.err);
         var input = new BufferedReader(new InputStreamReader(System.in, StandardCharsets.UTF_8));
         var opening = new Parser(input.readLine()).object();
@@ -89,72 +116,243 @@ public final class Whitewater {
             var host = address.substring(0, colon).replaceAll("[\\[\\]]", "");
             int port = Integer.parseInt(address.substring(colon + 1));
             var ports = texts(((Map<?, ?>) opening.get("ports")).get(name));
-            pools.put(name, new Pool(connect, new Node(name, address, host, port, ports, nodes, texts(opening.get("with")), timeout)));
+            var node = new Node(name, address, host, port, ports, nodes, texts(opening.get("with")), timeout);
+            pools.put(name, shared ? new Shared(connect, node) : new Unshared(connect, node));
         });
         answer(opening, "ok", Map.of("concurrent", true));
-        ExecutorService threads = Executors.newCachedThreadPool();
         for (String line; (line = input.readLine()) != null; ) {
             var request = new Parser(line).object();
-            threads.execute(() -> pools.get((String) request.get("node")).handle(request));
+            pools.get((String) request.get("node")).accept(request);
         }
-        threads.shutdown();
+        while (pools.values().stream().anyMatch(Pool::hasCalls)) LockSupport.parkNanos(10_000_000);
+        TIMER.schedule(() -> Runtime.getRuntime().halt(0), EXIT_GRACE_SECONDS, TimeUnit.SECONDS);
     }
 
-    private record Held(Client client, long made) {}
+    private static Thread daemon(Runnable work) {
+        var thread = new Thread(work);
+        thread.setDaemon(true);
+        return thread;
+    }
 
-    /** The idle clients of one node. */
-    private static final class Pool {
+    /** A client, and what is known of its health. */
+    private static final class Held {
+        final Client client;
+        final long made = System.nanoTime();
+        boolean isSuspect;
+        Long failingSince;
+
+        Held(Client client) { this.client = client; }
+
+        void close() {
+            try {
+                client.close();
+            } catch (Exception error) {
+                System.err.println("cannot close a client: " + error);
+            }
+        }
+    }
+
+    /** A new client, or why there is none. */
+    private record Opened(Held held, String why) {}
+
+    /** A request, and the client that it was handed to. */
+    private static final class Call {
+        final Map<String, Object> request;
+        final long arrived = System.nanoTime();
+        Held held;
+
+        Call(Map<String, Object> request) { this.request = request; }
+    }
+
+    /** The requests and clients of one node. Its monitor guards all of them, and is never held while the driver runs. */
+    private abstract static class Pool {
+        final Node node;
+        final long limitNanos;
+        /** Those without an answer. */
+        final Set<Call> calls = new LinkedHashSet<>();
         private final Connect connect;
-        private final Node node;
-        private final List<Held> idle = new ArrayList<>();
+        /** No operation has returned since a deadline was missed. */
+        private boolean isSilent;
+        private int busyThreads;
 
         Pool(Connect connect, Node node) {
             this.connect = connect;
             this.node = node;
+            limitNanos = node.timeout().toNanos() * DEADLINE_PERCENT / 100;
         }
 
-        void handle(Map<String, Object> request) {
-            Held held;
-            synchronized (this) {
-                held = idle.isEmpty() ? null : idle.remove(idle.size() - 1);
+        /** Finds a client for a request, and has it run. */
+        abstract void assign(Call call);
+
+        /** Learns from the answer to a request that this client had. */
+        abstract void judge(Held held, String type);
+
+        /** Takes a client back when its call has returned, however late. */
+        void release(Held held, String type) {}
+
+        synchronized boolean hasCalls() { return !calls.isEmpty(); }
+
+        synchronized void accept(Map<String, Object> request) {
+            var call = new Call(request);
+            int blocked = busyThreads - calls.size();
+            if (blocked >= BLOCKED_MAX) throw quit(blocked + " calls for " + node.name() + " have not returned; give the driver a timeout");
+            calls.add(call);
+            if (blocked >= BLOCKED_MANY && isSilent && calls.size() > 1) {
+                refuse(call, "not sent: too many earlier calls have not returned");
+            } else {
+                TIMER.schedule(() -> expire(call), limitNanos, TimeUnit.NANOSECONDS);
+                assign(call);
             }
-            try {
-                if (held == null) held = new Held(connect.to(node), System.nanoTime());
-            } catch (LinkageError error) {
-                throw quit(error.toString());
-            } catch (Throwable error) {
-                // A probe asks whether the node responds, and `fail` would say that it does.
-                boolean isProbe = "whitewater-probe".equals(request.get("key"));
-                answer(request, isProbe ? "unknown" : "fail", Map.of("error", "cannot connect: " + error));
-                return;
+        }
+
+        private synchronized void expire(Call call) {
+            if (!calls.contains(call)) return;
+            isSilent = true;
+            var why = call.held == null ? "no client was open in time" : "the driver did not return in time";
+            finish(call, "unknown", Map.of("error", why));
+        }
+
+        void run(Call call, Held held) {
+            synchronized (this) {
+                if (System.nanoTime() - call.arrived >= limitNanos) {
+                    release(held, "unused");
+                    return;
+                }
+                call.held = held;
             }
             var fields = new HashMap<String, Object>();
             String type;
             try {
-                type = execute(held.client(), request, fields) ? "ok" : "mismatch";
+                type = execute(held.client, call.request, fields) ? "ok" : "mismatch";
             } catch (Throwable error) {
                 type = error instanceof Fail ? "fail" : "unknown";
                 fields.put("error", error instanceof Fail ? error.getMessage() : error.toString());
             }
-            var spent = new ArrayList<Held>();
             synchronized (this) {
-                idle.add(held);
-                if (type.equals("unknown")) {
-                    // A late response must not be taken for that of the next request. The idle connections may be broken too.
-                    spent.addAll(idle);
-                    idle.clear();
-                } else if (type.equals("fail") && System.nanoTime() - held.made() > FAILING_AGE_MAX_NANOS) {
-                    spent.add(idle.remove(idle.size() - 1));
-                }
+                isSilent = false;
+                finish(call, type, fields);
+                release(held, type);
             }
-            answer(request, type, fields);
-            for (var one : spent) {
+        }
+
+        Opened open() {
+            try {
+                return new Opened(new Held(connect.to(node)), null);
+            } catch (LinkageError error) {
+                throw quit(error.toString());
+            } catch (Throwable error) {
+                return new Opened(null, "cannot connect: " + error);
+            }
+        }
+
+        /** Answers a request that no client will get. To a probe, `fail` would say that the node responds. */
+        synchronized void refuse(Call call, String why) {
+            finish(call, "whitewater-probe".equals(call.request.get("key")) ? "unknown" : "fail", Map.of("error", why));
+        }
+
+        /** Answers a request, unless it has its answer. */
+        private void finish(Call call, String type, Map<String, Object> fields) {
+            if (!calls.remove(call)) return;
+            answer(call.request, type, fields);
+            if (call.held != null) judge(call.held, type);
+        }
+
+        synchronized void spawn(Runnable job) {
+            busyThreads++;
+            THREADS.execute(() -> {
                 try {
-                    one.client().close();
-                } catch (Exception error) {
-                    System.err.println("cannot close a client: " + error);
+                    job.run();
+                } finally {
+                    synchronized (this) { busyThreads--; }
                 }
+            });
+        }
+
+        void start(Call call, Held held) { spawn(() -> run(call, held)); }
+    }
+
+    /** A client for each call. One is suspect if it has been idle since an `unknown` of another. */
+    private static final class Unshared extends Pool {
+        /** The suspects first. */
+        private final Deque<Held> idle = new ArrayDeque<>();
+
+        Unshared(Connect connect, Node node) { super(connect, node); }
+
+        @Override
+        void assign(Call call) {
+            if (idle.isEmpty()) spawn(() -> openFor(call));
+            else start(call, idle.getFirst().isSuspect ? idle.removeFirst() : idle.removeLast());
+        }
+
+        private void openFor(Call call) {
+            var opened = open();
+            if (opened.held() == null) refuse(call, opened.why());
+            else run(call, opened.held());
+        }
+
+        @Override
+        void judge(Held held, String type) {
+            if (!type.equals("unknown")) return;
+            // One suspect stands for all: after a restart of the node, each would spoil an operation.
+            while (held.isSuspect && !idle.isEmpty() && idle.getFirst().isSuspect) spawn(idle.removeFirst()::close);
+            for (var one : idle) one.isSuspect = true;
+        }
+
+        @Override
+        void release(Held held, String type) {
+            boolean isOld = System.nanoTime() - held.made > FAILING_AGE_MAX_NANOS;
+            // After an exception, a late response could be taken for that of the next request.
+            if (type.equals("unknown") || (type.equals("fail") && isOld) || idle.size() >= IDLE_MAX) {
+                spawn(held::close);
+            } else {
+                held.isSuspect = false;
+                idle.addLast(held);
             }
+        }
+    }
+
+    /** One client for all calls. It is suspect if it has long given only errors, and then serves until its successor is open. */
+    private static final class Shared extends Pool {
+        private final long patienceNanos = node.timeout().toNanos() * PATIENCE;
+        private Held current;
+        private Long openingSince;
+
+        Shared(Connect connect, Node node) { super(connect, node); }
+
+        @Override
+        void assign(Call call) {
+            long now = System.nanoTime();
+            boolean isOpening = openingSince != null && now - openingSince < patienceNanos;
+            if ((current == null || current.isSuspect) && !isOpening) {
+                openingSince = now;
+                spawn(() -> adopt(open(), now));
+            }
+            if (current != null) start(call, current);
+        }
+
+        private synchronized void adopt(Opened opened, long since) {
+            if (openingSince != null && openingSince == since) openingSince = null;
+            var held = opened.held();
+            if (current == null) {
+                current = held;
+                for (var call : List.copyOf(calls)) {
+                    if (held == null) refuse(call, opened.why());
+                    else start(call, held);
+                }
+            } else if (held != null) {
+                var spare = current.isSuspect ? current : held;
+                if (current.isSuspect) current = held;
+                // By then, its requests have their answers.
+                TIMER.schedule(() -> spawn(spare::close), limitNanos, TimeUnit.NANOSECONDS);
+            }
+        }
+
+        @Override
+        void judge(Held held, String type) {
+            long now = System.nanoTime();
+            if (type.equals("ok") || type.equals("mismatch")) held.failingSince = null;
+            else if (held.failingSince == null) held.failingSince = now;
+            held.isSuspect = held.failingSince != null && now - held.failingSince >= patienceNanos;
         }
     }
 

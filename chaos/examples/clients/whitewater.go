@@ -13,8 +13,10 @@
 //	func (c *client) Close() error // optional
 //
 // Return Fail(err) if an operation was certainly not executed and never will be. Any other error, and a panic, makes its outcome
-// unknown. Give up after node.Timeout, and never send a write twice. A client gets one operation at a time, and is replaced after
-// errors. Whatever is printed goes to standard error.
+// unknown. Never send a write twice. The loop answers `unknown` if a call takes longer than node.Timeout, but cannot end the call.
+// A client gets one operation at a time, and is replaced after errors. With ServeShared, each node has one client for all operations
+// at once: it must be safe for that, and is replaced only if nothing succeeds for five timeouts.
+// Whatever is printed goes to standard error.
 package main
 
 import (
@@ -60,7 +62,12 @@ type Operations interface {
 func Fail(err error) error { return loopFailure{err} }
 
 // Serve answers requests until standard input ends.
-func Serve[C Operations](connect func(Node) (C, error)) {
+func Serve[C Operations](connect func(Node) (C, error)) { loopServe(connect, false) }
+
+// ServeShared is Serve with one client for each node, which must be safe for concurrent use.
+func ServeShared[C Operations](connect func(Node) (C, error)) { loopServe(connect, true) }
+
+func loopServe[C Operations](connect func(Node) (C, error), shared bool) {
 	input := json.NewDecoder(os.Stdin)
 	var opening struct {
 		ID, Protocol uint64
@@ -76,26 +83,41 @@ func Serve[C Operations](connect func(Node) (C, error)) {
 		host, digits, _ := net.SplitHostPort(address)
 		port, _ := strconv.Atoi(digits)
 		node := Node{name, address, host, port, opening.Ports[name], opening.Nodes, opening.With, opening.Timeout * time.Millisecond}
-		pools[name] = &loopPool{connect: func() (Operations, error) { return connect(node) }}
+		pool := &loopPool{node: node, connect: func() (Operations, error) { return connect(node) }, calls: map[*loopCall]bool{}}
+		if shared {
+			pool.clients = &loopShared{loopPool: pool}
+		} else {
+			pool.clients = &loopUnshared{loopPool: pool}
+		}
+		pools[name] = pool
 	}
 	loopAnswer{ID: opening.ID, Type: "ok", Concurrent: true}.send()
-	var open sync.WaitGroup
 	for {
 		var request loopRequest
 		if input.Decode(&request) != nil {
 			break
 		}
-		open.Add(1)
-		go func() {
-			defer open.Done()
-			pools[request.Node].handle(request)
-		}()
+		pools[request.Node].accept(request)
 	}
-	open.Wait()
+	for _, pool := range pools {
+		pool.unanswered.Wait()
+	}
 }
 
-// A client whose operations fail is replaced at this age: its connection may be broken.
-const loopFailingAgeMax = time.Second
+const (
+	// The deadline of a request, in percent of the timeout. It leaves a driver that keeps the timeout the time to report its own error.
+	loopDeadlinePercent = 105
+	// For so many timeouts, a shared client may give only errors, or be opening, before another is opened.
+	loopPatience = 5
+	// An unshared client whose operations fail is replaced at this age: its connection may be broken.
+	loopFailingAgeMax = time.Second
+	// Whitewater has no more open requests for one node.
+	loopIdleMax = 64
+	// With so many blocked calls, a silent node gets one request at a time.
+	loopBlockedMany = 64
+	// With so many for one node, the program ends, since nothing else frees them.
+	loopBlockedMax = 1024
+)
 
 type loopFailure struct{ error }
 
@@ -113,71 +135,262 @@ type loopAnswer struct {
 	Status
 }
 
-type loopClient struct {
-	Operations
-	made time.Time
+// A client, and what is known of its health.
+type loopHeld struct {
+	client             Operations
+	made, failingSince time.Time
+	isSuspect          bool
 }
 
-// The idle clients of one node.
+func (held *loopHeld) close() {
+	if closer, ok := held.client.(io.Closer); ok {
+		_ = loopGuard(closer.Close)
+	}
+}
+
+// A request, and the client that it was handed to.
+type loopCall struct {
+	loopRequest
+	deadline time.Time
+	timer    *time.Timer
+	held     *loopHeld
+}
+
+type loopClients interface {
+	// Finds a client for a request, and has it run.
+	assign(call *loopCall)
+	// Learns from the answer to a request that this client had.
+	judge(held *loopHeld, kind string)
+	// Takes a client back when its call has returned, however late.
+	release(held *loopHeld, kind string)
+}
+
+// The requests and clients of one node. The lock guards all of them, and is never held while the driver runs.
 type loopPool struct {
-	connect func() (Operations, error)
-	lock    sync.Mutex
-	idle    []loopClient
+	node       Node
+	connect    func() (Operations, error)
+	lock       sync.Mutex
+	clients    loopClients
+	calls      map[*loopCall]bool // those without an answer
+	unanswered sync.WaitGroup
+	isSilent   bool // no operation has returned since a deadline was missed
+	busy       int  // goroutines
 }
 
-func (pool *loopPool) handle(request loopRequest) {
-	answer := loopAnswer{ID: request.ID, Type: "ok"}
-	client, err := pool.take()
-	if err != nil {
-		answer.Type, answer.Error = "fail", "cannot connect: "+err.Error()
-		// A probe asks whether the node responds, and `fail` would say that it does.
-		if request.Key == "whitewater-probe" {
-			answer.Type = "unknown"
+func (pool *loopPool) limit() time.Duration { return pool.node.Timeout * loopDeadlinePercent / 100 }
+
+func (pool *loopPool) accept(request loopRequest) {
+	call := &loopCall{loopRequest: request, deadline: time.Now().Add(pool.limit())}
+	pool.lock.Lock()
+	defer pool.lock.Unlock()
+	blocked := pool.busy - len(pool.calls)
+	if blocked >= loopBlockedMax {
+		loopQuit("%d calls for %s have not returned; give the driver a timeout", blocked, pool.node.Name)
+	}
+	pool.calls[call] = true
+	pool.unanswered.Add(1)
+	call.timer = time.AfterFunc(time.Until(call.deadline), func() { pool.expire(call) })
+	if blocked >= loopBlockedMany && pool.isSilent && len(pool.calls) > 1 {
+		pool.refuse(call, "not sent: too many earlier calls have not returned")
+	} else {
+		pool.clients.assign(call)
+	}
+}
+
+func (pool *loopPool) expire(call *loopCall) {
+	pool.lock.Lock()
+	defer pool.lock.Unlock()
+	if pool.calls[call] {
+		pool.isSilent = true
+		why := "the driver did not return in time"
+		if call.held == nil {
+			why = "no client was open in time"
 		}
-		answer.send()
+		pool.finish(call, loopAnswer{Type: "unknown", Error: why})
+	}
+}
+
+func (pool *loopPool) run(call *loopCall, held *loopHeld) {
+	pool.lock.Lock()
+	if !time.Now().Before(call.deadline) {
+		pool.clients.release(held, "unused")
+		pool.lock.Unlock()
 		return
 	}
-	if err := loopGuard(func() error { return loopExecute(client.Operations, request, &answer) }); err != nil {
-		answer = loopAnswer{ID: request.ID, Type: "unknown", Error: fmt.Sprint(err)}
+	call.held = held
+	pool.lock.Unlock()
+	answer := loopAnswer{Type: "ok"}
+	if err := loopGuard(func() error { return loopExecute(held.client, call.loopRequest, &answer) }); err != nil {
+		answer = loopAnswer{Type: "unknown", Error: fmt.Sprint(err)}
 		if errors.As(err, &loopFailure{}) {
 			answer.Type = "fail"
 		}
 	}
-	var spent []loopClient
 	pool.lock.Lock()
-	switch {
-	case answer.Type == "unknown":
-		// A late response must not be taken for that of the next request. The idle connections may be broken too.
-		spent, pool.idle = append(pool.idle, client), nil
-	case answer.Type == "fail" && time.Since(client.made) > loopFailingAgeMax:
-		spent = append(spent, client)
-	default:
-		pool.idle = append(pool.idle, client)
+	defer pool.lock.Unlock()
+	pool.isSilent = false
+	pool.finish(call, answer)
+	pool.clients.release(held, answer.Type)
+}
+
+// A new client, or why there is none.
+func (pool *loopPool) open() (*loopHeld, string) {
+	var client Operations
+	if err := loopGuard(func() (err error) { client, err = pool.connect(); return err }); err != nil {
+		return nil, fmt.Sprint("cannot connect: ", err)
 	}
-	pool.lock.Unlock()
+	return &loopHeld{client: client, made: time.Now()}, ""
+}
+
+// Answers a request that no client will get. To a probe, `fail` would say that the node responds.
+func (pool *loopPool) refuse(call *loopCall, why string) {
+	kind := "fail"
+	if call.Key == "whitewater-probe" {
+		kind = "unknown"
+	}
+	pool.finish(call, loopAnswer{Type: kind, Error: why})
+}
+
+// Answers a request, unless it has its answer.
+func (pool *loopPool) finish(call *loopCall, answer loopAnswer) {
+	if !pool.calls[call] {
+		return
+	}
+	answer.ID = call.ID
 	answer.send()
-	for _, client := range spent {
-		if closer, ok := client.Operations.(io.Closer); ok {
-			_ = loopGuard(closer.Close)
-		}
+	if call.held != nil {
+		pool.clients.judge(call.held, answer.Type)
+	}
+	call.timer.Stop()
+	delete(pool.calls, call)
+	pool.unanswered.Done()
+}
+
+func (pool *loopPool) spawn(job func()) {
+	pool.busy++
+	go func() {
+		job()
+		pool.lock.Lock()
+		defer pool.lock.Unlock()
+		pool.busy--
+	}()
+}
+
+func (pool *loopPool) start(call *loopCall, held *loopHeld) {
+	pool.spawn(func() { pool.run(call, held) })
+}
+
+// A client for each call. One is suspect if it has been idle since an `unknown` of another.
+type loopUnshared struct {
+	*loopPool
+	idle []*loopHeld // the suspects first
+}
+
+func (pool *loopUnshared) assign(call *loopCall) {
+	switch last := len(pool.idle) - 1; {
+	case last < 0:
+		pool.spawn(func() { pool.openFor(call) })
+	case pool.idle[0].isSuspect:
+		pool.start(call, pool.idle[0])
+		pool.idle = pool.idle[1:]
+	default:
+		pool.start(call, pool.idle[last])
+		pool.idle = pool.idle[:last]
 	}
 }
 
-func (pool *loopPool) take() (client loopClient, err error) {
+func (pool *loopUnshared) openFor(call *loopCall) {
+	held, why := pool.open()
+	if held != nil {
+		pool.run(call, held)
+		return
+	}
 	pool.lock.Lock()
-	if last := len(pool.idle) - 1; last >= 0 {
-		client, pool.idle = pool.idle[last], pool.idle[:last]
+	defer pool.lock.Unlock()
+	pool.refuse(call, why)
+}
+
+func (pool *loopUnshared) judge(held *loopHeld, kind string) {
+	if kind != "unknown" {
+		return
+	}
+	// One suspect stands for all: after a restart of the node, each would spoil an operation.
+	for held.isSuspect && len(pool.idle) > 0 && pool.idle[0].isSuspect {
+		pool.spawn(pool.idle[0].close)
+		pool.idle = pool.idle[1:]
+	}
+	for _, idle := range pool.idle {
+		idle.isSuspect = true
+	}
+}
+
+func (pool *loopUnshared) release(held *loopHeld, kind string) {
+	// After an error, a late response could be taken for that of the next request.
+	if kind == "unknown" || (kind == "fail" && time.Since(held.made) > loopFailingAgeMax) || len(pool.idle) >= loopIdleMax {
+		pool.spawn(held.close)
+	} else {
+		held.isSuspect = false
+		pool.idle = append(pool.idle, held)
+	}
+}
+
+// One client for all calls. It is suspect if it has long given only errors, and then serves until its successor is open.
+type loopShared struct {
+	*loopPool
+	current      *loopHeld
+	openingSince time.Time
+}
+
+func (pool *loopShared) assign(call *loopCall) {
+	now := time.Now()
+	isOpening := !pool.openingSince.IsZero() && now.Sub(pool.openingSince) < pool.node.Timeout*loopPatience
+	if (pool.current == nil || pool.current.isSuspect) && !isOpening {
+		pool.openingSince = now
+		pool.spawn(func() { pool.renew(now) })
+	}
+	if pool.current != nil {
+		pool.start(call, pool.current)
+	}
+}
+
+func (pool *loopShared) renew(since time.Time) {
+	held, why := pool.open()
+	pool.lock.Lock()
+	if pool.openingSince.Equal(since) {
+		pool.openingSince = time.Time{}
+	}
+	if pool.current == nil {
+		for call := range pool.calls {
+			if held == nil {
+				pool.refuse(call, why)
+			} else {
+				pool.start(call, held)
+			}
+		}
+	}
+	spare := held
+	if held != nil && (pool.current == nil || pool.current.isSuspect) {
+		spare, pool.current = pool.current, held
 	}
 	pool.lock.Unlock()
-	if client.Operations == nil {
-		err = loopGuard(func() (err error) {
-			client.Operations, err = pool.connect()
-			return err
-		})
-		client.made = time.Now()
+	if spare != nil {
+		time.Sleep(pool.limit()) // until its requests have their answers
+		spare.close()
 	}
-	return client, err
 }
+
+func (pool *loopShared) judge(held *loopHeld, kind string) {
+	switch {
+	case kind == "ok" || kind == "mismatch":
+		held.failingSince, held.isSuspect = time.Time{}, false
+	case held.failingSince.IsZero():
+		held.failingSince = time.Now()
+	default:
+		held.isSuspect = time.Since(held.failingSince) >= pool.node.Timeout*loopPatience
+	}
+}
+
+func (pool *loopShared) release(*loopHeld, string) {}
 
 func loopExecute(client Operations, request loopRequest, answer *loopAnswer) (err error) {
 	matched := true

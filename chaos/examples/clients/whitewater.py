@@ -16,28 +16,43 @@
     serve(Client)
 
 Raise `Fail` if an operation was certainly not executed and never will be. Any other exception makes its outcome unknown.
-Give up after `node.timeout`, and never send a write twice. A client gets one operation at a time, and is replaced after errors.
+Never send a write twice. The loop answers `unknown` if a call takes longer than `node.timeout`, but cannot end the call.
+A client gets one operation at a time, and is replaced after errors. With `serve(Client, shared=True)`, each node has one client for all
+operations at once: it must be thread-safe, and is replaced only if nothing succeeds for five timeouts.
 Whatever is printed after this module was imported goes to standard error.
 """
+
+from __future__ import annotations
 
 import contextlib
 import json
 import os
+import queue
 import socket
 import sys
 import threading
 import time
 import traceback
 from collections.abc import Callable
-from concurrent.futures import ThreadPoolExecutor
+from functools import partial
 from typing import Any, NamedTuple, NoReturn
 
 Message = dict[str, Any]
 
-# A client whose operations fail is replaced at this age, in seconds: its connection may be broken.
+# The deadline of a request, in timeouts. It leaves a driver that keeps the timeout the time to report its own error.
+_DEADLINE = 1.05
+# For so many timeouts, a shared client may give only errors, or be opening, before another is opened.
+_PATIENCE = 5
+# An unshared client whose operations fail is replaced at this age, in seconds: its connection may be broken.
 _FAILING_AGE_MAX = 1.0
-# Threads are only started when all others are busy; Whitewater limits the open requests.
-_THREADS_MAX = 4096
+# Whitewater has no more open requests for one node.
+_IDLE_MAX = 64
+# With so many blocked calls, a silent node gets one request at a time.
+_BLOCKED_MANY = 64
+# With so many for one node, the program ends, since nothing else frees them.
+_BLOCKED_MAX = 1024
+# How long the program may go on after `serve`, in seconds: a thread of the driver must not keep it alive.
+_EXIT_GRACE = 2.0
 # No store causes these exceptions, so they end the program.
 _MISTAKES = (SystemExit, NameError, ImportError)
 
@@ -64,66 +79,239 @@ class Node(NamedTuple):
     timeout: float  # in seconds
 
 
-def serve(connect: Callable[[Node], object]) -> None:
-    """Answers requests until standard input ends."""
+def serve(connect: Callable[[Node], object], *, shared: bool = False) -> None:
+    """Answers requests until standard input ends. With `shared`, each node has one client, which must be thread-safe."""
     opening = json.loads(sys.stdin.buffer.readline())
     if opening["protocol"] != 1:
         _quit(f"this whitewater.py speaks protocol 1, not {opening['protocol']}")
     nodes, timeout = opening["nodes"], opening["timeout_ms"] / 1000
     socket.setdefaulttimeout(timeout)
-    pools = {}
+    pools: dict[str, _Pool] = {}
     for name, address in nodes.items():
         host, _, port = address.rpartition(":")
         node = Node(name, address, host.strip("[]"), int(port), opening["ports"][name], nodes, opening["with"], timeout)
-        pools[name] = _Pool(connect, node)
+        pools[name] = _Shared(connect, node) if shared else _Unshared(connect, node)
     _answer(opening, {"type": "ok", "concurrent": True})
-    with ThreadPoolExecutor(_THREADS_MAX) as threads:
-        for line in sys.stdin.buffer:
-            request = json.loads(line)
-            threads.submit(pools[request["node"]].handle, request)
+    for line in sys.stdin.buffer:
+        request = json.loads(line)
+        pools[request["node"]].accept(request)
+    while any(pool.calls for pool in pools.values()):
+        time.sleep(0.01)
+    end = threading.Timer(_EXIT_GRACE, os._exit, [0])
+    end.daemon = True
+    end.start()
+
+
+class _Held:
+    """A client, and what is known of its health."""
+
+    def __init__(self, client: object) -> None:
+        self.client, self.made = client, time.monotonic()
+        self.is_suspect = False
+        self.failing_since: float | None = None
+
+    def close(self) -> None:
+        with contextlib.suppress(Exception):
+            getattr(self.client, "close", lambda: None)()
+
+
+class _Call:
+    """A request, and the client that it was handed to."""
+
+    def __init__(self, request: Message, deadline: float) -> None:
+        self.request, self.deadline = request, deadline
+        self.held: _Held | None = None
 
 
 class _Pool:
-    """The idle clients of one node, each with the time at which it was made."""
+    """The requests, threads and clients of one node. The lock guards all of them, and is never held while the driver runs."""
 
     def __init__(self, connect: Callable[[Node], object], node: Node) -> None:
         self.connect, self.node = connect, node
-        self.idle: list[tuple[object, float]] = []
         self.lock = threading.Lock()
+        self.calls: set[_Call] = set()  # those without an answer
+        self.is_silent = False  # no operation has returned since a deadline was missed
+        self.threads = self.busy = 0
+        self.jobs: queue.SimpleQueue[Callable[[], None]] = queue.SimpleQueue()
+        self.deadlines: queue.SimpleQueue[_Call] = queue.SimpleQueue()
+        _start_thread(self.keep_deadlines)
 
-    def handle(self, request: Message) -> None:
+    def assign(self, call: _Call) -> None:
+        """Finds a client for a request, and has it run."""
+        raise NotImplementedError
+
+    def judge(self, held: _Held, kind: str) -> None:
+        """Learns from the answer to a request that this client had."""
+        raise NotImplementedError
+
+    def release(self, held: _Held, kind: str) -> None:
+        """Takes a client back when its call has returned, however late."""
+
+    def accept(self, request: Message) -> None:
+        call = _Call(request, time.monotonic() + self.node.timeout * _DEADLINE)
         with self.lock:
-            held = self.idle.pop() if self.idle else None
+            blocked = self.busy - len(self.calls)
+            if blocked >= _BLOCKED_MAX:
+                _quit(f"{blocked} calls for {self.node.name} have not returned; give the driver a timeout")
+            self.calls.add(call)
+            if blocked >= _BLOCKED_MANY and self.is_silent and len(self.calls) > 1:
+                self.refuse(call, "not sent: too many earlier calls have not returned")
+            else:
+                self.deadlines.put(call)
+                self.assign(call)
+
+    def keep_deadlines(self) -> None:
+        while True:
+            call = self.deadlines.get()
+            if call in self.calls:
+                time.sleep(max(0, call.deadline - time.monotonic()))
+            with self.lock:
+                if call in self.calls:
+                    self.is_silent = True
+                    error = "the driver did not return in time" if call.held else "no client was open in time"
+                    self.finish(call, {"type": "unknown", "error": error})
+
+    def run(self, call: _Call, held: _Held) -> None:
+        with self.lock:
+            if time.monotonic() >= call.deadline:
+                self.release(held, "unused")
+                return
+            call.held = held
         try:
-            client, made = held or (self.connect(self.node), time.monotonic())
-        except _MISTAKES:
-            _quit(traceback.format_exc())
-        except BaseException as error:
-            # A probe asks whether the node responds, and `fail` would say that it does.
-            kind = "unknown" if request.get("key") == "whitewater-probe" else "fail"
-            _answer(request, {"type": kind, "error": f"cannot connect: {error!r}"})
-            return
-        try:
-            answer = _execute(client, request)
+            answer = _execute(held.client, call.request)
         except Fail as error:
             answer = {"type": "fail", "error": str(error)}
         except _MISTAKES:
-            _quit(traceback.format_exc())
+            raise
         except BaseException as error:
             answer = {"type": "unknown", "error": f"{type(error).__name__}: {error}"}
-        spent = []
         with self.lock:
-            if answer["type"] == "unknown":
-                # A late response must not be taken for the response to the next request. The idle connections may be broken too.
-                spent, self.idle = [client, *(idle for idle, _ in self.idle)], []
-            elif answer["type"] == "fail" and time.monotonic() - made > _FAILING_AGE_MAX:
-                spent = [client]
-            else:
-                self.idle.append((client, made))
-        _answer(request, answer)
-        for one in spent:
-            with contextlib.suppress(Exception):
-                getattr(one, "close", lambda: None)()
+            self.is_silent = False
+            self.finish(call, answer)
+            self.release(held, answer["type"])
+
+    def open(self) -> _Held | str:
+        """A new client, or why there is none."""
+        try:
+            return _Held(self.connect(self.node))
+        except _MISTAKES:
+            raise
+        except BaseException as error:
+            return f"cannot connect: {error!r}"
+
+    def refuse(self, call: _Call, why: str) -> None:
+        """Answers a request that no client will get. To a probe, `fail` would say that the node responds."""
+        self.finish(call, {"type": "unknown" if call.request.get("key") == "whitewater-probe" else "fail", "error": why})
+
+    def finish(self, call: _Call, answer: Message) -> None:
+        """Answers a request, unless it has its answer."""
+        if call in self.calls:
+            _answer(call.request, answer)
+            if call.held:
+                self.judge(call.held, answer["type"])
+            self.calls.remove(call)
+
+    def spawn(self, job: Callable[[], None]) -> None:
+        """Runs a job at once. A ThreadPoolExecutor would wait for blocked calls at the exit."""
+        self.busy += 1
+        if self.busy > self.threads:
+            self.threads += 1
+            _start_thread(self.work)
+        self.jobs.put(job)
+
+    def work(self) -> None:
+        while True:
+            self.jobs.get()()
+            with self.lock:
+                self.busy -= 1
+
+
+class _Unshared(_Pool):
+    """A client for each call. One is suspect if it has been idle since an `unknown` of another."""
+
+    def __init__(self, connect: Callable[[Node], object], node: Node) -> None:
+        super().__init__(connect, node)
+        self.idle: list[_Held] = []  # the suspects first
+
+    def assign(self, call: _Call) -> None:
+        if self.idle:
+            self.spawn(partial(self.run, call, self.idle.pop(0 if self.idle[0].is_suspect else -1)))
+        else:
+            self.spawn(partial(self.open_for, call))
+
+    def open_for(self, call: _Call) -> None:
+        held = self.open()
+        if isinstance(held, _Held):
+            self.run(call, held)
+        else:
+            with self.lock:
+                self.refuse(call, held)
+
+    def judge(self, held: _Held, kind: str) -> None:
+        if kind == "unknown":
+            # One suspect stands for all: after a restart of the node, each would spoil an operation.
+            while held.is_suspect and self.idle and self.idle[0].is_suspect:
+                self.spawn(self.idle.pop(0).close)
+            for idle in self.idle:
+                idle.is_suspect = True
+
+    def release(self, held: _Held, kind: str) -> None:
+        # After an exception, a late response could be taken for that of the next request.
+        if kind == "unknown" or (kind == "fail" and time.monotonic() - held.made > _FAILING_AGE_MAX) or len(self.idle) >= _IDLE_MAX:
+            self.spawn(held.close)
+        else:
+            held.is_suspect = False
+            self.idle.append(held)
+
+
+class _Shared(_Pool):
+    """One client for all calls. It is suspect if it has long given only errors, and then serves until its successor is open."""
+
+    current: _Held | None = None
+    opening_since: float | None = None
+
+    def assign(self, call: _Call) -> None:
+        now = time.monotonic()
+        is_opening = self.opening_since is not None and now - self.opening_since < self.node.timeout * _PATIENCE
+        if (not self.current or self.current.is_suspect) and not is_opening:
+            self.opening_since = now
+            self.spawn(partial(self.renew, now))
+        if self.current:
+            self.spawn(partial(self.run, call, self.current))
+
+    def renew(self, since: float) -> None:
+        held = self.open()
+        with self.lock:
+            if self.opening_since == since:
+                self.opening_since = None
+            waiting = [] if self.current else list(self.calls)
+            if isinstance(held, str):
+                for call in waiting:
+                    self.refuse(call, held)
+                return
+            spare: _Held | None = held
+            if not self.current or self.current.is_suspect:
+                spare, self.current = self.current, held
+            for call in waiting:
+                self.spawn(partial(self.run, call, held))
+        if spare:
+            time.sleep(self.node.timeout * _DEADLINE)  # until its requests have their answers
+            spare.close()
+
+    def judge(self, held: _Held, kind: str) -> None:
+        now = time.monotonic()
+        held.failing_since = None if kind in ("ok", "mismatch") else held.failing_since or now
+        held.is_suspect = now - (held.failing_since or now) >= self.node.timeout * _PATIENCE
+
+
+def _start_thread(work: Callable[[], None]) -> None:
+    def guarded() -> None:
+        try:
+            work()
+        except BaseException:
+            _quit(traceback.format_exc())
+
+    threading.Thread(target=guarded, daemon=True).start()
 
 
 def _execute(client: object, request: Message) -> Message:

@@ -4,21 +4,33 @@ import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.atomic.AtomicInteger;
 
-/** The client of the conformance test. It has its data in memory, lacks `delete`, and cannot connect to n2. */
+/**
+ * The client of the conformance test. It has its data in memory, lacks `delete`, and cannot connect to n2.
+ * Connecting to n3 waits for the write of `releases`, and the first attempt for n4 never ends. An argument makes it shared.
+ */
 public final class Client implements Whitewater.Client {
     private static final Map<String, String> DATA = new ConcurrentHashMap<>();
     private static final AtomicInteger SERIALS = new AtomicInteger();
+    private static final AtomicInteger ATTEMPTS = new AtomicInteger();
+    private static final AtomicInteger CLOSED = new AtomicInteger();
     private static final CountDownLatch RELEASED = new CountDownLatch(1);
     private final Whitewater.Node node;
     private final int serial = SERIALS.incrementAndGet();
 
     public static void main(String[] arguments) throws IOException {
-        Whitewater.serve(Client::new);
+        if (arguments.length > 0) Whitewater.serveShared(Client::new);
+        else Whitewater.serve(Client::new);
     }
 
-    Client(Whitewater.Node node) throws IOException {
+    Client(Whitewater.Node node) throws IOException, InterruptedException {
         if (node.name().equals("n2")) throw new IOException("refused");
+        if (node.name().equals("n3")) RELEASED.await();
+        if (node.name().equals("n4") && ATTEMPTS.incrementAndGet() == 1) new CountDownLatch(1).await();
         this.node = node;
+    }
+
+    public void close() {
+        CLOSED.incrementAndGet();
     }
 
     public String read(String key) {
@@ -26,6 +38,7 @@ public final class Client implements Whitewater.Client {
             case "node" -> String.format("%s %s %d %s %s %s %d", node.name(), node.host(), node.port(), node.ports().get("api"),
                     node.nodes().get("n2"), node.settings().get("word"), node.timeout().toMillis());
             case "serial" -> String.valueOf(serial);
+            case "closed" -> CLOSED.toString();
             default -> DATA.get(key);
         };
     }
@@ -34,6 +47,7 @@ public final class Client implements Whitewater.Client {
         System.out.println("stray");
         if (key.equals("fails")) throw new Whitewater.Fail("not the leader");
         if (key.equals("throws")) throw new AssertionError("oops");
+        if (key.equals("blocks")) new CountDownLatch(1).await();
         if (key.equals("waits")) RELEASED.await();
         if (key.equals("releases")) RELEASED.countDown();
         DATA.put(key, value);

@@ -1,9 +1,11 @@
 // The client of the conformance test. It has its data in memory, lacks Delete, and cannot connect to n2.
+// Connecting to n3 waits for the write of `releases`, and the first attempt for n4 never ends. An argument makes it shared.
 package main
 
 import (
 	"errors"
 	"fmt"
+	"os"
 	"sync"
 	"sync/atomic"
 )
@@ -11,6 +13,9 @@ import (
 var (
 	data     sync.Map
 	serials  int32
+	attempts int32
+	closed   int32
+	release  sync.Once
 	released = make(chan struct{})
 )
 
@@ -20,18 +25,36 @@ type client struct {
 }
 
 func main() {
-	Serve(func(node Node) (*client, error) {
-		if node.Name == "n2" {
-			return nil, errors.New("refused")
-		}
-		return &client{node, atomic.AddInt32(&serials, 1)}, nil
-	})
+	if len(os.Args) > 1 {
+		ServeShared(connect)
+	} else {
+		Serve(connect)
+	}
+}
+
+func connect(node Node) (*client, error) {
+	switch {
+	case node.Name == "n2":
+		return nil, errors.New("refused")
+	case node.Name == "n3":
+		<-released
+	case node.Name == "n4" && atomic.AddInt32(&attempts, 1) == 1:
+		select {}
+	}
+	return &client{node, atomic.AddInt32(&serials, 1)}, nil
+}
+
+func (c *client) Close() error {
+	atomic.AddInt32(&closed, 1)
+	return nil
 }
 
 func (c *client) Read(key string) (string, bool, error) {
 	switch n := c.node; key {
 	case "node":
 		return fmt.Sprintf("%s %s %d %s %s %s %d", n.Name, n.Host, n.Port, n.Ports["api"], n.Nodes["n2"], n.Settings["word"], n.Timeout.Milliseconds()), true, nil
+	case "closed":
+		return fmt.Sprint(atomic.LoadInt32(&closed)), true, nil
 	case "serial":
 		return fmt.Sprint(c.serial), true, nil
 	}
@@ -46,10 +69,12 @@ func (c *client) Write(key, value string) error {
 		return Fail(errors.New("not the leader"))
 	case "throws":
 		panic("oops")
+	case "blocks":
+		select {}
 	case "waits":
 		<-released
 	case "releases":
-		close(released)
+		release.Do(func() { close(released) })
 	}
 	data.Store(key, value)
 	return nil

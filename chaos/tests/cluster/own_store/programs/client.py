@@ -1,13 +1,19 @@
-"""The client of the conformance test. It has its data in memory, lacks `delete`, and cannot connect to n2."""
+"""The client of the conformance test. It has its data in memory, lacks `delete`, and cannot connect to n2.
+
+Connecting to n3 waits for the write of `releases`, and the first attempt for n4 never ends. An argument makes it shared.
+"""
 
 import itertools
 import os
+import sys
 import threading
 
 from whitewater import Fail, Node, serve
 
 data: dict[str, str] = {}
-serials = itertools.count()
+serials = itertools.count(1)
+attempts = itertools.count(1)
+closed: list[int] = []
 released = threading.Event()
 
 
@@ -15,6 +21,10 @@ class Client:
     def __init__(self, node: Node) -> None:
         if node.name == "n2":
             raise ConnectionError("refused")
+        if node.name == "n3":
+            released.wait()
+        if node.name == "n4" and next(attempts) == 1:
+            threading.Event().wait()
         self.node, self.serial = node, next(serials)
 
     def read(self, key: str) -> str | None:
@@ -22,6 +32,8 @@ class Client:
         if key == "node":
             facts = node.name, node.host, node.port, node.ports["api"], node.nodes["n2"], node.settings["word"], round(node.timeout * 1000)
             return " ".join(map(str, facts))
+        if key == "closed":
+            return str(len(closed))
         return str(self.serial) if key == "serial" else data.get(key)
 
     def write(self, key: str, value: str) -> None:
@@ -31,6 +43,8 @@ class Client:
             raise Fail("not the leader")
         if key == "throws":
             raise IndexError("oops")
+        if key == "blocks":
+            threading.Event().wait()
         if key == "waits":
             released.wait()
         if key == "releases":
@@ -49,5 +63,8 @@ class Client:
     def status(self) -> dict[str, object]:
         return {"role": "leader", "term": 3, "digest": "d"}
 
+    def close(self) -> None:
+        closed.append(self.serial)
 
-serve(Client)
+
+serve(Client, shared=len(sys.argv) > 1)

@@ -5,16 +5,14 @@ use std::process::Command;
 use stores::call::Call;
 use stores::outcome::Answer;
 
-use super::{Bench, LIMIT};
+use super::{Bench, LIMIT, drivers};
 use crate::runs::{Scratch, chaos, printed};
 
 #[tokio::test]
 async fn the_loop_in_python_conforms() {
-    conforms(Bench::new(
-        &["client.py", "whitewater.py"],
-        "[python3, client.py]",
-    ))
-    .await;
+    let bench = Bench::new(&["client.py", "whitewater.py"], "[python3, client.py]");
+    drivers::are_handled(&bench, "python3 client.py");
+    conforms(bench).await;
 }
 
 #[tokio::test]
@@ -27,6 +25,7 @@ async fn the_loop_in_go_conforms() {
         "go",
         &["build", "-o", "client", "client.go", "whitewater.go"],
     );
+    drivers::are_handled(&bench, "./client");
     conforms(bench).await;
 }
 
@@ -39,6 +38,7 @@ async fn the_loop_in_java_conforms() {
         "javac",
         &["-Xlint", "-Werror", "Client.java", "Whitewater.java"],
     );
+    drivers::are_handled(&bench, "java -cp . Client");
     conforms(bench).await;
 }
 

@@ -1,6 +1,7 @@
 //! Client programs: the shipped loops, programs that break, and whole runs.
 
 mod breaks;
+mod drivers;
 mod loops;
 mod runs;
 

@@ -12,6 +12,7 @@ public final class Client implements Whitewater.Client {
     private static final HttpClient HTTP = HttpClient.newBuilder().version(HttpClient.Version.HTTP_1_1).build();
     private final Whitewater.Node node;
 
+    /** If the driver is thread-safe and costly to open, `serveShared` makes one client for each node. */
     public static void main(String[] arguments) throws Exception { Whitewater.serve(Client::new); }
 
     /** Stay with this node, give up after its timeout, and turn off retries. */

@@ -9,6 +9,7 @@ import (
 	"strings"
 )
 
+// If the driver is safe for concurrent use and costly to open, ServeShared makes one client for each node.
 func main() { Serve(connect) }
 
 type client struct {

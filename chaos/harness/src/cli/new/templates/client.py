@@ -35,4 +35,5 @@ class Client:
         raise RuntimeError(f"{response.status} {text}")  # the outcome is unknown
 
 
+# If the driver is thread-safe and costly to open, `shared=True` makes one client for each node.
 serve(Client)
