@@ -1,0 +1,1 @@
+../Whitewater.java
