@@ -30,17 +30,15 @@ execute(#{~"nodes" := Nodes, ~"timeout_ms" := Timeout, ~"with" := #{~"reads" := 
     Call = fun(Function, Arguments, Options) ->
         erpc:call(Node, khepri, Function, [khepri | Arguments] ++ [Options#{timeout => Timeout}], Deadline)
     end,
-    % Khepri repeats a command if it loses its leader.
-    Once = #{protect_against_dups => true},
     answer(F, case F of
         ~"read" when Reads == ~"barrier" ->
             ok = Call(put, [[barrier], 0], #{reply_from => local}),
             Call(get_or, [[Key], null], #{favor => low_latency});
         ~"read" -> Call(get_or, [[Key], null], #{favor => binary_to_atom(Reads)});
-        ~"write" -> Call(put, [[Key], Value], Once);
-        ~"cas" -> Call(compare_and_swap, [[Key], Expected, Value], Once);
-        ~"create" -> Call(create, [[Key], Value], Once);
-        ~"delete" -> Call(delete, [[Key]], Once);
+        ~"write" -> Call(put, [[Key], Value], #{});
+        ~"cas" -> Call(compare_and_swap, [[Key], Expected, Value], #{});
+        ~"create" -> Call(create, [[Key], Value], #{});
+        ~"delete" -> Call(delete, [[Key]], #{});
         ~"status" -> erpc:call(Node, ets, lookup_element, [ra_state, khepri, 2], Timeout)
     end).
 

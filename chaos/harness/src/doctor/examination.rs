@@ -138,7 +138,7 @@ async fn start_and_examine(
         testbed: &mut testbed,
     };
     let ended = tokio::select! {
-        ended = examination.steps(ports) => ended,
+        ended = examination.steps_and_blame(ports) => ended,
         () = wait_for_interrupt(interrupt) => Err(Halt::Interrupted),
     };
     // A node that has ended explains whatever else has failed.
@@ -162,6 +162,27 @@ impl Examination<'_> {
             nodes: self.spec.nodes as u32,
             reads: Reads::Linearizable,
         })
+    }
+
+    /// Goes through the steps. A client program that does not reconnect looks like a store that does not recover.
+    async fn steps_and_blame(&mut self, ports: PortWatch) -> Result<(), Halt> {
+        let ended = self.steps(ports).await;
+        if !matches!(ended, Err(Halt::OfStore(_))) || self.launcher.file.client.command.is_none() {
+            return ended;
+        }
+        let (target, nodes) = (self.testbed.cluster().target(), self.session.caller.nodes());
+        if self.session.write_to_each_shard(&nodes, TIMEOUT).await?.is_err()
+            && target.restart_client().await
+            && self.session.write_to_each_shard(&nodes, TIMEOUT).await?.is_ok()
+        {
+            let finding = Finding::new(
+                "after the partition, the client program got writes acknowledged only when it was started again",
+            );
+            return Err(finding
+                .advice("make it open a new connection after an error")
+                .into());
+        }
+        ended
     }
 
     async fn steps(&mut self, ports: PortWatch) -> Result<(), Halt> {
@@ -309,7 +330,7 @@ impl Examination<'_> {
         self.check_traffic().await?;
         if self.spec.nodes == 2 || !self.launcher.file.fails_over() {
             self.tell.skipped(
-                "with two nodes, `failover: false` or no `shards.tolerated_failures`, no node is expected to replace the leader",
+                "with two nodes, `failover: false` or no `shards.tolerated_failures`, no node is expected to replace the leader, so none is cut off",
             );
             return Ok(None);
         }

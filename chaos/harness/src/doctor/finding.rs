@@ -61,7 +61,7 @@ impl Finding {
         self.is_of_store = true;
         self.advice(
             "with the same file, this worked before the partition. See the logs of the nodes, and whether the store\n\
-             has a setting to recover by itself; runs with partitions will report this too",
+             has a setting to recover by itself. If nodes catch up through a further port, declare it",
         )
     }
 

@@ -68,7 +68,7 @@ pub(super) fn leaders(samples: &[Option<NodeSample>]) -> Vec<usize> {
     (0..samples.len()).filter(leads).collect()
 }
 
-/// Waits until exactly one node says that it leads. Returns it, with its term. With shards, any leader will do.
+/// Waits until exactly one node says that it leads. Returns it, with its term. With shards, the one that took the last write is preferred.
 pub(super) async fn find(
     session: &Session,
     observers: &mut Observers,
@@ -78,8 +78,9 @@ pub(super) async fn find(
     let leaders = loop {
         let samples = observers.sample().await;
         let leaders = leaders(&samples);
-        if let Some(&leader) = leaders
-            .first()
+        let busy = leaders.iter().find(|leader| **leader == session.writer);
+        if let Some(&leader) = busy
+            .or(leaders.first())
             .filter(|_| leaders.len() == 1 || session.has_shards())
         {
             return Ok((leader, samples[leader].as_ref().map_or(0, |sample| sample.term)));

@@ -21,7 +21,12 @@ impl Examination<'_> {
             .nodes()
             .into_iter()
             .rfind(|node| *node != leader);
-        let node = node.unwrap_or(leader);
+        // With shards, another node may not have the key.
+        let node = if self.session.has_shards() {
+            write.node
+        } else {
+            node.unwrap_or(leader)
+        };
         let pids = self.testbed.cluster().nodes()[node].shared_pid().processes();
         // The first process is the suite's wrapper, so it is not counted.
         let processes = format!(

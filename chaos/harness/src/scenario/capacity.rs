@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use record::format::count;
 
-use super::Scenario;
+use super::{Checks, Scenario};
 use crate::syntax::{Rate, Span, Time};
 
 /// The share of the store's throughput that the load may use. The rest is for recoveries.
@@ -20,6 +20,11 @@ pub(crate) struct Capacity {
     pub(crate) clients: u32,
     /// Writes per second.
     pub(crate) throughput: f64,
+}
+
+impl Checks {
+    /// The default of `min_acknowledged`.
+    pub(crate) const ACKNOWLEDGED_MIN: u64 = 100;
 }
 
 impl Scenario {
@@ -67,7 +72,11 @@ impl Scenario {
                     (least as f64 * rate / before).ceil() as u64
                 })
             };
-            self.checks.min_acknowledged = self.checks.min_acknowledged.map(scaled);
+            self.checks.min_acknowledged = self
+                .checks
+                .min_acknowledged
+                .map(scaled)
+                .or((reachable < Checks::ACKNOWLEDGED_MIN).then_some(reachable));
         }
         format!(
             "the store served only about {:.0} writes a second before any fault, so the load was lowered from {before} to {}",
@@ -104,7 +113,8 @@ mod tests {
             });
             assert!(scenario.total_rate().unwrap() < 10.1, "{note}");
             assert!(
-                scenario.total_clients() <= clients && scenario.checks.min_acknowledged <= least,
+                scenario.total_clients() <= clients
+                    && scenario.checks.min_acknowledged <= least.or(Some(100)),
                 "{note}"
             );
             let round = Duration::from_millis(50) * scenario.total_clients();

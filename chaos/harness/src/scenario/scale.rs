@@ -118,7 +118,7 @@ impl Scenario {
     }
 
     /// Operations per second of all clients together; `None` in a closed loop.
-    pub(super) fn total_rate(&self) -> Option<f64> {
+    pub(crate) fn total_rate(&self) -> Option<f64> {
         let (workload, nodes) = (&self.workload, self.cluster.nodes.value);
         if workload.groups.is_empty() {
             return match workload.pace() {

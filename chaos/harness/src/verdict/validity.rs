@@ -6,11 +6,9 @@ use record::{Check, CheckName, CheckStatus, FaultWindow, LoadVerdict, Nanos, Pha
 use super::RunRecord;
 use crate::analysis::seconds;
 use crate::analysis::writes::Writes;
-use crate::scenario::{Scenario, Span};
+use crate::scenario::{Checks, Scenario, Span};
 use crate::store::Assumption;
 
-/// Minimum number of acknowledged operations, unless the scenario sets another.
-const ACKNOWLEDGED_MIN: u64 = 100;
 /// Minimum number of acknowledged writes that shows that the cluster served before and after the faults.
 pub(super) const PHASE_WRITES_MIN: usize = 10;
 /// Number of reasons listed; the rest are only counted.
@@ -89,7 +87,10 @@ fn untested_episodes(scenario: &Scenario, record: &RunRecord) -> Option<String> 
 /// Whether there was enough traffic before, during and after the faults.
 pub(super) fn traffic(scenario: &Scenario, record: &RunRecord, phases: &[Phase], writes: &Writes) -> Check {
     let counts = record.load.load.counts;
-    let mut required = scenario.checks.min_acknowledged.unwrap_or(ACKNOWLEDGED_MIN);
+    let mut required = scenario
+        .checks
+        .min_acknowledged
+        .unwrap_or(Checks::ACKNOWLEDGED_MIN);
     if scenario.cluster.target.has_shards() && !scenario.workload.groups.is_empty() {
         // A pool of clients asks one node at a time, which may have only its share of the keys.
         required = required.div_ceil(scenario.cluster.nodes.value.into());

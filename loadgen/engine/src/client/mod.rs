@@ -248,6 +248,12 @@ impl Client {
         &self.shared.target
     }
 
+    /// [`ClientOptions::timeout`].
+    #[doc(hidden)]
+    pub fn timeout(&self) -> Duration {
+        self.shared.options.timeout
+    }
+
     /// Asks all endpoints for their status concurrently. This also finds the leader and the identifiers of the nodes.
     pub async fn presence_of_all(&self, limit: Duration) -> Vec<Result<NodeStatus, CallError>> {
         let answers = self.probe_all(limit).await.into_iter();

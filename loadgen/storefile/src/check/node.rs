@@ -89,10 +89,12 @@ impl Check<'_> {
             }
         }
         let single = [&node.command, &node.first, &node.join, &node.prepare];
-        let commands = single.into_iter().flatten().chain(&node.commands);
+        let ready = node.ready.iter().flat_map(|ready| &ready.command);
+        let commands = single.into_iter().flatten().chain(&node.commands).chain(ready);
         for text in commands
             .flat_map(|command| command.iter())
             .chain(node.files.values())
+            .chain(node.env.values())
         {
             if let Some(name) = template::names(text).find(|name| file.is_kept(name)) {
                 let message =

@@ -269,7 +269,7 @@ fn formats_topologies_and_kept_values_are_checked() {
         ),
         ("nodes: 12", "from 1 to 9"),
         (
-            "shards: {}\nassume: [comparable-indexes]",
+            "shards:\nassume: [comparable-indexes]",
             "only for a store without `shards`",
         ),
         ("setup: { command: [a], keep: { mode: {} } }", "(accepted)"),

@@ -62,6 +62,7 @@ pub struct Definition {
     /// The numbers of nodes with which the store can run, if not with any.
     pub nodes: Option<Sizes>,
     /// Present if the keys are divided among the nodes; `{}` for the defaults.
+    #[serde(default, deserialize_with = "Shards::even_if_empty")]
     pub shards: Option<Shards>,
     /// The settings that `with` may change, with their defaults.
     #[serde(default)]

@@ -20,12 +20,21 @@ pub enum Addresses {
 }
 
 /// The keys are divided among groups of nodes, so several nodes lead at once, and a node may refuse a key that it does not have.
-#[derive(Debug, Clone, Copy, Deserialize, JsonSchema)]
+#[derive(Debug, Clone, Copy, Default, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Shards {
     /// How many nodes may be away, whichever they are, while every key is still served; 0 by default.
     #[serde(default)]
     pub tolerated_failures: usize,
+}
+
+impl Shards {
+    /// A bare `shards:` is the same as `shards: {}`.
+    pub(super) fn even_if_empty<'de, D: Deserializer<'de>>(
+        deserializer: D,
+    ) -> Result<Option<Shards>, D::Error> {
+        Ok(Some(Option::deserialize(deserializer)?.unwrap_or_default()))
+    }
 }
 
 /// The numbers of nodes with which a store can run, in ascending order. There is at least one.

@@ -7,7 +7,7 @@ use super::{Launcher, http};
 use crate::target::Plan;
 
 impl Launcher {
-    /// The parts of the set-up, each as its node and its number. The number after those of `setup` is `node.after_start`.
+    /// The parts of the set-up, each as its node and its number. One after those of `setup` only runs `node.after_start`.
     pub(super) fn setup_order(&self, nodes: usize) -> Vec<(usize, usize)> {
         let Some(setup) = &self.file.setup else {
             return Vec::new();
@@ -15,25 +15,30 @@ impl Launcher {
         let own = setup
             .nodes(nodes)
             .flat_map(|node| (0..setup.parts()).map(move |part| (node, part)));
-        let deferred = (0..nodes).filter(|_| self.defers_after_start());
-        own.chain(deferred.map(|node| (node, setup.parts()))).collect()
+        own.chain(self.defers_after_start().then(|| (0, setup.parts())))
+            .collect()
     }
 
-    /// Whether `node.after_start` needs what `setup` keeps, and so follows it at the first start.
+    /// Whether `node.after_start` needs what `setup` keeps, and so waits for that at the first start.
     fn defers_after_start(&self) -> bool {
-        let node = &self.file.node;
-        let texts = node
+        let texts = self
+            .file
+            .node
             .after_start
             .iter()
-            .flat_map(|command| command.iter().chain(node.env.values()));
+            .flat_map(|command| command.iter());
         texts
             .flat_map(|text| template::names(text))
             .any(|name| self.file.is_kept(name))
     }
 
+    fn has_kept_all(&self) -> bool {
+        self.file.setup.iter().flat_map(|setup| setup.kept()).count() == self.state.lock().kept.len()
+    }
+
     /// Runs `node.after_start` once, unless it has to wait for `setup`.
     pub(super) async fn run_after_start(&self, plan: &Plan, node: usize) -> Result<(), String> {
-        let is_due = !self.defers_after_start() || self.state.lock().is_set_up;
+        let is_due = !self.defers_after_start() || self.has_kept_all();
         let Some(command) = self.file.node.after_start.as_ref().filter(|_| is_due) else {
             return Ok(());
         };
@@ -53,9 +58,15 @@ impl Launcher {
         let Some(setup) = &self.file.setup else {
             return Ok(());
         };
+        if self.defers_after_start() && self.has_kept_all() {
+            let done = self.state.lock().after_starts;
+            for node in done..plan.seats.len() {
+                self.run_after_start(plan, node).await?;
+                self.state.lock().after_starts += 1;
+            }
+        }
         if part == setup.parts() {
-            self.state.lock().is_set_up = true;
-            return self.run_after_start(plan, node).await;
+            return Ok(());
         }
         let tried = self.try_part(setup, plan, node, part).await;
         self.state.lock().failure = tried.as_ref().err().map(|what| format!("`setup`: {what}"));

@@ -39,15 +39,23 @@ pub(super) struct Readers {
     has_damage: bool,
     /// Whether each node has only some keys.
     has_shards: bool,
+    /// The most concurrent readers at a node.
+    readers_max: usize,
 }
 
 impl Readers {
     /// Leaves out the damaged nodes, which may have been among those that were `serving`.
-    pub(super) fn new(mut clients: Vec<(String, Client)>, serving: usize, damage: &DamageLog) -> Readers {
+    pub(super) fn new(
+        mut clients: Vec<(String, Client)>,
+        serving: usize,
+        damage: &DamageLog,
+        is_slow: bool,
+    ) -> Readers {
         let silent = clients.len() - serving;
         let has_damage = clients.iter().any(|(node, _)| damage.lasts(node));
         clients.retain(|(node, _)| !damage.lasts(node));
         Readers {
+            readers_max: if is_slow { 1 } else { READERS_MAX },
             has_shards: clients.iter().any(|(_, client)| client.target().has_shards()),
             serving: clients.len().saturating_sub(silent),
             clients,
@@ -60,7 +68,7 @@ impl Readers {
         if self.serving < 2 {
             return agreement(
                 CheckStatus::Skipped,
-                "fewer than two nodes serve reads of a key, and there are no digests".to_owned(),
+                "fewer than two nodes serve reads of a key, and there are no digests to compare".to_owned(),
             );
         }
         let began = Instant::now();
@@ -117,7 +125,7 @@ impl Readers {
     async fn read_round(&self, open: &mut BTreeMap<Arc<str>, Holdings>) {
         let mut readers = JoinSet::new();
         let keys: Vec<Arc<str>> = open.keys().cloned().collect();
-        for keys in keys.chunks(keys.len().div_ceil(READERS_MAX).max(READER_KEYS_MIN)) {
+        for keys in keys.chunks(keys.len().div_ceil(self.readers_max).max(READER_KEYS_MIN)) {
             for (node, client) in self.clients.iter().cloned() {
                 let (keys, has_damage) = (keys.to_vec(), self.has_damage);
                 readers.spawn(async move { (node, read_keys(&client, keys, has_damage).await) });
@@ -175,7 +183,11 @@ fn only_corrupt(open: &BTreeMap<Arc<str>, Holdings>) -> Option<Agreement> {
 async fn read_keys(client: &Client, keys: Vec<Arc<str>>, has_damage: bool) -> Vec<(Arc<str>, String)> {
     let (mut values, mut errors) = (Vec::new(), 0);
     for key in keys {
-        let name = match client.get(&key, Instant::now() + READ_TIMEOUT).await.outcome {
+        let name = match client
+            .get(&key, Instant::now() + READ_TIMEOUT.max(client.timeout()))
+            .await
+            .outcome
+        {
             Outcome::Ok(Answer::Read { value: None, .. }) => Some("no value".to_owned()),
             Outcome::Ok(Answer::Read {
                 value: Some(value), ..

@@ -50,6 +50,7 @@ impl Driver<'_> {
             node_reads::clients(scenario, &self.service)?,
             self.serving,
             damage,
+            self.is_slow,
         );
         let mut were_read = false;
         let agreed = if !serves {

@@ -189,11 +189,11 @@ async fn fail(
         let began = Instant::now();
         testbed.kill(injection).await?;
         testbed.restart(injection).await?;
-        return Ok(writer.serves(None).await.then(|| began.elapsed()));
+        return Ok(writer.serves(None).await.map(|at| at - began));
     }
     testbed.pause(injection).await?;
     let began = Instant::now();
-    let took = writer.serves(Some(node)).await.then(|| began.elapsed());
+    let took = writer.serves(Some(node)).await.map(|at| at - began);
     if testbed.cluster().is_external() {
         testbed.resume(injection).await?;
         testbed.cluster().wait_until_joined(&nodes).await?;
@@ -217,11 +217,11 @@ struct Writer {
 }
 
 impl Writer {
-    /// Waits until a new write is acknowledged, by each shard. Returns false after the limit.
-    async fn serves(&mut self, except: Option<usize>) -> bool {
+    /// Waits until a new write is acknowledged, by each shard. Returns when that was; `None` after the limit.
+    async fn serves(&mut self, except: Option<usize>) -> Option<Instant> {
         match &self.shards {
-            Some(shards) => shards.write_all(self.limit).await.is_ok(),
-            None => self.first_to_write(except).await.is_some(),
+            Some(shards) => shards.write_all(self.limit).await.ok(),
+            None => self.first_to_write(except).await.map(|_| Instant::now()),
         }
     }
 

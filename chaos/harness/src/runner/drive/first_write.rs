@@ -76,7 +76,12 @@ async fn write(run: &Run<'_>, client: &Client, key: &str, limit: Duration) -> Re
             standing = (failure.detail.clone(), Instant::now());
         }
         if standing.1.elapsed() >= REFUSAL_TIMEOUT || began.elapsed() >= limit {
-            return Err(failure.to_string());
+            let advice = if failure.kind == OutcomeKind::TimeoutClient && !knows_refusals {
+                "; if the store is only slow, raise `workload.timeout`"
+            } else {
+                ""
+            };
+            return Err(format!("{failure}{advice}"));
         }
         sleep(SAMPLE_INTERVAL).await;
     }

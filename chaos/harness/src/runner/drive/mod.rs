@@ -9,6 +9,7 @@ mod first_write;
 mod node_reads;
 mod pacing;
 mod preparation;
+mod probe_writes;
 mod settings;
 mod settle;
 mod shard_probes;
@@ -17,22 +18,21 @@ mod strong_reads;
 use std::net::SocketAddr;
 use std::ops::ControlFlow;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use engine::run::{GroupLoad, run_groups};
 use loadgen::target::Target;
 use loadgen::{
-    Client, ClientOptions, EventWatch, LoadConfig, LoadError, Outcome, Outputs, Route, RunClock, RunData,
-    Workload,
+    Client, ClientOptions, EventWatch, LoadConfig, LoadError, Outputs, Route, RunClock, RunData, Workload,
 };
 use reports::record::NodeSample;
 use stores::declared::Adapter;
 use tokio::sync::Notify;
-use tokio::time::{Instant, sleep, timeout};
+use tokio::time::Instant;
 
 pub(super) use self::failover::check_measurable;
 use self::pacing::PROLONGATION_MAX;
+use self::probe_writes::{attempt_timeout, probe_value, wait_until_ready, write_value};
 use self::settle::FinalReadInput;
 use self::shard_probes::ShardProbes;
 use super::failure::Failure;
@@ -45,9 +45,9 @@ use super::{Run, RunEvent, adapter, isolation};
 use crate::clients::{Clients, ClientsConfig};
 use crate::doctor::PortWatch;
 use crate::fault::{Data, FaultProgress, FaultRunner, Pacer};
-use crate::monitor::{Monitor, SAMPLE_INTERVAL};
+use crate::monitor::Monitor;
 use crate::scenario::{Reads, Scenario};
-use crate::store::{Assumption, Capability, Guarantees, Settings};
+use crate::store::{Capability, Guarantees, Settings};
 use crate::testbed::{Abort, Processes, Service, StallMonitor, Testbed, wait_for_interrupt};
 use crate::verdict::{LoadPeriod, RunRecord, invariants};
 
@@ -75,6 +75,8 @@ struct Driver<'a> {
     pacer: Option<Pacer>,
     /// How many nodes answered reads before the load.
     serving: usize,
+    /// The same for the probe key of each shard.
+    serving_shards: Vec<usize>,
     /// The nodes that responded to a probe before the load.
     responding: Vec<String>,
     /// Whether the load was lowered to what the store can serve.
@@ -119,6 +121,7 @@ pub(super) async fn drive(
     let node_clients = node_reads::clients(scenario, &service)?;
     let serving = node_reads::count_serving(&node_clients, keys.probe()).await;
     let responding = node_reads::responding(scenario, &node_clients).await;
+    let serving_shards = node_reads::count_for_each(&node_clients, keys.shard_probes()).await;
     drop(node_clients);
     let settings_in_force = settings::in_force(run, testbed).await?;
     let guarantees = scenario.guarantees(&settings_in_force);
@@ -162,6 +165,7 @@ pub(super) async fn drive(
         quota,
         pacer: pacing::pacer(run, start),
         serving,
+        serving_shards,
         responding,
     };
     driver.drive(testbed).await
@@ -351,7 +355,15 @@ impl Driver<'_> {
         };
         let shard_probes = async {
             match &self.shards {
-                Some(shards) => shards.keep_writing(self.clock, self.monitor.events()).await,
+                Some(shards) => {
+                    shards
+                        .keep_writing(
+                            scenario.total_rate().filter(|_| self.is_slow),
+                            self.clock,
+                            self.monitor.events(),
+                        )
+                        .await
+                }
                 None => std::future::pending().await,
             }
         };
@@ -476,7 +488,7 @@ impl Driver<'_> {
     /// Waits until all nodes are paused, and saves the last sample of each beside its data. Returns all samples.
     ///
     /// A paused node no longer answers. So `state.json` contains its last answer, which is at most one interval
-    /// ([`SAMPLE_INTERVAL`]) older than the data next to it, unless the node had stopped answering earlier. Its `time`
+    /// (`SAMPLE_INTERVAL`) older than the data next to it, unless the node had stopped answering earlier. Its `time`
     /// says when the answer came.
     async fn preserve_nodes(&self, testbed: &mut Processes) -> Result<Vec<NodeSample>, Failure> {
         if let Err(error) = testbed.pause_all().await {
@@ -494,24 +506,6 @@ impl Driver<'_> {
         }
         Ok(samples)
     }
-}
-
-/// Waits until the nodes agree on who leads, and accept a write to this key. The error is the timeout that expired.
-async fn wait_until_ready(
-    scenario: &Scenario,
-    testbed: &Processes,
-    client: &Client,
-    key: &str,
-    limit: Duration,
-) -> Result<(), Duration> {
-    let settle_limit = limit.max(SETTLE_TIMEOUT);
-    if !testbed.wait_until_settled(settle_limit).await {
-        return Err(settle_limit);
-    }
-    write_once(scenario, client, key, limit)
-        .await
-        .map(drop)
-        .ok_or(limit)
 }
 
 /// Connects a client to the cluster, through the proxies.
@@ -549,46 +543,4 @@ fn client_options(scenario: &Scenario, service: &Service, reads: Reads) -> Clien
         security: service.security.clone(),
         ..ClientOptions::default()
     }
-}
-
-/// The time for one attempt of [`write_once`].
-fn attempt_timeout(scenario: &Scenario) -> Duration {
-    let usual = Duration::from_secs(1);
-    if scenario.cluster.target.assumes(Assumption::ShortTimeouts) {
-        usual
-    } else {
-        usual.max(scenario.workload.timeout.0)
-    }
-}
-
-/// Writes a key until a write is acknowledged. Returns its index, or nothing after `limit`.
-async fn write_once(scenario: &Scenario, client: &Client, key: &str, limit: Duration) -> Option<u64> {
-    write_value(scenario, client, key, &probe_value(), limit).await
-}
-
-/// Another value each time. Some stores, such as Galera, do not replicate a write that changes nothing, so it would show no quorum.
-fn probe_value() -> String {
-    static PROBES: AtomicU64 = AtomicU64::new(0);
-    format!("probe-{}", PROBES.fetch_add(1, Ordering::Relaxed))
-}
-
-async fn write_value(
-    scenario: &Scenario,
-    client: &Client,
-    key: &str,
-    value: &str,
-    limit: Duration,
-) -> Option<u64> {
-    let deadline = Instant::now() + limit;
-    let attempt = async {
-        loop {
-            let until = Instant::now() + attempt_timeout(scenario);
-            let result = client.put(key, value, until.into()).await;
-            if let Outcome::Ok(answer) = result.outcome {
-                return answer.index();
-            }
-            sleep(SAMPLE_INTERVAL).await;
-        }
-    };
-    timeout(deadline - Instant::now(), attempt).await.ok()
 }

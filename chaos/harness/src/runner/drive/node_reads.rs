@@ -65,6 +65,21 @@ pub(super) async fn count_serving(clients: &[(String, Client)], key: &str) -> us
     }
 }
 
+/// For each key, how many nodes answer a read of it now.
+pub(super) async fn count_for_each(clients: &[(String, Client)], keys: &[String]) -> Vec<usize> {
+    let mut counts = Vec::new();
+    for key in keys {
+        let responses = ask_all(clients, key).await;
+        counts.push(
+            responses
+                .iter()
+                .filter(|(_, response)| *response != Response::Silent)
+                .count(),
+        );
+    }
+    counts
+}
+
 /// The nodes that respond to a probe. None is probed if all have to answer reads.
 pub(super) async fn responding(scenario: &Scenario, clients: &[(String, Client)]) -> Vec<String> {
     let mut nodes = Vec::new();
@@ -120,7 +135,15 @@ impl Driver<'_> {
                     *response = Response::Gone;
                 }
             }
-            let Some((status, what)) = judge(&responses, self.serving, must_agree, damage) else {
+            let mut wrong = judge(&responses, self.serving, must_agree, damage);
+            for (key, serving) in self.keys.shard_probes().iter().zip(&self.serving_shards) {
+                if wrong.is_some() {
+                    break;
+                }
+                let judged = judge(&ask_all(&clients, key).await, *serving, false, damage);
+                wrong = judged.map(|(status, what)| (status, format!("for the key `{key}`, {what}")));
+            }
+            let Some((status, what)) = wrong else {
                 return Ok(None);
             };
             if is_last {
@@ -170,7 +193,7 @@ async fn ask_all<'a>(clients: &'a [(String, Client)], key: &str) -> Vec<(&'a str
 }
 
 async fn ask(client: &Client, key: &str) -> Response {
-    let deadline = Instant::now() + READ_TIMEOUT;
+    let deadline = Instant::now() + READ_TIMEOUT.max(client.timeout());
     for _ in 0..ERRORS_MAX {
         match client.get(key, deadline).await.answer() {
             Some(Answer::Read {

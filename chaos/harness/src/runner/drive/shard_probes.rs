@@ -4,6 +4,7 @@ use std::convert::Infallible;
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
+use futures_util::future::join_all;
 use loadgen::{Client, ClientOptions, Route, RunClock};
 use record::Nanos;
 use tokio::time::{Instant, sleep};
@@ -15,8 +16,10 @@ use crate::scenario::{Reads, Scenario};
 use crate::testbed::Service;
 use crate::verdict::ShardWait;
 
-/// The shortest time between two writes.
-const PAUSE_MIN: Duration = Duration::from_millis(20);
+/// A slow store gets one probe for so many operations of its load.
+const OPERATIONS_PER_PROBE: f64 = 3.0;
+/// The usual time between two writes.
+const SPACING: Duration = Duration::from_millis(20);
 
 /// The writer of the probe keys. Its writes are no part of the history.
 pub(super) struct ShardProbes {
@@ -48,39 +51,56 @@ impl ShardProbes {
         }))
     }
 
-    /// Writes each key once. Fails with a key that has taken no write within `limit`, and its error.
-    pub(super) async fn write_all(&self, limit: Duration) -> Result<(), String> {
-        let deadline = Instant::now() + limit;
+    /// Writes each key once. Returns when the slowest write was acknowledged, or fails with a key that has taken none within `limit`.
+    pub(super) async fn write_all(&self, limit: Duration) -> Result<Instant, String> {
+        let (deadline, mut slowest) = (Instant::now() + limit, (Duration::ZERO, Instant::now()));
         for key in &self.keys {
+            let began = Instant::now();
             while let Err(error) = self.write(key).await {
                 if Instant::now() >= deadline {
                     return Err(format!("the shard of the key `{key}` takes no write: {error}"));
                 }
-                sleep(PAUSE_MIN).await;
+                sleep(SPACING).await;
             }
+            // Of several writes that had to be repeated, the last counts.
+            slowest = slowest.max((began.elapsed().min(self.timeout / 2), Instant::now()));
         }
-        Ok(())
+        Ok(slowest.1)
     }
 
-    /// Writes the keys in turn, each until it is acknowledged, and reports the progress to `events`.
-    pub(super) async fn keep_writing(&self, clock: RunClock, events: &ClusterEvents) -> Infallible {
-        let mut written = vec![None; self.keys.len()];
-        loop {
-            for (number, key) in self.keys.iter().enumerate() {
+    /// Writes each key again and again, and reports the progress to `events`. `lowered_rate` is that of the load on a slow store.
+    pub(super) async fn keep_writing(
+        &self,
+        lowered_rate: Option<f64>,
+        clock: RunClock,
+        events: &ClusterEvents,
+    ) -> Infallible {
+        let spacing = lowered_rate.map_or(SPACING, |rate| {
+            SPACING.max(Duration::from_secs_f64(OPERATIONS_PER_PROBE / rate))
+        });
+        let period = spacing * self.keys.len() as u32;
+        let retry_pause = lowered_rate.map_or(SPACING, |_| period);
+        let written = &Mutex::new(vec![None; self.keys.len()]);
+        let write_for_ever = |number: usize| async move {
+            let key = &self.keys[number];
+            sleep(spacing * number as u32).await;
+            loop {
                 let (from, mut began) = (clock.now(), clock.now());
                 while let Err(error) = self.write(key).await {
                     self.record(key, from, clock.now(), error);
-                    sleep(PAUSE_MIN).await;
+                    sleep(retry_pause).await;
                     began = clock.now();
                 }
-                written[number] = Some(began);
-                if let Some(Some(oldest)) = written.iter().min() {
-                    events.all_shards_written(*oldest);
-                }
-                // A slow store spends at most half of its time on these writes.
-                sleep(PAUSE_MIN.max(Duration::from_nanos(clock.now() - began))).await;
+                let oldest = {
+                    let mut written = written.lock().unwrap_or_else(PoisonError::into_inner);
+                    written[number] = Some(began);
+                    written.iter().copied().min().flatten()
+                };
+                oldest.inspect(|oldest| events.all_shards_written(*oldest));
+                sleep(period).await;
             }
-        }
+        };
+        join_all((0..self.keys.len()).map(write_for_ever)).await[0]
     }
 
     /// The periods in which all attempts at a key have failed.
@@ -90,7 +110,7 @@ impl ShardProbes {
 
     fn record(&self, key: &str, from: Nanos, until: Nanos, error: String) {
         let mut waits = self.waits.lock().unwrap_or_else(PoisonError::into_inner);
-        waits.pop_if(|last| last.period.from == from);
+        waits.retain(|wait| wait.period.from != from || wait.key != key);
         waits.push(ShardWait {
             key: key.to_owned(),
             period: Period { from, until },

@@ -18,8 +18,8 @@ pub struct Learnt {
     pub addressing: Addressing,
     /// The settings from `setup.keep`.
     pub kept: Settings,
-    /// Whether the last part of `setup` has succeeded.
-    pub is_set_up: bool,
+    /// For how many nodes a `node.after_start` has succeeded that had to wait for these settings.
+    pub after_starts: usize,
     /// The last error of `setup` or `node.after_start`, which are being repeated.
     pub failure: Option<String>,
     /// The node that is being waited for, and why it is not ready.
