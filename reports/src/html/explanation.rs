@@ -6,10 +6,10 @@
 use maud::{Markup, html};
 use record::{Check, CheckName, CheckStatus, FaultWindow, LoopKind, Outcome, Run, Verdict, format};
 
-use crate::view::{self, Traffic};
+use crate::view::{self, Course, Traffic};
 
-/// The explanation of a verdict, to be placed right below it; `None` without a verdict.
-pub(super) fn section(run: &Run, traffic: Option<&Traffic<'_>>) -> Option<Markup> {
+/// The explanation of a verdict; `None` without a verdict.
+pub(super) fn section(run: &Run, traffic: Option<&Traffic<'_>>, course: Option<&Course>) -> Option<Markup> {
     let (topic, property, meaning) = match (&run.verdict, &run.load) {
         (Some(verdict), _) => {
             let property = property(verdict).map(str::to_owned);
@@ -21,7 +21,7 @@ pub(super) fn section(run: &Run, traffic: Option<&Traffic<'_>>) -> Option<Markup
         }
         (None, None) => return None,
     };
-    let events = events(run, traffic);
+    let events = events(run, traffic, course);
     Some(html! {
         section id="explanation" aria-label="Explanation" {
             dl.facts {
@@ -115,7 +115,7 @@ fn property_of(check: &Check) -> Option<&'static str> {
 }
 
 /// The load and the faults, as far as they are recorded.
-fn events(run: &Run, traffic: Option<&Traffic<'_>>) -> String {
+fn events(run: &Run, traffic: Option<&Traffic<'_>>, course: Option<&Course>) -> String {
     let mut sentences = Vec::new();
     if let Some(counts) = traffic.map(|traffic| traffic.counts) {
         let attempted = format::plural(counts.total().saturating_sub(counts.unsent), "operation");
@@ -132,10 +132,18 @@ fn events(run: &Run, traffic: Option<&Traffic<'_>>) -> String {
     if let Some(fault) = injected.iter().min_by_key(|fault| fault.injecting) {
         let count = format::plural(injected.len() as u64, "fault");
         let first = if injected.len() > 1 { "first " } else { "" };
-        sentences.push(format!(
-            "The test injected {count} on purpose: {first}“{}”.",
-            fault.label
-        ));
+        let before = |course: &Course| {
+            let earlier = injected.iter().filter(|fault| fault.injecting <= course.shown_at);
+            earlier.max_by_key(|fault| fault.injecting)
+        };
+        let which = match course.map(before) {
+            Some(None) => ", but none before the violation".to_owned(),
+            Some(Some(last)) if injected.len() > 1 => {
+                format!("; the last before the violation was “{}”", last.label)
+            }
+            _ => format!(": {first}“{}”", fault.label),
+        };
+        sentences.push(format!("The test injected {count} on purpose{which}."));
     }
     sentences.join(" ")
 }
@@ -233,7 +241,7 @@ mod tests {
             verdict: Some(verdict),
             ..Run::default()
         };
-        section(&run, None).map(Markup::into_string)
+        section(&run, None, None).map(Markup::into_string)
     }
 
     #[test]
@@ -285,7 +293,7 @@ mod tests {
                     load: Some(load),
                     ..Run::default()
                 };
-                let text = section(&run, None).unwrap().into_string();
+                let text = section(&run, None, None).unwrap().into_string();
                 assert!(text.contains(meaning) && text.contains(measured), "{text}");
             }
         }
@@ -329,7 +337,7 @@ mod tests {
             ..Run::default()
         };
         assert_eq!(
-            events(&run, None),
+            events(&run, None, None),
             "The test injected 2 faults on purpose: first “early”."
         );
         run.timeline
@@ -337,7 +345,7 @@ mod tests {
             .unwrap()
             .faults
             .retain(|fault| fault.injected.is_none());
-        assert_eq!(events(&run, None), "");
+        assert_eq!(events(&run, None, None), "");
     }
 
     #[test]
@@ -350,6 +358,6 @@ mod tests {
         ] {
             assert_eq!(explained(outcome, &[("linearizable", status)]), None);
         }
-        assert!(section(&Run::default(), None).is_none());
+        assert!(section(&Run::default(), None, None).is_none());
     }
 }

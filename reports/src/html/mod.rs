@@ -18,6 +18,7 @@ mod hunt;
 mod index;
 mod latency_table;
 mod load_charts;
+mod logs;
 mod machine;
 mod messages;
 mod mutants;
@@ -103,15 +104,27 @@ fn body(
     let timeline = run.timeline.as_ref().unwrap_or(&no_timeline);
     let verdict = run.verdict.as_ref().filter(|verdict| !verdict.checks.is_empty());
     let checks = verdict.map(tables::checks).unwrap_or_default();
+    let course = verdict_view.course.as_ref();
+    let is_violation = run
+        .verdict
+        .as_ref()
+        .is_some_and(|verdict| verdict.outcome == Outcome::Violation);
+    let notes = [view::notes(run), detail.notes.clone()].concat();
+    let evidence = html! {
+        // A site publishes no logs.
+        @if !judged.logs.is_empty() && matches!(files, RecordFiles::Beside) { (logs::section(&judged.logs, course)) }
+        (witnesses(run, detail, files, timeline))
+        (last_messages(run).unwrap_or_default())
+    };
     html! {
         (title(run))
         (verdict::section(verdict_view))
-        (explanation::section(run, traffic.as_ref()).unwrap_or_default())
-        (caveats(&[view::notes(run), detail.notes.clone()].concat()))
+        @if is_violation { (evidence) }
+        (explanation::section(run, traffic.as_ref(), course).unwrap_or_default())
+        @if is_violation { (notes_under("Notes on this run", &notes)) } @else { (caveats(&notes)) }
         (key_numbers(run, traffic.as_ref()))
         (charts(run, detail, files, traffic.as_ref(), timeline))
-        (witnesses(run, detail, files, timeline))
-        (last_messages(run).unwrap_or_default())
+        @if !is_violation { (evidence) }
         (checks)
         (episodes::section(&judged.episodes, &timeline.faults, files).unwrap_or_default())
         @if !timeline.faults.is_empty() { (tables::faults(&timeline.faults, files)) }
@@ -168,10 +181,14 @@ fn banner_of(class: &str, icon: &str, word: &str, reason: &str) -> Markup {
 
 /// Warnings about the data below.
 fn caveats(notes: &[String]) -> Markup {
+    notes_under("Read this first", notes)
+}
+
+fn notes_under(heading: &str, notes: &[String]) -> Markup {
     html! {
         @if !notes.is_empty() {
-            section.caveats aria-label="Read this first" {
-                h2 { "Read this first" }
+            section.caveats aria-label=(heading) {
+                h2 { (heading) }
                 ul { @for note in notes { li { (note) } } }
             }
         }

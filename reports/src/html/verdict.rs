@@ -6,7 +6,8 @@ use record::{Witness, format};
 use super::chart::{self, Column};
 use super::tables::badge;
 use super::{banner_of, tone_class};
-use crate::view::{self, Finding, PROOF_COLUMNS, Tone, VerdictView};
+use crate::detail::Operation;
+use crate::view::{self, Course, Finding, PROOF_COLUMNS, Tone, VerdictView};
 
 /// Maximum number of folded findings; the table of checks has all.
 const OTHERS_MAX: usize = 20;
@@ -14,12 +15,13 @@ const OTHERS_MAX: usize = 20;
 pub(super) fn section(verdict_view: &VerdictView<'_>) -> Markup {
     let headline = &verdict_view.headline;
     let leading = verdict_view.leading.as_ref();
-    let leading = leading.filter(|one| one.witness.is_some() || one.guarantee.is_some());
+    let course = verdict_view.course.as_ref();
+    let leading = leading.filter(|one| one.witness.is_some() || one.guarantee.is_some() || course.is_some());
     html! {
         (banner_of(tone_class(headline.tone), icon(headline.tone), headline.word, &headline.reason))
         @if leading.is_some() || !verdict_view.statements.is_empty() || !verdict_view.others.is_empty() {
             section #finding.(tone_class(headline.tone)) aria-label="Finding" {
-                @if let Some(leading) = leading { (finding(leading)) }
+                @if let Some(leading) = leading { (finding(leading, course)) }
                 @for statement in &verdict_view.statements { p.statement { (statement) } }
                 @for other in verdict_view.others.iter().take(OTHERS_MAX) {
                     details.other.(tone_class(other.tone())) {
@@ -28,7 +30,7 @@ pub(super) fn section(verdict_view: &VerdictView<'_>) -> Markup {
                             " " (other.headline)
                         }
                         @if let Some(detail) = other.detail { p { (detail) } }
-                        (finding(other))
+                        (finding(other, None))
                         p { a href="#checks" { "All checks" } }
                     }
                 }
@@ -47,11 +49,12 @@ pub(super) fn icon(tone: Tone) -> &'static str {
     }
 }
 
-fn finding(finding: &Finding<'_>) -> Markup {
+fn finding(finding: &Finding<'_>, course: Option<&Course>) -> Markup {
     html! {
         dl.facts {
             @if let Some((lost, all)) = finding.lost { dt { "writes" } dd { (lost_writes(lost, all)) } }
-            @if let Some(witness) = finding.witness { dt { "proof" } dd { (proof(witness)) } }
+            @if let Some(witness) = finding.witness { dt { "proof" } dd { (proof(witness, finding.telling_operation())) } }
+            @if let Some(course) = course { dt { "events" } dd { (events(course)) } }
             @for (label, text) in finding.facts() { dt { (label) } dd { (with_code(text)) } }
             @if let Some((label, guarantee)) = finding.guarantee {
                 dt { (label) }
@@ -62,6 +65,19 @@ fn finding(finding: &Finding<'_>) -> Markup {
                 }
             }
         }
+    }
+}
+
+fn events(course: &Course) -> Markup {
+    html! {
+        (chart::table("data events", &[Column::Number("seen at"), Column::Text("kind"), Column::Text("event")], &html! {
+            @for step in &course.steps {
+                tr.(format!("step-{}", step.kind.name())) {
+                    td.number { (format::timestamp(step.time)) } td.nowrap { (step.kind.name()) } td.text { (step.text) }
+                }
+            }
+        }))
+        @if let Some(omission) = course.omission() { p.muted { (omission) } }
     }
 }
 
@@ -87,7 +103,15 @@ pub(super) fn with_code(text: &str) -> Markup {
 }
 
 /// The sentence, and the operations as a table.
-fn proof(witness: &Witness) -> Markup {
+fn proof(witness: &Witness, telling: Option<&Operation>) -> Markup {
+    let order = |(invoke, _): &Operation| (invoke.time, invoke.process);
+    let telling_row = telling.map(|telling| {
+        witness
+            .operations
+            .iter()
+            .filter(|one| order(one) < order(telling))
+            .count()
+    });
     let rows = view::proof_rows(witness);
     let titles = PROOF_COLUMNS.into_iter().take(rows.first().map_or(0, Vec::len));
     let column = |(n, title)| {
@@ -102,8 +126,10 @@ fn proof(witness: &Witness) -> Markup {
         p { "Key " code { (witness.key) } ": " (witness.sentence) }
         @if !rows.is_empty() {
             (chart::table("data proof", &columns, &html! {
-                @for row in &rows {
-                    tr { @for (n, cell) in row.iter().enumerate() { td.(if view::is_number_in_proof(n) { "number" } else { "text" }) { (cell) } } }
+                @for (number, row) in rows.iter().enumerate() {
+                    tr.telling[Some(number) == telling_row] {
+                        @for (n, cell) in row.iter().enumerate() { td.(if view::is_number_in_proof(n) { "number" } else { "text" }) { (cell) } }
+                    }
                 }
             }))
         }

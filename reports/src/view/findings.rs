@@ -7,9 +7,12 @@ use record::{
 };
 
 use super::Tone;
+use crate::logs::{Excerpt, with_logs};
 
 /// Maximum length of a headline, in characters. With the longest word of a verdict before it, it is a line of 100.
 const HEADLINE_MAX: usize = 80;
+/// Longer values are truncated. `verdict.json` has them in full.
+const VALUE_CHARS_MAX: usize = 40;
 
 /// A run with the anomalies behind its verdict. Summaries and pages of a mere [`Run`] lack their counts, causes and sources.
 #[derive(Debug)]
@@ -17,6 +20,7 @@ pub struct JudgedRun<'a> {
     pub(crate) run: &'a Run,
     pub(crate) anomalies: Vec<Anomaly>,
     pub(crate) episodes: Episodes,
+    pub(crate) logs: Vec<Excerpt>,
 }
 
 /// A violation, an allowed anomaly, or a check that could not decide.
@@ -44,6 +48,7 @@ impl<'a> JudgedRun<'a> {
             run,
             anomalies,
             episodes,
+            logs: Vec::new(),
         }
     }
 
@@ -55,8 +60,9 @@ impl<'a> JudgedRun<'a> {
 
     /// A run with the anomalies in its directory. If they cannot be read, the checks of the verdict stand for them.
     pub fn read(folder: &RunFolder, run: &'a Run) -> JudgedRun<'a> {
-        JudgedRun::new(run, folder.read_anomalies().unwrap_or_default())
-            .with_episodes(folder.read_episodes().unwrap_or_default())
+        let judged = JudgedRun::new(run, folder.read_anomalies().unwrap_or_default())
+            .with_episodes(folder.read_episodes().unwrap_or_default());
+        with_logs(judged, folder)
     }
 
     pub(crate) fn of(run: &'a Run) -> JudgedRun<'a> {
@@ -298,7 +304,12 @@ pub(crate) fn operation_text(invoke: &Event, end: Option<&Event>) -> String {
             format!("{request} → {}", result(&e.value))
         }
         Some(e) if e.kind == EventKind::Ok => format!("{request} → ok"),
-        Some(e) if e.kind == EventKind::Fail => format!("{request} → failed"),
+        Some(e) if e.kind == EventKind::Fail => match &e.value {
+            Value::Pair(found, _) if e.value != invoke.value => {
+                format!("{request} → failed, found {}", quoted(found.as_deref()))
+            }
+            _ => format!("{request} → failed"),
+        },
         _ => format!("{request} → unknown"),
     }
 }
@@ -317,7 +328,18 @@ fn result(value: &Value) -> String {
 }
 
 fn quoted(value: Option<&str>) -> String {
-    value.map_or_else(|| "absent".into(), |v| format!("“{v}”"))
+    value.map_or_else(
+        || "absent".into(),
+        |v| format!("“{}”", beginning(v, VALUE_CHARS_MAX)),
+    )
+}
+
+/// The first characters of a text, and `…` if it has more.
+pub(crate) fn beginning(text: &str, chars_max: usize) -> String {
+    match text.char_indices().nth(chars_max) {
+        Some((end, _)) => format!("{}…", &text[..end]),
+        None => text.to_owned(),
+    }
 }
 
 #[cfg(test)]

@@ -4,7 +4,7 @@ use record::{
     CheckStatus, Counts, Load, LoadVerdict, LoopKind, Operation, OperationLoad, Outcome, Run, format,
 };
 
-use super::{Finding, JudgedRun, Shortened};
+use super::{Course, Finding, JudgedRun, Shortened};
 
 /// The word for a run that only passes because the manual of the store allows what was found.
 pub(crate) const ALLOWED_ANOMALY: &str = "Allowed anomaly";
@@ -84,6 +84,8 @@ pub(crate) struct VerdictView<'a> {
     pub(crate) statements: Vec<String>,
     /// The finding in the headline.
     pub(crate) leading: Option<Finding<'a>>,
+    /// What happened around the leading finding.
+    pub(crate) course: Option<Course>,
     pub(crate) others: Vec<Finding<'a>>,
 }
 
@@ -120,6 +122,7 @@ impl JudgedRun<'_> {
         VerdictView {
             headline,
             statements,
+            course: leading.as_ref().and_then(|finding| Course::of(self, finding)),
             leading,
             others,
         }

@@ -1,6 +1,6 @@
 //! What the page and the terminal summary show of a hunt.
 
-use record::{Find, Hunt, HuntEnd, HuntRun, Outcome, Reproduction, format};
+use record::{Find, Hunt, HuntEnd, HuntRun, NotShrunk, Outcome, Reproduction, format};
 
 use super::headline::Headline;
 
@@ -43,9 +43,11 @@ pub(crate) fn frequency(find: &Find) -> String {
 
 /// The result of shrinking a find. An allowed anomaly is not shrunk.
 pub(crate) fn reproduction(find: &Find) -> Option<String> {
-    Some(match &find.reproduction {
-        Reproduction::NotTried if find.outcome == Outcome::Pass => return None,
-        Reproduction::NotTried => "not shrunk; `chaos shrink` takes the directory of its run".to_owned(),
+    let result = match &find.reproduction {
+        Reproduction::NotTried { why } => format!(
+            "not shrunk: {}; `chaos shrink` takes the directory of its run",
+            why_not_shrunk(*why)?
+        ),
         Reproduction::NotReproduced { runs } => format!(
             "not reproduced in {}; `chaos shrink` with the directory of its run tries longer",
             format::count(runs, "run")
@@ -62,6 +64,27 @@ pub(crate) fn reproduction(find: &Find) -> Option<String> {
             };
             format!("{}{early}; {rate}", shrunk.size)
         }
+    };
+    let is_minimal = matches!(&find.reproduction, Reproduction::Shrunk(shrunk) if shrunk.is_minimal);
+    Some(match find.avoidable_wait.filter(|_| !is_minimal) {
+        None => result,
+        Some(wait) => format!(
+            "{result}. The run waited {} for a recovery; `recovers_within` in the store file shortens that",
+            format::duration(wait)
+        ),
+    })
+}
+
+fn why_not_shrunk(why: NotShrunk) -> Option<&'static str> {
+    Some(match why {
+        NotShrunk::Allowed => return None,
+        NotShrunk::Pending => "the hunt is still at it, or was killed",
+        NotShrunk::TurnedOff => "shrinking is turned off (give it time with `--shrink-for`)",
+        NotShrunk::HuntOver => "the time of the hunt was over (raise `--for`)",
+        NotShrunk::BudgetSpent => "too little time for shrinking was left (raise `--shrink-for`)",
+        NotShrunk::RunTooLong => "its time for shrinking held no whole run (raise `--for` or `--shrink-for`)",
+        NotShrunk::Interrupted => "the hunt was interrupted",
+        NotShrunk::Error => "runs ended with an error",
     })
 }
 
@@ -109,6 +132,7 @@ pub(crate) fn example() -> Hunt {
         runs: 2,
         after: 41_000_000_000,
         folder: "runs/2".into(),
+        avoidable_wait: None,
         reproduction: Reproduction::Shrunk(Shrunk {
             scenario: "finds/1/scenario.yaml".into(),
             size: "1 episode with 2 steps".into(),
@@ -129,7 +153,9 @@ pub(crate) fn example() -> Hunt {
         reason: "1 of 8 acknowledged writes lost".into(),
         runs: 1,
         folder: "runs/1".into(),
-        reproduction: Reproduction::NotTried,
+        reproduction: Reproduction::NotTried {
+            why: NotShrunk::Allowed,
+        },
         ..find.clone()
     };
     Hunt {

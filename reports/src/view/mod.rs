@@ -3,6 +3,7 @@
 //! Both use this module, so they agree. Contradictions in a record become notes, so that no run looks better than its
 //! record. Pure: no clock, no disk.
 
+pub(crate) mod course;
 mod findings;
 mod headline;
 pub(crate) mod hunt;
@@ -16,9 +17,10 @@ use record::{
     OperationLoad, OutcomeKind, Percentiles, Role, Run, format,
 };
 
+pub(crate) use course::Course;
 pub use findings::JudgedRun;
 pub(crate) use findings::{
-    Finding, PROOF_COLUMNS, Shortened, is_number_in_proof, operation_text, proof_rows,
+    Finding, PROOF_COLUMNS, Shortened, beginning, is_number_in_proof, operation_text, proof_rows,
 };
 pub(crate) use headline::{ALLOWED_ANOMALY, Headline, Tone, VerdictView, doubt, headline, load_headline};
 pub(crate) use notes::{missed_note, notes, notes_without_latencies};

@@ -1,6 +1,6 @@
 //! Notes for the reader of a run: gaps and contradictions in its record.
 
-use record::{CheckStatus, LoadVerdict, LoopKind, Manifest, Outcome, Run, RunKind, format};
+use record::{Check, CheckName, CheckStatus, LoadVerdict, LoopKind, Manifest, Outcome, Run, RunKind, format};
 
 use super::{conflicting_leaders, effective, missed_reads, missed_reads_text};
 
@@ -80,7 +80,15 @@ fn load_notes(run: &Run) -> Vec<String> {
             format::grouped(total)
         ));
     }
-    if load.integrity_errors > 0 && run.verdict.is_some() {
+    // The check also counts the final reads, and knows which answers are in doubt.
+    let reports_them =
+        |check: &Check| check.name == CheckName::Integrity && check.status == CheckStatus::Violation;
+    if load.integrity_errors > 0
+        && run
+            .verdict
+            .as_ref()
+            .is_some_and(|verdict| !verdict.checks.iter().any(reports_them))
+    {
         notes.push(format!(
             "{} returned a value never written to that key.",
             format::plural(load.integrity_errors, "read")

@@ -57,6 +57,8 @@ pub(crate) enum Request {
     EndNodes,
     /// The periods in which the disk or the processor of this host made no progress: `Vec<PastStall>`.
     ReadStalls,
+    /// When the logs of the nodes have grown: `Option<WatchedLogs>`.
+    ReadLogTimes,
     /// Ends all nodes and removes all files. The agent exits after its reply.
     Exit,
     /// A request for the proxies, as `proxy` writes it.

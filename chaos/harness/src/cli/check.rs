@@ -193,6 +193,7 @@ pub(super) fn main(arguments: CheckArgs) -> ExitCode {
         let took = format!("{operations} read in {read:.2?}, checked in {checked:.2?}\n");
         let run = Run {
             verdict: Some(verdict.clone()),
+            timeline: Some(timeline),
             ..Run::default()
         };
         let opening = scenario.map(|_| JudgedRun::new(&run, anomalies).verdict_text() + "\n");

@@ -15,9 +15,10 @@ use super::footprint::WriteVolume;
 use super::keys::Keys;
 use super::leftovers::Leftovers;
 use super::quota::QuotaGuard;
-use super::{NODES, Run, RunEvent, adapter, hosts, store_record};
+use super::{NODES, Run, RunEvent, adapter, hosts, log_times, store_record};
 use crate::cluster::{Cluster, ClusterConfig, Hosts};
 use crate::doctor::PortWatch;
+use crate::node::LogWatch;
 use crate::proxy::FaultProxy;
 use crate::scenario::Reads;
 use crate::testbed::{Processes, Service, Testbed};
@@ -37,7 +38,14 @@ pub(super) async fn run(run: &Run<'_>, manifest: &mut Manifest) -> Result<RunRec
         }
         None => None,
     };
+    let logs = hosts
+        .is_none()
+        .then(|| LogWatch::start(&run.folder.file(NODES)))
+        .flatten();
     let mut result = start_and_drive(run, hosts.clone(), manifest).await;
+    if let Some(clock) = result.as_ref().ok().and_then(|record| record.errors.clock) {
+        log_times::write(run.folder, clock, logs.as_ref(), hosts.as_deref()).await;
+    }
     if let Some(hosts) = hosts {
         result = leave(run, &hosts, result).await;
     }

@@ -24,6 +24,7 @@ mod isolation;
 mod keys;
 mod leftovers;
 mod live;
+mod log_times;
 mod manifest;
 mod online;
 mod origin;

@@ -53,7 +53,7 @@ pub(crate) struct RunErrors {
     /// The period in which the run waited for each late start, measured from the start of the load.
     pub(crate) waits_for_starts: Vec<Range<Nanos>>,
     /// The run's clock, set when the load begins.
-    pub(super) clock: Option<RunClock>,
+    pub(crate) clock: Option<RunClock>,
     /// Exits and failed starts that a fault may have caused.
     pub(crate) exits: Vec<(Cause, String)>,
     /// The nodes that had no process at the end of the run.

@@ -3,6 +3,7 @@
 use checker::Invariants;
 use record::format::count;
 use record::{Check, CheckName, CheckStatus, Nanos, NodeSample, Outcome, Role};
+use stores::declared::Adapter;
 
 use super::{Judgement, RunRecord};
 use crate::scenario::Scenario;
@@ -30,7 +31,7 @@ pub(crate) struct ClientBreak {
 pub(super) fn revise(scenario: &Scenario, record: &RunRecord, checks: &mut [Check]) {
     let breaks = &record.client_breaks;
     let broke_afterwards = breaks.iter().any(|one| one.until >= record.load.ended);
-    for check in checks {
+    for check in checks.iter_mut() {
         let doubt = match (CheckName::parse(&check.name), check.status) {
             (Some(CheckName::ServesAgain | CheckName::Converges), CheckStatus::Liveness)
                 if broke_afterwards =>
@@ -52,6 +53,22 @@ pub(super) fn revise(scenario: &Scenario, record: &RunRecord, checks: &mut [Chec
         };
         check.status = CheckStatus::Inconclusive;
         check.detail += &format!("; but {doubt}");
+    }
+    if scenario.cluster.target.file().and_then(Adapter::of).is_some() {
+        doubt_lone_stop(checks);
+    }
+}
+
+/// A stop on the word of an adapter accuses the store only if a check of the whole record does too.
+fn doubt_lone_stop(checks: &mut [Check]) {
+    let mut violated = checks
+        .iter_mut()
+        .filter(|check| check.status == CheckStatus::Violation);
+    if let (Some(check), None) = (violated.next(), violated.next())
+        && check.name == CheckName::Online
+    {
+        check.status = CheckStatus::Inconclusive;
+        check.detail += "; but the whole record does not confirm that. Repeat the run with `--keep-going`";
     }
 }
 
@@ -103,4 +120,21 @@ fn doubt_of_status(record: &RunRecord) -> Option<&'static str> {
     let first = terms.next();
     let never_changes = terms.all(|term| Some(term) == first);
     never_changes.then_some("the term never changed, so `term` in `status` probably does not count elections")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_stop_is_a_violation_only_if_another_check_confirms_it() {
+        for other in [CheckStatus::Violation, CheckStatus::Inconclusive] {
+            let mut checks = [
+                CheckName::Linearizable.check(other, String::new()),
+                CheckName::Online.check(CheckStatus::Violation, String::new()),
+            ];
+            doubt_lone_stop(&mut checks);
+            assert_eq!(checks.map(|check| check.status), [other; 2]);
+        }
+    }
 }

@@ -6,9 +6,14 @@ use std::time::Duration;
 use record::{CheckStatus, EpisodeRun, FaultWindow, Function, Halt, Nanos, NodeInfo, Verdict};
 
 use super::RunRecord;
+use crate::analysis::history::shown_at;
 use crate::analysis::situations::{self, Effect, NodeFault, Observed, Reached};
 use crate::fault::PlannedFault;
 use crate::scenario::Scenario;
+
+/// A wait for a recovery is worth shortening if it has lasted this long, and this many times `T`.
+const LONG_WAIT: Duration = Duration::from_secs(30);
+const LONG_WAIT_FAILOVERS: u32 = 30;
 
 /// What a run has explored. The default value stands for a run without episodes.
 #[derive(Debug, Clone, Default)]
@@ -22,6 +27,8 @@ pub(crate) struct Exploration {
     pub(crate) situations: Reached,
     /// See [`suspect`].
     pub(crate) suspect: Option<usize>,
+    /// See [`record::Find::avoidable_wait`].
+    pub(crate) avoidable_wait: Option<Nanos>,
 }
 
 impl Exploration {
@@ -52,6 +59,7 @@ impl Exploration {
                 samples: &record.samples,
                 failover_time: scenario.failover_time_or_nominal().as_nanos() as Nanos,
             }),
+            avoidable_wait: avoidable_wait(scenario, record),
             suspect: suspect(
                 verdict,
                 &record.episodes.runs,
@@ -60,6 +68,19 @@ impl Exploration {
             ),
         }
     }
+}
+
+fn avoidable_wait(scenario: &Scenario, record: &RunRecord) -> Option<Nanos> {
+    scenario
+        .cluster
+        .target
+        .user_file()
+        .filter(|file| file.recovers_within.is_none())?;
+    let long = LONG_WAIT.max(scenario.failover_time_or_nominal() * LONG_WAIT_FAILOVERS);
+    let in_vain = record.episodes.waits.iter().filter(|wait| !wait.has_ended);
+    in_vain
+        .map(|wait| wait.until.saturating_sub(wait.from))
+        .find(|wait| Duration::from_nanos(*wait) >= long)
 }
 
 /// What a fault did to each node. Nothing, if it was not injected, or if it has been shown to have had no effect.
@@ -115,6 +136,20 @@ pub(crate) fn suspect(
     episode.map(|episode| episode.index)
 }
 
+/// The index of the last episode that had begun when the failure showed. Unlike [`suspect`], it is no guess: no later one is the cause.
+pub(crate) fn last_relevant(verdict: &Verdict, episodes: &[EpisodeRun]) -> Option<usize> {
+    let violated = verdict
+        .checks
+        .iter()
+        .filter(|check| check.status == CheckStatus::Violation);
+    let proofs = violated
+        .filter_map(|check| check.witness.as_ref())
+        .filter(|proof| !proof.operations.is_empty());
+    let shown = proofs.map(shown_at).min().unwrap_or(Nanos::MAX);
+    let last = episodes.iter().rfind(|one| one.began <= shown);
+    last.or(episodes.first()).map(|episode| episode.index)
+}
+
 #[cfg(test)]
 mod tests {
     use record::{CheckName, Event, EventKind, Outcome, Value, Witness};
@@ -122,7 +157,7 @@ mod tests {
     use super::*;
 
     /// With episodes from 10 to 20 and from 22 to 30, and final reads from 40 on.
-    fn suspect_of(proof: &[(Function, Nanos, Nanos)]) -> Option<usize> {
+    fn run_with(proof: &[(Function, Nanos, Nanos)]) -> (Verdict, [EpisodeRun; 2]) {
         let episode = |index, began, ended| EpisodeRun {
             index,
             name: String::new(),
@@ -146,12 +181,21 @@ mod tests {
             reason: String::new(),
             checks: vec![check],
         };
-        suspect(
-            &verdict,
-            &[episode(0, 10, 20), episode(1, 22, 30)],
-            None,
-            Some(40),
-        )
+        (verdict, [episode(0, 10, 20), episode(1, 22, 30)])
+    }
+
+    fn suspect_of(proof: &[(Function, Nanos, Nanos)]) -> Option<usize> {
+        let (verdict, episodes) = run_with(proof);
+        suspect(&verdict, &episodes, None, Some(40))
+    }
+
+    #[test]
+    fn only_episodes_that_began_after_the_proof_are_irrelevant() {
+        for (read, expected) in [(19, 0), (41, 1)] {
+            let (verdict, episodes) =
+                run_with(&[(Function::Write, 11, 12), (Function::Read, read, read + 1)]);
+            assert_eq!(last_relevant(&verdict, &episodes), Some(expected));
+        }
     }
 
     #[test]

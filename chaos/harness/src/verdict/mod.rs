@@ -40,7 +40,7 @@ pub(crate) use self::adapter::ClientBreak;
 pub(crate) use self::agreement::Agreement;
 pub(crate) use self::deadlines::Deadlines;
 pub(crate) use self::evidence::{limit_checks, limit_history};
-pub(crate) use self::exploration::{Exploration, suspect};
+pub(crate) use self::exploration::{Exploration, last_relevant, suspect};
 pub(crate) use self::nodes::{convergence_check, invariants};
 use self::nodes::{invariant_checks, node_checks};
 pub(crate) use self::reason::Judgement;
@@ -384,6 +384,15 @@ fn history_checks(
             CheckStatus::Inconclusive,
             record::format::count(damaged, "read")
                 + " returned a corrupt value from a damaged node; but the store does not promise to survive damage",
+        ),
+        // The anomaly does not count the texts that are in doubt either.
+        _ if (1..damaged).contains(&guarded.foreign_values) => (
+            CheckStatus::Violation,
+            format!(
+                "{} returned a value that was never written to that key, and {} more a text that the adapter may have misread",
+                record::format::count(damaged - guarded.foreign_values, "read"),
+                guarded.foreign_values
+            ),
         ),
         _ => (
             // The check `adapter` explains these.

@@ -176,3 +176,30 @@ fn an_exit_after_the_repair_of_a_node_is_not_excused() {
         text(&output.stdout)
     );
 }
+
+#[test]
+fn a_run_stops_at_a_loss_and_its_report_has_the_logs_of_that_time() {
+    let scratch = Scratch::new();
+    let file = Variant::tiny()
+        .and("trust_errors: true")
+        .write(scratch.folder.path());
+    let rest = "duration: 60s\nfaults: [kill: { target: all, at: 1500ms, for: 100ms }]";
+    let scenario = scratch.write(&(LOAD.replace("keys: 2", "keys: 50") + rest));
+    let shown = printed(
+        &scratch.run(&scenario, &["--target", &file, "--with", "bugs=forgets"]),
+        1,
+    );
+    assert_eq!(scratch.status_of("online"), CheckStatus::Violation, "{shown}");
+    assert!(
+        shown
+            .split_once("events:")
+            .is_some_and(|(_, events)| events.contains("kill")),
+        "{shown}"
+    );
+    let read = |name: &str| fs::read_to_string(scratch.out().join(name)).unwrap();
+    assert!(read("nodes/n1/log").starts_with("n1 listens\n"));
+    assert!(read("logs/n1.txt").starts_with("before load  n1 listens\n"));
+    let logs = ["n1", "n2", "n3"].map(|node| read(&format!("logs/{node}.txt")));
+    assert!(logs.concat().contains(" s  n"), "{logs:?}");
+    assert!(read("report.html").contains(" listens</samp>"));
+}

@@ -121,7 +121,9 @@ impl Anomaly {
             AnomalyKind::NonMonotonicReads => {
                 some("read") + " returned an older value than an earlier read at that node"
             }
-            AnomalyKind::ImpossibleReads => some("read") + " returned a value that had not been written",
+            AnomalyKind::ImpossibleReads => {
+                some("read") + " returned a value that had not been written to that key"
+            }
             AnomalyKind::FailedWritesApplied => some("write") + " reported as failed took effect",
             AnomalyKind::Divergence => some("node") + " kept other data than the rest",
             AnomalyKind::NotLinearizable => format!(

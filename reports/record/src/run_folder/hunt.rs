@@ -97,6 +97,8 @@ pub struct Find {
     pub folder: String,
     /// The result of shrinking the find.
     pub reproduction: Reproduction,
+    /// For how long the first run waited in vain for the store, if `recovers_within` in the store file would shorten that wait.
+    pub avoidable_wait: Option<Nanos>,
 }
 
 /// The result of shrinking a find.
@@ -104,7 +106,10 @@ pub struct Find {
 #[serde(tag = "result", rename_all = "kebab-case")]
 pub enum Reproduction {
     /// Shrinking was not tried, or none of its runs finished.
-    NotTried,
+    NotTried {
+        /// The reason.
+        why: NotShrunk,
+    },
     /// The failure did not occur again.
     NotReproduced {
         /// The number of runs that tried.
@@ -112,6 +117,28 @@ pub enum Reproduction {
     },
     /// A scenario reproduces the failure.
     Shrunk(Shrunk),
+}
+
+/// Why no run has tried to reproduce a find.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum NotShrunk {
+    /// The find is an allowed anomaly.
+    Allowed,
+    /// The hunt was still at it when the record was written.
+    Pending,
+    /// The hunt was given no time for shrinking.
+    TurnedOff,
+    /// The time of the hunt was over.
+    HuntOver,
+    /// Too little was left of the time for shrinking.
+    BudgetSpent,
+    /// The find's share of that time ended during the first run.
+    RunTooLong,
+    /// The user interrupted the hunt.
+    Interrupted,
+    /// The hunt, or each run that tried, ended with an error.
+    Error,
 }
 
 /// The smallest scenario that was found to reproduce a find.

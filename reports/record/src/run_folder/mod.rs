@@ -11,6 +11,7 @@ mod identity;
 mod journal;
 pub mod latest;
 mod load;
+mod log_times;
 mod manifest;
 mod messages;
 mod mutants;
@@ -32,7 +33,9 @@ pub use folder::{
     RunFolder, TIMELINE_FILE, VERDICT_FILE, default_run_path,
 };
 pub use gallery::{GALLERY_FILE, GALLERY_PAGE, Gallery, GalleryCell};
-pub use hunt::{Find, HUNT_FILE, HUNT_PAGE, Hunt, HuntEnd, HuntRun, Reproduction, Shrunk, SituationCount};
+pub use hunt::{
+    Find, HUNT_FILE, HUNT_PAGE, Hunt, HuntEnd, HuntRun, NotShrunk, Reproduction, Shrunk, SituationCount,
+};
 pub use identity::{drawn_seed, rfc3339, unix_time_ms};
 pub use journal::{
     History, HistoryReader, HistoryWriter, LineReader, LineWriter, Lines, TornLine, history_text,
@@ -42,6 +45,7 @@ pub use load::{
     Confidence, Counts, EffectiveCounts, EndpointLoad, FurtherPercentile, Interval, Lag, Load, LoadPhase,
     LoadVerdict, LoopKind, Measure, OperationLoad, OutcomeLoad, Percentiles, TermLoad,
 };
+pub use log_times::{LOG_FILE, LogGrowth, LogTimes};
 pub use manifest::{HostInfo, Machine, Manifest, NodeInfo, RunKind};
 pub use messages::{MESSAGES_FILE, Messages, PassedMessage};
 pub use mutants::{Aim, MUTANTS_FILE, MutantRuns, MutantScore, MutantTrials};

@@ -111,4 +111,15 @@ VIOLATION  1 find in 3 runs
             expected
         );
     }
+
+    #[test]
+    fn a_find_that_was_not_shrunk_says_why_and_what_would_help() {
+        let mut hunt = view::example();
+        let why = record::NotShrunk::RunTooLong;
+        hunt.finds[0].reproduction = Reproduction::NotTried { why };
+        let summary = |hunt: &Hunt| hunt_summary(hunt, Path::new("hunt"), ColorMode::Never);
+        assert!(summary(&hunt).contains("held no whole run") && !summary(&hunt).contains("recovers_within"));
+        hunt.finds[0].avoidable_wait = Some(60_000_000_000);
+        assert!(summary(&hunt).contains("waited 60.0 s for a recovery; `recovers_within`"));
+    }
 }

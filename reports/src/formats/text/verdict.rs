@@ -3,12 +3,14 @@
 use record::format;
 
 use crate::colour::Line;
-use crate::view::{Finding, PROOF_COLUMNS, VerdictView, is_number_in_proof, proof_rows};
+use crate::view::{Course, Finding, PROOF_COLUMNS, VerdictView, is_number_in_proof, proof_rows};
 
 /// Minimum width of a label with its colon.
 const LABEL_WIDTH: usize = 8;
 /// Maximum number of listed findings besides the leading one.
 const OTHERS_MAX: usize = 5;
+/// Maximum number of events around a proof; the page has more.
+const EVENTS_MAX: usize = 12;
 
 /// The verdict and its reason.
 pub(super) fn first_line(verdict_view: &VerdictView<'_>) -> Line {
@@ -34,6 +36,8 @@ pub(super) fn lines(verdict_view: &VerdictView<'_>) -> Vec<Line> {
     lines.extend(statements(verdict_view).map(Line::from));
     if let Some(leading) = &verdict_view.leading {
         lines.extend(proof(leading).into_iter().map(Line::from));
+        let courses = verdict_view.course.iter();
+        lines.extend(courses.flat_map(|course| events(leading, course)).map(Line::from));
         lines.extend(facts(leading).into_iter().map(Line::from));
     }
     let others: Vec<&Finding<'_>> = verdict_view.others.iter().collect();
@@ -70,6 +74,21 @@ fn proof(finding: &Finding<'_>) -> Vec<String> {
         lines.extend(table.into_iter().map(|row| labelled(finding, "", &row)));
     }
     lines
+}
+
+fn events(finding: &Finding<'_>, course: &Course) -> Vec<String> {
+    let course = course.clone().limited_to(EVENTS_MAX);
+    let rows = course.steps.iter().map(|step| {
+        vec![
+            format::timestamp(step.time),
+            step.kind.name().to_owned(),
+            step.text.clone(),
+        ]
+    });
+    let rows = format::aligned(&Vec::from_iter(rows), |column| column == 0);
+    let rows = rows.into_iter().chain(course.omission()).enumerate();
+    rows.map(|(number, row)| labelled(finding, if number == 0 { "events" } else { "" }, &row))
+        .collect()
 }
 
 /// Cause, demand and guarantee.

@@ -24,8 +24,8 @@ use super::packet_filter::PacketFilter;
 use super::run_lock::RunLock;
 use crate::agent::upload::uploaded;
 use crate::agent::{FoundStore, Request, with_version};
-use crate::node::Freezer;
 use crate::node::external::check_store;
+use crate::node::{Freezer, LogWatch};
 use crate::stalls::StallMonitor;
 
 /// The fault proxies of a host. The module `proxy` implements this, and is also a client of the agent.
@@ -56,6 +56,7 @@ pub(super) struct Host {
     new_proxies: NewProxies,
     /// Watches the disk with the data of the nodes, if files can be created there.
     stall_monitor: Option<StallMonitor>,
+    log_watch: Option<LogWatch>,
     nodes: mpsc::UnboundedSender<Job>,
     exits: mpsc::UnboundedSender<oneshot::Sender<()>>,
 }
@@ -71,6 +72,7 @@ impl Host {
     ) -> Host {
         Host {
             stall_monitor: StallMonitor::start(&folder, RunClock::start()),
+            log_watch: LogWatch::start(&folder),
             folder,
             freezer: Freezer::default(),
             network: Network::default(),
@@ -159,6 +161,7 @@ impl Host {
                 let stalls = self.stall_monitor.as_ref().map(StallMonitor::past_stalls);
                 Ok(json(stalls.unwrap_or_default()))
             }
+            Request::ReadLogTimes => Ok(json(self.log_watch.as_ref().map(LogWatch::read))),
             Request::Exit => {
                 let (reply, has_ended) = oneshot::channel();
                 let sent = self.exits.send(reply);

@@ -3,9 +3,10 @@
 
 use std::collections::{BTreeMap, HashMap};
 
-use record::{Anomaly, AnomalyKind, EventKind, Function, MISMATCH};
+use record::{Anomaly, AnomalyKind, EventKind, Function, Nanos};
 
 use super::operation::{Content, Operation, witness};
+use super::origin;
 use crate::analysis::seconds;
 
 /// Some operations of a history, by key.
@@ -20,6 +21,24 @@ pub(super) struct Search<'a> {
 
 /// The operations that prove an anomaly, the one that shows it last, and a sentence about them.
 type Proof<'a> = (Vec<&'a Operation>, String);
+
+/// One case of an anomaly: an operation, or two that contradict each other.
+trait Instance {
+    /// When clients had seen all of it.
+    fn shown_at(&self) -> Nanos;
+}
+
+impl Instance for &Operation {
+    fn shown_at(&self) -> Nanos {
+        self.finish()
+    }
+}
+
+impl Instance for (&Operation, &Operation) {
+    fn shown_at(&self) -> Nanos {
+        self.0.finish().max(self.1.finish())
+    }
+}
 
 fn shown(content: Content<'_>) -> &str {
     content.unwrap_or("absent")
@@ -88,19 +107,19 @@ impl<'a> Search<'a> {
         self.those(|one| one.read().is_some())
     }
 
-    fn source(&self, read: &'a Operation) -> Option<&'a Operation> {
+    pub(super) fn source(&self, read: &'a Operation) -> Option<&'a Operation> {
         self.sources.get(&(read.key(), read.read()??)).copied()
     }
 
-    /// The anomaly of which `found` are the instances; `is_like` says among which recorded operations they are counted.
-    fn anomaly<T>(
+    /// The anomaly of which `found` are the instances, with a proof of the first. `is_like` says among which operations they are counted.
+    fn anomaly<T: Instance>(
         &self,
         kind: AnomalyKind,
         found: Vec<T>,
         is_like: impl Fn(&Operation) -> bool,
         prove: impl Fn(&T) -> Proof<'a>,
     ) -> Option<Anomaly> {
-        let (operations, sentence) = prove(found.first()?);
+        let (operations, sentence) = prove(found.iter().min_by_key(|one| one.shown_at())?);
         let proof = witness(self.recorded, sentence, operations.iter().map(|one| one.number));
         let of = self.recorded.iter().filter(|one| is_like(one)).count();
         Some(Anomaly::new(kind, (found.len() as u64, of as u64), Some(proof)))
@@ -124,6 +143,20 @@ impl<'a> Search<'a> {
                 !deletes.any(|delete| delete.latest() >= write.start() && delete.start() <= read.finish())
             }
         }
+    }
+
+    /// The first of some reads that has missed one of some acknowledged writes, after that write.
+    pub(super) fn first_miss(
+        &self,
+        is_write: impl Fn(&Operation) -> bool,
+        is_read: impl Fn(&Operation) -> bool,
+    ) -> Option<(&'a Operation, &'a Operation)> {
+        let reads = self.those(|one| one.read().is_some() && is_read(one));
+        let rank = |write: &Operation| (write.index(), write.start());
+        let pairs = after_best(&self.those(is_write), &reads, Operation::key, rank).into_iter();
+        pairs
+            .filter(|(write, read)| self.is_before(read, write, write.index()))
+            .min_by_key(Instance::shown_at)
     }
 
     pub(super) fn stale_reads(&self) -> Option<Anomaly> {
@@ -208,14 +241,7 @@ impl<'a> Search<'a> {
             (write.start() <= look.finish()).then_some((write, look))
         });
         let mut pairs: Vec<_> = pairs.collect();
-        // The clearest proof has an error of the store, and a plain read.
-        pairs.sort_by_key(|(write, look)| {
-            (
-                write.error() == Some(MISMATCH),
-                write.number,
-                look.invoke.f != Function::Read,
-            )
-        });
+        pairs.sort_by_key(|(write, look)| (write.number, look.finish()));
         pairs.dedup_by_key(|(write, _)| write.number);
         self.anomaly(
             AnomalyKind::FailedWritesApplied,
@@ -252,9 +278,8 @@ impl<'a> Search<'a> {
                 .is_none_or(|write| write.start() > read.finish())
         });
         self.anomaly(AnomalyKind::ImpossibleReads, reads, is_read, |read| {
-            let (node, value) = (who(read), read.read().flatten().unwrap_or_default());
-            let sentence = format!("{node} returned {value:.40}, which no write can have stored by then");
-            (self.source(read).into_iter().chain([*read]).collect(), sentence)
+            let sentence = format!("{} returned {}", who(read), origin::describe(self.recorded, read));
+            (vec![*read], sentence)
         })
     }
 

@@ -8,9 +8,11 @@ mod causes;
 mod damage;
 mod demands;
 mod excuses;
+mod first;
 mod fork;
 mod guard;
 mod operation;
+mod origin;
 mod visibility;
 mod weaken;
 
@@ -27,9 +29,11 @@ pub(crate) use self::damage::{corrupt_reads, must_survive_damage, undecided_loss
 pub(crate) use self::demands::Demanded;
 pub(crate) use self::excuses::CATCH_UP;
 use self::excuses::Excuse;
+pub(crate) use self::first::shown_at;
 pub(crate) use self::guard::{Guarded, judge_guarded};
 pub(crate) use self::operation::FIRST_STRONG_READER;
 use self::operation::{Operation, history_of, witness};
+pub(crate) use self::origin::misplaced;
 use self::weaken::weaken;
 
 /// The guarantees, demands and faults against which a history is checked.
@@ -75,6 +79,7 @@ pub(crate) fn judge(history: &History, options: &Options, context: CheckContext<
         context,
         checks_writes: is_weak && options.linearizable,
     };
+    case.prove_first(&recorded, &mut checks);
     checks.extend(case.check_writes(&recorded));
     let mut judged = classify(&case, checks);
     doubt_assumed_lag(&case, &mut judged);
@@ -188,6 +193,9 @@ fn classify(case: &Case<'_>, checks: Vec<Check>) -> Judged {
         "an anomaly that no excuse covers is not allowed: {violation:?}"
     );
     let mut anomalies: Vec<Anomaly> = violation.into_iter().chain(allowed).collect();
+    for anomaly in &anomalies {
+        first::align(&mut checks, anomaly);
+    }
     let hidden = anomalies
         .iter_mut()
         .find(|one| one.kind == AnomalyKind::ReadsOfLostWrites);
@@ -338,6 +346,7 @@ impl Case<'_> {
         }
         let weakened = weaken(self.recorded, &excuses, self.options.final_reads_from);
         let mut checks = self.check(&weakened, self.options);
+        self.prove_first(&weakened, &mut checks);
         checks.extend(self.check_writes(&weakened));
         let mut violation = self.anomaly(&weakened, &checks);
         if !self.options.linearizable {
@@ -404,18 +413,8 @@ impl Case<'_> {
         let lost = checks
             .iter()
             .find(|check| check.name == CheckName::LostWrites && is_violation(check));
-        if let Some((check, from)) = lost.zip(self.options.final_reads_from) {
-            let lost = checker::lost_writes(&history_of(operations), from).lost.len();
-            let writes = self
-                .recorded
-                .iter()
-                .filter(|one| one.is_acknowledged_write())
-                .count();
-            return Some(Anomaly::new(
-                AnomalyKind::LostWrites,
-                (lost as u64, writes as u64),
-                check.witness.clone(),
-            ));
+        if let Some(from) = lost.and(self.options.final_reads_from) {
+            return Some(self.lost_writes(operations, from));
         }
         let search = Search::new(self.recorded, operations);
         let named = (search.impossible_reads())

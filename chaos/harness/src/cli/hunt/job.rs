@@ -6,7 +6,7 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use hosts::place::Inventory;
-use record::{HuntEnd, Outcome, Reproduction, RunFolder, Shrunk, Verdict};
+use record::{HuntEnd, NotShrunk, Outcome, Reproduction, RunFolder, Shrunk, Verdict};
 
 use super::super::recorded_run::RecordedRun;
 use super::super::run::options;
@@ -192,14 +192,19 @@ impl Hunter<'_> {
     /// Shrinks a new find, within its share of the time.
     async fn shrink(&self, find: usize, run: &Path, symptom: Symptom) -> Result<(), Box<dyn Error>> {
         let (left, is_last) = (self.time_left(), self.stops_at_first_find());
-        let Some(budget) = self.ledger().begin_shrinking(left, is_last) else {
+        let Some(budget) = self.ledger().begin_shrinking(find, left, is_last) else {
             return Ok(());
         };
         let started = Instant::now();
         let result = self.reproduce(find, run, &symptom, budget).await;
-        let reproduction = result.as_ref().map_or(Reproduction::NotTried, Clone::clone);
+        let reproduction = result.as_ref().map_or(
+            Reproduction::NotTried {
+                why: NotShrunk::Error,
+            },
+            Clone::clone,
+        );
         match &reproduction {
-            Reproduction::NotTried => {}
+            Reproduction::NotTried { .. } => {}
             Reproduction::NotReproduced { runs } => {
                 self.progress
                     .tell(&format!("  not reproduced in {}", reports::count(runs, "run")));
@@ -231,8 +236,16 @@ impl Hunter<'_> {
         let folder = self.folder.path().join(&name);
         Ok(
             match shrink_run(recorded, symptom, &folder, effort, self.interrupt.clone()).await? {
-                Shrinking::NotReproduced { runs: 0 } => Reproduction::NotTried,
-                Shrinking::NotReproduced { runs } => Reproduction::NotReproduced { runs },
+                Shrinking::NotReproduced { runs: 0, had_errors } => Reproduction::NotTried {
+                    why: if *self.interrupt.borrow() {
+                        NotShrunk::Interrupted
+                    } else if had_errors {
+                        NotShrunk::Error
+                    } else {
+                        NotShrunk::RunTooLong
+                    },
+                },
+                Shrinking::NotReproduced { runs, .. } => Reproduction::NotReproduced { runs },
                 Shrinking::Found(smallest) => {
                     let example = smallest.example.as_deref();
                     let example = example.and_then(|path| path.strip_prefix(self.folder.path()).ok());

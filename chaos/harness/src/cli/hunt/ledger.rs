@@ -4,7 +4,9 @@ use std::cmp::Reverse;
 use std::time::Duration;
 
 use record::format::{count, plural};
-use record::{CheckName, CheckStatus, Find, Hunt, HuntEnd, HuntRun, Nanos, Outcome, Reproduction, Verdict};
+use record::{
+    CheckName, CheckStatus, Find, Hunt, HuntEnd, HuntRun, Nanos, NotShrunk, Outcome, Reproduction, Verdict,
+};
 
 use crate::scenario::Scenario;
 use crate::symptom::Symptom;
@@ -32,6 +34,7 @@ pub(super) struct Ledger {
     pace: Option<(Duration, Duration)>,
     time_for_shrinking: Duration,
     shrinking: u32,
+    may_shrink: bool,
 }
 
 /// A run with its verdict.
@@ -68,6 +71,7 @@ impl Ledger {
             pace: None,
             time_for_shrinking,
             shrinking: 0,
+            may_shrink: !time_for_shrinking.is_zero(),
         }
     }
 
@@ -211,7 +215,14 @@ impl Ledger {
             runs: 1,
             after: run.after.as_nanos() as Nanos,
             folder: run.folder.to_owned(),
-            reproduction: Reproduction::NotTried,
+            reproduction: Reproduction::NotTried {
+                why: if symptom.is_violation() {
+                    NotShrunk::Pending
+                } else {
+                    NotShrunk::Allowed
+                },
+            },
+            avoidable_wait: run.exploration.avoidable_wait,
         });
         Some(finds.len() - 1)
     }
@@ -223,10 +234,20 @@ impl Ledger {
     }
 
     /// Reserves time for shrinking a find, at most `left`. Unless the find is the last one, half of the budget stays for later finds.
-    pub(super) fn begin_shrinking(&mut self, left: Duration, is_last: bool) -> Option<Duration> {
+    /// If there is no time, the find gets the reason.
+    pub(super) fn begin_shrinking(&mut self, find: usize, left: Duration, is_last: bool) -> Option<Duration> {
         let share = self.time_for_shrinking / if is_last { 1 } else { 2 };
-        let budget =
-            Some(share.min(left)).filter(|budget| *budget >= SHRINKING_MIN && self.failure.is_none())?;
+        let obstacles = [
+            (!self.may_shrink, NotShrunk::TurnedOff),
+            (self.failure.is_some(), NotShrunk::Error),
+            (left < SHRINKING_MIN, NotShrunk::HuntOver),
+            (share < SHRINKING_MIN, NotShrunk::BudgetSpent),
+        ];
+        if let Some((_, why)) = obstacles.into_iter().find(|(applies, _)| *applies) {
+            self.hunt.finds[find].reproduction = Reproduction::NotTried { why };
+            return None;
+        }
+        let budget = share.min(left);
         self.time_for_shrinking -= budget;
         self.shrinking += 1;
         Some(budget)
@@ -528,10 +549,12 @@ mod tests {
             None,
             "too short for its episodes"
         );
-        assert_eq!(ledger.begin_shrinking(100 * SECOND, false), Some(20 * SECOND));
-        ledger.end_shrinking(0, Reproduction::NotTried, 4 * SECOND);
-        assert_eq!(ledger.begin_shrinking(100 * SECOND, false), Some(12 * SECOND));
-        assert_eq!(ledger.begin_shrinking(5 * SECOND, true), Some(5 * SECOND));
-        assert_eq!(ledger.begin_shrinking(Duration::ZERO, true), None);
+        assert_eq!(ledger.begin_shrinking(0, 100 * SECOND, false), Some(20 * SECOND));
+        ledger.end_shrinking(0, Reproduction::NotReproduced { runs: 1 }, 4 * SECOND);
+        assert_eq!(ledger.begin_shrinking(0, 100 * SECOND, false), Some(12 * SECOND));
+        assert_eq!(ledger.begin_shrinking(0, 5 * SECOND, true), Some(5 * SECOND));
+        assert_eq!(ledger.begin_shrinking(0, Duration::ZERO, true), None);
+        let why = NotShrunk::HuntOver;
+        assert_eq!(ledger.hunt.finds[0].reproduction, Reproduction::NotTried { why });
     }
 }

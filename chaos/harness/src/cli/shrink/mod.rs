@@ -28,7 +28,7 @@ pub(super) struct ShrinkArgs {
     /// Directory of a run that failed, its name in target/runs, or `latest`.
     run: PathBuf,
 
-    /// Maximum number of runs per candidate scenario. The recorded scenario runs N times first; a candidate is
+    /// Maximum number of runs per candidate scenario. The first one that fails runs N times; a smaller one is
     /// accepted if it violates the same check at least half as often.
     #[arg(long, value_name = "N", default_value_t = 3, value_parser = clap::value_parser!(u32).range(1..=100))]
     tries: u32,
@@ -122,7 +122,7 @@ async fn shrink(
         }),
         Shrinking::NotReproduced { .. } if *interrupt.borrow() => {}
         Shrinking::NotReproduced { .. } => print_stderr(&format!(
-            "the recorded scenario did not reproduce the failure ({symptom}); increase --tries above {}, or --budget",
+            "the runs did not reproduce the failure ({symptom}); increase --tries above {}, or --budget",
             arguments.tries
         )),
     }
@@ -148,6 +148,7 @@ fn format_result(original: &str, result: &Smallest, symptom: &Symptom) -> String
     let (recorded, smallest) = result.rates;
     text += &match smallest.runs {
         0 => format!("reproduces {symptom}; time ran out before the rate was measured\n"),
+        _ if recorded.runs == 0 => format!("reproduces {symptom} in {smallest}\n"),
         _ => format!("reproduces {symptom} in {smallest}; the recorded scenario did in {recorded}\n"),
     };
     if let Some(example) = &result.example {

@@ -29,7 +29,7 @@ pub(in crate::cli) struct Effort {
     /// Maximum number of runs for each scenario.
     pub(in crate::cli) tries: u32,
     pub(in crate::cli) budget: Duration,
-    /// In a hunt, the search prints nothing, and repeats the whole scenario only if its last episodes do not fail by themselves.
+    /// In a hunt, the search prints nothing, and has fewer final runs.
     pub(in crate::cli) is_part_of_hunt: bool,
 }
 
@@ -39,6 +39,8 @@ pub(in crate::cli) enum Shrinking {
     /// Not even the first scenarios reproduced the failure, in this many runs with a verdict.
     NotReproduced {
         runs: u32,
+        /// Whether a run ended with an error.
+        had_errors: bool,
     },
 }
 
@@ -95,11 +97,11 @@ pub(in crate::cli) async fn shrink_run(
         of.display()
     );
     let Some(result) = search(&original, &about, effort, &mut trials).await? else {
-        let runs = trials.decided_runs;
+        let (runs, had_errors) = (trials.decided_runs, trials.had_errors);
         drop(trials);
         // The directory is empty.
         let _ = std::fs::remove_dir(folder.path());
-        return Ok(Shrinking::NotReproduced { runs });
+        return Ok(Shrinking::NotReproduced { runs, had_errors });
     };
     let Candidate {
         mut scenario,
@@ -204,7 +206,7 @@ async fn search(
     }))
 }
 
-/// The first scenario that reproduces the failure, among the recorded one and its suspected episode alone. Also returns the rule for
+/// The first scenario that reproduces the failure, among the [`episodes::starting_points`]. Also returns the rule for
 /// smaller ones, and the number of runs that it rests on.
 async fn first_reproduction(
     original: &Scenario,
@@ -213,25 +215,20 @@ async fn first_reproduction(
     trials: &mut TrialRunner,
     until: Instant,
 ) -> Result<Option<(Candidate, Rule, u32)>, Box<dyn Error>> {
-    let alone = trials
-        .suspect
-        .map(|suspect| episodes::alone(&with_about(original, about), suspect));
-    let mut scenarios = alone.unwrap_or_default();
-    let place = if effort.is_part_of_hunt {
-        scenarios.len()
-    } else {
-        0
-    };
-    scenarios.insert(place, original.clone());
-    for (number, scenario) in scenarios.into_iter().enumerate() {
-        let how = if number == place {
+    let recorded = with_about(original, about);
+    for scenario in episodes::starting_points(&recorded, trials.suspect, trials.last_relevant) {
+        if trials.is_out_of_time(until) {
+            break;
+        }
+        let is_recorded = scenario == recorded;
+        let how = if is_recorded {
             "as recorded"
         } else {
-            "around the failure"
+            "up to the failure"
         };
         trials.print_line(&format!("{}, {how}", describe(&scenario)));
         let (rate, example) = trials.measure(&scenario, effort.tries, None, until).await?;
-        if number == place {
+        if is_recorded {
             trials.recorded_rate = rate;
         }
         if let Some(rule) = Rule::from(rate) {

@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use hosts::place::Inventory;
 use indicatif::ProgressBar;
-use reports::record::{Outcome, RunFolder, Timeline};
+use reports::record::Outcome;
 use tokio::sync::watch;
 use tokio::time::Instant;
 
@@ -22,7 +22,7 @@ use crate::runner::{self, Engine, Finished, RunEvent, SCENARIO_FILE};
 use crate::scenario::{Scenario, Span};
 use crate::shrink::Rule;
 use crate::symptom::{Rate, Symptom};
-use crate::verdict::suspect;
+use crate::verdict::{last_relevant, suspect};
 use crate::{cluster, sim};
 
 /// Subdirectory of the run that is kept in the end.
@@ -60,12 +60,16 @@ pub(super) struct TrialRunner {
     pub(super) runs: u32,
     /// The number of runs with a verdict about the store.
     pub(super) decided_runs: u32,
+    /// Whether a run has ended with an error.
+    pub(super) had_errors: bool,
     /// How often the recorded scenario has reproduced the failure.
     pub(super) recorded_rate: Rate,
     /// Latest time of a safety violation that stopped a run early.
     pub(super) violation_at: Option<Duration>,
     /// The episode during which the last run that reproduced the failure did so.
     pub(super) suspect: Option<usize>,
+    /// The last episode that can have caused the failure of the recorded run.
+    pub(super) last_relevant: Option<usize>,
 }
 
 impl TrialRunner {
@@ -79,12 +83,18 @@ impl TrialRunner {
         let has_episodes = !recorded.scenario.scenario.episodes.is_empty();
         let timeline = recorded.folder.read_timeline().ok().flatten();
         let halt = timeline.as_ref().and_then(|timeline| timeline.halt.as_ref());
+        let final_reads_from = timeline.as_ref().and_then(|timeline| timeline.final_reads_from);
+        let verdict = recorded.folder.read_verdict().ok().flatten();
+        let episodes = recorded.folder.read_episodes().unwrap_or_default().runs;
         TrialRunner {
             varies_seeds: has_episodes && recorded.arguments.engine == Engine::Sim,
             violation_at: halt.map(|halt| Duration::from_nanos(halt.seen)),
-            suspect: timeline
+            suspect: verdict
                 .as_ref()
-                .and_then(|timeline| recorded_suspect(&recorded.folder, timeline)),
+                .and_then(|verdict| suspect(verdict, &episodes, halt, final_reads_from)),
+            last_relevant: verdict
+                .as_ref()
+                .and_then(|verdict| last_relevant(verdict, &episodes)),
             arguments: recorded.arguments,
             place: recorded.place,
             seed: recorded.seed,
@@ -96,6 +106,7 @@ impl TrialRunner {
             takes_fresh_seeds: false,
             runs: 0,
             decided_runs: 0,
+            had_errors: false,
             recorded_rate: Rate::default(),
         }
     }
@@ -141,6 +152,7 @@ impl TrialRunner {
                 )
             };
             if verdict.outcome == Outcome::Error {
+                self.had_errors = true;
                 self.print_line(&format!("  run failed with an error: {}", verdict.reason));
             }
             discard(if rate.add(&self.symptom, &verdict) {
@@ -260,17 +272,6 @@ impl Drop for TrialRunner {
             print_stderr(&error);
         }
     }
-}
-
-/// The episode during which a recorded run failed, if its record tells.
-fn recorded_suspect(folder: &RunFolder, timeline: &Timeline) -> Option<usize> {
-    let (verdict, episodes) = (folder.read_verdict().ok()??, folder.read_episodes().ok()?);
-    suspect(
-        &verdict,
-        &episodes.runs,
-        timeline.halt.as_ref(),
-        timeline.final_reads_from,
-    )
 }
 
 fn discard(run: Option<Example>) -> Result<(), String> {

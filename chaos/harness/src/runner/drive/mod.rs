@@ -24,7 +24,6 @@ use loadgen::{
     Workload,
 };
 use reports::record::NodeSample;
-use stores::declared::Adapter;
 use tokio::sync::Notify;
 use tokio::time::{Instant, sleep, timeout};
 
@@ -34,17 +33,17 @@ use self::settle::FinalReadInput;
 use super::failure::Failure;
 use super::footprint::needs_trial_restarts;
 use super::keys::Keys;
-use super::online::OnlineChecker;
+use super::online::{Grounds, OnlineChecker};
 use super::quota::QuotaMeter;
 use super::recorder::{ClientRecorder, Recorder};
 use super::roles::RoleTracker;
 use super::{Run, RunEvent, adapter, isolation};
 use crate::clients::{Clients, ClientsConfig};
 use crate::doctor::PortWatch;
-use crate::fault::{Data, FaultProgress, FaultRunner, Pacer};
+use crate::fault::{FaultProgress, FaultRunner, Pacer};
 use crate::monitor::{Monitor, SAMPLE_INTERVAL};
 use crate::scenario::{Reads, Scenario};
-use crate::store::{Assumption, Capability, Guarantees, Settings};
+use crate::store::{Assumption, Guarantees, Settings};
 use crate::testbed::{Abort, Processes, Service, StallMonitor, Testbed, wait_for_interrupt};
 use crate::verdict::{LoadPeriod, RunRecord, invariants};
 
@@ -119,21 +118,8 @@ pub(super) async fn drive(
 
     // Time 0 of the run is the start of its load.
     let clock = RunClock::start();
-    let may_doubt = scenario.cluster.target.file().and_then(Adapter::of).is_some()
-        || (!guarantees.survives_damage && scenario.has_fault(|effects| effects.data != Data::Kept));
-    // The online checker relies on indexes and samples, and does not know which nodes are damaged.
-    let may_differ = !scenario.cluster.target.offers(Capability::Disks)
-        && scenario.has_fault(|effects| effects.data == Data::Damaged);
-    let may_stop = !may_differ
-        && !run.options.keep_going
-        && run.scenario.demands.evidence() == record::EvidenceLevel::All;
-    let online = OnlineChecker::new(
-        testbed.freezer(),
-        clock,
-        // Only the whole record shows whether an anomaly is excused, or rests on a doubtful answer.
-        may_stop && !may_doubt && !guarantees.may_excuse(scenario.cuts_power()),
-        scenario.wants_fresh_answers(),
-    );
+    let grounds = Grounds::of(scenario, &guarantees, run.options.keep_going);
+    let online = OnlineChecker::new(testbed.freezer(), clock, grounds);
     let on_sample = online.sample_hook(invariants(scenario, &service.unsupported_checks));
     testbed.observe(clock, on_sample);
     let driver = Driver {
@@ -398,6 +384,7 @@ impl Driver<'_> {
             .with_episodes(scenario.episode_plan(seed));
         faults.pacer = pacer.cloned();
         let report = |told: FaultProgress| {
+            self.online.note_fault();
             on_event(RunEvent::Fault {
                 at: told.at,
                 number: told.number,

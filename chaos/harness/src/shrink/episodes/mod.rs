@@ -22,8 +22,22 @@ const TIMES: u32 = 5;
 /// The time that is allowed for the recovery after an episode, in multiples of `T`. The run does not use what it does not need.
 const RECOVERY: u32 = 10;
 
+/// The scenarios with which a search may begin, in order: the `suspect` [`alone`], and then all episodes up to the `last` that matters.
+pub(crate) fn starting_points(
+    scenario: &Scenario,
+    suspect: Option<usize>,
+    last: Option<usize>,
+) -> Vec<Scenario> {
+    let mut prefix = scenario.clone();
+    prefix.episodes.truncate(last.map_or(usize::MAX, |last| last + 1));
+    let suspect = suspect.map(|suspect| suspect.min(last.unwrap_or(suspect)));
+    let mut scenarios = suspect.map(|suspect| alone(&prefix, suspect)).unwrap_or_default();
+    scenarios.push(prefix);
+    scenarios
+}
+
 /// Scenarios with only the episode at `suspect`, and with only that and the one before it, which it may depend on. They are valid.
-pub(crate) fn alone(scenario: &Scenario, suspect: usize) -> Vec<Scenario> {
+fn alone(scenario: &Scenario, suspect: usize) -> Vec<Scenario> {
     let Some(episode) = scenario.episodes.get(suspect) else {
         return Vec::new();
     };

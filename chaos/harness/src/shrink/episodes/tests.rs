@@ -83,3 +83,18 @@ fn an_episode_is_repeated_alone_and_with_its_predecessor() {
     );
     assert!(names(3).is_empty());
 }
+
+#[test]
+fn a_search_begins_with_the_suspect_and_never_runs_a_later_episode() {
+    let points = starting_points(&scenario(), Some(1), Some(1));
+    assert_eq!(
+        Vec::from_iter(points.iter().map(|one| one.episodes.len())),
+        [1, 6, 2]
+    );
+    assert!(
+        points
+            .iter()
+            .all(|one| one.episodes.last().unwrap().name.value == "frozen")
+    );
+    assert_eq!(starting_points(&scenario(), None, None), [scenario()]);
+}

@@ -16,6 +16,7 @@ use crate::fault::tests::window;
 use crate::scenario::{Demands, Scenario, Store};
 
 mod altered_files;
+mod proofs;
 mod reach;
 
 type States = fn(&str, u64) -> (Role, u64);

@@ -9,6 +9,7 @@ use stores::declared::Adapter;
 use stores::declared::answer::Claim;
 
 use super::super::operation::Operation;
+use super::super::origin::looks_like_another_run;
 use super::unexplained::claim_of;
 use crate::analysis::history::Events;
 use crate::analysis::seconds;
@@ -139,6 +140,14 @@ pub(super) fn foreign_values(recorded: &[Operation], adapter: &Adapter) -> Optio
     let reads = those(recorded, |one| one.read().flatten().is_some_and(is_foreign));
     Doubt::of(&reads, EventKind::Fail, |first| {
         let text = first.read().flatten().unwrap_or_default();
+        if looks_like_another_run(text) {
+            return format!(
+                "{} returned what this run has not written: the first, at {}, was {text:.40}, which looks like a value of another run. Make \
+                 sure that the nodes keep all their data below `{{data}}`",
+                count(reads.len(), "read"),
+                seconds(first.finish())
+            );
+        }
         format!(
             "{} returned a text that looks like no value of the load: the first, at {}, was {:?}. Probably {} takes an error for a value: \
              make that error `unknown`",

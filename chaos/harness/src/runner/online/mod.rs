@@ -6,29 +6,38 @@
 //! even counted. Latencies are not affected, because they end when a response arrives.
 //!
 //! The observer passes every sample in the same way. Checking a sample costs about as much as reading it did.
+//!
+//! `grounds` decides which checks may stop a run. `values` needs no indexes, and `leaders` no built-in observer.
+
+mod grounds;
+mod leaders;
+mod values;
 
 use std::ops::ControlFlow;
 use std::sync::{Arc, Mutex, MutexGuard};
 
 use checker::{IndexOrder, Invariants};
 use loadgen::{EventWatch, RunClock};
-use reports::record::{Event, Halt, Nanos};
+use record::{CheckName, Event, Halt, Nanos};
 use tokio::sync::watch;
 
+pub(super) use self::grounds::Grounds;
+use self::leaders::ReportedLeaders;
+use self::values::ValueOrder;
 use crate::monitor::OnSample;
 use crate::testbed::{Freeze, wait_for_interrupt};
 
 /// The checker of one run. Clones share their state.
 #[derive(Clone)]
 pub(super) struct OnlineChecker {
-    enabled: bool,
+    grounds: Grounds,
     state: Arc<Mutex<State>>,
     halted: watch::Receiver<bool>,
 }
 
 struct State {
-    /// Absent if stale reads are allowed.
     order: Option<IndexOrder>,
+    leaders: Option<ReportedLeaders>,
     freeze: Freeze,
     clock: RunClock,
     halt: Option<Halt>,
@@ -38,11 +47,11 @@ struct State {
 }
 
 impl OnlineChecker {
-    /// If `enabled` is false, the checker accepts everything. Responses are only checked if reads have to be `fresh`.
-    pub(super) fn new(freeze: Freeze, clock: RunClock, enabled: bool, fresh: bool) -> OnlineChecker {
+    pub(super) fn new(freeze: Freeze, clock: RunClock, grounds: Grounds) -> OnlineChecker {
         let (halt_sender, halted) = watch::channel(false);
         let state = State {
-            order: fresh.then(IndexOrder::default),
+            order: grounds.indexes.then(IndexOrder::default),
+            leaders: grounds.reported_leaders.then(ReportedLeaders::default),
             freeze,
             clock,
             halt: None,
@@ -50,24 +59,46 @@ impl OnlineChecker {
             halt_sender,
         };
         OnlineChecker {
-            enabled,
+            grounds,
             state: Arc::new(Mutex::new(state)),
             halted,
         }
     }
 
-    /// The hook for the load generator, if enabled.
+    /// The hook for the load generator, if anything may stop it. Only the values of the load are followed: after it, a stop saves no time.
     pub(super) fn event_hook(&self) -> Option<EventWatch> {
-        let online = self.clone();
-        self.enabled
-            .then(|| -> EventWatch { Box::new(move |event| online.check_event(event)) })
+        let (online, mut values) = (self.clone(), self.grounds.values.map(ValueOrder::new));
+        let hook: EventWatch = Box::new(move |event| {
+            online.check_event(event)?;
+            match values.as_mut().and_then(|values| values.follow(event)) {
+                Some(sentence) => online.lock().stop_at(event, &sentence),
+                None => ControlFlow::Continue(()),
+            }
+        });
+        (self.grounds != Grounds::default()).then_some(hook)
+    }
+
+    /// Tells the checker that a fault has begun.
+    pub(super) fn note_fault(&self) {
+        if let Some(leaders) = &mut self.lock().leaders {
+            leaders.has_fault_begun = true;
+        }
     }
 
     /// The hook for the observer. The first sample that violates one of the `invariants` pauses the cluster.
     pub(super) fn sample_hook(&self, mut invariants: Invariants) -> OnSample {
         let online = self.clone();
-        if !self.enabled {
-            return Box::new(|_| {});
+        if !self.grounds.invariants {
+            return Box::new(move |sample| {
+                let mut state = online.lock();
+                if let Some(sentence) = state.leaders.as_mut().and_then(|leaders| leaders.follow(sample)) {
+                    state.stop(
+                        sample.time,
+                        sentence,
+                        Some(CheckName::OneLeaderPerTerm.to_string()),
+                    );
+                }
+            });
         }
         Box::new(move |sample| {
             if let Err(violation) = invariants.follow(sample) {
@@ -79,9 +110,6 @@ impl OnlineChecker {
 
     /// Checks the next event. Pauses the cluster after a violation.
     pub(super) fn check_event(&self, event: &Event) -> ControlFlow<()> {
-        if !self.enabled {
-            return ControlFlow::Continue(());
-        }
         let mut state = self.lock();
         if state.halt.is_some() {
             return ControlFlow::Break(());
@@ -89,12 +117,7 @@ impl OnlineChecker {
         let Some(Err(violation)) = state.order.as_mut().map(|order| order.follow(event)) else {
             return ControlFlow::Continue(());
         };
-        state.stop(
-            event.time,
-            format!("{} ({})", violation.sentence, event.key),
-            None,
-        );
-        ControlFlow::Break(())
+        state.stop_at(event, &violation.sentence)
     }
 
     /// The violation that paused the cluster, if any.
@@ -120,6 +143,11 @@ impl OnlineChecker {
 }
 
 impl State {
+    fn stop_at(&mut self, response: &Event, sentence: &str) -> ControlFlow<()> {
+        self.stop(response.time, format!("{sentence} ({})", response.key), None);
+        ControlFlow::Break(())
+    }
+
     /// Pauses the cluster, unless it is paused already.
     fn stop(&mut self, seen: Nanos, sentence: String, invariant: Option<String>) {
         if self.halt.is_some() || self.is_finished {
@@ -145,6 +173,15 @@ mod tests {
     use super::*;
     use checker;
 
+    fn online(enabled: bool) -> OnlineChecker {
+        let grounds = Grounds {
+            indexes: enabled,
+            invariants: enabled,
+            ..Grounds::default()
+        };
+        OnlineChecker::new(Box::new(|| {}), RunClock::start(), grounds)
+    }
+
     fn leader(node: &str, time: Nanos) -> NodeSample {
         NodeSample {
             term: 7,
@@ -154,7 +191,7 @@ mod tests {
 
     /// Reports two leaders of one term, and calls `then` after the first.
     fn two_leaders(enabled: bool, then: impl Fn(&OnlineChecker)) -> OnlineChecker {
-        let online = OnlineChecker::new(Box::new(|| {}), RunClock::start(), enabled, true);
+        let online = online(enabled);
         let mut on_sample = online.sample_hook(Invariants::of_cluster(3, true));
         on_sample(&leader("n1", 1));
         assert_eq!(online.halt(), None);
@@ -192,7 +229,7 @@ mod tests {
             events.push(event(time, EventKind::Invoke, Value::Absent, None));
             events.push(event(time + 1, EventKind::Ok, value, Some(index)));
         }
-        let online = OnlineChecker::new(Box::new(|| {}), RunClock::start(), true, true);
+        let online = online(true);
         let is_break: Vec<bool> = events
             .iter()
             .map(|event| online.check_event(event).is_break())

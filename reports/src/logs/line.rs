@@ -1,0 +1,97 @@
+//! A line of a log as a page shows it: short, without colours, and without what looks like a secret.
+
+use edges::secrets::{is_secret, mask_argument, replaced};
+
+/// The rest of a line is not looked at.
+pub(super) const BYTES_MAX: usize = 4096;
+/// The rest of a line is not shown.
+const CHARS_MAX: usize = 400;
+const QUOTES: [char; 2] = ['"', '\''];
+
+pub(super) fn shown(bytes: &[u8]) -> String {
+    let plain = without_colours(String::from_utf8_lossy(bytes).trim_end());
+    let masked = replaced(&plain, named_secrets(&plain));
+    let words = masked.split_inclusive(char::is_whitespace);
+    let words = words.map(|word| {
+        if word.contains("://") {
+            mask_argument(word)
+        } else {
+            word.to_owned()
+        }
+    });
+    crate::view::beginning(&words.collect::<String>(), CHARS_MAX)
+}
+
+fn without_colours(line: &str) -> String {
+    let mut parts = line.split("\u{1b}[");
+    let first = parts.next();
+    let rest = parts.map(|part| {
+        let after = part.trim_start_matches(|c: char| c.is_ascii_digit() || c == ';');
+        after.strip_prefix('m').unwrap_or(part)
+    });
+    first.into_iter().chain(rest).collect()
+}
+
+/// The values in `password=a`, `"password": "a"` and `--password a`. One without quotes may have spaces, so it ends with the line.
+fn named_secrets(line: &str) -> Vec<&str> {
+    let is_separator = |c: char| !(c.is_ascii_alphanumeric() || "-_".contains(c));
+    let mut start = 0;
+    let values = line.match_indices(is_separator).filter_map(|(end, separator)| {
+        let name = &line[std::mem::replace(&mut start, end + separator.len())..end];
+        let after = line[end..].trim_start_matches(['"', '\'', '\\', ' ']);
+        let value = after
+            .strip_prefix([':', '='])
+            .or(name.starts_with("--").then_some(after));
+        let value = value.filter(|_| names_secret(name))?.trim_start();
+        let quoted = QUOTES
+            .into_iter()
+            .find_map(|quote| value.strip_prefix(quote)?.split_once(quote));
+        Some(
+            quoted
+                .map(|(inner, _)| inner)
+                .filter(|inner| !inner.ends_with('\\'))
+                .unwrap_or(value),
+        )
+    });
+    values.collect()
+}
+
+fn names_secret(name: &str) -> bool {
+    let plain = name.to_ascii_lowercase().replace(['-', '_'], "");
+    let endings = [
+        "token",
+        "secret",
+        "secretkey",
+        "apikey",
+        "authorization",
+        "cookie",
+    ];
+    is_secret(name) || endings.iter().any(|ending| plain.ends_with(ending))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn secrets_and_colours_are_removed_and_all_else_stays() {
+        for (line, expected) in [
+            ("\u{1b}[32mINFO\u{1b}[0m up\r\n", "INFO up"),
+            ("é db.password=a b", "é db.password=***"),
+            (
+                r#"{"root_token": "a b","term":3}"#,
+                r#"{"root_token": "***","term":3}"#,
+            ),
+            ("run --requirepass a", "run --requirepass ***"),
+            ("Authorization: Bearer a", "Authorization: ***"),
+            ("to redis://me:a@host now", "to redis://me:***@host now"),
+            (
+                "12:00:01 n1@host: wrong password for key=k1",
+                "12:00:01 n1@host: wrong password for key=k1",
+            ),
+        ] {
+            assert_eq!(shown(line.as_bytes()), expected);
+        }
+        assert_eq!(shown(&[0xff; BYTES_MAX]).chars().count(), CHARS_MAX + 1);
+    }
+}

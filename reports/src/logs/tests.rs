@@ -1,0 +1,56 @@
+#![allow(clippy::unwrap_used)]
+
+use super::*;
+use crate::detail::Detail;
+use crate::view::course::tests::{SECOND, lost_write};
+
+/// A run folder in which n1 has printed 100 lines in each of 90 seconds.
+fn folder_in(root: &Path) -> (RunFolder, LogTimes) {
+    let folder = RunFolder::create(root).unwrap();
+    let (mut log, mut growth) = (String::new(), LogGrowth::default());
+    for number in 0..9000 {
+        log += &format!("<b>line {number}.\n");
+        growth.lengths.push((log.len() as u64, number * SECOND / 100));
+    }
+    fs::create_dir_all(folder.node_dir("n1")).unwrap();
+    fs::write(root.join(path_of("n1")), log).unwrap();
+    let nodes = [("n1".to_owned(), growth)].into();
+    (folder, LogTimes { nodes })
+}
+
+#[test]
+fn the_page_begins_with_the_lines_around_the_proof_and_a_site_has_none() {
+    let (root, run) = (tempfile::tempdir().unwrap(), lost_write());
+    let (folder, times) = folder_in(root.path());
+    times.write(&folder).unwrap();
+    write_timed_logs(&folder).unwrap();
+    assert!(
+        fs::read_to_string(folder.file("logs/n1.txt"))
+            .unwrap()
+            .contains(" 20.000 s  <b>line 2000.\n")
+    );
+    let judged = JudgedRun::read(&folder, &run);
+    let page = judged.page(&Detail::default());
+    let order = [
+        "href=\"./logs/n1.txt\"",
+        "href=\"./nodes/n1/log\"",
+        "line 1900.",
+        "line 2300.",
+        "What this means",
+    ];
+    assert!(order.map(|text| page.find(text).expect(text)).is_sorted());
+    assert_eq!(page.matches("&lt;b&gt;line").count(), LINES_MAX);
+    assert!(page.contains("lines left out") && !page.contains("line 8700."));
+    assert!(!crate::html::render_in_site(&judged, &Detail::default(), "").contains("line 1900."));
+}
+
+#[test]
+fn a_log_without_times_shows_its_end_and_a_link_is_not_followed() {
+    let (root, run) = (tempfile::tempdir().unwrap(), lost_write());
+    let (folder, _) = folder_in(root.path());
+    fs::create_dir(folder.node_dir("n2")).unwrap();
+    std::os::unix::fs::symlink("../n1/log", root.path().join(path_of("n2"))).unwrap();
+    let page = JudgedRun::read(&folder, &run).page(&Detail::default());
+    assert!(page.contains("No times were recorded for n1,"));
+    assert_eq!(page.matches("line 8999.").count(), 1);
+}

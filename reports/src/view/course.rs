@@ -1,0 +1,357 @@
+//! The course of a violation: the faults, leaders and terms between the operations of its proof, and shortly before them.
+//!
+//! The course says what happened, not what was the cause. Several nodes may lead at once, and a store may have no terms.
+
+use std::collections::BTreeMap;
+
+use record::{CheckName, CheckStatus, EventKind, FaultWindow, Function, Nanos, NodeSample, Role, format};
+
+use super::{Finding, JudgedRun, operation_text};
+use crate::detail::Operation;
+
+/// A course begins this long before its proof, or with the episode of that time.
+const LEAD_IN: Nanos = 3_000_000_000;
+/// Roles are polled, so a node may answer as the leader this long before it is seen to lead.
+const POLLING_DELAY: Nanos = 500_000_000;
+/// Of more events, those nearest to the operations of the proof are kept.
+const STEPS_MAX: usize = 40;
+
+#[derive(Debug, Clone)]
+pub(crate) struct Course {
+    /// The start of the lead-in. Earlier steps were still in force then.
+    pub(crate) since: Nanos,
+    /// When the violation first showed.
+    pub(crate) shown_at: Nanos,
+    /// In order of time.
+    pub(crate) steps: Vec<Step>,
+    omitted: usize,
+}
+
+#[derive(Debug, Clone)]
+pub(crate) struct Step {
+    pub(crate) time: Nanos,
+    pub(crate) kind: StepKind,
+    pub(crate) text: String,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum StepKind {
+    Fault,
+    Heal,
+    Role,
+    Client,
+    Violation,
+}
+
+impl StepKind {
+    pub(crate) fn name(self) -> &'static str {
+        match self {
+            StepKind::Fault => "fault",
+            StepKind::Heal => "heal",
+            StepKind::Role => "role",
+            StepKind::Client => "client",
+            StepKind::Violation => "violation",
+        }
+    }
+
+    fn at(self, time: Nanos, text: String) -> Step {
+        Step {
+            time,
+            kind: self,
+            text,
+        }
+    }
+}
+
+impl Course {
+    /// `None` unless the finding is a safety violation at a known time.
+    pub(super) fn of(judged: &JudgedRun<'_>, finding: &Finding<'_>) -> Option<Course> {
+        let timeline = judged
+            .run
+            .timeline
+            .as_ref()
+            .filter(|_| finding.status == CheckStatus::Violation)?;
+        let mut steps = operations(finding).or_else(|| {
+            let halt = timeline.halt.as_ref()?;
+            Some(vec![StepKind::Violation.at(halt.seen, halt.sentence.clone())])
+        })?;
+        let times = steps.iter().map(|step| step.time);
+        let (from, shown_at) = (times.clone().min()?, times.max()?);
+        let episode = judged.episodes.runs.iter().rfind(|episode| episode.began <= from);
+        let since = from
+            .saturating_sub(LEAD_IN)
+            .min(episode.map_or(from, |episode| episode.began));
+        let faults = timeline
+            .faults
+            .iter()
+            .filter(|fault| fault.healed.is_none_or(|at| at >= since));
+        steps.extend(faults.flat_map(fault_steps).filter(|step| step.time <= shown_at));
+        // For a store without terms, samples have numbers that its observer has made up.
+        let mut checks = judged.run.verdict.iter().flat_map(|verdict| &verdict.checks);
+        let has_terms = checks
+            .any(|check| check.name == CheckName::OneLeaderPerTerm && check.status != CheckStatus::Skipped);
+        steps.extend(roles(
+            &timeline.samples,
+            has_terms,
+            since,
+            shown_at.saturating_add(POLLING_DELAY),
+        ));
+        let course = Course {
+            since,
+            shown_at,
+            steps,
+            omitted: 0,
+        };
+        Some(course.limited_to(STEPS_MAX))
+    }
+
+    /// The course with only the steps that are nearest to the proof.
+    pub(crate) fn limited_to(mut self, limit: usize) -> Course {
+        let of_proof = self
+            .steps
+            .iter()
+            .filter(|step| matches!(step.kind, StepKind::Client | StepKind::Violation));
+        let times: Vec<Nanos> = of_proof.map(|step| step.time).collect();
+        let between = times.iter().copied().min().unwrap_or(0)..=self.shown_at;
+        self.steps.sort_by_key(|step| {
+            (
+                !between.contains(&step.time),
+                times.iter().map(|time| time.abs_diff(step.time)).min(),
+            )
+        });
+        self.omitted += self.steps.len().saturating_sub(limit);
+        self.steps.truncate(limit);
+        self.steps.sort_by_key(|step| step.time);
+        self
+    }
+
+    /// Says how many steps are left out, if any are.
+    pub(crate) fn omission(&self) -> Option<String> {
+        (self.omitted > 0).then(|| {
+            format!(
+                "and {} further from the proof",
+                format::count(self.omitted, "event")
+            )
+        })
+    }
+
+    /// The time to the nearest step.
+    pub(crate) fn distance_to(&self, time: Nanos) -> Nanos {
+        self.steps
+            .iter()
+            .map(|step| step.time.abs_diff(time))
+            .min()
+            .unwrap_or(0)
+    }
+}
+
+impl<'a> Finding<'a> {
+    /// The operation that shows the anomaly. The proof of a loss goes on to a final read, which shows that the write has stayed lost.
+    pub(crate) fn telling_operation(&self) -> Option<&'a Operation> {
+        let operations = self.witness?.operations.iter();
+        let is_loss = self.lost.is_some() || self.check == CheckName::LostWrites.as_str();
+        let reads = operations.clone().filter(|(_, end)| {
+            is_loss
+                && end
+                    .as_ref()
+                    .is_some_and(|end| end.f == Function::Read || end.kind == EventKind::Fail)
+        });
+        reads
+            .min_by_key(|one| known_at(one))
+            .or_else(|| operations.max_by_key(|one| known_at(one)))
+    }
+}
+
+/// When an operation was answered; without an answer, when it was invoked.
+fn known_at((invoke, end): &Operation) -> Nanos {
+    end.as_ref()
+        .filter(|end| end.kind != EventKind::Info)
+        .unwrap_or(invoke)
+        .time
+}
+
+/// The operation that shows the anomaly, and the one before it, which it contradicts.
+fn operations(finding: &Finding<'_>) -> Option<Vec<Step>> {
+    let telling = finding.telling_operation()?;
+    let earlier = finding
+        .witness?
+        .operations
+        .iter()
+        .filter(|one| known_at(one) < known_at(telling));
+    let answer = |kind: StepKind, operation: &Operation| {
+        let (invoke, end) = (&operation.0, operation.1.as_ref());
+        let node = end.and_then(|end| end.node.as_deref()).unwrap_or("the store");
+        let term = in_term(end.and_then(|end| end.term).unwrap_or(0));
+        kind.at(
+            known_at(operation),
+            format!("{node}{term}: {}", operation_text(invoke, end)),
+        )
+    };
+    let mut steps = Vec::from_iter(
+        earlier
+            .max_by_key(|one| known_at(one))
+            .map(|one| answer(StepKind::Client, one)),
+    );
+    steps.push(StepKind::Client.at(
+        telling.0.time,
+        format!("the {} of the violation is invoked", telling.0.f.as_str()),
+    ));
+    steps.push(answer(StepKind::Violation, telling));
+    Some(steps)
+}
+
+fn fault_steps(fault: &FaultWindow) -> impl Iterator<Item = Step> {
+    let times = [
+        (StepKind::Fault, Some(fault.injecting)),
+        (StepKind::Heal, fault.healing),
+    ];
+    times
+        .into_iter()
+        .filter_map(|(kind, time)| Some(kind.at(fault.injected.and(time)?, fault.label.clone())))
+}
+
+/// The beginning and the end of each leadership that overlaps a period.
+fn roles(samples: &[NodeSample], has_terms: bool, since: Nanos, until: Nanos) -> Vec<Step> {
+    let step = |sample: &NodeSample| {
+        let text = format!(
+            "{} is {}{}",
+            sample.node,
+            format::role(sample.role),
+            in_term(if has_terms { sample.term } else { 0 })
+        );
+        StepKind::Role.at(sample.time, text)
+    };
+    let (mut leaders, mut steps) = (BTreeMap::<&str, &NodeSample>::new(), Vec::new());
+    for sample in samples
+        .iter()
+        .filter(|sample| sample.time <= until && sample.role != Role::Unreachable)
+    {
+        let (node, leads) = (sample.node.as_str(), sample.role == Role::Leader);
+        if leaders
+            .get(node)
+            .is_some_and(|first| leads && first.term == sample.term)
+        {
+            continue;
+        }
+        if let Some(first) = leaders.remove(node).filter(|_| sample.time >= since) {
+            steps.push(step(first));
+            steps.extend((!leads).then(|| step(sample)));
+        }
+        leaders.extend(leads.then_some((node, sample)));
+    }
+    steps.extend(leaders.into_values().map(step));
+    steps
+}
+
+fn in_term(term: u64) -> String {
+    match term {
+        0 => String::new(),
+        term => format!(" in term {term}"),
+    }
+}
+
+#[cfg(test)]
+pub(crate) mod tests {
+    use record::{Event, Outcome, Run, Timeline, Value, Verdict, Witness};
+
+    use super::*;
+
+    pub(crate) const SECOND: Nanos = 1_000_000_000;
+
+    fn leader(node: &str, at: u64, term: u64) -> NodeSample {
+        NodeSample {
+            term,
+            ..NodeSample::bare(node, at * SECOND, Role::Leader)
+        }
+    }
+
+    /// A write at 19 s that reads miss at 23 s and at 87 s.
+    pub(crate) fn lost_write() -> Run {
+        let operation = |f, value, node: &str, at: u64| {
+            let invoke = Event::bare(at, EventKind::Invoke, f, "k".into(), value, at * SECOND - 1);
+            let end = Event {
+                kind: EventKind::Ok,
+                time: at * SECOND,
+                node: Some(node.into()),
+                ..invoke.clone()
+            };
+            (invoke, Some(end))
+        };
+        let fault = |at: u64| FaultWindow {
+            kind: "pause".into(),
+            label: format!("pause at {at}"),
+            targets: Vec::new(),
+            injecting: at * SECOND,
+            injected: Some(at * SECOND),
+            healing: Some((at + 2) * SECOND),
+            healed: Some((at + 2) * SECOND),
+            evidence: Vec::new(),
+            recovery: record::Recovery::default(),
+        };
+        let mut check = CheckName::LostWrites.check(CheckStatus::Violation, "lost".into());
+        check.witness = Some(Witness {
+            key: "k".into(),
+            sentence: "lost".into(),
+            operations: vec![
+                operation(Function::Write, Value::One("a".into()), "n1", 19),
+                operation(Function::Read, Value::Absent, "n3", 23),
+                operation(Function::Read, Value::Absent, "n2", 87),
+            ],
+        });
+        Run {
+            verdict: Some(Verdict {
+                outcome: Outcome::Violation,
+                reason: "lost".into(),
+                checks: vec![
+                    check,
+                    CheckName::OneLeaderPerTerm.check(CheckStatus::Pass, String::new()),
+                ],
+            }),
+            timeline: Some(Timeline {
+                faults: [2, 20, 50].map(fault).into(),
+                samples: vec![
+                    leader("n1", 1, 1),
+                    leader("n1", 5, 2),
+                    leader("n1", 18, 2),
+                    leader("n3", 21, 3),
+                    leader("n2", 51, 4),
+                ],
+                ..Timeline::default()
+            }),
+            ..Run::default()
+        }
+    }
+
+    #[test]
+    fn faults_and_leaders_stand_between_a_write_and_the_first_read_that_misses_it() {
+        let text = JudgedRun::of(&lost_write()).verdict_text();
+        let events = text.split_once("events:").expect(&text).1.lines();
+        let events: Vec<String> = events
+            .map(|line| Vec::from_iter(line.split_whitespace()).join(" "))
+            .collect();
+        let expected = [
+            "5.000 s role n1 is leader in term 2",
+            "19.000 s client n1: write “a” → ok",
+            "20.000 s fault pause at 20",
+            "21.000 s role n3 is leader in term 3",
+            "22.000 s heal pause at 20",
+            "22.999 s client the read of the violation is invoked",
+            "23.000 s violation n3: read → absent",
+        ];
+        assert_eq!(events, expected);
+    }
+
+    #[test]
+    fn leaders_of_shards_are_named_once_each_and_without_terms() {
+        let samples = [
+            leader("n1", 1, 1),
+            leader("n2", 1, 2),
+            leader("n1", 2, 1),
+            leader("n2", 2, 2),
+        ];
+        let steps = roles(&samples, false, 0, Nanos::MAX)
+            .into_iter()
+            .map(|step| step.text);
+        assert_eq!(Vec::from_iter(steps), ["n1 is leader", "n2 is leader"]);
+    }
+}
