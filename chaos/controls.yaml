@@ -63,6 +63,7 @@ stores:
         versions: 2.15.3
         verdicts:
           - violation forbidden(failed-writes-applied) index_order=violation linearizable=violation converges=liveness?
+          - violation forbidden(failed-writes-applied) linearizable=violation online=violation index_order=violation?
         reason: >-
           Two findings, both after the partition of the leader. A rejected swap is stored, as in `nats-stalled-leader`, and the old leader
           needs minutes to catch up, as in `nats-slow-rollback`.
@@ -196,7 +197,9 @@ stores:
       - *late-exit
       - scenarios: [power-loss-all]
         versions: 0.3.17
-        verdicts: [violation forbidden(lost-writes) linearizable=violation lost_writes=violation]
+        verdicts:
+          - violation forbidden(lost-writes) linearizable=violation lost_writes=violation
+          - violation forbidden(stale-reads) linearizable=violation online=violation
         reason: A finding. It never syncs its journal.
       - scenarios: [old-backup]
         verdicts:
@@ -221,6 +224,7 @@ stores:
       - scenarios: [episodes]
         versions: 2.6.0
         verdicts:
+          - violation forbidden(stale-reads) linearizable=violation online=violation
           - >-
             violation forbidden(stale-reads) linearizable=violation catches_up=liveness faults_effective=inconclusive lost_writes=inconclusive
             no_crashes=liveness recovers_within=liveness serves_again=liveness serves_clients=liveness traffic=inconclusive

@@ -24,7 +24,6 @@ pub mod formats;
 mod html;
 pub mod index;
 mod lanes;
-mod logs;
 mod manual;
 pub mod record;
 #[cfg(test)]
@@ -52,7 +51,7 @@ pub use {formats::hunt_summary, html::render_hunt};
 #[doc(hidden)]
 pub mod internal {
     pub use crate::html::{GalleryJudgement, render_judged_gallery};
-    pub use crate::logs::{with_logs, write_timed_logs};
+    pub use crate::view::logs::{with_logs, write_timed_logs};
 }
 
 use ::record::{REPORT_FILE, RecordError, Run, RunFolder};

@@ -82,7 +82,7 @@ fn verdicts_are_explained_in_plain_words() {
     let broken = page("chaos-violation");
     for part in [
         "every later read returns its value or a newer one",
-        "on 3 nodes. The test injected 2 faults on purpose: first “isolate leader n2 (drop)”.",
+        "on 3 nodes. The test injected 2 faults on purpose; the last before the violation was “latency +20 ms to n3”.",
         "an application may lose data or read wrong values",
     ] {
         assert!(broken.contains(part), "{part}");

@@ -5,9 +5,9 @@ use std::collections::BTreeMap;
 use maud::{Markup, html};
 use record::{Nanos, format};
 
-use crate::logs::{Excerpt, time_text};
 use crate::view::Course;
 use crate::view::course::Step;
+use crate::view::logs::{Excerpt, time_text};
 
 /// What was seen at one time.
 #[derive(Default)]
@@ -85,7 +85,7 @@ fn rows<'a>(logs: &[Excerpt], course: Option<&'a Course>) -> BTreeMap<Option<Nan
                 .or_default()
                 .push(html! {
                     @if left_out > 0 { div.muted { "… " (format::plural(left_out, "line")) " left out" } }
-                    div title=(format!("{}, line {}", log.node, line.number)) { samp { (line.text) } }
+                    div title=(format!("line {}", line.number)) { samp { b { (log.node) } " " (line.text) } }
                 });
         }
     }

@@ -20,6 +20,8 @@ const STEPS_MAX: usize = 40;
 pub(crate) struct Course {
     /// The start of the lead-in. Earlier steps were still in force then.
     pub(crate) since: Nanos,
+    /// The first step of the proof.
+    pub(crate) from: Nanos,
     /// When the violation first showed.
     pub(crate) shown_at: Nanos,
     /// In order of time.
@@ -38,6 +40,9 @@ pub(crate) struct Step {
 pub(crate) enum StepKind {
     Fault,
     Heal,
+    /// A node begins to lead.
+    Leader,
+    /// A leader has taken another role.
     Role,
     Client,
     Violation,
@@ -48,7 +53,7 @@ impl StepKind {
         match self {
             StepKind::Fault => "fault",
             StepKind::Heal => "heal",
-            StepKind::Role => "role",
+            StepKind::Leader | StepKind::Role => "role",
             StepKind::Client => "client",
             StepKind::Violation => "violation",
         }
@@ -98,6 +103,7 @@ impl Course {
         ));
         let course = Course {
             since,
+            from,
             shown_at,
             steps,
             omitted: 0,
@@ -105,15 +111,23 @@ impl Course {
         Some(course.limited_to(STEPS_MAX))
     }
 
-    /// The course with only the steps that are nearest to the proof.
+    /// The course with only the steps that are nearest to the proof, and the last leader before it.
     pub(crate) fn limited_to(mut self, limit: usize) -> Course {
         let of_proof = self
             .steps
             .iter()
             .filter(|step| matches!(step.kind, StepKind::Client | StepKind::Violation));
         let times: Vec<Nanos> = of_proof.map(|step| step.time).collect();
-        let between = times.iter().copied().min().unwrap_or(0)..=self.shown_at;
+        let between = self.from..=self.shown_at;
+        let leaders = self
+            .steps
+            .iter()
+            .filter(|step| step.kind == StepKind::Leader && step.time < self.from);
+        let last_election = leaders.map(|step| step.time).max();
         self.steps.sort_by_key(|step| {
+            if Some(step.time) == last_election {
+                return (false, Some(1));
+            }
             (
                 !between.contains(&step.time),
                 times.iter().map(|time| time.abs_diff(step.time)).min(),
@@ -135,13 +149,12 @@ impl Course {
         })
     }
 
-    /// The time to the nearest step.
-    pub(crate) fn distance_to(&self, time: Nanos) -> Nanos {
-        self.steps
-            .iter()
-            .map(|step| step.time.abs_diff(time))
-            .min()
-            .unwrap_or(0)
+    /// The time of the step that is nearest to `time`.
+    pub(crate) fn step_nearest_to(&self, time: Nanos) -> Nanos {
+        let times = self.steps.iter().map(|step| step.time);
+        times
+            .min_by_key(|step| step.abs_diff(time))
+            .unwrap_or(self.shown_at)
     }
 }
 
@@ -219,7 +232,12 @@ fn roles(samples: &[NodeSample], has_terms: bool, since: Nanos, until: Nanos) ->
             format::role(sample.role),
             in_term(if has_terms { sample.term } else { 0 })
         );
-        StepKind::Role.at(sample.time, text)
+        let kind = if sample.role == Role::Leader {
+            StepKind::Leader
+        } else {
+            StepKind::Role
+        };
+        kind.at(sample.time, text)
     };
     let (mut leaders, mut steps) = (BTreeMap::<&str, &NodeSample>::new(), Vec::new());
     for sample in samples

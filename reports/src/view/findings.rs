@@ -7,7 +7,7 @@ use record::{
 };
 
 use super::Tone;
-use crate::logs::{Excerpt, with_logs};
+use super::logs::{Excerpt, with_logs};
 
 /// Maximum length of a headline, in characters. With the longest word of a verdict before it, it is a line of 100.
 const HEADLINE_MAX: usize = 80;

@@ -7,6 +7,7 @@ pub(crate) mod course;
 mod findings;
 mod headline;
 pub(crate) mod hunt;
+pub(crate) mod logs;
 mod notes;
 
 use std::collections::BTreeMap;

@@ -2,7 +2,7 @@
 
 use checker::Invariants;
 use record::format::count;
-use record::{Check, CheckName, CheckStatus, Nanos, NodeSample, Outcome, Role};
+use record::{Check, CheckName, CheckStatus, Function, Nanos, NodeSample, Outcome, Role, Value};
 use stores::declared::Adapter;
 
 use super::{Judgement, RunRecord};
@@ -69,6 +69,26 @@ fn doubt_lone_stop(checks: &mut [Check]) {
     {
         check.status = CheckStatus::Inconclusive;
         check.detail += "; but the whole record does not confirm that. Repeat the run with `--keep-going`";
+    }
+}
+
+/// Says why the run went on after a violation, if that was a read of an absent key.
+pub(super) fn explain_going_on(scenario: &Scenario, record: &RunRecord, judgement: &mut Judgement) {
+    let adapter = scenario.cluster.target.file().and_then(Adapter::of);
+    let violation = judgement
+        .anomalies
+        .first()
+        .filter(|first| !first.allowed && first.demand.is_none());
+    let proof = violation.and_then(|violation| violation.witness.as_ref());
+    let mut ends = proof
+        .into_iter()
+        .flat_map(|proof| &proof.operations)
+        .filter_map(|(_, end)| end.as_ref());
+    let is_absence =
+        ends.any(|end| end.f == Function::Read && end.value == Value::Absent && end.time < record.load.ended);
+    if is_absence && adapter.is_some_and(|adapter| !adapter.trusts_errors) {
+        judgement
+            .state("note: a wrong `absent` stops a run only with `trust_errors: true` in the store file");
     }
 }
 

@@ -27,8 +27,8 @@ pub(crate) struct Exploration {
     pub(crate) situations: Reached,
     /// See [`suspect`].
     pub(crate) suspect: Option<usize>,
-    /// See [`record::Find::avoidable_wait`].
-    pub(crate) avoidable_wait: Option<Nanos>,
+    /// For how long the run waited in vain for a recovery, if that was long.
+    pub(crate) long_wait: Option<Nanos>,
 }
 
 impl Exploration {
@@ -59,7 +59,7 @@ impl Exploration {
                 samples: &record.samples,
                 failover_time: scenario.failover_time_or_nominal().as_nanos() as Nanos,
             }),
-            avoidable_wait: avoidable_wait(scenario, record),
+            long_wait: long_wait(scenario, record),
             suspect: suspect(
                 verdict,
                 &record.episodes.runs,
@@ -70,12 +70,7 @@ impl Exploration {
     }
 }
 
-fn avoidable_wait(scenario: &Scenario, record: &RunRecord) -> Option<Nanos> {
-    scenario
-        .cluster
-        .target
-        .user_file()
-        .filter(|file| file.recovers_within.is_none())?;
+fn long_wait(scenario: &Scenario, record: &RunRecord) -> Option<Nanos> {
     let long = LONG_WAIT.max(scenario.failover_time_or_nominal() * LONG_WAIT_FAILOVERS);
     let in_vain = record.episodes.waits.iter().filter(|wait| !wait.has_ended);
     in_vain

@@ -304,6 +304,7 @@ pub(crate) fn verdict(
         deadlines.explain(&mut judgement, scenario, record);
     }
     adapter::explain(&record.client_breaks, &mut judgement);
+    adapter::explain_going_on(scenario, record, &mut judgement);
     let errors = &record.errors;
     judgement.report_errors(&errors.outage_errors, errors.explain_outage());
     judgement.report_errors(&errors.tool_errors, false);

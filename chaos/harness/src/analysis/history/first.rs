@@ -114,25 +114,21 @@ impl Case<'_> {
             },
         );
         let proof = match miss {
-            Some((write, read)) => numbers(by_write[&write.number]).last().map(|last| {
-                let sentence = format!(
-                    "{} was acknowledged at {}, but {} returned {} at {}, the first read to miss it; the final read lacks it too",
-                    write.written().flatten().unwrap_or("a delete"),
-                    seconds(write.finish()),
-                    read.node().unwrap_or("the store"),
-                    read.read().flatten().unwrap_or("absent"),
-                    seconds(read.finish())
-                );
-                let source = search.source(read).map(|source| source.number);
-                witness(self.recorded, sentence, [write.number].into_iter().chain(source).chain([read.number, *last]))
-            }),
-            None => lost.iter().min_by_key(|proof| numbers(proof)[0]).and_then(|proof| {
-                let (last, mut proof) = (&self.recorded[*numbers(proof).last()?], self.as_recorded(proof));
-                if last.read().flatten().is_some_and(|text| text.contains(':')) {
-                    proof.sentence += &format!(" there: it is {}", origin::describe(self.recorded, last));
-                }
-                Some(proof)
-            }),
+            Some((write, read)) => {
+                let operations = [Some(write), search.source(read), Some(read)]
+                    .into_iter()
+                    .flatten();
+                let final_read = numbers(by_write[&write.number]).pop();
+                Some(witness(
+                    self.recorded,
+                    describe_miss(write, read),
+                    operations.map(|one| one.number).chain(final_read),
+                ))
+            }
+            None => lost
+                .iter()
+                .min_by_key(|proof| numbers(proof)[0])
+                .map(|proof| self.with_origin(proof)),
         };
         let writes = self
             .recorded
@@ -141,6 +137,30 @@ impl Case<'_> {
             .count();
         Anomaly::new(AnomalyKind::LostWrites, (lost.len() as u64, writes as u64), proof)
     }
+
+    /// The checker's proof of a loss. It also says what the final read has returned, if that is no value of its key.
+    fn with_origin(&self, proof: &Witness) -> Witness {
+        let last = proof
+            .operations
+            .last()
+            .map(|(invoke, _)| &self.recorded[invoke.process as usize]);
+        let mut proof = self.as_recorded(proof);
+        if let Some(read) = last.filter(|read| read.read().flatten().is_some_and(|text| text.contains(':'))) {
+            proof.sentence += &format!(" there: it is {}", origin::describe(self.recorded, read));
+        }
+        proof
+    }
+}
+
+fn describe_miss(write: &Operation, read: &Operation) -> String {
+    format!(
+        "{} was acknowledged at {}, but {} returned {} at {}, and the final read lacks it too",
+        write.written().flatten().unwrap_or("a delete"),
+        seconds(write.finish()),
+        read.node().unwrap_or("the store"),
+        read.read().flatten().unwrap_or("absent"),
+        seconds(read.finish())
+    )
 }
 
 /// Gives a check the count and the proof of the anomaly that it has found, so that a report has one version of each.

@@ -207,6 +207,8 @@ impl Ledger {
             known.runs += 1;
             return None;
         }
+        let file = run.scenario.cluster.target.user_file();
+        let lacks_deadline = file.is_some_and(|file| file.recovers_within.is_none());
         finds.push(Find {
             outcome: verdict.outcome,
             check: check.clone(),
@@ -222,7 +224,7 @@ impl Ledger {
                     NotShrunk::Allowed
                 },
             },
-            avoidable_wait: run.exploration.avoidable_wait,
+            avoidable_wait: run.exploration.long_wait.filter(|_| lacks_deadline),
         });
         Some(finds.len() - 1)
     }

@@ -4,7 +4,7 @@ mod line;
 #[cfg(test)]
 mod tests;
 
-use std::collections::BinaryHeap;
+use std::collections::{BTreeMap, BinaryHeap};
 use std::fs::{self, File};
 use std::io::{self, BufReader};
 use std::ops::ControlFlow;
@@ -12,12 +12,14 @@ use std::path::{Path, PathBuf};
 
 use record::{LOG_FILE, LogGrowth, LogTimes, Nanos, Outcome, RecordError, RunFolder, format, io_error};
 
-use crate::view::{Course, JudgedRun};
+use super::{Course, JudgedRun};
 
 /// The most lines of one node in a page: those nearest to an event.
 const LINES_MAX: usize = 60;
 /// The lines of one node in a page, if only the end of its log can be shown.
 const LAST_LINES: usize = 20;
+/// An event between the operations of the proof gets this many lines for each line of another one.
+const PROOF_WEIGHT: usize = 4;
 /// Further nodes are left out of the page.
 const NODES_MAX: usize = 32;
 /// How long an excerpt begins before the lead-in of a proof, and goes on after the proof.
@@ -127,23 +129,26 @@ fn logs(folder: &RunFolder) -> Vec<(String, u64)> {
     logs
 }
 
-/// The lines nearest to the events of the `course`; the last ones if there is none, or if the log has no times.
+/// The lines nearest to the events of the `course`; the last ones if there is none, or if the log has no times. The events take turns,
+/// so that the many lines of a start do not displace the few of an election.
 fn select(path: &Path, growth: Option<&LogGrowth>, course: Option<&Course>) -> io::Result<Vec<LogLine>> {
     let course = course.filter(|_| growth.is_some());
     let limit = course.map_or(LAST_LINES, |_| LINES_MAX);
-    let (mut nearest, mut number) = (BinaryHeap::new(), 0_u64);
+    let (mut by_event, mut number) = (BTreeMap::<Nanos, BinaryHeap<_>>::new(), 0_u64);
     for_each_line(path, growth, |time, line| {
         number += 1;
-        let distance = match (course, time) {
-            (None, _) => u64::MAX - number,
+        let (event, distance) = match (course, time) {
             (Some(course), Some(time)) if time.saturating_add(MARGIN) < course.since => {
                 return ControlFlow::Continue(());
             }
+            (None, _) | (_, Some(0)) => (0, u64::MAX - number),
             (Some(course), Some(time)) if time.saturating_sub(MARGIN) <= course.shown_at => {
-                course.distance_to(time)
+                let event = course.step_nearest_to(time);
+                (event, event.abs_diff(time))
             }
             _ => return ControlFlow::Break(()),
         };
+        let nearest = by_event.entry(event).or_default();
         nearest.push((
             distance,
             number,
@@ -155,11 +160,21 @@ fn select(path: &Path, growth: Option<&LogGrowth>, course: Option<&Course>) -> i
         }
         ControlFlow::Continue(())
     })?;
-    let lines = nearest.into_iter().map(|(_, number, time, bytes)| LogLine {
-        number,
-        time,
-        text: line::shown(&bytes),
-    });
+    let mut ranked = Vec::new();
+    for (event, nearest) in by_event {
+        let is_in_proof = course.is_some_and(|course| event >= course.from);
+        let turns = (0_usize..).step_by(if is_in_proof { 1 } else { PROOF_WEIGHT });
+        ranked.extend(turns.zip(nearest.into_sorted_vec()));
+    }
+    ranked.sort_unstable();
+    let lines = ranked
+        .into_iter()
+        .take(limit)
+        .map(|(_, (_, number, time, bytes))| LogLine {
+            number,
+            time,
+            text: line::shown(&bytes),
+        });
     let mut lines: Vec<LogLine> = lines.collect();
     lines.sort_by_key(|line| line.number);
     Ok(lines)
