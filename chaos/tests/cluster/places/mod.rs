@@ -136,12 +136,8 @@ fn a_store_file_passes_on_hosts_and_its_bug_is_found() {
     printed(&run(&wrong, "bugs=early-ack"), 1);
     let log = std::fs::read_to_string(wrong.out().join("logs/n1.txt")).unwrap();
     assert!(log.starts_with("before load  n1 listens"), "{log}");
-    let times = record::LogTimes::read(&record::RunFolder::open(correct.out()).unwrap()).unwrap();
-    let mut lengths = times.nodes.values().flat_map(|growth| &growth.lengths);
-    assert!(
-        lengths.any(|(_, time)| *time > 1_500_000_000),
-        "the restart has no time: {times:?}"
-    );
+    let page = std::fs::read_to_string(wrong.out().join("report.html")).unwrap();
+    assert!(page.contains("Logs around the proof") && page.contains(" leads term "));
 }
 
 /// Starts a run with a single fault, and returns when that is in force.
