@@ -49,6 +49,8 @@ const TIME_MAX: Duration = Duration::from_secs(30 * 24 * 3600);
 /// A run may wait for a store that does not recover. It is interrupted a tenth of the time after the end, or at least this much.
 const GRACE_MIN: Duration = Duration::from_secs(15);
 const SAVE_INTERVAL: Duration = Duration::from_secs(5);
+/// As much as a main thread has. Without optimisation, a run within a search overflows the default of 2 MiB.
+const JOB_STACK_BYTES: usize = 8 << 20;
 
 #[derive(Debug, Args)]
 #[command(after_help = EXAMPLES)]
@@ -238,7 +240,12 @@ fn hunt(
     hunter.save()?;
     thread::scope(|scope| {
         let jobs: Vec<_> = (0..arguments.jobs())
-            .map(|_| scope.spawn(|| hunter.work()))
+            .map(|_| thread::Builder::new().stack_size(JOB_STACK_BYTES))
+            .filter_map(|job| {
+                job.spawn_scoped(scope, || hunter.work())
+                    .inspect_err(|error| hunter.fail(error))
+                    .ok()
+            })
             .collect();
         runtime.block_on(hunter.supervise(|| jobs.iter().all(|job| job.is_finished())));
     });
