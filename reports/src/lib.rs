@@ -51,6 +51,7 @@ pub use {formats::hunt_summary, html::render_hunt};
 #[doc(hidden)]
 pub mod internal {
     pub use crate::html::{GalleryJudgement, render_judged_gallery};
+    pub use crate::view::logs::{with_logs, write_timed_logs};
 }
 
 use ::record::{REPORT_FILE, RecordError, Run, RunFolder};

@@ -134,6 +134,10 @@ fn a_store_file_passes_on_hosts_and_its_bug_is_found() {
     expect_safe(&correct.out(), &output);
     assert!(text(&output.stdout).contains("tiny 1.2.3"));
     printed(&run(&wrong, "bugs=early-ack"), 1);
+    let log = std::fs::read_to_string(wrong.out().join("logs/n1.txt")).unwrap();
+    assert!(log.starts_with("before load  n1 listens"), "{log}");
+    let page = std::fs::read_to_string(wrong.out().join("report.html")).unwrap();
+    assert!(page.contains("Logs around the proof") && page.contains(" leads term "));
 }
 
 /// Starts a run with a single fault, and returns when that is in force.
