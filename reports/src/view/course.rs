@@ -76,10 +76,19 @@ impl Course {
             .timeline
             .as_ref()
             .filter(|_| finding.status == CheckStatus::Violation)?;
-        let mut steps = operations(finding).or_else(|| {
-            let halt = timeline.halt.as_ref()?;
-            Some(vec![StepKind::Violation.at(halt.seen, halt.sentence.clone())])
-        })?;
+        let proof = finding.witness.zip(finding.telling_operation());
+        let mut steps = proof
+            .map(|(proof, telling)| operations(proof, telling))
+            .or_else(|| {
+                let halt = timeline.halt.as_ref()?;
+                Some(vec![StepKind::Violation.at(halt.seen, halt.sentence.clone())])
+            })?;
+        steps.extend(
+            proof
+                .and_then(|(_, telling)| first_violation(judged, known_at(telling)))
+                .into_iter()
+                .flatten(),
+        );
         let times = steps.iter().map(|step| step.time);
         let (from, shown_at) = (times.clone().min()?, times.max()?);
         let episode = judged.episodes.runs.iter().rfind(|episode| episode.began <= from);
@@ -183,11 +192,28 @@ fn known_at((invoke, end): &Operation) -> Nanos {
         .time
 }
 
-/// The operation that shows the anomaly, and the one before it, which it contradicts.
-fn operations(finding: &Finding<'_>) -> Option<Vec<Step>> {
-    let telling = finding.telling_operation()?;
-    let earlier = finding
-        .witness?
+/// The operations at which the history ceased to be linearizable, if that was `before` the gravest anomaly showed. A lost write that is
+/// overwritten later is an example.
+fn first_violation(judged: &JudgedRun<'_>, before: Nanos) -> Option<Vec<Step>> {
+    let mut checks = judged.run.verdict.as_ref()?.checks.iter();
+    let check = checks
+        .find(|check| check.name == CheckName::Linearizable && check.status == CheckStatus::Violation)?;
+    let proof = check.witness.as_ref()?;
+    let telling = proof
+        .operations
+        .iter()
+        .max_by_key(|one| known_at(one))
+        .filter(|one| known_at(one) < before)?;
+    let mut steps = operations(proof, telling);
+    for step in &mut steps {
+        step.text += &format!(" (first violation of the run, key {})", proof.key);
+    }
+    Some(steps)
+}
+
+/// The `telling` operation, which shows the anomaly, and the one before it, which it contradicts.
+fn operations(proof: &record::Witness, telling: &Operation) -> Vec<Step> {
+    let earlier = proof
         .operations
         .iter()
         .filter(|one| known_at(one) < known_at(telling));
@@ -210,7 +236,7 @@ fn operations(finding: &Finding<'_>) -> Option<Vec<Step>> {
         format!("the {} of the violation is invoked", telling.0.f.as_str()),
     ));
     steps.push(answer(StepKind::Violation, telling));
-    Some(steps)
+    steps
 }
 
 fn fault_steps(fault: &FaultWindow) -> impl Iterator<Item = Step> {
@@ -357,6 +383,30 @@ pub(crate) mod tests {
             "23.000 s violation n3: read → absent",
         ];
         assert_eq!(events, expected);
+    }
+
+    #[test]
+    fn an_earlier_violation_on_another_key_comes_first_with_its_fault() {
+        let mut run = lost_write();
+        let checks = &mut run.verdict.as_mut().expect("it was judged").checks;
+        let mut proof = checks[0].witness.clone().expect("it has a proof");
+        proof.key = "j".into();
+        proof.operations.pop();
+        for (invoke, end) in &mut proof.operations {
+            end.iter_mut()
+                .chain([invoke])
+                .for_each(|event| event.time -= 18 * SECOND);
+        }
+        checks.push(record::Check {
+            witness: Some(proof),
+            ..CheckName::Linearizable.check(CheckStatus::Violation, "stale".into())
+        });
+        let text = JudgedRun::of(&run).verdict_text();
+        assert!(
+            text.contains("n3: read → absent (first violation of the run, key j)")
+                && text.contains("pause at 2\n"),
+            "{text}"
+        );
     }
 
     #[test]

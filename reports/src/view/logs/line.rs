@@ -41,8 +41,11 @@ fn named_secrets(line: &str) -> Vec<&str> {
         let after = line[end..].trim_start_matches(['"', '\'', '\\', ' ']);
         let value = after
             .strip_prefix([':', '='])
-            .or(name.starts_with("--").then_some(after));
-        let value = value.filter(|_| names_secret(name))?.trim_start();
+            .or_else(|| after.strip_prefix(",<<"))
+            .or(name.starts_with('-').then_some(after));
+        let value = value
+            .filter(|_| names_secret(name) || line[..end].ends_with("Unseal Key"))?
+            .trim_start();
         let quoted = QUOTES
             .into_iter()
             .find_map(|quote| value.strip_prefix(quote)?.split_once(quote));
@@ -65,8 +68,15 @@ fn names_secret(name: &str) -> bool {
         "apikey",
         "authorization",
         "cookie",
+        "accesskey",
+        "privatekey",
+        "unsealkey",
+        "passphrase",
+        "pwd",
     ];
-    is_secret(name) || endings.iter().any(|ending| plain.ends_with(ending))
+    is_secret(name)
+        || name.to_ascii_lowercase().ends_with("_pass")
+        || endings.iter().any(|ending| plain.ends_with(ending))
 }
 
 #[cfg(test)]
@@ -83,6 +93,10 @@ mod tests {
                 r#"{"root_token": "***","term":3}"#,
             ),
             ("run --requirepass a", "run --requirepass ***"),
+            ("AWS_SECRET_ACCESS_KEY=x", "AWS_SECRET_ACCESS_KEY=***"),
+            ("DEFAULT_PASS=x", "DEFAULT_PASS=***"),
+            ("erl -setcookie x", "erl -setcookie ***"),
+            (r#"{password,<<"x">>}"#, r#"{password,<<"***">>}"#),
             ("Authorization: Bearer a", "Authorization: ***"),
             ("to redis://me:a@host now", "to redis://me:***@host now"),
             (

@@ -89,6 +89,10 @@ pub fn write_timed_logs(folder: &RunFolder) -> Result<(), RecordError> {
         let read = for_each_line(&path, Some(growth), |time, line| {
             copy.extend_from_slice(format!("{:>11}  ", time_text(time)).as_bytes());
             copy.extend_from_slice(line);
+            if copy.len() as u64 > 2 * COPIED_BYTES_MAX {
+                copy.extend_from_slice(b"(the rest is only in the log of the node)\n");
+                return ControlFlow::Break(());
+            }
             ControlFlow::Continue(())
         });
         read.map_err(io_error("read", &path))?;

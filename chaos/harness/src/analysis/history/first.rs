@@ -105,11 +105,33 @@ impl Case<'_> {
             self.recorded,
             operations.iter().filter(|one| keys.contains(one.key())),
         );
+        // A write that a later read returns was not lost yet.
+        let mut last_seen = HashMap::<&str, Nanos>::new();
+        for read in operations
+            .iter()
+            .filter(|one| one.read().flatten().is_some() && one.start() < final_reads_from)
+        {
+            if search
+                .source(read)
+                .is_some_and(|write| by_write.contains_key(&write.number))
+            {
+                let last = last_seen.entry(read.key()).or_default();
+                *last = read.start().max(*last);
+            }
+        }
+        // Without a miss, the earlier writes of a key may have been overwritten before the loss.
+        let mut in_order = Vec::from_iter(&lost);
+        in_order.sort_by_key(|proof| numbers(proof)[0]);
+        let last_of_key: HashMap<&str, &Witness> = in_order
+            .into_iter()
+            .map(|proof| (proof.key.as_str(), proof))
+            .collect();
         let miss = search.first_miss(
             |write| by_write.contains_key(&write.number),
             |read| {
                 read.invoke.f == Function::Read
                     && read.start() < final_reads_from
+                    && last_seen.get(read.key()).is_none_or(|seen| read.finish() > *seen)
                     && (!may_be_stale || read.invoke.process >= FIRST_STRONG_READER)
             },
         );
@@ -125,8 +147,8 @@ impl Case<'_> {
                     operations.map(|one| one.number).chain(final_read),
                 ))
             }
-            None => lost
-                .iter()
+            None => last_of_key
+                .into_values()
                 .min_by_key(|proof| numbers(proof)[0])
                 .map(|proof| self.with_origin(proof)),
         };

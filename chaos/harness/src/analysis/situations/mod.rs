@@ -89,7 +89,7 @@ pub(crate) struct Situation {
 pub(crate) const SITUATIONS: &[Situation] = &[
     Situation {
         name: "read_at_deposed_leader",
-        about: "a read was sent to the old leader after its successor's first write",
+        about: "a read was sent to a leader that was still isolated after its successor's first write",
         needs_leader: true,
         nodes_min: 2,
         needs: &[ISOLATIONS],

@@ -132,7 +132,13 @@ pub(super) async fn drive(
     let clock = RunClock::start();
     let grounds = Grounds::of(scenario, &guarantees, run.options.keep_going);
     let online = OnlineChecker::new(testbed.freezer(), clock, grounds);
-    let on_sample = online.sample_hook(invariants(scenario, &service.unsupported_checks));
+    let kind = Arc::clone(testbed.cluster().kind());
+    let has_terms = move || {
+        kind.unsupported_checks()
+            .iter()
+            .all(|(check, _)| *check != record::CheckName::OneLeaderPerTerm.as_str())
+    };
+    let on_sample = online.sample_hook(invariants(scenario, &service.unsupported_checks), has_terms);
     testbed.observe(clock, on_sample);
     let driver = Driver {
         run,

@@ -86,12 +86,19 @@ impl OnlineChecker {
     }
 
     /// The hook for the observer. The first sample that violates one of the `invariants` pauses the cluster.
-    pub(super) fn sample_hook(&self, mut invariants: Invariants) -> OnSample {
+    /// `has_terms` says whether all leaders so far have named their terms.
+    pub(super) fn sample_hook(
+        &self,
+        mut invariants: Invariants,
+        has_terms: impl Fn() -> bool + Send + 'static,
+    ) -> OnSample {
         let online = self.clone();
         if !self.grounds.invariants {
             return Box::new(move |sample| {
                 let mut state = online.lock();
-                if let Some(sentence) = state.leaders.as_mut().and_then(|leaders| leaders.follow(sample)) {
+                if let Some(sentence) = state.leaders.as_mut().and_then(|leaders| leaders.follow(sample))
+                    && has_terms()
+                {
                     state.stop(
                         sample.time,
                         sentence,
@@ -192,7 +199,7 @@ mod tests {
     /// Reports two leaders of one term, and calls `then` after the first.
     fn two_leaders(enabled: bool, then: impl Fn(&OnlineChecker)) -> OnlineChecker {
         let online = online(enabled);
-        let mut on_sample = online.sample_hook(Invariants::of_cluster(3, true));
+        let mut on_sample = online.sample_hook(Invariants::of_cluster(3, true), || true);
         on_sample(&leader("n1", 1));
         assert_eq!(online.halt(), None);
         then(&online);

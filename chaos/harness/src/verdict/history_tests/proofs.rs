@@ -67,3 +67,19 @@ fn a_value_of_another_key_or_run_is_called_that() {
         );
     }
 }
+
+#[test]
+fn neither_a_stale_read_nor_an_overwritten_write_is_taken_for_the_loss() {
+    let story = Story::default()
+        .write(1_000, "a")
+        .write(2_000, "b")
+        .read(3_000, "n2", Some("a"))
+        .read(50_000, "n1", Some("b"));
+    let found = judged(&story.in_the_end(None));
+    let proof = found.anomalies[0].witness.as_ref().unwrap();
+    let starts = proof
+        .operations
+        .iter()
+        .map(|(invoke, _)| invoke.time / MILLISECOND);
+    assert_eq!(Vec::from_iter(starts), [2_000, FINAL_READS]);
+}
