@@ -187,8 +187,51 @@ stores:
 
   - target: examples/stores/khepri/khepri.yaml
     with: { reads: barrier }
+    except:
+      - *synced
+      - *lasting-connections
+      - scenarios: [deaf-leader]
+        verdicts: [liveness recovers_within=liveness serves_clients=liveness]
+        reason: A leader that can send but not receive is not replaced.
+      - scenarios: [episodes, leader-kill, split-votes, torn-connections]
+        versions: 0.17.5
+        verdicts:
+          - pass
+          - inconclusive adapter=inconclusive linearizable=inconclusive faults_effective=inconclusive?
+          - violation forbidden(not-linearizable) linearizable=violation faults_effective=inconclusive?
+        reason: >-
+          A finding. A node repeats a command when its connection to the leader breaks. A write is then applied twice, and a swap that
+          was applied is answered with a mismatch.
+      - scenarios: [old-backup]
+        verdicts:
+          - >-
+            inconclusive faults_effective=inconclusive linearizable=inconclusive lost_writes=inconclusive adapter=inconclusive?
+            converges=inconclusive? serves_again=inconclusive?
+        reason: The restored node elects a leader that lacks committed writes, and the node that has applied them stops answering.
 
+  # Without `wait`, since a shard with one replica could then lose no node.
   - target: examples/stores/redis-cluster/redis-cluster.yaml
+    except:
+      - *synced
+      - *lasting-connections
+      - scenarios: [episodes, leader-isolated, leader-kill, minority-partition, rolling-restart]
+        verdicts:
+          - pass
+          - allowed-anomaly allowed(lost-writes) linearizable=not-promised lost_writes=not-promised linearizable_writes=not-promised?
+          - allowed-anomaly allowed(stale-reads) linearizable=not-promised
+        reason: Replication is asynchronous, so a replica may be promoted without the last writes.
+      - scenarios: [bit-flip]
+        verdicts: [pass, inconclusive integrity=inconclusive linearizable=inconclusive]
+        reason: Its append-only file has no checksums, so a restarted primary serves damaged values.
+      - scenarios: [old-backup]
+        verdicts:
+          - >-
+            inconclusive allowed(lost-writes) faults_effective=inconclusive linearizable=not-promised lost_writes=not-promised
+            linearizable_writes=not-promised?
+        reason: The restored node is a primary, and its replica copies it. Without indexes, nothing shows what a restore has taken.
+      - scenarios: [random-mix]
+        verdicts: [inconclusive lost_writes=inconclusive]
+        reason: This load overwrites all its keys, and reads that may be stale show no loss.
 
   - target: examples/stores/mongodb/mongodb.yaml
     with: { w: majority, read: linearizable }
