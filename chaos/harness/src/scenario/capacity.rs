@@ -105,13 +105,13 @@ mod tests {
     #[test]
     fn every_built_in_scenario_fits_a_slow_store() {
         for included in INCLUDED {
-            let mut scenario = included.load(None).unwrap().drawn(1);
+            let mut scenario = included.load(None).expect("it is valid").drawn(1);
             let (clients, least) = (scenario.total_clients(), scenario.checks.min_acknowledged);
             let note = scenario.fit_to(Capacity {
                 clients: 8,
                 throughput: 20.0,
             });
-            assert!(scenario.total_rate().unwrap() < 10.1, "{note}");
+            assert!(scenario.total_rate().is_some_and(|rate| rate < 10.1), "{note}");
             assert!(
                 scenario.total_clients() <= clients
                     && scenario.checks.min_acknowledged <= least.or(Some(100)),
